@@ -15,7 +15,7 @@ use super::types::{Ballot, RaftId, TypeConfig};
 use crate::codec::{CodecError, FRAME_LEN_MAX, Kind, open, seal};
 use crate::log;
 use crate::model::{GroupId, State};
-use crate::supervise::LogLimit;
+use crate::supervise::{LogLimit, blocking};
 use crate::types::Time;
 
 /// Terms further ahead are invalid: no group has held so many elections.
@@ -152,7 +152,7 @@ impl Group {
         }
         drop(slot);
         // openraft would stop for good if it could not install the snapshot.
-        State::from_snapshot(&incoming.bytes)
+        blocking(|| State::from_snapshot(&incoming.bytes).map(drop))
             .map_err(|error| unreadable(&error, self.shared.clock.now()))?;
         let snapshot = Box::new(Cursor::new(incoming.bytes));
         Ok(Some((vote, Snapshot { meta, snapshot })))

@@ -6,6 +6,7 @@ use futures_util::future::BoxFuture;
 
 use super::super::model::{GroupId, State};
 use super::ControlHandle;
+use crate::supervise::blocking;
 
 /// Limit for starting a group. The members must settle, and the other voters must answer.
 const LEADER_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -80,7 +81,7 @@ impl ControlHandle {
         backup: &'a [u8],
     ) -> BoxFuture<'a, Result<GroupId, BootstrapError>> {
         Box::pin(async move {
-            let state = State::from_snapshot(backup)
+            let state = blocking(|| State::from_snapshot(backup))
                 .map_err(|error| BootstrapError::BadBackup(error.to_string()))?;
             let own = self.shared.group();
             let own =

@@ -45,7 +45,7 @@ use super::raft::store::{Changed, FILE, StateReader, Store, StoreError};
 use super::raft::types::RaftId;
 use super::raft::{Group, GroupReport};
 use crate::link::CallHandler;
-use crate::supervise::{Clock, Shutdown};
+use crate::supervise::{Clock, Shutdown, blocking};
 use crate::types::{ClusterName, NodeName};
 use current_group::CurrentGroup;
 use writer::PendingProposal;
@@ -248,7 +248,7 @@ impl Shared {
         if store.identity().group.is_some_and(|current| current != id) && !store.is_blank() {
             return Ok(None);
         }
-        store.join(id)?;
+        blocking(|| store.join(id))?;
         let group = self.start_group(store).await?;
         self.publish();
         self.wake.notify_one();
@@ -267,7 +267,7 @@ impl Shared {
         if let Some(group) = group {
             group.stop().await;
         }
-        store.forget(id)?;
+        blocking(|| store.forget(id))?;
         self.current.write().set(id, None);
         self.changed.send_replace(());
         self.publish();
@@ -289,7 +289,8 @@ impl Shared {
         if let Some(group) = self.group() {
             group.stop().await;
         }
-        store.recover((id, self.cluster_view.own_raft_member(self.is_durable())), group, &state)?;
+        let member = self.cluster_view.own_raft_member(self.is_durable());
+        blocking(|| store.recover((id, member), group, &state))?;
         self.current.write().set(id, None);
         self.start_group(store).await?;
         self.publish();

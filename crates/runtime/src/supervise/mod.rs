@@ -1,6 +1,7 @@
 //! Starts and observes all tasks of a node. Each task has a name, a rule for its end, and a row in
 //! the status. Other modules must not spawn tasks themselves.
 
+mod blocking;
 mod commands;
 pub mod descriptors;
 mod log_limit;
@@ -8,6 +9,7 @@ mod policy;
 mod supervisor;
 mod yield_budget;
 
+pub use blocking::blocking;
 pub use commands::{DrainStep, NodeCommands, SharedCommands};
 pub use log_limit::LogLimit;
 pub use policy::{OnExit, RedisClient, Task};

@@ -21,6 +21,7 @@ use super::recent::{ChangeCursor, Recent};
 use super::records::{self, Entry};
 use crate::log;
 use crate::model::{AccessChange, Answers, LeaseKey, State};
+use crate::supervise::blocking;
 
 /// The state after the last applied entry.
 #[derive(Debug, Clone, Default)]
@@ -265,7 +266,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         log::debug!(upto, bytes = bytes.len(), "control: snapshot installation begins");
         let (disk, at) = (self.disk.clone(), meta.clone());
         let installed = async move {
-            let state = State::from_snapshot(&bytes)?;
+            let state = blocking(|| State::from_snapshot(&bytes))?;
             let install = move |tables: &redb::WriteTransaction| {
                 records::put_snapshot(tables, &at, &bytes)?;
                 at.last_log_id.map_or(Ok(()), |upto| records::purge(tables, &upto))
@@ -290,7 +291,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         let read = read.and_then(|read| {
             // Verifies the snapshot, so that no member receives one that the disk has damaged.
             if let Some((_, bytes)) = &read {
-                State::from_snapshot(bytes)?;
+                blocking(|| State::from_snapshot(bytes).map(drop))?;
             }
             Ok(read)
         });
@@ -312,7 +313,8 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
         let built = self
             .disk
             .write(move |tables| {
-                let bytes = state.to_snapshot()?;
+                // A store in memory runs this on the caller's thread.
+                let bytes = blocking(|| state.to_snapshot())?;
                 // A newer snapshot from the leader may have been installed meanwhile, and the log
                 // before it deleted.
                 if records::snapshot_end(tables)? <= at.last_log_id.map(|at| at.index) {
