@@ -47,25 +47,28 @@ impl DirectWriter for ClientSocket {
         // the connection's task has to wake up.
         let Some(mut output) = self.output.try_lock() else { return false };
         let mut written = 0;
+        let mut entries: SmallVec<[Entry; 4]> = SmallVec::new();
         while written < WRITE_BYTES_MAX {
+            entries.clear();
             if output.is_empty() {
-                let mut entries: SmallVec<[Entry; 4]> = SmallVec::new();
                 mailbox.take_entries(WRITE_BYTES_MAX, &mut |entry| entries.push(entry));
                 if entries.is_empty() {
                     // If TLS records still wait for the socket, the connection's task writes them.
                     return self.io.flush().is_ok();
                 }
-                for entry in entries {
+            }
+            let result = if let [Entry::Batch(batch)] = &entries[..] {
+                output.write_run(&self.io, batch.resp(self.resp()))
+            } else {
+                for entry in entries.drain(..) {
                     match run_of(entry, self.resp()) {
                         Ok(run) => output.push(run),
                         Err(gap) => count_gap(&gap),
                     }
                 }
-                if output.is_empty() {
-                    continue;
-                }
-            }
-            match output.write(&self.io) {
+                output.write(&self.io)
+            };
+            match result {
                 Ok(bytes) => written += bytes,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(_) => return false,

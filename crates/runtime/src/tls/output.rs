@@ -36,6 +36,18 @@ impl Output {
         }
     }
 
+    /// Like `push` followed by `write`. Neither allocates nor clones `run` if the output is empty
+    /// and the socket accepts all of it.
+    pub fn write_run(&mut self, io: &Io, run: &Bytes) -> io::Result<usize> {
+        if !self.is_empty() {
+            self.push(run.clone());
+            return self.write(io);
+        }
+        let written = io.write(&[IoSlice::new(run)]);
+        self.push(run.slice(written.as_ref().map_or(0, |bytes| *bytes)..));
+        written
+    }
+
     /// Writes once, and returns the number of bytes written. Frees the buffer when all runs are
     /// written.
     pub fn write(&mut self, io: &Io) -> io::Result<usize> {
@@ -70,9 +82,44 @@ impl Output {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
+    use std::io::ErrorKind;
+    use std::time::Duration;
 
-    use super::Output;
+    use bytes::Bytes;
+    use tokio::io::AsyncReadExt as _;
+    use tokio::net::{TcpListener, TcpStream};
+
+    use super::{Io, Output};
+
+    #[tokio::test]
+    async fn runs_keep_order_if_socket_is_full() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let io = Io::new(listener.accept().await.unwrap().0, None).unwrap();
+        let writable = async || std::future::poll_fn(|cx| io.poll_write_ready(cx)).await.unwrap();
+        // More than the buffers of both sockets take.
+        let large = Bytes::from(Vec::from_iter(0..251).repeat(128 << 10));
+        let runs = [Bytes::from_static(b"first"), large, Bytes::from_static(b"last")];
+        let mut output = Output::default();
+        writable().await;
+        for (run, is_left) in runs.iter().zip([false, true, true]) {
+            let error = output.write_run(&io, run).err();
+            assert!(error.is_none_or(|error| error.kind() == ErrorKind::WouldBlock));
+            assert_eq!(!output.is_empty(), is_left);
+        }
+        let write_rest = async {
+            while !output.is_empty() {
+                writable().await;
+                let error = output.write(&io).err();
+                assert!(error.is_none_or(|error| error.kind() == ErrorKind::WouldBlock));
+            }
+            io.shut_writing().unwrap();
+        };
+        let mut received = Vec::new();
+        let both = async { tokio::join!(write_rest, client.read_to_end(&mut received)).1 };
+        tokio::time::timeout(Duration::from_secs(60), both).await.unwrap().unwrap();
+        assert!(received == runs.concat(), "{} bytes arrived", received.len());
+    }
 
     #[test]
     fn written_runs_are_freed() {
