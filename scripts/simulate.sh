@@ -16,7 +16,7 @@ exec </dev/null
 optimized=()
 if [ "${WAXWING_SIMULATION:-}" != dev ]; then
     for package in \
-        waxwing waxwing-{admin,base,broker,client,control,core,front,link,membership,node,proto,runtime,status} \
+        waxwing waxwing-{admin,base,broker,client,config,control,core,front,link,membership,node,proto,runtime,status} \
         cluster-tests simulation; do
         optimized+=(--config "profile.dev.package.$package.opt-level=1")
     done

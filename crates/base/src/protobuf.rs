@@ -77,7 +77,7 @@ impl<'a> Fields<'a> {
     }
 
     /// The number and value of the next field. `None`: the message has ended.
-    #[inline]
+    #[inline(always)] // Clients call it for each field of each message.
     pub fn next_field(&mut self) -> Result<Option<(u32, Value)>, Unusual> {
         if self.is_at_end() {
             return Ok(None);

@@ -10,9 +10,10 @@ pub mod replicator;
 pub mod router;
 
 use waxwing_base::{injected_bugs, types};
+use waxwing_config as config;
 use waxwing_control as control;
 use waxwing_core::{presence, pubsub, rights};
 use waxwing_link as link;
 use waxwing_membership as membership;
 use waxwing_proto as proto;
-use waxwing_runtime::{config, log, metrics, supervise, tls};
+use waxwing_runtime::{log, metrics, supervise, tls};

@@ -11,9 +11,10 @@ pub mod web;
 
 use waxwing_base::types;
 use waxwing_broker::{broker, handlers, replicator, router};
+use waxwing_config as config;
 use waxwing_control as control;
 use waxwing_core::{presence, pubsub, rights};
 use waxwing_membership as membership;
 use waxwing_proto as proto;
-use waxwing_runtime::{config, log, metrics, net, supervise, tls};
+use waxwing_runtime::{log, metrics, net, supervise, tls};
 use waxwing_status as status;

@@ -44,9 +44,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use waxwing_base::{injected_bugs, types};
+use waxwing_config as config;
 use waxwing_membership as membership;
 use waxwing_proto as proto;
-use waxwing_runtime::{config, log, metrics, net, supervise, tls};
+use waxwing_runtime::{log, metrics, net, supervise, tls};
 
 use crate::config::Secret;
 use crate::config::limits::{HEADERS_CEILING, PAYLOAD_CEILING};

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use waxwing_runtime::config::{Config, Secret};
+use waxwing_config::{Config, Secret};
 
 use super::member::Addresses;
 use super::record;

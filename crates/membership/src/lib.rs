@@ -42,7 +42,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use waxwing_base::types;
-use waxwing_runtime::config::Secret;
+use waxwing_config::Secret;
 use waxwing_runtime::{log, metrics, net, problem_codes, supervise};
 
 use self::envelope::Control;

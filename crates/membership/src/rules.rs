@@ -1,6 +1,6 @@
 //! Checks of datagram parsing, shared by unit tests and fuzz targets.
 
-use waxwing_runtime::config::Secret;
+use waxwing_config::Secret;
 
 use super::check::{self, Bounds};
 use super::envelope::{Control, Envelope, PIECE_MAX, Piece};

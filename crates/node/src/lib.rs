@@ -19,6 +19,7 @@ mod ports;
 mod readiness;
 mod reload;
 mod signals;
+pub mod telemetry;
 
 use std::fmt;
 use std::pin::Pin;
@@ -29,12 +30,13 @@ use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 use waxwing_base::types;
 use waxwing_broker::{broker, handlers, replicator, router};
+use waxwing_config as config;
 use waxwing_control as control;
 use waxwing_core::rights;
 use waxwing_front as front;
 use waxwing_link as link;
 use waxwing_membership as membership;
-use waxwing_runtime::{config, log, metrics, net, supervise, telemetry, tls};
+use waxwing_runtime::{log, metrics, net, supervise, tls};
 use waxwing_status as status;
 
 use crate::broker::Broker;

@@ -1,14 +1,11 @@
-//! What all parts of a node need: settings, the log, metrics, sockets, TLS and supervised tasks.
+//! What all parts of a node need: the log, metrics, sockets, TLS and supervised tasks.
 
-pub mod config;
 pub mod log;
 pub mod metrics;
 pub mod net;
 pub mod problem_codes;
 pub mod supervise;
-pub mod telemetry;
 pub mod tls;
 
 use waxwing_base::types;
 use waxwing_client as client;
-use waxwing_core::rights;

@@ -32,11 +32,12 @@ use parking_lot::Mutex;
 use waxwing_base::types;
 use waxwing_broker::handlers::Handlers;
 use waxwing_broker::{broker, replicator, router};
+use waxwing_config as config;
 use waxwing_control as control;
 use waxwing_core::pubsub;
 use waxwing_link as link;
 use waxwing_membership as membership;
-use waxwing_runtime::{config, log, metrics, problem_codes, supervise, tls};
+use waxwing_runtime::{log, metrics, problem_codes, supervise, tls};
 
 use crate::broker::Broker;
 use crate::config::limits::LimitsHandle;
@@ -175,16 +176,20 @@ impl StatusHandle {
 
     /// Counts messages as published over HTTP, because the router does not know the front. Call
     /// this before publishing: otherwise a report in between counts them as gRPC's.
+    // Inline, because publishers call these and the release profile does not optimize this crate.
+    #[inline]
     pub fn count_published_by_http(&self, messages: u64) {
         self.shared.published_by_http.fetch_add(messages, Ordering::Relaxed);
     }
 
     /// Counts messages as published over the Redis protocol.
+    #[inline]
     pub fn count_published_by_redis(&self, messages: u64) {
         self.shared.published_by_redis.fetch_add(messages, Ordering::Relaxed);
     }
 
     /// Undoes `count_published_by_http` if the publish was refused.
+    #[inline]
     pub fn uncount_published_by_http(&self, messages: u64) {
         self.shared.published_by_http.fetch_sub(messages, Ordering::Relaxed);
     }

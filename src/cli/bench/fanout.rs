@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use waxwing_bench::{Finish, STAMP_LEN, Stamp};
 
-use super::ledger::{STAMP_LEN, Stamp};
 use super::measure::median;
-use super::receivers::{BenchContext, Finish, ReceiverSpec, Receivers};
+use super::receivers::{BenchContext, ReceiverSpec, Receivers};
 use super::report::{Progress, Report};
 use super::{PlaceArgs, run_name};
 use crate::cli::Globals;

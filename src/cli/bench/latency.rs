@@ -5,15 +5,13 @@
 
 use std::time::Duration;
 
-use super::ledger::{STAMP_LEN, Stamp};
-use super::pubsub::due_at;
+use waxwing_bench::{Pacer, STAMP_LEN};
+
 use super::receivers::{BenchContext, ReceiverSpec, Receivers};
 use super::report::{Progress, Report};
 use super::{PlaceArgs, duration, run_name};
 use crate::cli::Globals;
-use crate::client::{Client, Publish};
-use crate::supervise::{Clock, Shutdown};
-use crate::types::Time;
+use crate::supervise::Shutdown;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct LatencyArgs {
@@ -97,49 +95,4 @@ pub(super) async fn run(args: LatencyArgs, globals: &Globals) -> anyhow::Result<
     report.note("across", args.placement.across);
     report.show(globals)?;
     results.tally.verdict()
-}
-
-struct Pacer {
-    client: Client,
-    topic: String,
-    payload: Vec<u8>,
-    rate: u64,
-    clock: Clock,
-    /// Messages that are due earlier carry no time.
-    measured_from: Time,
-    stop: Shutdown,
-}
-
-impl Pacer {
-    /// Returns the number of sent messages.
-    fn run(mut self) -> anyhow::Result<u64> {
-        // Otherwise the kernel adds 50 us to every sleep of this thread.
-        let _ = nix::sys::prctl::set_timerslack(1);
-        let start = self.clock.now();
-        let mut seq = 0;
-        while !self.stop.is_cancelled() {
-            let due = due_at(start, self.rate, seq);
-            let now = self.clock.now();
-            if now < due {
-                pause((due - now).min(Duration::from_millis(100)));
-                continue;
-            }
-            let time_us = if due < self.measured_from { 0 } else { due.as_micros() };
-            Stamp { publisher: 0, seq, time_us }.write(&mut self.payload);
-            match self.client.try_send(&Publish::new(&self.topic, &self.payload))? {
-                Some(_) => seq += 1,
-                // The message stays due, and its latency grows.
-                None => pause(Duration::from_micros(50)),
-            }
-        }
-        Ok(seq)
-    }
-}
-
-#[expect(
-    clippy::disallowed_methods,
-    reason = "a load generator waits for a duration, on a separate thread"
-)]
-fn pause(time: Duration) {
-    std::thread::sleep(time);
 }

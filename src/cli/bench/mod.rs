@@ -7,7 +7,6 @@ mod codec;
 mod fanout;
 mod idle;
 mod latency;
-mod ledger;
 pub mod measure;
 mod nodes;
 mod presence;

@@ -5,25 +5,19 @@
 //! at that rate in any case, like real applications. `--max` finds the highest rate without a gap.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
+use waxwing_bench::{Pace, Publisher, STAMP_LEN, TopicProgress};
 
-use super::ledger::{STAMP_LEN, Stamp};
 use super::measure::CpuCost;
 use super::nodes::Nodes;
-use super::receivers::{BenchContext, Counters, ReceiverSpec, Receivers, Results};
+use super::receivers::{BenchContext, ReceiverSpec, Receivers, Results};
 use super::report::{Progress, Report};
 use super::{PlaceArgs, duration, run_name};
 use crate::cli::Globals;
-use crate::client::{Client, Event, Events, Publish};
-use crate::supervise::{Clock, Shutdown, Task};
-use crate::types::Time;
-
-/// How long a receiver without progress can block a publisher.
-const STUCK: Duration = Duration::from_millis(500);
-const TICK: Duration = Duration::from_millis(1);
+use crate::supervise::{Shutdown, Task};
 
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct PubsubArgs {
@@ -99,14 +93,6 @@ impl PubsubArgs {
     }
 }
 
-#[derive(Debug, Clone, Copy)]
-enum Pace {
-    /// Publish at most this many messages ahead of the slowest receiver.
-    Window(u64),
-    /// Publish this many messages per second.
-    Rate(u64),
-}
-
 struct Outcome {
     cost: CpuCost,
     published: u64,
@@ -158,20 +144,6 @@ async fn search(
             return Ok((outcome, Some(low)));
         }
         low -= low / 10;
-    }
-}
-
-/// What the publishers of one topic know about its receivers.
-#[derive(Debug, Default)]
-struct TopicProgress {
-    sent: AtomicU64,
-    receivers: Vec<Arc<Counters>>,
-}
-
-impl TopicProgress {
-    fn slowest(&self) -> u64 {
-        let position = |receiver: &Arc<Counters>| receiver.position.load(Ordering::Relaxed);
-        self.receivers.iter().map(position).min().unwrap_or(u64::MAX)
     }
 }
 
@@ -256,91 +228,4 @@ async fn measure(
     }
     let results = receivers.finish(&sent).await?;
     Ok(Outcome { cost, published, delivered, results })
-}
-
-struct Publisher {
-    number: u32,
-    topic: String,
-    payload: Vec<u8>,
-    batch: u64,
-    pace: Pace,
-    topic_progress: Arc<TopicProgress>,
-    clock: Clock,
-    client: Client,
-    events: Events,
-    seq: u64,
-}
-
-impl Publisher {
-    /// Returns the publisher's number and the number of sent messages.
-    async fn run(mut self, stop: Shutdown) -> anyhow::Result<(u32, u64)> {
-        let start = self.clock.now();
-        let (mut slowest, mut moved) = (0, start);
-        while !stop.is_cancelled() {
-            let now = self.clock.now();
-            let allowed = match self.pace {
-                Pace::Rate(rate) => due(rate, now - start).saturating_sub(self.seq),
-                Pace::Window(window) => {
-                    let position = self.topic_progress.slowest();
-                    if position != slowest {
-                        (slowest, moved) = (position, now);
-                    }
-                    let ahead =
-                        self.topic_progress.sent.load(Ordering::Relaxed).saturating_sub(position);
-                    if now - moved > STUCK { self.batch } else { window.saturating_sub(ahead) }
-                }
-            };
-            if allowed == 0 {
-                tokio::time::sleep(TICK).await;
-                continue;
-            }
-            self.publish(allowed.min(self.batch)).await?;
-            if let Some(error) = self.error() {
-                anyhow::bail!("publisher {}: {error}", self.number);
-            }
-            tokio::task::yield_now().await;
-        }
-        anyhow::ensure!(
-            self.client.close().await,
-            "the connection of publisher {} broke",
-            self.number
-        );
-        if let Some(error) = self.error() {
-            anyhow::bail!("publisher {}: {error}", self.number);
-        }
-        Ok((self.number, self.seq))
-    }
-
-    async fn publish(&mut self, count: u64) -> anyhow::Result<()> {
-        self.topic_progress.sent.fetch_add(count, Ordering::Relaxed);
-        for _ in 0..count {
-            Stamp { publisher: self.number, seq: self.seq, time_us: 0 }.write(&mut self.payload);
-            let publish = Publish::new(&self.topic, &self.payload);
-            if self.client.try_send(&publish)?.is_none() {
-                self.client.send(publish).await?;
-            }
-            self.seq += 1;
-        }
-        Ok(())
-    }
-
-    fn error(&mut self) -> Option<String> {
-        match self.events.try_next()? {
-            Event::Disconnected { reason } => Some(reason),
-            Event::Refused { error, .. } => Some(error.to_string()),
-            _ => None,
-        }
-    }
-}
-
-/// Number of messages that are due after `elapsed`, at `rate` messages per second.
-fn due(rate: u64, elapsed: Duration) -> u64 {
-    let due = u128::from(rate) * elapsed.as_micros() / 1_000_000;
-    u64::try_from(due).unwrap_or(u64::MAX)
-}
-
-/// Time when message `seq` is due, at `rate` messages per second.
-pub(super) fn due_at(start: Time, rate: u64, seq: u64) -> Time {
-    let us = u128::from(seq) * 1_000_000 / u128::from(rate.max(1));
-    start + Duration::from_micros(u64::try_from(us).unwrap_or(u64::MAX))
 }

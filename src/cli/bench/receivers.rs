@@ -9,20 +9,19 @@ use anyhow::Context as _;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use hdrhistogram::Histogram;
 use http::HeaderMap;
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::mpsc;
 use tonic::transport::Channel;
+use waxwing_bench::{Counters, Finish, Meter, Received, Tally};
 
 use super::codec::Node;
-use super::ledger::{Ledger, Stamp, Tally};
 use super::nodes::Nodes;
 use super::report::Progress;
 use crate::cli::Globals;
 use crate::cli::attach::options;
 use crate::client::connect;
-use crate::client::raw_subscriber::{RawSubscriber, Sink};
-use crate::client::{Client, Events, Gap, Options};
+use crate::client::raw_subscriber::RawSubscriber;
+use crate::client::{Client, Events, Options};
 use crate::supervise::{Clock, Shutdown, Supervisor, Task};
-use crate::types::Time;
 
 /// Maximum number of subscribers that connect at the same time. Otherwise a node would get ten
 /// thousand at once.
@@ -96,41 +95,6 @@ pub(super) struct ReceiverSpec {
     pub(super) latency_digits: Option<u8>,
 }
 
-#[derive(Debug, Default)]
-pub(super) struct Counters {
-    pub(super) received: AtomicU64,
-    /// Messages that have arrived, or are known to be missing.
-    pub(super) position: AtomicU64,
-    pub(super) gaps: AtomicU64,
-}
-
-/// Reports when all receivers together have received a number of messages.
-#[derive(Debug, Default)]
-pub(super) struct Finish {
-    left: AtomicU64,
-    at_us: AtomicU64,
-    reached: Notify,
-}
-
-impl Finish {
-    pub(super) fn expect(&self, messages: u64) {
-        self.left.store(messages, Ordering::SeqCst);
-    }
-
-    /// Waits for the last message, and returns its time.
-    pub(super) async fn reached(&self) -> Time {
-        self.reached.notified().await;
-        Time::from_micros(self.at_us.load(Ordering::SeqCst))
-    }
-
-    fn count(&self, clock: Clock) {
-        if self.left.fetch_sub(1, Ordering::SeqCst) == 1 {
-            self.at_us.store(clock.now().as_micros(), Ordering::SeqCst);
-            self.reached.notify_one();
-        }
-    }
-}
-
 /// The running receivers.
 pub(super) struct Receivers {
     pub(super) counters: Vec<Arc<Counters>>,
@@ -141,9 +105,7 @@ pub(super) struct Receivers {
 
 pub(super) struct Done {
     index: usize,
-    ledger: Ledger,
-    latency: Option<Histogram<u64>>,
-    broke: Option<String>,
+    received: Received,
 }
 
 pub(super) struct Results {
@@ -174,14 +136,13 @@ impl Receivers {
         let opening = specs.into_iter().enumerate().map(|(index, spec)| {
             let channel = channels[index % channels.len()].clone();
             let topic = topic(spec.topic);
-            let mut sink = Meter {
-                ledger: Ledger::new(spec.publishers),
-                counters: Arc::clone(&counters[index]),
-                latency: spec.latency_digits.map(histogram),
-                clock: context.clock,
-                now_us: 0,
-                finish: finish.clone(),
-            };
+            let mut sink = Meter::new(
+                spec.publishers,
+                spec.latency_digits,
+                Arc::clone(&counters[index]),
+                finish.clone(),
+                context.clock,
+            );
             let (stop, done) = (stop.clone(), done_tx.clone());
             async move {
                 let client = &context.options.client;
@@ -192,7 +153,11 @@ impl Receivers {
                     raw_subscriber.map_err(|why| anyhow::anyhow!("subscriber {index}: {why}"))?;
                 progress.step();
                 let task = Task::Client("receiver".to_owned());
-                context.supervisor.spawn(task, receive(index, raw_subscriber, sink, stop, done));
+                context.supervisor.spawn(task, async move {
+                    let received = sink.receive(raw_subscriber, stop).await;
+                    // If the benchmark has already failed, the channel is closed.
+                    let _ = done.send(Done { index, received }).await;
+                });
                 anyhow::Ok(())
             }
         });
@@ -228,84 +193,17 @@ impl Receivers {
         self.stop.cancel();
         let mut results = Results { tally: Tally::default(), latency: None };
         for _ in 0..self.topics.len() {
-            let Some(done) = self.done.recv().await else { break };
-            if let Some(why) = done.broke {
-                anyhow::bail!("the connection of subscriber {} broke: {why}", done.index);
+            let Some(Done { index, received }) = self.done.recv().await else { break };
+            if let Some(why) = received.broke {
+                anyhow::bail!("the connection of subscriber {index} broke: {why}");
             }
-            results.tally.add(done.ledger.close(&of_topic(self.topics[done.index])));
-            match (&mut results.latency, done.latency) {
+            results.tally.add(received.ledger.close(&of_topic(self.topics[index])));
+            match (&mut results.latency, received.latency) {
                 (Some(all), Some(one)) => all.add(one)?,
                 (all @ None, one) => *all = one,
                 (Some(_), None) => {}
             }
         }
         Ok(results)
-    }
-}
-
-/// Microseconds, up to a minute.
-fn histogram(digits: u8) -> Histogram<u64> {
-    Histogram::new_with_bounds(1, 60_000_000, digits).expect("the bounds are valid")
-}
-
-async fn receive(
-    index: usize,
-    mut raw_subscriber: RawSubscriber,
-    mut sink: Meter,
-    stop: Shutdown,
-    done: mpsc::Sender<Done>,
-) {
-    let broke = stop
-        .run_until_cancelled(async {
-            loop {
-                if let Err(why) = raw_subscriber.next(&mut sink).await {
-                    return why;
-                }
-                tokio::task::consume_budget().await;
-            }
-        })
-        .await;
-    let Meter { ledger, latency, .. } = sink;
-    // If the benchmark has already failed, the channel is closed.
-    let _ = done.send(Done { index, ledger, latency, broke }).await;
-}
-
-struct Meter {
-    ledger: Ledger,
-    counters: Arc<Counters>,
-    latency: Option<Histogram<u64>>,
-    clock: Clock,
-    now_us: u64,
-    finish: Option<Arc<Finish>>,
-}
-
-impl Sink for Meter {
-    fn arrived(&mut self) {
-        if self.latency.is_some() {
-            self.now_us = self.clock.now().as_micros();
-        }
-    }
-
-    #[inline]
-    fn payload(&mut self, payload: &[u8]) {
-        let stamp = self.ledger.payload(payload);
-        if let (Some(latency), Some(Stamp { time_us, .. })) = (&mut self.latency, stamp)
-            && time_us > 0
-        {
-            latency.saturating_record(self.now_us.saturating_sub(time_us).max(1));
-        }
-        if let Some(finish) = &self.finish {
-            finish.count(self.clock);
-        }
-    }
-
-    fn gap(&mut self, gap: &Gap) {
-        self.ledger.gap(gap);
-        self.counters.gaps.store(self.ledger.gaps(), Ordering::Relaxed);
-    }
-
-    fn end(&mut self) {
-        self.counters.received.store(self.ledger.received(), Ordering::Relaxed);
-        self.counters.position.store(self.ledger.position(), Ordering::Relaxed);
     }
 }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde_json::{Map, Value};
+use waxwing_bench::Tally;
 
-use super::ledger::Tally;
 use super::measure::{CpuCost, format_figure};
 use crate::cli::Globals;
 use crate::cli::output::{Mark, Table, json, line, thousands};

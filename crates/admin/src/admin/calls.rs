@@ -8,6 +8,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Response, Status};
 use waxwing_base::types::SessionId;
 use waxwing_broker::broker::{BrokerError, SessionFilter};
+use waxwing_config::address;
 use waxwing_front::grpc::pages::{self, Page, PageRequest};
 use waxwing_front::grpc::{RequestContext, convert};
 use waxwing_proto::v1::{
@@ -18,7 +19,6 @@ use waxwing_proto::v1::{
     StatusRequest, StatusResponse, TopicInfo, WatchClusterRequest, WatchClusterResponse,
     WhyRequest, WhyResponse,
 };
-use waxwing_runtime::config::address;
 use waxwing_runtime::supervise::Task;
 use waxwing_status::{Answer, Question, TopicName};
 

@@ -103,14 +103,14 @@ impl Broker {
             let topic = short(topic);
             let is_refused = |it: &RefusedRequest| it.topic == topic && view.sees(&it.client);
             let was_in = |it: &EndedConnection| it.topics.contains(&topic) && view.sees(&it.client);
-            let (refused, ended) = incidents.find(FOUND_MAX, is_refused, was_in);
+            let (refused, ended) = incidents.find(FOUND_MAX, &is_refused, &was_in);
             return FoundClients { refused, ended, ..FoundClients::default() };
         };
         let clients = self.shared.clients_like(&term, view);
         let latest: Vec<SessionId> = clients.iter().take(FOUND_MAX).map(|(id, _)| *id).collect();
         let fits = |client: &ClientName| term.fits(client) && view.sees(client);
         let (refused, ended) =
-            incidents.find(FOUND_MAX, |it| fits(&it.client), |it| fits(&it.client));
+            incidents.find(FOUND_MAX, &|it| fits(&it.client), &|it| fits(&it.client));
         FoundClients {
             clients: self.shared.describe_clients(&latest, Some(topic)),
             total: clients.len() as u64,

@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 
 use super::super::raft::store::Store;
 use super::{Shared, open_store, opened, random_u64};
+use crate::supervise::blocking;
 
 impl Shared {
     /// Joins the group of the store, if it has one. Call it after the store was opened.
@@ -39,8 +40,8 @@ impl Shared {
         if self.is_durable() {
             // redb never writes again to a database that has failed. The file can be open only
             // once, so the old handle is dropped first.
-            *store = None;
-            *store = Some(open_store(&self.config)?);
+            blocking(|| *store = None);
+            *store = Some(blocking(|| open_store(&self.config))?);
             let store = opened(&mut store)?;
             self.current.write().set(store.identity().raft_id, None);
             self.resume(store).await?;
@@ -68,7 +69,7 @@ mod tests {
 
     use async_trait::async_trait;
     use tokio::net::UdpSocket;
-    use waxwing_runtime::config::Config;
+    use waxwing_config::Config;
 
     use super::super::{ClusterView, Control, ControlConfig, new_group, open_store};
     use crate::membership::{Addresses, Membership, MembershipConfig};

@@ -117,6 +117,7 @@ impl std::fmt::Debug for AccessPolicy {
 
 impl AccessPolicy {
     /// `files` reads the files that issuers refer to.
+    #[inline] // See `file::read`.
     pub fn parse(text: &str, files: ReadFile<'_>) -> Result<Self, Vec<InvalidValue>> {
         let ParsedFile { keys, quotas, issuers } = read(text, Some(files))?;
         let mut file = FilePolicy { quotas: quotas.clone(), issuers, ..FilePolicy::default() };
@@ -155,6 +156,7 @@ impl AccessPolicy {
     }
 
     /// Keys of the file in their order, for display.
+    #[inline] // See `file::read`.
     pub fn rows(text: &str) -> Result<Vec<KeyRow>, Vec<InvalidValue>> {
         Ok(read(text, None)?.keys.into_iter().map(|(row, ..)| row).collect())
     }

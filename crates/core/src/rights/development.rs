@@ -34,11 +34,13 @@ pattern = \"history:*\"
 history = \"100 5m\"
 ";
 
+#[inline] // See `access::file::read`.
 pub fn policy() -> AccessPolicy {
     AccessPolicy::parse(FILE, &|_, _| Ok(SECRET.to_owned())).expect("the constant is valid")
 }
 
 /// Like `policy`, with a handler that receives the joins and events of all topics.
+#[inline] // See `access::file::read`.
 pub fn policy_with_handler(url: &str) -> Result<AccessPolicy, String> {
     check_url(url)?;
     let rule = format!(

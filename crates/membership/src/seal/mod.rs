@@ -6,9 +6,9 @@
 
 use hkdf::Hkdf;
 use sha2::Sha256;
+use waxwing_config::Secret;
 use waxwing_core::cipher::Cipher;
 pub(super) use waxwing_core::cipher::NONCE_LEN;
-use waxwing_runtime::config::Secret;
 
 use super::rejected::Rejected;
 use crate::types::ClusterName;

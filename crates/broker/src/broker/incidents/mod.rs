@@ -204,18 +204,19 @@ impl Incidents {
     }
 
     /// The refusals and ended connections that match, the latest first, and at most `most` of each.
+    /// The conditions are `dyn`, so that the sorting is compiled only once.
     pub(super) fn find(
         &self,
         most: usize,
-        is_refused: impl Fn(&RefusedRequest) -> bool,
-        is_ended: impl Fn(&EndedConnection) -> bool,
+        is_refused: &dyn Fn(&RefusedRequest) -> bool,
+        is_ended: &dyn Fn(&EndedConnection) -> bool,
     ) -> (Vec<RefusedRequest>, Vec<EndedConnection>) {
-        let mut refused = self.genuine.lock().ring.latest(most, &is_refused);
-        refused.extend(self.unverified.lock().ring.latest(most, &is_refused));
+        let mut refused = self.genuine.lock().ring.latest(most, is_refused);
+        refused.extend(self.unverified.lock().ring.latest(most, is_refused));
         refused.sort_by_key(|refused| Reverse(refused.last));
         refused.truncate(most);
-        let mut ended = self.broken.lock().latest(most, &is_ended);
-        ended.extend(self.closed.lock().latest(most, &is_ended));
+        let mut ended = self.broken.lock().latest(most, is_ended);
+        ended.extend(self.closed.lock().latest(most, is_ended));
         ended.sort_by_key(|ended| Reverse(ended.ended));
         ended.truncate(most);
         (refused, ended)

@@ -111,7 +111,7 @@ impl<T: Record> Ring<T> {
     }
 
     /// Copies of at most `most` entries that match, the latest first.
-    pub(super) fn latest(&self, most: usize, matches: impl Fn(&T) -> bool) -> Vec<T> {
+    pub(super) fn latest(&self, most: usize, matches: &dyn Fn(&T) -> bool) -> Vec<T> {
         let mut found: Vec<_> = self.slots.values().filter(|slot| matches(&slot.entry)).collect();
         found.sort_unstable_by_key(|slot| Reverse(slot.last_change));
         found.into_iter().take(most).map(|slot| T::clone(&slot.entry)).collect()
@@ -217,7 +217,7 @@ mod tests {
                     model.add(entry);
                 }
                 let latest: Vec<Entry> = model.0.iter().rev().copied().collect();
-                prop_assert_eq!(ring.latest(usize::MAX, |_| true), latest);
+                prop_assert_eq!(ring.latest(usize::MAX, &|_| true), latest);
                 prop_assert_eq!(ring.iter().count(), model.0.len());
                 prop_assert_eq!(ring.bytes, model.0.iter().map(Record::bytes).sum::<usize>());
                 prop_assert!(ring.by_client.values().all(|numbers| !numbers.is_empty()));

@@ -32,7 +32,7 @@ fn refuse_join(incidents: &Incidents, auth: &AuthContext, topic: &str) {
 }
 
 fn refused(incidents: &Incidents, view: &View) -> Vec<RefusedRequest> {
-    incidents.find(usize::MAX, |refused| view.sees(&refused.client), |_| false).0
+    incidents.find(usize::MAX, &|refused| view.sees(&refused.client), &|_| false).0
 }
 
 fn of_default() -> View {
@@ -153,7 +153,7 @@ fn normal_ends_do_not_displace_errors() {
         end(n, DisconnectReason::Lost);
     }
     let ended = |most, reason: &DisconnectReason| {
-        let (_, ended) = incidents.find(most, |_| false, |ended| ended.reason == *reason);
+        let (_, ended) = incidents.find(most, &|_| false, &|ended| ended.reason == *reason);
         ended.iter().map(|ended| ended.ended.as_millis()).collect::<Vec<_>>()
     };
     assert_eq!(ended(10, &DisconnectReason::Killed), [0]);

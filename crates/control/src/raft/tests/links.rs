@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
-use waxwing_runtime::config::Secret;
+use waxwing_config::Secret;
 use waxwing_runtime::net::Host;
 
 use super::super::group::Group;

@@ -90,6 +90,10 @@ pub(super) struct ParsedFile {
 }
 
 /// Issuers are skipped without `files`.
+///
+/// This function and its callers are inline, so that unoptimized crates such as `waxwing-config`
+/// compile them. Optimizing the decoder of TOML would lengthen the build.
+#[inline]
 pub(super) fn read(
     text: &str,
     files: Option<ReadFile<'_>>,

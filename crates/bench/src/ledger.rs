@@ -1,30 +1,31 @@
 //! Checks the messages that one receiver gets from each publisher. None may be lost without a gap,
 //! arrive twice or arrive out of order.
 
-use crate::client::Gap;
+use waxwing_client::Gap;
 
 /// Length of the stamp at the start of a payload. It has a mark, the publisher, the sequence number
 /// and the time when the message was due.
-pub(super) const STAMP_LEN: usize = 24;
+pub const STAMP_LEN: usize = 24;
 const MARK: [u8; 4] = *b"wxb1";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Stamp {
-    pub(super) publisher: u32,
-    pub(super) seq: u64,
-    pub(super) time_us: u64,
+pub struct Stamp {
+    pub publisher: u32,
+    pub seq: u64,
+    pub time_us: u64,
 }
 
 impl Stamp {
     /// Overwrites the start of `payload`, which must be long enough.
-    pub(super) fn write(self, payload: &mut [u8]) {
+    pub fn write(self, payload: &mut [u8]) {
         payload[..4].copy_from_slice(&MARK);
         payload[4..8].copy_from_slice(&self.publisher.to_le_bytes());
         payload[8..16].copy_from_slice(&self.seq.to_le_bytes());
         payload[16..24].copy_from_slice(&self.time_us.to_le_bytes());
     }
 
-    pub(super) fn read(payload: &[u8]) -> Option<Self> {
+    #[inline]
+    pub fn read(payload: &[u8]) -> Option<Self> {
         let stamp: &[u8; STAMP_LEN] = payload.first_chunk()?;
         let word = |at: usize| u64::from_le_bytes(std::array::from_fn(|i| stamp[at + i]));
         let publisher = u32::from_le_bytes(std::array::from_fn(|i| stamp[4 + i]));
@@ -33,7 +34,7 @@ impl Stamp {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Ledger {
+pub struct Ledger {
     /// The next sequence number of each publisher.
     next: Vec<u64>,
     tally: Tally,
@@ -41,30 +42,30 @@ pub(super) struct Ledger {
 
 /// Results of one receiver, or the sum of several.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Tally {
-    pub(super) received: u64,
+pub struct Tally {
+    pub received: u64,
     /// Messages that did not arrive.
-    pub(super) missing: u64,
+    pub missing: u64,
     /// Messages that arrived twice, or after a later one of their publisher.
-    pub(super) astray: u64,
+    pub astray: u64,
     /// Payloads that no benchmark has written.
-    pub(super) foreign: u64,
-    pub(super) gaps: u64,
+    pub foreign: u64,
+    pub gaps: u64,
     /// Missing messages that a gap has reported.
-    pub(super) reported: u64,
+    pub reported: u64,
     /// Missing messages that no gap has reported.
-    pub(super) silent: u64,
+    pub silent: u64,
     /// Whether a gap did not say how many messages are missing.
     uncounted: bool,
 }
 
 impl Ledger {
-    pub(super) fn new(publishers: usize) -> Self {
+    pub fn new(publishers: usize) -> Self {
         Self { next: vec![0; publishers], tally: Tally::default() }
     }
 
     #[inline]
-    pub(super) fn payload(&mut self, payload: &[u8]) -> Option<Stamp> {
+    pub fn payload(&mut self, payload: &[u8]) -> Option<Stamp> {
         let stamp = Stamp::read(payload);
         let next = stamp.and_then(|stamp| self.next.get_mut(stamp.publisher as usize));
         let (Some(stamp), Some(next)) = (stamp, next) else {
@@ -81,7 +82,7 @@ impl Ledger {
         Some(stamp)
     }
 
-    pub(super) fn gap(&mut self, gap: &Gap) {
+    pub fn gap(&mut self, gap: &Gap) {
         self.tally.gaps += 1;
         match gap.missing {
             Some(missing) if gap.certain => self.tally.reported += missing,
@@ -90,21 +91,21 @@ impl Ledger {
     }
 
     /// Messages that have arrived, or are known to be missing.
-    pub(super) fn position(&self) -> u64 {
+    pub fn position(&self) -> u64 {
         self.tally.received + self.tally.missing
     }
 
-    pub(super) fn received(&self) -> u64 {
+    pub fn received(&self) -> u64 {
         self.tally.received
     }
 
-    pub(super) fn gaps(&self) -> u64 {
+    pub fn gaps(&self) -> u64 {
         self.tally.gaps
     }
 
     /// Ends the check. `sent` has the messages of each publisher, or 0 if this receiver does not
     /// subscribe to its topic.
-    pub(super) fn close(mut self, sent: &[u64]) -> Tally {
+    pub fn close(mut self, sent: &[u64]) -> Tally {
         for (next, sent) in self.next.iter().zip(sent) {
             self.tally.missing += sent.saturating_sub(*next);
         }
@@ -116,7 +117,7 @@ impl Ledger {
 }
 
 impl Tally {
-    pub(super) fn add(&mut self, other: Self) {
+    pub fn add(&mut self, other: Self) {
         self.received += other.received;
         self.missing += other.missing;
         self.astray += other.astray;
@@ -127,7 +128,7 @@ impl Tally {
     }
 
     /// Returns an error if a node has lost, repeated, reordered or invented messages.
-    pub(super) fn verdict(&self) -> Result<(), anyhow::Error> {
+    pub fn verdict(&self) -> Result<(), anyhow::Error> {
         let mut faults = Vec::new();
         if self.silent > 0 {
             faults.push(format!("{} messages were lost without a gap", self.silent));

@@ -5,9 +5,9 @@ use std::time::Duration;
 use toml::Value as Toml;
 
 use super::{BOOL, DAY, GIB, KIB, duration, path, shown_path, size, text, to_usize};
-use crate::config::keys::Key;
-use crate::config::value::{quoted, show_duration, show_size};
-use crate::config::{OnGap, StaleKeys};
+use crate::keys::Key;
+use crate::value::{quoted, show_duration, show_size};
+use crate::{OnGap, StaleKeys};
 
 pub(super) const KEYS: &[Key] = &[
     Key::new(

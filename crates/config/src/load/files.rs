@@ -5,12 +5,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::Loading;
-use crate::config::fault::{Fault, Origin};
-use crate::config::secrets::{self, reason};
-use crate::config::text::MARK_BYTES;
-use crate::config::unknown::{REDIS_PASSWORD_VARIABLE, SECRET_VARIABLE};
-use crate::config::{Secret, TlsConfig};
+use crate::fault::{Fault, Origin};
+use crate::secrets::{self, reason};
+use crate::text::MARK_BYTES;
 use crate::tls::{Material, Part, Pems, WebMaterial};
+use crate::unknown::{REDIS_PASSWORD_VARIABLE, SECRET_VARIABLE};
+use crate::{Secret, TlsConfig};
 
 impl Loading {
     pub(super) fn secrets(&mut self, env: &[(String, OsString)]) {

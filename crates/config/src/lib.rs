@@ -31,6 +31,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use waxwing_base::types;
+use waxwing_core::rights;
+use waxwing_runtime::tls;
+
 use crate::rights::AccessPolicy;
 use crate::tls::Material;
 use crate::types::{ClusterName, NodeName};

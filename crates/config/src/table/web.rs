@@ -3,8 +3,8 @@
 use toml::Value as Toml;
 
 use super::{NETWORKS, ORIGINS, path, shown_path, text};
-use crate::config::keys::Key;
-use crate::config::web::{AddressRange, AllowedOrigin};
+use crate::keys::Key;
+use crate::web::{AddressRange, AllowedOrigin};
 
 pub(super) const KEYS: &[Key] = &[
     Key::new(

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::{Loaded, Loading};
-use crate::config::keys::{self, KEYS};
-use crate::config::{Config, Faults, Limits, Secret, TlsConfig, WebConfig};
+use crate::keys::{self, KEYS};
 use crate::rights::AccessPolicy;
+use crate::{Config, Faults, Limits, Secret, TlsConfig, WebConfig};
 
 /// The settings that a reload applies. All others need a restart.
 #[derive(Debug, Clone)]

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::secret_file;
-use crate::config::{Config, Sources, WebConfig};
+use crate::{Config, Sources, WebConfig};
 
 #[test]
 fn reload_applies_live_settings_and_lists_the_others() {

@@ -5,9 +5,9 @@ use std::time::Duration;
 use toml::Value as Toml;
 
 use super::{DAY, GIB, KIB, MEMBERS_MAX, MIB, duration, number, size, text, to_usize};
-use crate::config::keys::Key;
-use crate::config::limits::{HEADERS_CEILING, KEY_LEN_CEILING, METADATA_CEILING, PAYLOAD_CEILING};
-use crate::config::value::{show_duration, show_size};
+use crate::keys::Key;
+use crate::limits::{HEADERS_CEILING, KEY_LEN_CEILING, METADATA_CEILING, PAYLOAD_CEILING};
+use crate::value::{show_duration, show_size};
 
 pub(super) const KEYS: &[Key] = &[
     Key::limit(

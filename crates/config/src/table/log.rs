@@ -1,10 +1,10 @@
 //! Settings of the log.
 
 use super::text;
-use crate::config::LogFormat;
-use crate::config::keys::Key;
-use crate::config::level::parse_level;
-use crate::config::value::quoted;
+use crate::LogFormat;
+use crate::keys::Key;
+use crate::level::parse_level;
+use crate::value::quoted;
 
 pub(super) const KEYS: &[Key] = &[
     Key::new(

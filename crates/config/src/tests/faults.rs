@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::{Given, one_fault};
-use crate::config::Sources;
+use crate::Sources;
 
 #[test]
 fn bad_config_reports_all_faults_at_once() {

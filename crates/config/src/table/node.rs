@@ -5,10 +5,10 @@ use std::time::Duration;
 use toml::Value as Toml;
 
 use super::{ADDRESSES, DAY, MEMBERS_MAX, duration, number, path, shown_path, text, to_usize};
-use crate::config::address;
-use crate::config::keys::Key;
-use crate::config::value::{InvalidValue, Value, quoted};
+use crate::address;
+use crate::keys::Key;
 use crate::types::{ClusterName, NodeName};
+use crate::value::{InvalidValue, Value, quoted};
 
 pub(super) const KEYS: &[Key] = &[
     Key::new(
