@@ -259,11 +259,15 @@ impl Requests<'_> {
 
 impl RunBuilder {
     fn accepts(&self, topic: &Topic, publish: &Publish<'_>, id: u64, bytes: usize) -> bool {
+        // Usually both are empty. With AVX-512, `memcmp` needs about 150 ns for two empty strings,
+        // because their pointers are not mapped.
+        let (own_node, node) = (&self.flags.only_node, publish.only_node);
+        let has_same_node = if node.is_empty() { own_node.is_empty() } else { own_node == node };
         self.topic == *topic
             && self.flags.confirm == wanted(publish.confirm, id)
             && self.flags.exclude_self == publish.exclude_self
             && self.flags.trace == publish.trace
-            && self.flags.only_node == publish.only_node
+            && has_same_node
             && self.spans.len() < RUN_MESSAGES_MAX
             && self.bytes + bytes <= RUN_BYTES_MAX
     }
