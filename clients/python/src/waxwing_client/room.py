@@ -14,6 +14,7 @@ from .model import Message, Person, Published, encode
 from .session.presences import Name
 from .session.resource import AsyncResource
 from .session.roster import Roster
+from .session.timeout import wait_for
 from .subscription import EventStream
 
 if TYPE_CHECKING:
@@ -71,7 +72,7 @@ class Tracked(AsyncResource):
         """End the presence at once."""
         seconds = _END_MAX if self._session.node else _END_MIN
         with contextlib.suppress(WaxwingError, asyncio.TimeoutError):
-            await asyncio.wait_for(self.end(), seconds)
+            await wait_for(self.end(), seconds)
 
 
 class Room(EventStream[Message | Gap | Joined | Left | Changed]):
@@ -102,7 +103,7 @@ class Room(EventStream[Message | Gap | Joined | Left | Changed]):
                 await self._tracked
             own = self._tracked.name if self._tracked else None
             watching = presences.watch(self.topic, self, own)
-            self._roster = await asyncio.wait_for(watching, timeout)
+            self._roster = await wait_for(watching, timeout)
         except asyncio.TimeoutError:
             await self.close()
             text = f"no list of {self.topic} within {timeout:g} s"

@@ -15,6 +15,7 @@ from .. import _proto as pb
 from ..errors import NoNodeError, WaxwingError
 from .channel import connected, open_channel, refused, status_error
 from .settings import Settings
+from .timeout import wait_for
 
 log = logging.getLogger("waxwing_client")
 
@@ -136,7 +137,7 @@ class Attachment:
     async def wait_for_space(self, seconds: float) -> None:
         """Wait until the queue has space for a publish, or the stream has ended."""
         if not self._has_space.is_set():
-            await asyncio.wait_for(self._has_space.wait(), seconds)
+            await wait_for(self._has_space.wait(), seconds)
 
     async def answered(self) -> None:
         """Wait until the node has answered all requests."""
@@ -169,7 +170,7 @@ class Attachment:
         self.tell(bye=pb.Bye(keep_session=keep_session))
         self._is_last = True
         try:
-            await asyncio.wait_for(self.ended.wait(), seconds)
+            await wait_for(self.ended.wait(), seconds)
         except asyncio.TimeoutError:
             return False
         finally:

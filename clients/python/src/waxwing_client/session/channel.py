@@ -10,6 +10,7 @@ from grpc import ChannelConnectivity, aio
 from .. import _proto as pb
 from ..errors import NoNodeError, WaxwingError
 from .settings import Settings
+from .timeout import wait_for
 
 _OPTIONS = (
     # Finds a connection whose other side has vanished.
@@ -52,7 +53,7 @@ async def connected(channel: aio.Channel, seconds: float) -> None:
             state = channel.get_state(try_to_connect=True)
 
     try:
-        await asyncio.wait_for(follow(), seconds)
+        await wait_for(follow(), seconds)
     except asyncio.TimeoutError:
         raise NoNodeError("no connection in time", code="no_node") from None
 

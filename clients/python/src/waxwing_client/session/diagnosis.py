@@ -9,6 +9,7 @@ from collections.abc import Mapping
 
 from ..errors import NoNodeError, WaxwingError
 from .settings import Settings, Tls
+from .timeout import wait_for
 
 #: A node answers within milliseconds. The complete report must come within 5 s of the start.
 _CONNECT_MAX = 0.3
@@ -48,11 +49,11 @@ async def _explain_one(address: str, error: WaxwingError, settings: Settings) ->
     place = host.strip("[]"), int(port)
     is_open = False
     try:
-        _, writer = await asyncio.wait_for(asyncio.open_connection(*place), _CONNECT_MAX)
+        _, writer = await wait_for(asyncio.open_connection(*place), _CONNECT_MAX)
         writer.close()
         is_open = True
         probe = _probe_tls(*place, settings.tls) if settings.tls else _probe(*place)
-        return await asyncio.wait_for(probe, _PROBE_MAX)
+        return await wait_for(probe, _PROBE_MAX)
     except asyncio.TimeoutError:
         if is_open:
             return "no answer in time, although the port accepts connections", _SILENT

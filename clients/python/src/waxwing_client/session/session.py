@@ -22,6 +22,7 @@ from .channel import HIDDEN, refused
 from .diagnosis import explain
 from .presences import Presences
 from .settings import Settings
+from .timeout import wait_for
 from .topics import Topics
 
 log = logging.getLogger("waxwing_client")
@@ -69,11 +70,15 @@ class Session:
         for index, address in enumerate(addresses):
             share = (end - time.monotonic()) / (len(addresses) - index)
             try:
-                self._current = await asyncio.wait_for(self._attach_first(address), share)
+                self._current = await wait_for(self._attach_first(address), share)
             except asyncio.TimeoutError:
                 self._failures[address] = NoNodeError("no answer in time", code="no_node")
             except WaxwingError as error:
                 self._failures[address] = error
+            except asyncio.CancelledError:
+                if self._newest:  # The node has just accepted the session.
+                    await self._newest.close()
+                raise
             else:
                 self._current.deliver()
                 self._runner = asyncio.create_task(self._run(self._current))
@@ -112,7 +117,7 @@ class Session:
         while True:
             sender = await self._ready(end)
             try:
-                reply = await asyncio.wait_for(sender.ask(handler, **kind), end - time.monotonic())
+                reply = await wait_for(sender.ask(handler, **kind), end - time.monotonic())
             except Interrupted:
                 await asyncio.sleep(0.02)
             except asyncio.TimeoutError:
@@ -138,7 +143,7 @@ class Session:
                 sender.tell(publish=request)
                 return pb.PublishResponse()
             try:
-                reply = await asyncio.wait_for(sender.ask(publish=request), end - time.monotonic())
+                reply = await wait_for(sender.ask(publish=request), end - time.monotonic())
             except Interrupted as interrupted:
                 if interrupted.was_sent:
                     text = f"the connection broke: {unknown}"
@@ -166,7 +171,7 @@ class Session:
             if self._is_closed:
                 raise WaxwingError("the client is closed", code="closed")
             try:
-                await asyncio.wait_for(self._has_sender.wait(), end - time.monotonic())
+                await wait_for(self._has_sender.wait(), end - time.monotonic())
             except asyncio.TimeoutError:
                 raise self._timed_out() from None
         return self._sender
@@ -289,7 +294,7 @@ class Session:
         # A request without names changes nothing, and its answer follows all earlier ones.
         old.ask(unsubscribe=pb.SubscribeRequest())
         with contextlib.suppress(asyncio.TimeoutError):
-            await asyncio.wait_for(old.answered(), FENCE_MAX)
+            await wait_for(old.answered(), FENCE_MAX)
 
     async def _take_over(self, old: Attachment, new: Attachment) -> bool:
         """End `old` when `new` has the subscriptions. Return False if `new` has ended instead."""

@@ -11,6 +11,7 @@ from ..errors import WaxwingError
 from ..model import Message, Person, Published
 from ..session.pattern import matches
 from ..session.resource import AsyncResource
+from ..session.timeout import wait_for
 from .memory import Event, Memory
 
 
@@ -196,10 +197,14 @@ class FakeLease:
     async def __aenter__(self) -> FakeLease:
         if not self._try_acquire():
             try:
-                await asyncio.wait_for(self._acquire(), self._wait)
+                await wait_for(self._acquire(), self._wait)
             except asyncio.TimeoutError:
                 text = f"another client holds the lease {self.name}; try again later"
                 raise WaxwingError(text, code="lease_busy") from None
+            except asyncio.CancelledError:
+                if self._memory.holders.get(self.name) is self:
+                    await self.__aexit__()
+                raise
         self.fence = next(self._memory.fences)
         self.lost = False
         return self
