@@ -27,7 +27,7 @@ async def join(client: Client) -> None:
 
 @pytest.mark.parametrize("call", [publish, subscribe, join])
 @scenario
-async def test_cancellation_that_comes_with_the_reply_ends_the_task(
+async def test_cancellation_with_the_reply_ends_the_task(
     cluster: Cluster, call: Callable[[Client], Awaitable[None]]
 ) -> None:
     async with connect(cluster.grpc[0]) as client:
@@ -43,7 +43,7 @@ async def test_cancellation_that_comes_with_the_reply_ends_the_task(
 
 
 @scenario
-async def test_cancelled_wait_for_a_fake_lease_leaves_it_free() -> None:
+async def test_cancelled_wait_leaves_fake_lease_free() -> None:
     client = Fake().connect()
 
     async def hold() -> None:

@@ -20,10 +20,18 @@ async def wait_for(awaitable: Awaitable[Result], seconds: float | None) -> Resul
     future.add_done_callback(lambda done: done.cancelled() or done.exception())
     try:
         await asyncio.wait([future], timeout=seconds)
-    finally:
-        is_late = future.cancel()
-        if not future.done():
-            await asyncio.wait([future])
-    if is_late and future.cancelled():
-        raise asyncio.TimeoutError
+    except asyncio.CancelledError:
+        await _cancel(future)
+        raise
+    if not future.done():
+        await _cancel(future)
+        if future.cancelled():
+            raise asyncio.TimeoutError
     return future.result()
+
+
+async def _cancel(future: asyncio.Future[Result]) -> None:
+    """Cancel the future, and wait for its cleanup."""
+    future.cancel()
+    if not future.done():
+        await asyncio.wait([future])
