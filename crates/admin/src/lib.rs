@@ -1,5 +1,5 @@
-//! The gRPC services `Admin` and `Control`. Operators, the command line and clients that need
-//! leases use them.
+//! The gRPC services `Admin` and `Control`, and reflection. Operators, the command line and clients
+//! that need leases use them.
 //!
 //! The services handle no messages. So this is a crate of its own, which the release profile does
 //! not optimize.
@@ -11,7 +11,9 @@ mod methods;
 use std::sync::Arc;
 
 use tonic::service::Routes;
-use waxwing_front::grpc::{GrpcDeps, OperatorServices, authenticated};
+use waxwing_front::grpc::{
+    GrpcDeps, OperatorServices, UNAUTHENTICATED_BYTES_MAX, authenticated, without_key,
+};
 use waxwing_proto::v1::admin_server::AdminServer;
 use waxwing_proto::v1::control_server::ControlServer;
 
@@ -19,7 +21,7 @@ use admin::AdminService;
 use control::ControlService;
 
 /// The services, for [`waxwing_front::grpc::GrpcFront`].
-pub const SERVICES: OperatorServices = OperatorServices { add_admin, add_control };
+pub const SERVICES: OperatorServices = OperatorServices { add_admin, add_control, add_reflection };
 
 fn add_admin(routes: Routes, deps: &Arc<GrpcDeps>) -> Routes {
     let admin = AdminServer::new(AdminService { deps: deps.clone() });
@@ -33,4 +35,17 @@ fn add_control(routes: Routes, deps: &Arc<GrpcDeps>) -> Routes {
     routes.add_service(authenticated(deps, move |frame_max| {
         control.clone().max_decoding_message_size(frame_max)
     }))
+}
+
+fn add_reflection(routes: Routes) -> Routes {
+    let descriptors = || {
+        tonic_reflection::server::Builder::configure()
+            .register_encoded_file_descriptor_set(waxwing_proto::v1::DESCRIPTORS)
+            .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
+    };
+    let v1 = descriptors().build_v1().expect("the generated descriptors are complete");
+    let v1alpha = descriptors().build_v1alpha().expect("the generated descriptors are complete");
+    routes
+        .add_service(without_key(v1.max_decoding_message_size(UNAUTHENTICATED_BYTES_MAX)))
+        .add_service(without_key(v1alpha.max_decoding_message_size(UNAUTHENTICATED_BYTES_MAX)))
 }

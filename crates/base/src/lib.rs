@@ -8,4 +8,5 @@ pub mod grpc;
 pub mod injected_bugs;
 pub mod protobuf;
 pub mod shrink;
+pub mod sort;
 pub mod types;

@@ -12,15 +12,20 @@ pub(super) struct Json<T>(pub(super) T);
 
 impl<T: Serialize> IntoResponse for Json<T> {
     fn into_response(self) -> Response {
-        match serde_json::to_vec(&self.0) {
-            Ok(mut json) => {
-                json.push(b'\n');
-                ([(header::CONTENT_TYPE, "application/json")], json).into_response()
-            }
-            Err(error) => {
-                log::error!(%error, "can't encode a response as JSON");
-                StatusCode::INTERNAL_SERVER_ERROR.into_response()
-            }
+        json_response(serde_json::to_vec(&self.0))
+    }
+}
+
+/// Like `Json`, for a value that is encoded already.
+pub(super) fn json_response(json: serde_json::Result<Vec<u8>>) -> Response {
+    match json {
+        Ok(mut json) => {
+            json.push(b'\n');
+            ([(header::CONTENT_TYPE, "application/json")], json).into_response()
+        }
+        Err(error) => {
+            log::error!(%error, "can't encode a response as JSON");
+            StatusCode::INTERNAL_SERVER_ERROR.into_response()
         }
     }
 }

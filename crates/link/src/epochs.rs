@@ -1,6 +1,6 @@
 //! The acceptor's record of link epochs. It decides which epoch may begin.
 
-use std::collections::BTreeMap;
+use litemap::LiteMap;
 
 use super::frame::{Refusal, RefusalCode};
 use crate::types::{Incarnation, LinkEpoch, NodeName};
@@ -8,7 +8,7 @@ use crate::types::{Incarnation, LinkEpoch, NodeName};
 /// The newest epoch of each peer's link to this node. An entry stays while the peer is a member.
 #[derive(Debug, Default)]
 pub(super) struct Epochs {
-    newest: BTreeMap<NodeName, LinkEpoch>,
+    newest: LiteMap<NodeName, LinkEpoch>,
 }
 
 /// Current incarnations according to the membership.

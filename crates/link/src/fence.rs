@@ -2,9 +2,9 @@
 //!
 //! A new epoch waits until the older epoch's reader has ended, and continues at its position.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use parking_lot::Mutex;
 
 use super::epochs::{CurrentIncarnations, Epochs};
@@ -22,9 +22,9 @@ pub(super) struct ReaderFence {
 #[derive(Debug, Default)]
 struct State {
     epochs: Epochs,
-    newest: BTreeMap<NodeName, CurrentReader>,
+    newest: LiteMap<NodeName, CurrentReader>,
     /// Belongs to the two incarnations of the newest epoch.
-    receive_states: BTreeMap<NodeName, Arc<Mutex<ReceiveState>>>,
+    receive_states: LiteMap<NodeName, Arc<Mutex<ReceiveState>>>,
 }
 
 /// What this node has received from a peer, across all epochs of two incarnations.

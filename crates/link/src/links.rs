@@ -1,6 +1,5 @@
 //! All links of this node: one dialer task for each member, and one acceptor for all.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -8,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use litemap::LiteMap;
 use parking_lot::RwLock;
 
 use super::calls::{CallError, CallHandler, CallKind, Calls};
@@ -200,7 +200,7 @@ impl LinksHandle {
 
 /// Runs one dialer for each member, and ends links whose incarnations are outdated.
 async fn follow_members(shared: Arc<Shared>, shutdown: Shutdown) {
-    let mut dialers = BTreeMap::<NodeName, TaskHandle>::new();
+    let mut dialers = LiteMap::<NodeName, TaskHandle>::new();
     let mut view = shared.directory.watch();
     let mut expiry = shared.clock.ticks(EXPIRE_EVERY);
     loop {
@@ -233,7 +233,7 @@ async fn follow_members(shared: Arc<Shared>, shutdown: Shutdown) {
             break;
         }
     }
-    for dialer in dialers.into_values() {
+    for (_, dialer) in dialers {
         dialer.abort();
         dialer.ended().await;
     }
@@ -243,7 +243,7 @@ async fn follow_members(shared: Arc<Shared>, shutdown: Shutdown) {
 fn retain_members(
     shared: &Arc<Shared>,
     members: &SharedMembers,
-    dialers: &mut BTreeMap<NodeName, TaskHandle>,
+    dialers: &mut LiteMap<NodeName, TaskHandle>,
 ) -> Vec<TaskHandle> {
     let gone: Vec<_> = dialers.keys().filter(|peer| !is_peer(members, peer)).cloned().collect();
     let gone = gone.iter().filter_map(|peer| dialers.remove(peer)).collect();

@@ -2,11 +2,11 @@
 //!
 //! Only members have an entry. Unauthenticated callers cannot add one.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use litemap::LiteMap;
 use parking_lot::Mutex;
 
 use super::error::LinkError;
@@ -30,7 +30,7 @@ const LOG_EVERY: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(super) struct LinkMonitor {
-    peers: Mutex<BTreeMap<NodeName, PeerLinks>>,
+    peers: Mutex<LiteMap<NodeName, PeerLinks>>,
     unauthenticated: Mutex<UnauthenticatedCallers>,
 }
 

@@ -4,11 +4,11 @@
 //! the window. It takes items from the source and numbers them under one lock, so that an outdated
 //! writer cannot interfere.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use litemap::LiteMap;
 use metrics::Counter;
 use parking_lot::Mutex;
 
@@ -22,7 +22,7 @@ use crate::types::{Incarnation, LinkEpoch, NodeName, Time};
 
 #[derive(Debug, Default)]
 pub(super) struct Windows {
-    peers: Mutex<BTreeMap<NodeName, Arc<PeerWindow>>>,
+    peers: Mutex<LiteMap<NodeName, Arc<PeerWindow>>>,
 }
 
 /// Lock order: first this window, then the locks of its source.

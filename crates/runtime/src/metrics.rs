@@ -4,10 +4,12 @@
 //! reason, kind, limit, task, direction, state and version. A client can't create label values.
 
 mod exporter;
+mod process;
 #[cfg(test)]
 mod tests;
 
 pub use exporter::Exporter;
+pub use process::ProcessUsage;
 
 pub mod names {
     pub const BUILD_INFO: &str = "waxwing_build_info";

@@ -14,6 +14,7 @@ mod follow;
 mod gauges;
 mod handlers;
 mod inputs;
+mod json;
 mod limits;
 mod overview;
 mod peers;
@@ -288,11 +289,10 @@ impl StatusHandle {
 }
 
 fn process() -> ProcessInputs {
-    let process = metrics_process::collector::collect();
+    let process = crate::metrics::ProcessUsage::read();
     ProcessInputs {
-        cpu: Duration::try_from_secs_f64(process.cpu_seconds_total.unwrap_or(0.0))
-            .unwrap_or_default(),
-        rss_bytes: process.resident_memory_bytes.unwrap_or(0),
+        cpu: Duration::try_from_secs_f64(process.cpu_seconds.unwrap_or(0.0)).unwrap_or_default(),
+        rss_bytes: process.resident_bytes.unwrap_or(0),
         open_fds: process.open_fds,
         max_fds: process.max_fds.filter(|max| *max > 0),
         refuses_clients: Descriptors::of_process().is_refusing(),

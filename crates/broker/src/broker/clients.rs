@@ -12,6 +12,8 @@ mod search_term;
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use waxwing_base::sort::sort_by_key;
+
 use super::incidents::{ClientName, EndedConnection, RefusedRequest, short};
 use super::reports::Row;
 use super::state::ClientInfo;
@@ -179,7 +181,7 @@ impl Shared {
             let names = [auth.subject(), auth.key_id()].map(Option::unwrap_or_default);
             view.includes(auth.namespace()) && term.fits_any(names, Some(*id), &info.address)
         });
-        clients.sort_by_key(|(_, info)| Reverse(info.since_ms));
+        sort_by_key(&mut clients, |(_, info)| Reverse(info.since_ms));
         clients
     }
 

@@ -4,6 +4,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use waxwing_base::sort::sort;
 
 use super::sessions::SessionView;
 use super::state::{AttachmentState, ClientInfo};
@@ -149,8 +150,8 @@ impl Row {
         let mut patterns: Vec<_> =
             held.patterns.iter().take(most).map(|pattern| text(&pattern.glob)).collect();
         drop(held);
-        topics.sort_unstable();
-        patterns.sort_unstable();
+        sort(&mut topics);
+        sort(&mut patterns);
         (topics, patterns)
     }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use waxwing_base::sort::sort_by;
 
 use super::backend::{Backend, BackendDeps};
 use super::report::HandlerReport;
@@ -68,7 +69,9 @@ impl Backends {
         let table = self.table.lock();
         let mut rows: Vec<_> =
             table.by_address.values().map(|entry| entry.backend.report()).collect();
-        rows.sort_by(|a, b| (a.namespace.as_str(), &a.url).cmp(&(b.namespace.as_str(), &b.url)));
+        sort_by(&mut rows, |a, b| {
+            (a.namespace.as_str(), &a.url).cmp(&(b.namespace.as_str(), &b.url))
+        });
         rows
     }
 }

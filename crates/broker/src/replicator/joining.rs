@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use litemap::LiteMap;
 use parking_lot::Mutex;
 
 use super::peer::Log;
@@ -14,7 +15,7 @@ use crate::types::NodeName;
 
 /// `None` before the node begins to join, and after it has joined.
 #[derive(Debug, Default)]
-pub(super) struct Joining(Mutex<Option<BTreeMap<NodeName, PeerProgress>>>);
+pub(super) struct Joining(Mutex<Option<LiteMap<NodeName, PeerProgress>>>);
 
 /// A peer's position in each log, when it first reported its version vector.
 #[derive(Debug, Default)]

@@ -1,8 +1,9 @@
 //! Members as replicas: which are up, which are down, and which cannot return.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+
+use litemap::LiteMap;
 
 use super::Replicator;
 use crate::membership::{Member, MemberState, Members};
@@ -11,7 +12,7 @@ use crate::types::{NodeName, Replica, Time};
 
 /// The status of every replica that the shards know.
 #[derive(Debug, Default)]
-pub(super) struct ReplicaStatuses(BTreeMap<Replica, ReplicaStatus>);
+pub(super) struct ReplicaStatuses(LiteMap<Replica, ReplicaStatus>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ReplicaStatus {

@@ -2,8 +2,9 @@
 //! until the last one arrives. Each peer may send one full state at a time, and all peers share a
 //! limit.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
+
+use litemap::LiteMap;
 
 use super::peer::Log;
 use crate::presence::{Delta, Kind};
@@ -16,7 +17,7 @@ const EACH: usize = 96;
 
 #[derive(Debug, Default)]
 pub(super) struct PartialTransfers {
-    of_peers: BTreeMap<NodeName, PartialTransfer>,
+    of_peers: LiteMap<NodeName, PartialTransfer>,
     bytes: usize,
 }
 

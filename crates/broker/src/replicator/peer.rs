@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::task::AtomicWaker;
+use litemap::LiteMap;
 use parking_lot::Mutex;
 
 use super::codec::{self, Frame};
@@ -423,7 +424,7 @@ fn next_own(shards: &Shards, me: &Replica, shard: usize, cursor: u64, now: Time)
 
 fn put_versions(shards: &Shards, now: Time, put: &mut FrameBuffer<'_>) {
     let mut versions: Vec<(usize, VersionEntry)> = Vec::new();
-    let mut down: BTreeMap<Replica, Duration> = BTreeMap::new();
+    let mut down: LiteMap<Replica, Duration> = LiteMap::new();
     for shard in 0..SHARDS {
         let (of_shard, of_down) = {
             let guard = shards.lock(shard);

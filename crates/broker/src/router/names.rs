@@ -4,11 +4,12 @@
 //! The cost depends only on the size of the requested namespace. The search yields to other tasks,
 //! and holds no lock for long.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use litemap::LiteMap;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -34,7 +35,7 @@ const GLOBS_AT_ONCE: usize = 1_000;
 
 /// Limits the concurrent requests of each peer separately, so that no peer blocks the others.
 #[derive(Debug, Default)]
-pub(super) struct NameQueries(Mutex<BTreeMap<NodeName, Arc<Semaphore>>>);
+pub(super) struct NameQueries(Mutex<LiteMap<NodeName, Arc<Semaphore>>>);
 
 impl NameQueries {
     fn begin(&self, peer: &NodeName) -> Option<OwnedSemaphorePermit> {

@@ -4,6 +4,8 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use waxwing_base::sort::sort_by_key;
+
 use super::RouterHandle;
 use super::peer::{ActiveLink, PeerState};
 use crate::membership::Member;
@@ -82,7 +84,7 @@ impl FullestMailboxes {
     }
 
     fn shorten(&mut self) {
-        self.0.sort_unstable_by_key(|slow| Reverse(slow.mailbox.bytes));
+        sort_by_key(&mut self.0, |slow| Reverse(slow.mailbox.bytes));
         self.0.truncate(SLOW_MAX);
     }
 

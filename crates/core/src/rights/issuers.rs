@@ -23,7 +23,7 @@ use super::template::{expand_rights, is_template};
 use super::token::{ReadFile, SECRET_LEN_MIN, TOKEN_LEN_MAX};
 use super::{Quotas, signing};
 use crate::pubsub::pattern::matches;
-use verifying_key::VerifyingKey;
+use verifying_key::{Header, VerifyingKey};
 
 /// Number of seconds by which the clock of an application server may be fast. Expiry times are not
 /// extended.
@@ -210,8 +210,8 @@ impl Issuers {
         if credential.len() > TOKEN_LEN_MAX {
             return Err(bad("its length", "is above 8192 bytes"));
         }
-        let header = jsonwebtoken::decode_header(credential)
-            .map_err(|_| bad("its header", "is not that of a JSON Web Token"))?;
+        let header = Header::of(credential)
+            .ok_or_else(|| bad("its header", "is not that of a JSON Web Token"))?;
         let unverified: UnverifiedClaims =
             jsonwebtoken::dangerous::insecure_decode_claims(credential)
                 .map_err(|_| bad("iss", "is missing or is not a text"))?;
@@ -291,7 +291,7 @@ impl Issuers {
         token: &[u8],
         claims: &Map<String, Value>,
     ) -> Option<Namespace> {
-        let header = jsonwebtoken::decode_header(token).ok()?;
+        let header = Header::of(token)?;
         let name = claims.get("iss")?.as_str()?;
         let issuer = self.find(name, header.kid.as_deref().unwrap_or_default())?;
         issuer.namespace(claims.get("namespace").and_then(Value::as_str)).ok()
@@ -352,9 +352,9 @@ impl Issuer {
     /// What other users see of this one, from the claims that the entry names.
     fn info(&self, claims: &Map<String, Value>) -> Option<Value> {
         let shown = self.info.iter().filter_map(|name| claims.get_key_value(&**name));
-        let shown: Map<String, Value> =
-            shown.map(|(name, value)| (name.clone(), value.clone())).collect();
-        (!shown.is_empty()).then_some(Value::Object(shown))
+        let mut info = Map::new();
+        info.extend(shown.map(|(name, value)| (name.clone(), value.clone())));
+        (!info.is_empty()).then_some(Value::Object(info))
     }
 }
 

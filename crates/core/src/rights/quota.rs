@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, de};
 use siphasher::sip::SipHasher24;
+use waxwing_base::sort::sort_by;
 use waxwing_base::types::Namespace;
 
 use super::bucket::Rate;
@@ -220,7 +221,7 @@ impl Quotas {
         }
         let mut templates: Vec<_> =
             cluster.iter().filter(|(name, _)| is_template(name)).cloned().collect();
-        templates.sort_by(|(a, _), (b, _)| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));
+        sort_by(&mut templates, |(a, _), (b, _)| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));
         all.templates.extend(templates);
         all
     }

@@ -10,6 +10,7 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use waxwing_base::sort::sort_by_key;
 use waxwing_base::types::topic::TOPIC_LEN_CEILING;
 
 use super::cover::intersects;
@@ -152,7 +153,7 @@ impl TopicRules {
         });
         let mut rules = parsed.collect::<Result<Vec<_>, String>>()?;
         // A stable sort, so that the first of two equally long rules counts.
-        rules.sort_by_key(|rule| std::cmp::Reverse(rule.fixed_len));
+        sort_by_key(&mut rules, |rule| std::cmp::Reverse(rule.fixed_len));
         Ok(Self(rules.into()))
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use http::HeaderMap;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Status};
+use waxwing_base::sort::sort_by;
 
 use crate::broker::{
     AuthContext, Authenticator, BrokerError, DisconnectReason, SessionReport, bearer,
@@ -211,7 +212,7 @@ pub fn topic_info(mut report: TopicReport, me: &NodeName) -> v1::TopicInfo {
     let mut members: Vec<_> = subscribed
         .map(|(node, count)| v1::TopicMember { node: node.to_string(), subscriptions: *count })
         .collect();
-    members.sort_unstable_by(|a, b| a.node.cmp(&b.node));
+    sort_by(&mut members, |a, b| a.node.cmp(&b.node));
     v1::TopicInfo { members, patterns, ..topic_row(report) }
 }
 

@@ -32,12 +32,12 @@ use tokio::sync::{mpsc, watch};
 use tonic::body::Body;
 use tonic::server::NamedService;
 use tonic::service::interceptor::InterceptedService;
-use tonic::service::{Interceptor, LayerExt as _, Routes};
+use tonic::service::{Interceptor, LayerExt as _, Layered, Routes};
 use tonic::transport::Server;
 use tonic::{Code, Status};
 use tonic_health::pb::health_server::HealthServer;
 use tower::layer::util::{Identity, Stack};
-use tower::util::{MapRequestLayer, MapResponseLayer};
+use tower::util::{MapRequestLayer, MapResponse, MapResponseLayer};
 use tower_service::Service;
 
 use crate::broker::{Authenticator, Broker};
@@ -48,7 +48,6 @@ use crate::log;
 use crate::membership::MembershipHandle;
 use crate::metrics::names;
 use crate::net::Listener;
-use crate::proto::v1;
 use crate::router::RouterHandle;
 use crate::status::StatusHandle;
 use crate::supervise::descriptors::Descriptors;
@@ -81,7 +80,7 @@ const ERROR_RESETS_MAX: usize = 256;
 
 /// The limit for a call that needs no key, and for what the node reads from a client before it
 /// authenticates.
-const UNAUTHENTICATED_BYTES_MAX: usize = 16 << 10;
+pub const UNAUTHENTICATED_BYTES_MAX: usize = 16 << 10;
 
 /// How long clients can read their last messages when the node stops.
 const STOP_GRACE: Duration = Duration::from_secs(1);
@@ -113,12 +112,13 @@ impl fmt::Debug for GrpcDeps {
 /// Adds a service to the routes of the port.
 pub type AddService = fn(Routes, &Arc<GrpcDeps>) -> Routes;
 
-/// Adds the services `Admin` and `Control`. `waxwing-admin` implements them, because the release
-/// profile does not optimize that crate.
+/// Adds the services `Admin` and `Control`, and reflection. `waxwing-admin` has them, because the
+/// release profile does not optimize that crate.
 #[derive(Debug, Clone, Copy)]
 pub struct OperatorServices {
     pub add_admin: AddService,
     pub add_control: AddService,
+    pub add_reflection: fn(Routes) -> Routes,
 }
 
 #[derive(Debug)]
@@ -140,36 +140,21 @@ impl GrpcFront {
 
     fn run_on(self, listener: Listener, shutdown: Shutdown) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            let Self { deps, operator_services: OperatorServices { add_admin, add_control } } =
-                self;
+            let Self { deps, operator_services } = self;
+            let OperatorServices { add_admin, add_control, add_reflection } = operator_services;
             let (is_serving, serving_state) = watch::channel(false);
             let health = HealthServer::new(HealthService::new(serving_state, deps.limits.clone()));
-            let v1_reflection =
-                reflection().build_v1().expect("the generated descriptors are complete");
-            let v1alpha_reflection =
-                reflection().build_v1alpha().expect("the generated descriptors are complete");
-            let open_max = UNAUTHENTICATED_BYTES_MAX;
-            let open = MapResponseLayer::new(move |response| {
-                name_limit(response, || {
-                    format!(
-                        "the message is larger than {open_max} bytes, the limit of this service"
-                    )
-                })
-            });
-            let health = open.named_layer(health.max_decoding_message_size(open_max));
+            let health = without_key(health.max_decoding_message_size(UNAUTHENTICATED_BYTES_MAX));
             // On connections with reserved file descriptors, only these services answer.
             let reserved_routes = add_admin(Routes::new(health.clone()), &deps);
             let reserved_routes = reserved_routes.into_axum_router().fallback(accept::refuse);
             let routes = Routes::new(SessionService { deps: deps.clone() })
                 .add_service(PubSubService { deps: deps.clone() })
                 .add_service(PresenceService { deps: deps.clone() });
-            let routes = add_control(add_admin(routes, &deps), &deps)
+            let routes = add_control(add_admin(routes, &deps), &deps);
             // These services need no key: an orchestrator's probe has none, and the descriptors are
             // public.
-            .add_service(health)
-            .add_service(open.named_layer(v1_reflection.max_decoding_message_size(open_max)))
-            .add_service(open.named_layer(v1alpha_reflection.max_decoding_message_size(open_max)))
-            .prepare();
+            let routes = add_reflection(routes.add_service(health)).prepare();
 
             let cut = Shutdown::new();
             let _cut_at_the_end = cut.clone().drop_guard();
@@ -296,11 +281,19 @@ fn authenticate_requests(deps: &Arc<GrpcDeps>) -> impl Interceptor + Clone + use
     }
 }
 
-fn reflection() -> tonic_reflection::server::Builder<'static> {
-    tonic_reflection::server::Builder::configure()
-        .register_encoded_file_descriptor_set(v1::DESCRIPTORS)
-        .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
+/// For a service that needs no key, and has the limit `UNAUTHENTICATED_BYTES_MAX`. Names the limit
+/// in the error for a larger message.
+pub fn without_key<S: NamedService>(service: S) -> Layered<MapResponse<S, NameLimit>, S> {
+    let name: NameLimit = |response| {
+        let max = UNAUTHENTICATED_BYTES_MAX;
+        name_limit(response, || {
+            format!("the message is larger than {max} bytes, the limit of this service")
+        })
+    };
+    MapResponseLayer::new(name).named_layer(service)
 }
+
+type NameLimit = fn(http::Response<Body>) -> http::Response<Body>;
 
 /// Sets every limit, because tonic and h2 disable some of them by default.
 fn server(limits: &Limits) -> Server<Stack<DeadlineLayer, Identity>> {

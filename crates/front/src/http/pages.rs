@@ -68,7 +68,7 @@ pub(super) async fn status(
         return ApiError::from(error).into_response();
     }
     let report = backend.status();
-    match serde_json::to_vec_pretty(&report) {
+    match report.to_json() {
         Ok(mut json) => {
             json.push(b'\n');
             ([(header::CONTENT_TYPE, "application/json")], json).into_response()

@@ -19,6 +19,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use litemap::LiteMap;
 use parking_lot::Mutex;
 
 pub(super) use client::call;
@@ -87,7 +88,7 @@ pub enum CallError {
 pub(super) struct Calls {
     /// Indexed by `CallKind`.
     handlers: [OnceLock<Arc<dyn CallHandler>>; CallKind::ALL.len()],
-    connections: Mutex<BTreeMap<(NodeName, CallKind), PeerConnection>>,
+    connections: Mutex<LiteMap<(NodeName, CallKind), PeerConnection>>,
 }
 
 impl fmt::Debug for Calls {

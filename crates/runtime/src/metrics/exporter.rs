@@ -13,7 +13,7 @@ use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 use metrics_util::MetricKindMask;
 use parking_lot::Mutex;
 
-use super::{Kind, TABLE};
+use super::{Kind, ProcessUsage, TABLE};
 use crate::log;
 
 /// Upper bounds of the histogram buckets, in seconds. They start at a round trip on loopback.
@@ -131,13 +131,13 @@ fn add_head(page: &mut String, name: &str, kind: Kind, help: &str) {
 
 /// Adds the standard `process_*` metrics that this operating system provides.
 fn add_process(page: &mut String) {
-    let process = metrics_process::collector::collect();
+    let process = ProcessUsage::read();
     let count = |n: Option<u64>| n.map(|n| n as f64);
     let rows = [
         (
             "process_cpu_seconds_total",
             Kind::Counter,
-            process.cpu_seconds_total,
+            process.cpu_seconds,
             "User and system CPU time.",
         ),
         ("process_open_fds", Kind::Gauge, count(process.open_fds), "Open file descriptors."),
@@ -145,19 +145,19 @@ fn add_process(page: &mut String) {
         (
             "process_virtual_memory_bytes",
             Kind::Gauge,
-            count(process.virtual_memory_bytes),
+            count(process.virtual_bytes),
             "Virtual memory.",
         ),
         (
             "process_resident_memory_bytes",
             Kind::Gauge,
-            count(process.resident_memory_bytes),
+            count(process.resident_bytes),
             "Resident memory.",
         ),
         (
             "process_start_time_seconds",
             Kind::Gauge,
-            count(process.start_time_seconds),
+            count(process.start_seconds),
             "Start time, in seconds since 1970.",
         ),
         ("process_threads", Kind::Gauge, count(process.threads), "Threads."),

@@ -24,6 +24,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use waxwing_base::sort::sort_by_key;
 
 use super::{BrokerError, DisconnectReason, View};
 use crate::rights::Claimed;
@@ -204,7 +205,7 @@ impl Incidents {
     }
 
     /// The refusals and ended connections that match, the latest first, and at most `most` of each.
-    /// The conditions are `dyn`, so that the sorting is compiled only once.
+    /// The conditions are `dyn`, so that the search is compiled only once.
     pub(super) fn find(
         &self,
         most: usize,
@@ -213,11 +214,11 @@ impl Incidents {
     ) -> (Vec<RefusedRequest>, Vec<EndedConnection>) {
         let mut refused = self.genuine.lock().ring.latest(most, is_refused);
         refused.extend(self.unverified.lock().ring.latest(most, is_refused));
-        refused.sort_by_key(|refused| Reverse(refused.last));
+        sort_by_key(&mut refused, |refused| Reverse(refused.last));
         refused.truncate(most);
         let mut ended = self.broken.lock().latest(most, is_ended);
         ended.extend(self.closed.lock().latest(most, is_ended));
-        ended.sort_by_key(|ended| Reverse(ended.ended));
+        sort_by_key(&mut ended, |ended| Reverse(ended.ended));
         ended.truncate(most);
         (refused, ended)
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use foldhash::fast::RandomState;
 use futures_util::future::BoxFuture;
+use waxwing_base::sort::sort;
 
 use super::ChangeSet;
 use crate::broker::Broker;
@@ -109,7 +110,7 @@ impl Reporter {
         let mut reports = Vec::new();
         let mut sessions = changes.sessions();
         // A hash set has no fixed order. Sorted reports make logs of a repeated run equal.
-        sessions.sort_unstable();
+        sort(&mut sessions);
         for part in sessions.chunks(ITEMS_MAX) {
             let known: Vec<SessionState> = {
                 let table = self.broker.shared.table.lock();

@@ -6,6 +6,8 @@
 
 use std::time::Duration;
 
+use waxwing_base::sort::sort;
+
 use super::super::{Router, RouterHandle};
 use super::COPY_MAX;
 use super::codec::{Call, Reply, ago};
@@ -94,7 +96,7 @@ impl RouterHandle {
                 Ok(_) | Err(_) => deleted.missing.push(node),
             }
         }
-        deleted.missing.sort_unstable();
+        sort(&mut deleted.missing);
         deleted.missing.dedup();
         deleted
     }

@@ -21,6 +21,7 @@ mod work;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use foldhash::fast::RandomState;
+use litemap::LiteMap;
 use waxwing_base::types::{NodeName, Replica, SessionId, Time, Topic};
 
 use super::claim_state::{ClaimEvent, ClaimState, LocalDetails};
@@ -56,9 +57,9 @@ pub struct Tracker {
     /// Work that was too much for one call.
     work: VecDeque<Work>,
     /// Incomplete full states, by replica and sender.
-    stages: BTreeMap<(u32, NodeName), IncomingFullState>,
+    stages: LiteMap<(u32, NodeName), IncomingFullState>,
     /// Complete full states that are being applied.
-    applying: BTreeMap<u32, ApplyingFullState>,
+    applying: LiteMap<u32, ApplyingFullState>,
     /// Details of this node's claims, by slot.
     local: HashMap<u32, LocalDetails, RandomState>,
     /// Presences that the running call has touched, and their previous visible state.
@@ -90,8 +91,8 @@ impl Tracker {
             waiting: PendingWithdrawals::default(),
             timers: Timers::default(),
             work: VecDeque::new(),
-            stages: BTreeMap::new(),
-            applying: BTreeMap::new(),
+            stages: LiteMap::new(),
+            applying: LiteMap::new(),
             local: HashMap::default(),
             touched: Vec::new(),
             lags: BTreeMap::new(),

@@ -23,6 +23,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use waxwing_base::sort::sort;
 use waxwing_base::types::{Time, Topic};
 
 pub use self::cursor::Cursor;
@@ -335,7 +336,7 @@ impl Copies {
         });
         let old = self.starts.iter().filter(|(_, known)| known.is_old);
         let mut old: Vec<_> = old.map(|(start, known)| (known.ended, *start)).collect();
-        old.sort_unstable();
+        sort(&mut old);
         for (ended, start) in &old[..old.len().saturating_sub(OLD_MAX)] {
             forgotten = forgotten.max(*ended);
             self.starts.remove(start);

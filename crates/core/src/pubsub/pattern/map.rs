@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use foldhash::fast::RandomState;
 use waxwing_base::shrink::shrink_map;
+use waxwing_base::sort::sort_by_key;
 use waxwing_base::types::{Namespace, Pattern, Topic};
 
 use super::{Literals, matches_topic};
@@ -180,7 +181,7 @@ impl<V> NamespacePatterns<V> {
     /// Returns the first part whose group has room, or the part with the smallest group.
     fn choose_part(&self, glob: &[u8]) -> FixedPart {
         let Literals { start, mut middle, end } = Literals::of(glob);
-        middle.sort_by_key(|literal| Reverse(literal.len()));
+        sort_by_key(&mut middle, |literal| Reverse(literal.len()));
         let middle = middle.iter().flat_map(|literal| {
             let parts = literal.windows(literal.len().clamp(1, MIDDLE_LEN_MAX));
             parts.map(|bytes| (Place::Middle, bytes))

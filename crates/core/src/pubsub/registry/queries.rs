@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use waxwing_base::sort::sort;
 use waxwing_base::types::{Namespace, Pattern, Topic};
 
 use super::Registry;
@@ -111,7 +112,7 @@ impl Registry {
             .map(|(pattern, subscribers)| (pattern.clone(), subscribers.len() as u64))
             .collect();
         drop(patterns);
-        counts.sort_unstable();
+        sort(&mut counts);
         counts
     }
 

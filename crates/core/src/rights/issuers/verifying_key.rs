@@ -2,12 +2,31 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use jsonwebtoken::{Algorithm, Header};
+use jsonwebtoken::Algorithm;
 use ring::hmac;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use super::bad;
 use crate::rights::access::AuthError;
 use crate::rights::jwks::PublicKey;
+
+/// The members of a token's header that a node uses. A key in the header is never trusted.
+#[derive(Deserialize)]
+pub(super) struct Header {
+    alg: Algorithm,
+    pub(super) kid: Option<String>,
+    pub(super) crit: Option<IgnoredAny>,
+}
+
+impl Header {
+    pub(super) fn of(token: &[u8]) -> Option<Self> {
+        let header = token.rsplitn(3, |byte| *byte == b'.').nth(2)?;
+        let json = URL_SAFE_NO_PAD.decode(header).ok()?;
+        // serde would also read a list.
+        serde_json::from_slice(&json).ok().filter(|_| json.trim_ascii_start().starts_with(b"{"))
+    }
+}
 
 #[derive(Clone, Copy)]
 pub(super) enum VerifyingKey<'a> {

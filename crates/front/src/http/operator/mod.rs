@@ -25,7 +25,7 @@ use super::error::ApiError;
 use super::events;
 use super::publish::wait_for_result;
 use crate::broker::{AuthContext, DisconnectReason, View};
-use crate::json::Json;
+use crate::json::{Json, json_response};
 use crate::request::accepts_events;
 use crate::status::{Question, TopicName};
 
@@ -79,7 +79,7 @@ async fn cluster(
         });
         return Ok(events::response(Box::pin(events)));
     }
-    Ok(Json(backend.operator().overview(&view).await).into_response())
+    Ok(json_response(backend.operator().overview(&view).await.to_json()))
 }
 
 /// Like `cluster`, but never returns a stream.
@@ -89,7 +89,7 @@ async fn current_cluster(
     uri: Uri,
 ) -> Result<Response, ApiError> {
     let view = cluster_view(&auth, &uri)?;
-    Ok(Json(backend.operator().overview(&view).await).into_response())
+    Ok(json_response(backend.operator().overview(&view).await.to_json()))
 }
 
 fn cluster_view(auth: &AuthContext, uri: &Uri) -> Result<View, ApiError> {
@@ -106,7 +106,7 @@ async fn why(
     let WhyQuery { about, topic, namespace } = query(&uri, "?about=&topic=&namespace=")?;
     let view = view(&auth, &namespace)?;
     let answer = backend.operator().why(&Question { about, topic }, &view).await?;
-    Ok(Json(answer).into_response())
+    Ok(json_response(answer.to_json()))
 }
 
 /// Handles `POST /status/test` with `{"topic"}`. Returns who has received the message. The topic is
@@ -120,7 +120,7 @@ async fn send_test(
     let example = r#"{"topic":"room:1"}"#;
     let TestRequest { topic } = read_json(&backend, &headers, body, example).await?;
     let result = wait_for_result(backend.operator().send_test(&auth, &topic)).await?;
-    Ok(Json(result).into_response())
+    Ok(json_response(result.to_json()))
 }
 
 /// Handles `POST /status/follow` with `{"namespace", "topic"}`. `GET /status/why` then lists the

@@ -1,7 +1,9 @@
 //! Members that failed as keepers, and are avoided for some time.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
+
+use litemap::LiteMap;
 
 use super::PART_MAX;
 use crate::link::CallError;
@@ -15,9 +17,9 @@ pub(super) struct KeeperFailures {
     /// Their versions have no logs.
     unsupported: BTreeSet<Replica>,
     /// Members that fail, since when.
-    failing: BTreeMap<Replica, Time>,
+    failing: LiteMap<Replica, Time>,
     /// Members that have failed for too long, each with the end of its time.
-    avoided: BTreeMap<Replica, Time>,
+    avoided: LiteMap<Replica, Time>,
 }
 
 impl KeeperFailures {
