@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use cluster_tests::ports::{Ports, reserve_tcp};
 use cluster_tests::process::{Process, isolate_environment, tail};
+use serde_json::Value;
 use waxwing::supervise::Clock;
 
 use crate::protocol::{Dialect, Target, command, handshake};
@@ -173,14 +174,25 @@ impl Candidate {
         }
         servers.wait_until_open()?;
         for (ports, _) in &nodes {
-            let mut wait = Command::new(&self.program);
-            isolate_environment(&mut wait);
-            wait.args(["--node", &ports.grpc.to_string(), "--timeout", "20s", "wait"]);
-            wait.args(["--members", &count.to_string(), "--converged"]);
-            let out = wait.stdin(Stdio::null()).output()?;
-            ensure!(out.status.success(), "{}", String::from_utf8_lossy(&out.stderr).trim());
+            self.command(ports.grpc, &["wait", "--members", &count.to_string(), "--converged"])?;
+            // The Raft group begins a second after the nodes, which is a part of their start.
+            until("Raft group", || {
+                let status = self.command(ports.grpc, &["control", "status", "--output", "json"]);
+                let status = status.and_then(|json| Ok(serde_json::from_slice::<Value>(&json)?));
+                status.is_ok_and(|status| status["quorum"] == true)
+            })?;
         }
         Ok(())
+    }
+
+    /// Runs a command of Waxwing at a node, and returns its output.
+    fn command(&self, node: SocketAddr, args: &[&str]) -> anyhow::Result<Vec<u8>> {
+        let mut command = Command::new(&self.program);
+        isolate_environment(&mut command);
+        command.args(["--node", &node.to_string(), "--timeout", "20s"]).args(args);
+        let out = command.stdin(Stdio::null()).output()?;
+        ensure!(out.status.success(), "{}", String::from_utf8_lossy(&out.stderr).trim());
+        Ok(out.stdout)
     }
 
     /// Starts Redis or Valkey, which have the same options.
