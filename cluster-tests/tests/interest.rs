@@ -146,3 +146,24 @@ async fn subscription_churn_causes_no_interest_snapshots() {
     let response = publisher.publish_numbered("churn:3:7", Confirm::Cluster).await.unwrap();
     assert_eq!((response.members, response.subscriptions), (0, 0));
 }
+
+/// An idle node checks for changed counts only once a second. A new subscription must wake it.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn other_nodes_count_further_subscribers_promptly() {
+    let cluster = Cluster::start(2, Options::default()).await;
+    let mut publisher = cluster.client(1, "publisher").await;
+    let (mut subscribers, mut times) = (Vec::new(), Vec::new());
+    // A busy machine delays some tries.
+    while times.iter().filter(|time| **time < Duration::from_millis(400)).count() < 5 {
+        assert!(times.len() < 20, "{times:?}");
+        let mut subscriber = cluster.client(0, "subscriber").await;
+        subscriber.subscribe(&["room:1"], &[]).await.unwrap();
+        subscribers.push(subscriber);
+        let is_counted = async || {
+            let response = publisher.publish_numbered("room:1", Confirm::Node).await;
+            let count = response.map_err(|error| error.to_string())?.subscriptions as usize;
+            (count == subscribers.len()).then_some(()).ok_or_else(|| format!("{count} subscribers"))
+        };
+        times.push(cluster.eventually("b counts the subscriber", TIMEOUT, is_counted).await.1);
+    }
+}

@@ -1,8 +1,11 @@
 //! Tests of the `PubSub` and health services.
 
+use std::time::Duration;
+
 use tonic::{Code, Request};
 use tonic_health::pb::health_client::HealthClient;
 use tonic_health::pb::{HealthCheckRequest, health_check_response::ServingStatus};
+use waxwing::broker::GoAway;
 use waxwing::proto::v1;
 use waxwing::proto::v1::event::Kind as EventKind;
 use waxwing::proto::v1::pub_sub_client::PubSubClient;
@@ -70,6 +73,24 @@ async fn health_of_unknown_service_can_be_watched() {
     let mut watched = health.watch(request()).await.unwrap().into_inner();
     let first = watched.message().await.unwrap().unwrap();
     assert_eq!(first.status(), ServingStatus::ServiceUnknown);
+}
+
+#[tokio::test]
+async fn health_reports_a_drain_to_watchers_and_checks() {
+    let node = TestNode::start().await;
+    let mut health = HealthClient::new(node.channel().await);
+    let request = HealthCheckRequest::default;
+    let checked = health.check(request()).await.unwrap().into_inner();
+    assert_eq!(checked.status(), ServingStatus::Serving);
+    let mut watched = health.watch(request()).await.unwrap().into_inner();
+    assert_eq!(watched.message().await.unwrap().unwrap().status(), ServingStatus::Serving);
+
+    let grace = Duration::from_secs(30);
+    let away = GoAway { reason: "a test".to_owned(), grace, endpoints: Vec::new() };
+    node.node.handle().broker().drain(away);
+    assert_eq!(watched.message().await.unwrap().unwrap().status(), ServingStatus::NotServing);
+    let checked = health.check(request()).await.unwrap().into_inner();
+    assert_eq!(checked.status(), ServingStatus::NotServing);
 }
 
 #[tokio::test]

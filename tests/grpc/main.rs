@@ -5,6 +5,7 @@
 mod admin;
 mod bad_input;
 mod calls;
+mod deadlines;
 mod history;
 mod keep_alive;
 mod limits;

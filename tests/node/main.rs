@@ -13,6 +13,7 @@ mod drain;
 mod floods;
 mod handlers;
 mod history;
+mod idle;
 mod incidents;
 mod leases;
 mod leaves;

@@ -55,6 +55,13 @@ impl Clock {
         ticks
     }
 
+    /// The next time at which `ticks(period)` ticks.
+    pub fn next_multiple(&self, period: Duration) -> Time {
+        let since = self.now().since(self.first);
+        let past = Duration::from_nanos((since.as_nanos() % period.as_nanos()) as u64);
+        self.first + (since - past + period)
+    }
+
     /// Wall-clock time of this host, in milliseconds since 1970. Use it for display and for ids,
     /// never for timeouts.
     #[expect(clippy::disallowed_methods, reason = "only this module reads clocks")]

@@ -94,9 +94,14 @@ async fn drive(shared: &Shared, gossip: &Gossip) -> RunEnd {
     let mut tick = shared.clock.ticks(period);
     let mut last_liveness = None;
     loop {
-        tokio::select! {
-            _ = tick.tick() => {}
-            () = shared.wake.notified() => {}
+        let is_woken = tokio::select! {
+            _ = tick.tick() => false,
+            () = shared.wake.notified() => true,
+        };
+        let now = shared.clock.now();
+        let is_liveness_due = last_liveness.is_none_or(|at| now.since(at) >= LIVENESS_EVERY);
+        if !is_woken && !is_liveness_due && shared.tick_alone(now) {
+            continue;
         }
         let (entries, saved) = gossip.exchange(&shared.own_record()).await;
         match shared.merge(&entries, saved) {
@@ -104,8 +109,7 @@ async fn drive(shared: &Shared, gossip: &Gossip) -> RunEnd {
             TickOutcome::Left => return RunEnd::Left,
             TickOutcome::Reincarnate(above) => return RunEnd::Reincarnate(above),
         }
-        let now = shared.clock.now();
-        if last_liveness.is_none_or(|at| now.since(at) >= LIVENESS_EVERY) {
+        if is_liveness_due {
             last_liveness = Some(now);
             send_to_all(shared, &Control::Liveness).await;
             shared.probe_seeds().await;

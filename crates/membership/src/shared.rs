@@ -235,6 +235,13 @@ impl Shared {
         }
     }
 
+    /// Performs the tick of a node without seeds and peers, which has nothing to merge. Returns
+    /// `false` for any other node.
+    pub(super) fn tick_alone(&self, now: Time) -> bool {
+        let mut core = self.core.lock();
+        core.seeds.is_empty() && core.view.tick_alone(now)
+    }
+
     /// Describes the seeds that do not answer while no other member is known.
     fn unanswered(&self, core: &mut Core, alone: bool, now: Time) -> Option<String> {
         if !alone || core.left || core.me.record.state == MemberState::Leaving {

@@ -85,6 +85,23 @@ async fn lease_has_one_holder_until_release_or_expiry() {
     assert_eq!(leases.rejected(other_holder).await, third.token);
 }
 
+/// An idle node checks its Raft group only once a second. With that rate, each lease but the first
+/// would end almost a second late.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_lease_of_a_node_expires_promptly() {
+    let node = single_node().await;
+    let mut leases = Leases::at(&node.handle()).await;
+    let mut times = Vec::new();
+    // A busy machine delays some tries.
+    while times.iter().filter(|time| **time < TTL + Duration::from_millis(500)).count() < 2 {
+        assert!(times.len() < 8, "{times:?}");
+        leases.granted(acquire_request("job")).await;
+        let (clock, granted) = now();
+        leases.eventually("job", |info| info.is_none()).await;
+        times.push(clock.now().since(granted));
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn invalid_lease_requests_are_rejected() {
     let node = single_node().await;

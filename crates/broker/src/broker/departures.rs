@@ -140,6 +140,7 @@ impl Broker {
         for (id, state) in &*attachments {
             departures.add(*id, Pace::of(state.info().front()), now, &mut random);
         }
+        table.note_deadlines();
         drop(table);
         shared.is_draining.store(true, Ordering::Release);
         shared.drain_signals.begun.cancel();

@@ -84,6 +84,10 @@ impl HttpWriters {
         Some(writer)
     }
 
+    pub(super) fn has_deadlines(&self) -> bool {
+        !self.due.is_empty()
+    }
+
     /// Drops the writers that are due. Returns those whose key has expired.
     pub(super) fn take_expired(&mut self, now: Time) -> Vec<SessionId> {
         let mut expired = Vec::new();

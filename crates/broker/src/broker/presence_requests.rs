@@ -86,6 +86,7 @@ impl Broker {
             table
                 .http_writers
                 .forget_idle(|session, shard| shared.replicator.is_tracking(session, shard));
+            table.note_deadlines();
         }
         Ok(reference)
     }

@@ -10,14 +10,11 @@ use super::state::{AttachmentState, KeepAlive};
 use super::{DisconnectReason, Shared, apply_effects};
 use crate::config::Limits;
 use crate::pubsub::mailbox::Closed;
-use crate::supervise::{Clock, Shutdown};
+use crate::supervise::{Clock, LazyTicks, Shutdown, Tick};
 use crate::types::Time;
 use std::sync::atomic::Ordering;
 
 const TICK: Duration = Duration::from_millis(100);
-
-/// Work that visits every attachment runs once in this many ticks.
-const TICKS_PER_ROUND: u32 = 10;
 
 /// The time after which a quiet stream receives a keep-alive. Many proxies close a stream after 50
 /// or 60 s without data.
@@ -27,24 +24,28 @@ pub fn keep_alive_interval(limits: &Limits) -> Duration {
 
 /// Runs until the shutdown.
 pub(super) async fn run(shared: Weak<Shared>, clock: Clock, shutdown: Shutdown) {
-    let mut ticks = clock.ticks(TICK);
-    for n in 0_u32.. {
-        tokio::select! {
+    let mut ticks = LazyTicks::new(clock, TICK);
+    let new_deadline = shared.upgrade().map(|shared| shared.table.lock().new_deadline.clone());
+    let (new_deadline, mut has_deadlines) = (new_deadline.unwrap_or_default(), false);
+    let mut rounds = 0_u32..;
+    loop {
+        let tick = tokio::select! {
             () = shutdown.cancelled() => return,
-            _ = ticks.tick() => {}
-        }
+            tick = ticks.tick(has_deadlines, &new_deadline) => tick,
+        };
         let Some(shared) = shared.upgrade() else {
             // The broker is gone. If this function returned, the supervisor would start it again.
             shutdown.cancelled().await;
             return;
         };
-        shared.tick((n % TICKS_PER_ROUND == 0).then_some(n / TICKS_PER_ROUND));
+        has_deadlines = shared.tick(if tick == Tick::Round { rounds.next() } else { None });
     }
 }
 
 impl Shared {
-    /// `round` is the number of the round that begins with this tick.
-    fn tick(&self, round: Option<u32>) {
+    /// `round` is the number of the round that begins with this tick. Only a round visits every
+    /// attachment. Returns whether the table has later deadlines.
+    fn tick(&self, round: Option<u32>) -> bool {
         let limits = self.limits.get();
         let now = self.clock.now();
         let mut table = self.table.lock();
@@ -62,6 +63,7 @@ impl Shared {
             Vec::new()
         };
         let away = table.departures.away.clone();
+        let has_deadlines = table.has_deadlines();
         drop(table);
 
         apply_effects(effects);
@@ -90,6 +92,7 @@ impl Shared {
             }
             self.topics.store(self.router.report().topics, Ordering::Relaxed);
         }
+        has_deadlines
     }
 
     /// Sends a keep-alive to a client that has received nothing since the last call.
@@ -109,6 +112,21 @@ impl Shared {
 }
 
 impl super::Table {
+    fn has_deadlines(&self) -> bool {
+        self.sessions.has_deadlines()
+            || self.http_writers.has_deadlines()
+            || self.departures.away.is_some()
+            || !self.expiries.is_empty()
+    }
+
+    /// Call this after a change that can add a deadline. Otherwise the reaper finds the deadline
+    /// only in its next round.
+    pub(super) fn note_deadlines(&self) {
+        if self.has_deadlines() {
+            self.new_deadline.notify_one();
+        }
+    }
+
     /// Returns the attachments whose key has expired.
     fn take_expired(&mut self, now: Time) -> Vec<Arc<AttachmentState>> {
         let mut expired = Vec::new();

@@ -45,6 +45,7 @@ impl Attachment {
             return Err(BrokerError::Auth(AuthError::Expired));
         }
         table.expiries.extend(ends.map(|ends| (ends, id)));
+        table.note_deadlines();
         table.attachments_by_key.remove(&old.auth, id);
         table.attachments_by_key.insert(&new.auth, id);
         // A newer attachment may have replaced the session's client.

@@ -71,6 +71,11 @@ impl Sessions {
         self.lingers.len()
     }
 
+    /// Whether a later `Input::Tick` has something to end.
+    pub(crate) fn has_deadlines(&self) -> bool {
+        self.lingering() > 0 || !self.overlaps.is_empty()
+    }
+
     /// Sessions without a current attachment, and when they end.
     pub(crate) fn lingers(&self) -> impl Iterator<Item = (SessionId, Time)> {
         self.lingers.iter().map(|(until, session)| (session, until))

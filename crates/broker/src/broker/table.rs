@@ -4,6 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Weak};
 
+use litemap::LiteMap;
+use tokio::sync::Notify;
+
 use super::departures::Departures;
 use super::http_writers::HttpWriters;
 use super::lease_sessions::LeaseSessions;
@@ -33,13 +36,15 @@ pub(super) struct Table {
     pub(super) session_permits: HashMap<SessionId, SessionPermit>,
     pub(super) http_writers: HttpWriters,
     /// The number of attachments of each front.
-    pub(super) by_front: BTreeMap<&'static str, u64>,
+    pub(super) by_front: LiteMap<&'static str, u64>,
     /// The number of attachments of each namespace.
     pub(super) by_namespace: HashMap<Namespace, u64>,
     /// When the key of each attachment expires.
     pub(super) expiries: BTreeSet<(Time, AttachmentId)>,
     pub(super) departures: Departures,
     pub(super) lease_sessions: LeaseSessions,
+    /// Wakes the reaper. See `note_deadlines`.
+    pub(super) new_deadline: Arc<Notify>,
 }
 
 /// A change to an attachment, to apply when no lock is held.
@@ -106,14 +111,14 @@ impl Shared {
 
 impl Table {
     /// Changes the session table. All changes go through here, so that those of sessions with
-    /// leases are noted.
+    /// leases are noted. It also wakes the reaper if the table has any deadline.
     pub(super) fn handle(&mut self, input: Input, now: Time) -> Vec<Output> {
-        if self.lease_sessions.is_empty() {
-            return self.sessions.handle(input, now);
-        }
-        let session = self.sessions.session_of(&input);
+        let session = (!self.lease_sessions.is_empty()).then(|| self.sessions.session_of(&input));
         let outputs = self.sessions.handle(input, now);
-        self.lease_sessions.note(session, &outputs);
+        if let Some(session) = session {
+            self.lease_sessions.note(session, &outputs);
+        }
+        self.note_deadlines();
         outputs
     }
 

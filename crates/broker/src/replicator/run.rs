@@ -7,19 +7,18 @@ use std::time::Duration;
 use super::Replicator;
 use super::watch::Ticker;
 use crate::presence::SHARDS;
-use crate::supervise::Shutdown;
+use crate::supervise::{LazyTicks, Shutdown, Tick};
 
 /// Deadlines in the shards may be handled this late. Lingers and orphans need no more precision.
 const CHECK_EVERY: Duration = Duration::from_millis(100);
-const SWEEP_EVERY_CHECKS: u32 = 10;
 
 impl Replicator {
     pub(super) async fn run(self: Arc<Self>, shutdown: Shutdown) {
         let mut members = self.directory.watch();
         self.follow_members();
         let mut ticker = Ticker::new(self.config.diff_interval);
-        let mut checks = self.clock.ticks(CHECK_EVERY);
-        let mut check = 0_u32;
+        let mut checks = LazyTicks::new(self.clock, CHECK_EVERY);
+        let mut has_deadlines = false;
         loop {
             let now = self.now();
             let next = ticker.run(&self.shards, &self.watches, now);
@@ -41,33 +40,35 @@ impl Replicator {
                     }
                     self.follow_members();
                 }
-                _ = checks.tick() => {
-                    check = check.wrapping_add(1);
-                    if check.is_multiple_of(SWEEP_EVERY_CHECKS) {
+                check = checks.tick(has_deadlines, &self.shards.new_deadline) => {
+                    if check == Tick::Round {
                         self.expire_statuses();
                         self.expire_requests();
                         self.expire_partial_transfers();
                     }
                 }
             }
-            self.tick_shards().await;
+            has_deadlines = self.tick_shards().await;
         }
     }
 
     /// Handles what is due in the shards. Each lock covers a bounded amount of work, and other
-    /// tasks run in between.
-    async fn tick_shards(&self) {
+    /// tasks run in between. Returns whether a shard has later deadlines.
+    async fn tick_shards(&self) -> bool {
+        let mut has_deadlines = false;
         for shard in 0..SHARDS {
             loop {
                 let now = self.now();
                 let due = self.shards.lock(shard).tracker.next_deadline();
                 if due.is_none_or(|due| due > now) {
+                    has_deadlines |= due.is_some();
                     break;
                 }
                 self.change(shard, |tracker, diff, now| tracker.tick(now, diff));
                 tokio::task::yield_now().await;
             }
         }
+        has_deadlines
     }
 
     /// Drops requests without an answer. They can be repeated, and do not count as repairs in

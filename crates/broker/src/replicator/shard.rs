@@ -35,6 +35,8 @@ pub(super) struct Shards {
     namespaces: Mutex<HashMap<Namespace, isize>>,
     /// Notified when a watched topic has changes or a new watcher.
     pub(super) changed: tokio::sync::Notify,
+    /// Notified when a shard without deadlines gets one.
+    pub(super) new_deadline: tokio::sync::Notify,
     /// Empty until `ReplicatorHandle::records` is called.
     pub(super) records: OnceLock<Arc<RecordChanges>>,
 }
@@ -107,6 +109,7 @@ impl Shards {
             },
             namespaces: Mutex::default(),
             changed: tokio::sync::Notify::new(),
+            new_deadline: tokio::sync::Notify::new(),
             records: OnceLock::new(),
         }
     }
@@ -134,7 +137,11 @@ impl Shards {
     ) -> (R, bool) {
         let mut diff = Diff::new();
         let mut guard = self.shards[shard].lock();
+        let had_deadline = guard.tracker.next_deadline().is_some();
         let result = act(&mut guard.tracker, &mut diff);
+        if !had_deadline && guard.tracker.next_deadline().is_some() {
+            self.new_deadline.notify_one();
+        }
         let own = guard.tracker.own_counter();
         let has_operations = self.own[shard].swap(own, Ordering::AcqRel) != own;
         if has_operations {

@@ -7,7 +7,7 @@ use super::Router;
 use super::codec::Control;
 use super::peer::PeerState;
 use crate::log;
-use crate::pubsub::interest::{Change, InterestMismatch, PeerInterest};
+use crate::pubsub::interest::{Change, InterestMismatch, LocalInterest, PeerInterest};
 
 /// Changes of a peer's interest that are applied under one lock.
 const CHANGES_AT_ONCE: usize = 256;
@@ -78,6 +78,13 @@ impl Router {
             if let Some(up) = &peer.state.lock().inward {
                 up.source.announce();
             }
+        }
+    }
+
+    /// Call this after a change of the interest, so that the next tick announces its counts.
+    pub(super) fn note_stale_counts(&self, interest: &LocalInterest) {
+        if interest.stale_counts() > 0 {
+            self.stale_counts.notify_one();
         }
     }
 

@@ -112,6 +112,8 @@ pub struct Router {
     mailbox_ids: AtomicU64,
     /// Notified when a confirmation, a link or a member changes.
     progress: Notify,
+    /// Notified when `interest` has counts to announce.
+    stale_counts: Notify,
     deliveries: Arc<PendingRequests<u64>>,
     session_lookups: Arc<PendingRequests<SessionKnown>>,
     syncs: Arc<PendingRequests<()>>,
@@ -164,6 +166,7 @@ impl Router {
             mailboxes: RwLock::default(),
             mailbox_ids: AtomicU64::new(1),
             progress: Notify::new(),
+            stale_counts: Notify::new(),
             deliveries: Arc::default(),
             session_lookups: Arc::default(),
             syncs: Arc::default(),

@@ -173,6 +173,7 @@ impl Router {
             };
         }
         let version = interest.version();
+        self.note_stale_counts(&interest);
         drop(interest);
         if version != before {
             self.announce();
@@ -280,6 +281,7 @@ impl RouterHandle {
             inactive.version = inactive.version.max(since);
             inactive.patterns.extend(is_new.then_some((pattern, since)));
         }
+        self.0.note_stale_counts(&interest);
         drop(interest);
         if announce {
             self.0.announce();

@@ -8,11 +8,10 @@ use super::peer::PeerState;
 use crate::log;
 use crate::membership::{MemberState, Members};
 use crate::pubsub::GapReason;
-use crate::supervise::Shutdown;
+use crate::supervise::{LazyTicks, Shutdown, Tick};
 use crate::types::{Incarnation, NodeName, Replica};
 
 const COUNTS_EVERY: Duration = Duration::from_millis(100);
-const STALLED_EVERY_TICKS: u32 = 10;
 /// A leaving node closes its links last. If its link was down for longer than this, the node could
 /// not send its last messages.
 const LEAVING_MAX: Duration = Duration::from_secs(3);
@@ -20,8 +19,7 @@ const LEAVING_MAX: Duration = Duration::from_secs(3);
 impl Router {
     pub(super) async fn watch(self: Arc<Self>, shutdown: Shutdown) {
         let mut members = self.membership.watch();
-        let mut ticks = self.clock.ticks(COUNTS_EVERY);
-        let mut tick = 0_u32;
+        let mut ticks = LazyTicks::new(self.clock, COUNTS_EVERY);
         // A statement of its own, so that the borrow ends before `members_changed` reads the
         // members again.
         let view = members.borrow_and_update().clone();
@@ -36,10 +34,9 @@ impl Router {
                     let view = members.borrow_and_update().clone();
                     self.members_changed(&view);
                 }
-                _ = ticks.tick() => {
+                tick = ticks.tick(false, &self.stale_counts) => {
                     self.announce_counts().await;
-                    tick = tick.wrapping_add(1);
-                    if tick.is_multiple_of(STALLED_EVERY_TICKS) {
+                    if tick == Tick::Round {
                         let limits = self.limits.get();
                         self.close_stalled(limits.mailbox_stall);
                         self.expire_send_queues(limits.link_window_age);

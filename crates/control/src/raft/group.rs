@@ -167,6 +167,11 @@ impl Group {
         let _ = self.shared.raft.shutdown().await;
     }
 
+    /// Stops or continues elections and heartbeats. A leader without other members needs neither.
+    pub fn set_ticking(&self, is_ticking: bool) {
+        self.shared.raft.runtime_config().tick(is_ticking);
+    }
+
     pub fn reader(&self) -> &StateReader {
         &self.shared.reader
     }

@@ -122,6 +122,19 @@ pub fn next(group_config: &GroupConfig, seen: &[ObservedMember], now: Time) -> O
     group_config.members.keys().find(gone).map(|id| Step::Remove(*id))
 }
 
+/// Whether the group consists of exactly these members, all are ready, and no step is due.
+pub fn has_all_members(group_config: &GroupConfig, seen: &[ObservedMember], now: Time) -> bool {
+    let is_ready_member = |seen: &ObservedMember| {
+        seen.health == MemberHealth::Ready
+            && seen.id.is_some_and(|id| group_config.members.contains_key(&id))
+    };
+    !group_config.changing
+        && group_config.behind.is_empty()
+        && group_config.members.len() == seen.len()
+        && seen.iter().all(is_ready_member)
+        && next(group_config, seen, now).is_none()
+}
+
 /// The current problem with the voters, as any member can see it. Problems that last only seconds
 /// are normal.
 pub fn problem(

@@ -13,14 +13,16 @@ use super::super::raft::Group;
 use super::super::raft::bootstrap::{
     BootstrapConfig, Decision, GroupInfo, LiveMember, OwnGroup, WaitReason, decide,
 };
+use super::super::raft::group_config::has_all_members;
 use super::super::raft::leader_tasks::{LeaderTasks, Members as _};
 use super::super::raft::types::{RaftId, RaftMember};
 use super::{GroupStatus, Shared, new_group};
 use crate::log;
-use crate::supervise::Shutdown;
+use crate::supervise::{LazyTicks, Shutdown};
 use crate::types::{NodeName, Time};
 
-/// Upper limit for the delay of lease expiries, voter changes and new groups.
+/// Upper limit for the delay of lease expiries, voter changes and new groups, unless the loop is
+/// idle.
 const INTERVAL: Duration = Duration::from_millis(100);
 /// How often a failed store is reopened. The disk may have room again.
 const REVIVE_INTERVAL: Duration = Duration::from_secs(5);
@@ -38,6 +40,9 @@ struct ReconcileLoop {
     /// Time of the last attempt to reopen the store.
     revived_at: Option<Time>,
     store_failed: bool,
+    /// The group has a quorum, all members and no leases. The loop then runs only after a change,
+    /// and once a second.
+    is_idle: bool,
 }
 
 pub(super) async fn run(shared: Arc<Shared>, shutdown: Shutdown) {
@@ -48,18 +53,19 @@ pub(super) async fn run(shared: Arc<Shared>, shutdown: Shutdown) {
         leader_tasks: None,
         revived_at: None,
         store_failed: false,
+        is_idle: false,
         shared,
     };
     let shared = reconcile.shared.clone();
     let (mut members, mut changed) = (shared.cluster_view.watch(), shared.changed.subscribe());
-    let mut tick = shared.clock.ticks(INTERVAL);
+    let mut ticks = LazyTicks::new(shared.clock, INTERVAL);
     loop {
         tokio::select! {
             () = reconcile.once() => {}
             () = shutdown.cancelled() => break,
         }
         let is_change = tokio::select! {
-            _ = tick.tick() => false,
+            _ = ticks.tick_if(!reconcile.is_idle) => false,
             _ = members.changed() => true,
             _ = changed.changed() => true,
             () = shared.wake.notified() => true,
@@ -80,6 +86,7 @@ pub(super) async fn run(shared: Arc<Shared>, shutdown: Shutdown) {
 impl ReconcileLoop {
     async fn once(&mut self) {
         let shared = self.shared.clone();
+        self.is_idle = false;
         shared.current.write().drop_outdated();
         shared.publish();
         let live = shared.cluster_view.live_members();
@@ -107,6 +114,13 @@ impl ReconcileLoop {
         };
         let decision = decide(config, &self.live, own.as_ref(), self.settled, now);
         self.set_status(&decision);
+        if let (Some(group), Some(own)) = (&group, &own) {
+            let is_stable =
+                has_quorum && decision == Decision::Stay && self.is_complete(group, now);
+            group.set_ticking(!(is_stable && own.leads && self.live.len() == 1));
+            // Only a tick ends a lease that has expired.
+            self.is_idle = is_stable && group.reader().read(State::lease_count) == 0;
+        }
         if let Err(error) = self.act(decision, group.as_ref()).await {
             log::error!(
                 error = format!("{error:#}"),
@@ -114,6 +128,13 @@ impl ReconcileLoop {
             );
         }
         self.run_leader_tasks().await;
+    }
+
+    /// Whether the group has begun, and has all members of the cluster.
+    fn is_complete(&self, group: &Group, now: Time) -> bool {
+        let seen = self.shared.cluster_view.observed_members();
+        group.reader().read(State::group).is_some()
+            && has_all_members(&group.group_config(), &seen, now)
     }
 
     /// Reopens a store that has failed. Returns whether the store is usable.

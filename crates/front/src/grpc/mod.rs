@@ -28,7 +28,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 use tonic::body::Body;
 use tonic::server::NamedService;
 use tonic::service::interceptor::InterceptedService;
@@ -58,7 +58,7 @@ pub use codec::duration;
 pub use context::RequestContext;
 pub use deadline::CALL_MAX;
 use deadline::DeadlineLayer;
-use health::HealthService;
+use health::HealthState;
 use presence::PresenceService;
 use pubsub::PubSubService;
 use session::SessionService;
@@ -142,8 +142,8 @@ impl GrpcFront {
         Box::pin(async move {
             let Self { deps, operator_services } = self;
             let OperatorServices { add_admin, add_control, add_reflection } = operator_services;
-            let (is_serving, serving_state) = watch::channel(false);
-            let health = HealthServer::new(HealthService::new(serving_state, deps.limits.clone()));
+            let health_state = HealthState::new(deps.clone());
+            let health = HealthServer::new(health_state.service());
             let health = without_key(health.max_decoding_message_size(UNAUTHENTICATED_BYTES_MAX));
             // On connections with reserved file descriptors, only these services answer.
             let reserved_routes = add_admin(Routes::new(health.clone()), &deps);
@@ -219,7 +219,7 @@ impl GrpcFront {
                     }
                 }
                 () = stop => {}
-                () = health::update(&deps, &is_serving) => {}
+                () = health_state.update() => {}
                 () = serve_reserved => {}
             }
         })
@@ -357,8 +357,7 @@ mod tests {
     #[tokio::test]
     async fn changed_frame_limit_applies_to_next_call() {
         let limits = LimitsHandle::new(Limits { frame: 4, ..Limits::default() });
-        let health = HealthService::new(watch::channel(true).1, limits.clone());
-        let health = HealthServer::new(health);
+        let health = HealthServer::new(health::HealthService::default());
         let service = move |frame_max| health.clone().max_decoding_message_size(frame_max);
         let mut limited = FrameLimited { limits: limits.clone(), service };
         let message = HealthCheckRequest { service: "unknown".to_owned() }.encode_to_vec();

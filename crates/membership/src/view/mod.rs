@@ -176,6 +176,15 @@ impl View {
         merged
     }
 
+    /// Replaces `tick` while no other node is known. Otherwise returns `false`.
+    pub(super) fn tick_alone(&mut self, now: Time) -> bool {
+        let is_alone = self.observations.is_empty();
+        if is_alone {
+            self.wake_up(now);
+        }
+        is_alone
+    }
+
     fn wake_up(&mut self, now: Time) {
         let passed = now.since(self.last_tick);
         if passed > self.timing.tick + LATE {

@@ -4,6 +4,7 @@
 mod blocking;
 mod commands;
 pub mod descriptors;
+mod lazy_ticks;
 mod log_limit;
 mod policy;
 mod supervisor;
@@ -11,6 +12,7 @@ mod yield_budget;
 
 pub use blocking::blocking;
 pub use commands::{DrainStep, NodeCommands, SharedCommands};
+pub use lazy_ticks::{LazyTicks, Tick};
 pub use log_limit::LogLimit;
 pub use policy::{OnExit, RedisClient, Task};
 pub use supervisor::{Supervisor, TaskHandle, TaskReport, TaskState};

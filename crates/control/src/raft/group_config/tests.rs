@@ -7,7 +7,7 @@ use proptest::prelude::{ProptestConfig, any, prop, prop_assert, prop_assert_eq, 
 
 use super::{
     DOWN_MAX, GroupConfig, MemberHealth, Missing, ObservedMember, REPLACE_AFTER, RaftMember, Step,
-    VotersProblem, next, problem,
+    VotersProblem, has_all_members, next, problem,
 };
 use crate::types::Time;
 
@@ -53,6 +53,28 @@ fn settle(group_config: &mut GroupConfig, seen: &[ObservedMember], now: Time) {
         apply(group_config, &step);
     }
     panic!("the steps never end: {group_config:?}");
+}
+
+#[test]
+fn only_ready_members_complete_a_group() {
+    use MemberHealth::{Down, Going, Joining, Ready};
+    let all: Vec<_> = "abc".chars().zip(1..).map(|(name, id)| seen(name, id, Ready)).collect();
+    let mut group_config = GroupConfig::default();
+    assert!(!has_all_members(&group_config, &all, LATE));
+    settle(&mut group_config, &all, LATE);
+    assert!(has_all_members(&group_config, &all, LATE));
+
+    for health in [Joining, Going, Down { since: LATE }] {
+        let changed = [all[0].clone(), all[1].clone(), seen('c', 3, health)];
+        assert!(!has_all_members(&group_config, &changed, LATE), "{health:?}");
+    }
+    assert!(!has_all_members(&group_config, &all[..2], LATE), "a member is missing");
+    let more = [&all[..], &[seen('d', 4, Ready)]].concat();
+    assert!(!has_all_members(&group_config, &more, LATE), "a member is new");
+    let changing = GroupConfig { changing: true, ..group_config.clone() };
+    assert!(!has_all_members(&changing, &all, LATE));
+    let behind = GroupConfig { behind: BTreeSet::from([3]), ..group_config };
+    assert!(!has_all_members(&behind, &all, LATE));
 }
 
 #[test]
