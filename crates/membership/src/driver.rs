@@ -8,6 +8,7 @@ use super::config::IncarnationStore;
 use super::envelope::Control;
 use super::gossip::{Gossip, GossipTiming};
 use super::shared::{Shared, TickOutcome};
+use crate::injected_bugs;
 use crate::log;
 use crate::supervise::Shutdown;
 use crate::supervise::backoff::Backoff;
@@ -170,6 +171,10 @@ pub(super) async fn store_incarnation(
     incarnation: Incarnation,
 ) -> std::io::Result<()> {
     let Some(store) = store.cloned() else { return Ok(()) };
+    // The timing of another thread would keep a simulation from repeating exactly.
+    if injected_bugs::is_simulated() {
+        return store.store(incarnation);
+    }
     match tokio::task::spawn_blocking(move || store.store(incarnation)).await {
         Ok(stored) => stored,
         Err(failed) => Err(std::io::Error::other(failed)),

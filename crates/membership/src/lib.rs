@@ -41,7 +41,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
-use waxwing_base::types;
+use waxwing_base::{injected_bugs, types};
 use waxwing_config::Secret;
 use waxwing_runtime::{log, metrics, net, problem_codes, supervise};
 
