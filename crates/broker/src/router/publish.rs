@@ -103,7 +103,7 @@ type InterestedPeers = (SmallVec<[InterestedPeer; 8]>, SmallVec<[Arc<Mailbox>; 8
 pub struct EnqueuedPublish {
     router: Arc<Router>,
     published: Published,
-    pending: Option<PendingConfirmation>,
+    pending: Option<Box<PendingConfirmation>>,
 }
 
 /// A request to members for the number of subscriptions that received the messages.
@@ -127,9 +127,18 @@ impl EnqueuedPublish {
     /// confirm limit. If the topic has history, also waits until a second node has the messages,
     /// for 1 s at most. Otherwise returns at once.
     pub async fn confirmed(self) -> Published {
-        let Self { router, mut published, pending } = self;
-        let Some(pending) = pending else { return published };
-        let PendingConfirmation { interested_peers, recipients, request, since, kept } = pending;
+        let Self { router, published, pending } = self;
+        match pending {
+            None => published,
+            // Boxed, because each publish copies its future several times.
+            Some(pending) => Box::pin(pending.wait(&router, published)).await,
+        }
+    }
+}
+
+impl PendingConfirmation {
+    async fn wait(self: Box<Self>, router: &Router, mut published: Published) -> Published {
+        let Self { interested_peers, recipients, request, since, kept } = *self;
         let answers = async {
             match request {
                 Some(request) => request.answers(&recipients, router.limits.get().confirm).await,
@@ -288,7 +297,8 @@ impl Router {
                     }
                     std::mem::take(&mut send_queues)
                 };
-                self.registry.publish_kept(&topic, count, now, kept, choose, make).await
+                // Boxed, because each publish copies its future several times.
+                Box::pin(self.registry.publish_kept(&topic, count, now, kept, choose, make)).await
             }
         };
         let before = self.published.fetch_add(count.into(), Ordering::Relaxed);
@@ -336,12 +346,15 @@ impl Router {
                 took: (local > 0).then(|| self.clock.now() - now),
             });
         }
-        let pending = (confirm == Confirm::Cluster).then(|| PendingConfirmation {
-            interested_peers,
-            recipients,
-            request,
-            since: now,
-            kept: is_kept.then(|| first + u64::from(count).saturating_sub(1)),
+        let pending = (confirm == Confirm::Cluster).then(|| {
+            let kept = is_kept.then(|| first + u64::from(count).saturating_sub(1));
+            Box::new(PendingConfirmation {
+                interested_peers,
+                recipients,
+                request,
+                since: now,
+                kept,
+            })
         });
         Ok(EnqueuedPublish { router: self.clone(), published, pending })
     }

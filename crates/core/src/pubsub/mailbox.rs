@@ -237,7 +237,7 @@ impl Mailbox {
             let mut state = self.state.lock();
             if !state.is_closed() && state.next().is_none() {
                 // Everything is written, so the writer's task can continue to sleep.
-                state.rest();
+                state.rest_between_messages();
                 state.writer.get_or_insert(waker);
                 return;
             }
@@ -337,9 +337,11 @@ impl Mailbox {
     }
 
     /// Closes the mailbox if messages have waited for `limit` and the writer took none. A mailbox
-    /// with a soft limit closes if it was above that limit for too long.
+    /// with a soft limit closes if it was above that limit for too long. Also frees the queue of
+    /// an empty mailbox.
     pub fn close_if_stalled(&self, now: Time, limit: Duration) {
         let mut state = self.state.lock();
+        state.rest();
         let bytes = state.bytes;
         if state.soft_limit.is_some() {
             if state.is_over_soft_limit(bytes, now) {

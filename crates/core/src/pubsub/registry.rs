@@ -224,6 +224,19 @@ impl Registry {
                 Some(entry) => entry.turn(),
             }
         };
+        // Boxed, so that the future of a publish to few subscribers is small.
+        Box::pin(self.publish_in_slices(&turn, topic, count, now, targets, make)).await
+    }
+
+    async fn publish_in_slices(
+        &self,
+        turn: &tokio::sync::Mutex<()>,
+        topic: &Topic,
+        count: u32,
+        now: Time,
+        targets: Targets<'_>,
+        make: impl FnOnce(u64) -> Batch + Send,
+    ) -> (u64, Delivery) {
         let _turn = turn.lock().await;
         let (first, batch, served, delivery) = {
             let mut stripe = self.stripe(topic).lock();

@@ -39,17 +39,13 @@ impl ClientSocket {
     pub(super) fn set_resp(&self, resp: Resp) {
         self.is_three.store(resp == Resp::Three, Ordering::Relaxed);
     }
-}
 
-impl DirectWriter for ClientSocket {
-    fn write(&self, mailbox: &Mailbox) -> bool {
-        // Another task is writing. It may have checked the mailbox before this message arrived, so
-        // the connection's task has to wake up.
-        let Some(mut output) = self.output.try_lock() else { return false };
+    /// Writes until the mailbox is empty. Returns false if the connection's task must continue.
+    #[inline(never)]
+    fn write_entries(&self, output: &mut Output, mailbox: &Mailbox) -> bool {
         let mut written = 0;
         let mut entries: SmallVec<[Entry; 4]> = SmallVec::new();
         while written < WRITE_BYTES_MAX {
-            entries.clear();
             if output.is_empty() {
                 mailbox.take_entries(WRITE_BYTES_MAX, &mut |entry| entries.push(entry));
                 if entries.is_empty() {
@@ -57,24 +53,33 @@ impl DirectWriter for ClientSocket {
                     return self.io.flush().is_ok();
                 }
             }
-            let result = if let [Entry::Batch(batch)] = &entries[..] {
-                output.write_run(&self.io, batch.resp(self.resp()))
-            } else {
-                for entry in entries.drain(..) {
-                    match run_of(entry, self.resp()) {
-                        Ok(run) => output.push(run),
-                        Err(gap) => count_gap(&gap),
-                    }
+            for entry in entries.drain(..) {
+                match run_of(entry, self.resp()) {
+                    Ok(run) => output.push(run),
+                    Err(gap) => count_gap(&gap),
                 }
-                output.write(&self.io)
-            };
-            match result {
+            }
+            match output.write(&self.io) {
                 Ok(bytes) => written += bytes,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(_) => return false,
             }
         }
         false
+    }
+}
+
+impl DirectWriter for ClientSocket {
+    fn write(&self, mailbox: &Mailbox) -> bool {
+        // Another task is writing. It may have checked the mailbox before this message arrived, so
+        // the connection's task has to wake up.
+        let Some(mut output) = self.output.try_lock() else { return false };
+        if output.is_empty()
+            && let Some(batch) = mailbox.take_only_batch()
+        {
+            return output.write_run(&self.io, batch.resp(self.resp()));
+        }
+        self.write_entries(&mut output, mailbox)
     }
 }
 

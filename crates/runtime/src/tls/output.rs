@@ -36,16 +36,16 @@ impl Output {
         }
     }
 
-    /// Like `push` followed by `write`. Neither allocates nor clones `run` if the output is empty
-    /// and the socket accepts all of it.
-    pub fn write_run(&mut self, io: &Io, run: &Bytes) -> io::Result<usize> {
-        if !self.is_empty() {
-            self.push(run.clone());
-            return self.write(io);
+    /// Like `push`, but first writes what the socket accepts if nothing waits. Then it neither
+    /// allocates nor clones `run`. Returns whether the output and the TLS records are all written.
+    #[inline]
+    pub fn write_run(&mut self, io: &Io, run: &Bytes) -> bool {
+        // After an error, the next `write` finds it again.
+        let written = if self.is_empty() { io.write(&[IoSlice::new(run)]).unwrap_or(0) } else { 0 };
+        if written < run.len() {
+            self.push(run.slice(written..));
         }
-        let written = io.write(&[IoSlice::new(run)]);
-        self.push(run.slice(written.as_ref().map_or(0, |bytes| *bytes)..));
-        written
+        self.is_empty() && io.flush().is_ok()
     }
 
     /// Writes once, and returns the number of bytes written. Frees the buffer when all runs are
@@ -103,8 +103,7 @@ mod tests {
         let mut output = Output::default();
         writable().await;
         for (run, is_left) in runs.iter().zip([false, true, true]) {
-            let error = output.write_run(&io, run).err();
-            assert!(error.is_none_or(|error| error.kind() == ErrorKind::WouldBlock));
+            assert_eq!(!output.write_run(&io, run), is_left);
             assert_eq!(!output.is_empty(), is_left);
         }
         let write_rest = async {

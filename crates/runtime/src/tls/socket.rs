@@ -120,6 +120,7 @@ impl Io {
 
     /// Writes once, and returns the number of bytes accepted. With TLS, some of them may still wait
     /// in records, which `flush` sends.
+    #[inline]
     pub fn write(&self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
         match self {
             // The kernel does less for `send` than for `writev`.
@@ -130,6 +131,7 @@ impl Io {
     }
 
     /// Sends waiting TLS records. Returns `WouldBlock` if some still wait for the socket.
+    #[inline]
     pub fn flush(&self) -> io::Result<()> {
         match self {
             Self::Plain(_) => Ok(()),

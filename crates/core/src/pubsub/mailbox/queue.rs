@@ -10,6 +10,7 @@ mod waiting;
 
 use std::collections::VecDeque;
 use std::num::NonZeroUsize;
+use std::sync::Arc;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
@@ -27,6 +28,8 @@ pub(super) use waiting::Awaited;
 /// Entries of at least this size are taken alone, so that their bytes are not copied. Smaller ones
 /// are joined.
 const ALONE_BYTES: usize = 16 * 1024;
+/// Capacity of a queue that has had one entry.
+const KEPT_ENTRIES_MAX: usize = 4;
 /// A receiver that has taken nothing for this long no longer slows its publishers down.
 const PACE_PATIENCE: Duration = Duration::from_millis(100);
 
@@ -339,16 +342,36 @@ impl State {
             }
         }
         if any {
-            // The writer is awake and checks the mailbox again without a wake-up.
-            self.writer = None;
-            self.takes = self.takes.wrapping_add(1).max(1);
-            self.seen_at = Time::ZERO;
+            self.note_take();
             self.end_dropping();
         }
         if self.soft_limit.is_some_and(|soft_limit| self.bytes <= soft_limit.get()) {
             self.note_under_soft_limit();
         }
         any
+    }
+
+    /// A short form of `take` for a client that keeps up. Takes nothing unless one batch waits, and
+    /// no other rule of `take` applies.
+    #[inline]
+    pub(super) fn take_only_batch(&mut self) -> Option<Arc<Batch>> {
+        let is_plain = self.shared.is_none() && self.rare.is_none() && self.credit == UNLIMITED;
+        if !is_plain || self.queue.len() != 1 || !matches!(self.queue[0], Entry::Batch(_)) {
+            return None;
+        }
+        let Some(Entry::Batch(batch)) = self.queue.pop_front() else { return None };
+        self.bytes -= batch.cost();
+        self.delivered += u64::from(batch.count());
+        self.note_take();
+        Some(batch)
+    }
+
+    #[inline]
+    fn note_take(&mut self) {
+        // The writer is awake and checks the mailbox again without a wake-up.
+        self.writer = None;
+        self.takes = self.takes.wrapping_add(1).max(1);
+        self.seen_at = Time::ZERO;
     }
 
     /// Number of calls that took entries. `None` if the writer can take another entry now.
@@ -361,6 +384,15 @@ impl State {
         self.rest();
         if !self.writer.as_ref().is_some_and(|waker| waker.will_wake(cx.waker())) {
             self.writer = Some(cx.waker().clone());
+        }
+    }
+
+    /// Like `rest`, but keeps a small queue for the next message. `Mailbox::close_if_stalled` frees
+    /// it.
+    #[inline]
+    pub(super) fn rest_between_messages(&mut self) {
+        if self.queue.capacity() > KEPT_ENTRIES_MAX || self.rare.is_some() {
+            self.rest();
         }
     }
 

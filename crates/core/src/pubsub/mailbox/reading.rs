@@ -1,5 +1,6 @@
 //! The side of a mailbox that reads: its writer takes entries, and its session waits for room.
 
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use bytes::{Bytes, BytesMut};
@@ -8,6 +9,7 @@ use smallvec::SmallVec;
 use super::entry::run_of;
 use super::queue::{Awaited, UNLIMITED};
 use super::{Closed, Entry, Mailbox, wake};
+use crate::pubsub::Batch;
 
 impl Mailbox {
     /// Takes queued entries and joins them to one buffer of about `bytes_max` bytes. Returns `Err`
@@ -47,6 +49,13 @@ impl Mailbox {
             drop(state);
             waiters.into_iter().for_each(Waker::wake);
         }
+    }
+
+    /// Takes a batch if nothing else waits. This is much faster than `take_entries`. `None` doesn't
+    /// mean that the mailbox is empty.
+    #[inline]
+    pub fn take_only_batch(&self) -> Option<Arc<Batch>> {
+        self.state.lock().take_only_batch()
     }
 
     /// Frees `cost` bytes of a send queue that were taken and are no longer pinned.

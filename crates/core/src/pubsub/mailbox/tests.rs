@@ -2,6 +2,7 @@
 //! sequences cover all interleavings.
 
 mod held;
+mod only_batch;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Wake};

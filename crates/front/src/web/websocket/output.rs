@@ -188,6 +188,12 @@ impl DirectWriter for ClientSocket {
         // the connection's task has to wake up.
         let Some(mut writing) = self.writing.try_lock() else { return false };
         let Some(form) = writing.form else { return false };
+        if writing.output.is_empty()
+            && writing.held.is_empty()
+            && let Some(batch) = mailbox.take_only_batch()
+        {
+            return writing.output.write_run(&self.io, batch.web(form));
+        }
         let mut written = 0;
         while written < WRITE_BYTES_MAX {
             if writing.output.is_empty() {

@@ -18,7 +18,12 @@ struct Connection {
 
 impl Connection {
     fn take(mailbox: &Mailbox, written: &mut Vec<u64>) {
-        mailbox.take_entries(usize::MAX, &mut |entry| written.extend(number_of(&entry)));
+        match mailbox.take_only_batch() {
+            Some(batch) => written.push(batch.head().first),
+            None => {
+                mailbox.take_entries(usize::MAX, &mut |entry| written.extend(number_of(&entry)));
+            }
+        }
     }
 
     /// Called by the connection's task. Ready when `all` messages are written.
