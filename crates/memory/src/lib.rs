@@ -17,6 +17,8 @@ const COLLECT_EVERY: Duration = Duration::from_secs(2);
 const ALLOCATIONS: usize = 2_500;
 /// mimalloc has lists of free blocks for sizes up to 1 KiB.
 const ALLOCATION: usize = 2 << 10;
+/// A process with less data than this has nothing to return. An idle node has about 6 MiB.
+const SMALL_KIB: u64 = 8 << 10;
 
 /// Returns the memory of a peak to the operating system when it is free again.
 pub fn return_free_memory(runtime: &Runtime) {
@@ -24,6 +26,10 @@ pub fn return_free_memory(runtime: &Runtime) {
         let runtime = Handle::current();
         loop {
             tokio::time::sleep(COLLECT_EVERY).await;
+            // The allocations take all threads from clients for half a millisecond.
+            if resident_data_kib().is_some_and(|kib| kib < SMALL_KIB) {
+                continue;
+            }
             // Idle threads take tasks from busy ones, so almost every thread gets one.
             for _ in 0..2 * runtime.metrics().num_workers() {
                 runtime.spawn(async {
@@ -34,4 +40,11 @@ pub fn return_free_memory(runtime: &Runtime) {
             }
         }
     });
+}
+
+/// Resident memory without the program's code. `None` on systems other than Linux.
+fn resident_data_kib() -> Option<u64> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;
+    line.split_whitespace().next()?.parse().ok()
 }

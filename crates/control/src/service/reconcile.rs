@@ -43,6 +43,8 @@ struct ReconcileLoop {
     /// The group has a quorum, all members and no leases. The loop then runs only after a change,
     /// and once a second.
     is_idle: bool,
+    /// The loop is idle, and no other member exists. So only a change or a failed store needs it.
+    is_alone: bool,
 }
 
 pub(super) async fn run(shared: Arc<Shared>, shutdown: Shutdown) {
@@ -54,17 +56,21 @@ pub(super) async fn run(shared: Arc<Shared>, shutdown: Shutdown) {
         revived_at: None,
         store_failed: false,
         is_idle: false,
+        is_alone: false,
         shared,
     };
     let shared = reconcile.shared.clone();
     let (mut members, mut changed) = (shared.cluster_view.watch(), shared.changed.subscribe());
     let mut ticks = LazyTicks::new(shared.clock, INTERVAL);
+    let mut is_change = true;
     loop {
-        tokio::select! {
-            () = reconcile.once() => {}
-            () = shutdown.cancelled() => break,
+        if is_change || !reconcile.is_alone || shared.has_stopped_group() {
+            tokio::select! {
+                () = reconcile.once() => {}
+                () = shutdown.cancelled() => break,
+            }
         }
-        let is_change = tokio::select! {
+        is_change = tokio::select! {
             _ = ticks.tick_if(!reconcile.is_idle) => false,
             _ = members.changed() => true,
             _ = changed.changed() => true,
@@ -86,7 +92,7 @@ pub(super) async fn run(shared: Arc<Shared>, shutdown: Shutdown) {
 impl ReconcileLoop {
     async fn once(&mut self) {
         let shared = self.shared.clone();
-        self.is_idle = false;
+        (self.is_idle, self.is_alone) = (false, false);
         shared.current.write().drop_outdated();
         shared.publish();
         let live = shared.cluster_view.live_members();
@@ -120,6 +126,10 @@ impl ReconcileLoop {
             group.set_ticking(!(is_stable && own.leads && self.live.len() == 1));
             // Only a tick ends a lease that has expired.
             self.is_idle = is_stable && group.reader().read(State::lease_count) == 0;
+            self.is_alone = self.is_idle
+                && own.leads
+                && self.live.len() == 1
+                && group.group_config().members.len() == 1;
         }
         if let Err(error) = self.act(decision, group.as_ref()).await {
             log::error!(

@@ -19,6 +19,10 @@ impl Shared {
         Ok(())
     }
 
+    pub(super) fn has_stopped_group(&self) -> bool {
+        self.group().is_some_and(|group| group.report().stopped.is_some())
+    }
+
     /// Why the group has stopped, if its store has failed. A recovery stops the group too, but it
     /// holds the store until the next group runs.
     pub(super) async fn failure(&self) -> Option<String> {
