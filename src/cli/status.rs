@@ -109,10 +109,10 @@ fn head(out: &mut String, report: &StatusReport) -> std::fmt::Result {
     writeln!(out, "{} lingering", thousands(sessions.lingering))?;
     writeln!(
         out,
-        "pub/sub   {} topics, {} subscriptions, {} patterns",
-        thousands(pubsub.topics),
-        thousands(pubsub.subscriptions),
-        thousands(pubsub.patterns)
+        "pub/sub   {}, {}, {}",
+        counted(pubsub.topics, "topic"),
+        counted(pubsub.subscriptions, "subscription"),
+        counted(pubsub.patterns, "pattern")
     )?;
     writeln!(
         out,

@@ -186,7 +186,8 @@ fn link(inputs: &StatusInputs, member: &Member) -> LinkStatus {
 }
 
 fn ms(duration: Duration) -> f64 {
-    duration.as_secs_f64() * 1_000.0
+    // A multiplication of seconds would give figures like 0.47600000000000003.
+    duration.as_nanos() as f64 / 1e6
 }
 
 fn pubsub(inputs: &StatusInputs) -> PubsubStatus {

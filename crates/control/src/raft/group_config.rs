@@ -16,6 +16,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::time::Duration;
 
 use super::types::{RaftId, RaftMember};
@@ -75,6 +76,22 @@ pub enum Step {
     Update(RaftId, RaftMember),
     SetVoters(BTreeSet<RaftId>),
     Remove(RaftId),
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::AddLearner(id, member) => write!(f, "add {} as member {id}", member.name),
+            Self::Update(id, member) => {
+                write!(f, "update member {id} to {} at {}", member.name, member.address)
+            }
+            Self::SetVoters(voters) => {
+                let voters: Vec<String> = voters.iter().map(ToString::to_string).collect();
+                write!(f, "set the voters to {}", voters.join(", "))
+            }
+            Self::Remove(id) => write!(f, "remove member {id}"),
+        }
+    }
 }
 
 /// What keeps the group from surviving the loss of another voter.

@@ -89,7 +89,7 @@ impl LeaderTasks {
             }
         }
         if let Some(step) = next(&self.group.group_config(), &seen, self.clock.now()) {
-            log::info!(?step, "control changes the Raft configuration");
+            log::info!(%step, "control changes the Raft configuration");
             if let Err(error) = self.group.change_config(step).await {
                 log::debug!(%error, "control could not change the Raft configuration");
             }
