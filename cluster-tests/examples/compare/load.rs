@@ -159,9 +159,12 @@ impl Run<'_> {
     fn latency(&self, count: usize, rate: u64) -> anyhow::Result<Figures> {
         let (channel, mut subscribers, mut publisher) = self.open(count)?;
         self.probe(&channel, &mut subscribers, &mut publisher)?;
+        let messages = rate * (WARM_UP + self.duration).as_millis() as u64 / 1000;
+        // Writes to the list once. Otherwise its page faults would delay 2% of the messages.
+        let mut times_us = std::hint::black_box(vec![u64::MAX; messages as usize * count]);
+        times_us.clear();
         let start = self.clock.now() + Duration::from_millis(20);
         let from = start + WARM_UP;
-        let messages = rate * (WARM_UP + self.duration).as_millis() as u64 / 1000;
         let stop = Arc::new(AtomicBool::new(false));
         let pacer = Pacer {
             clock: self.clock,
@@ -174,7 +177,6 @@ impl Run<'_> {
         };
         let pacer_thread = std::thread::spawn(move || pacer.run());
         let clock = self.clock;
-        let mut times_us: Vec<u64> = Vec::with_capacity((messages * count as u64) as usize);
         let mut begin: Option<(Reading, u64)> = None;
         let deadline = start + WARM_UP + self.duration + TIMEOUT;
         let mut run = || {

@@ -210,7 +210,7 @@ fn run(args: &Args) -> anyhow::Result<bool> {
 }
 
 /// Runs every mode on every system. The systems take turns within a mode, each with fresh servers.
-/// The modes across nodes use the same cluster.
+/// Another system begins in each round. The modes across nodes use the same cluster.
 fn one_round(args: &Args, round: usize, candidates: &[Candidate], report: &mut Report) {
     let (across, alone): (Vec<_>, Vec<_>) = args.modes.iter().partition(|mode| mode.is_across());
     let mut stages: Vec<Vec<Mode>> = alone.into_iter().map(|mode| vec![mode]).collect();
@@ -218,7 +218,7 @@ fn one_round(args: &Args, round: usize, candidates: &[Candidate], report: &mut R
         stages.push(across);
     }
     for modes in &stages {
-        for candidate in candidates {
+        for candidate in candidates.iter().cycle().skip(round).take(candidates.len()) {
             let system = candidate.system;
             let modes: Vec<Mode> =
                 modes.iter().copied().filter(|mode| mode.suits(system)).collect();
