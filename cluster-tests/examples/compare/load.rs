@@ -70,7 +70,8 @@ impl Run<'_> {
 
     /// Opens subscribers of one channel and a publisher.
     fn open(&self, count: usize) -> anyhow::Result<(Arc<Channel>, Subscribers, Publisher)> {
-        let channel = Arc::new(Channel::new(self.target.dialect, "compare"));
+        // A cluster of Redis or Valkey may still forward the messages of the previous mode.
+        let channel = Arc::new(Channel::new(self.target.dialect, &format!("{count:07}")));
         let subscribers = Subscribers::open(&self.target, count, |_| Arc::clone(&channel))?;
         let publisher = Publisher::open(&self.target, &subscribers)?;
         Ok((channel, subscribers, publisher))
