@@ -70,7 +70,8 @@ impl Run<'_> {
 
     /// Opens subscribers of one channel and a publisher.
     fn open(&self, count: usize) -> anyhow::Result<(Arc<Channel>, Subscribers, Publisher)> {
-        // A cluster of Redis or Valkey may still forward the messages of the previous mode.
+        // Nodes of Redis or Valkey that had no subscriber in the previous mode may still receive
+        // its messages. So a mode with more subscribers has another channel.
         let channel = Arc::new(Channel::new(self.target.dialect, &format!("{count:07}")));
         let subscribers = Subscribers::open(&self.target, count, |_| Arc::clone(&channel))?;
         let publisher = Publisher::open(&self.target, &subscribers)?;
@@ -161,7 +162,7 @@ impl Run<'_> {
         let (channel, mut subscribers, mut publisher) = self.open(count)?;
         self.probe(&channel, &mut subscribers, &mut publisher)?;
         let messages = rate * (WARM_UP + self.duration).as_millis() as u64 / 1000;
-        // Writes to the list once. Otherwise its page faults would delay 2% of the messages.
+        // Touches every page of the list. Otherwise page faults would delay 2% of the messages.
         let mut times_us = std::hint::black_box(vec![u64::MAX; messages as usize * count]);
         times_us.clear();
         let start = self.clock.now() + Duration::from_millis(20);

@@ -17,7 +17,7 @@ const COLLECT_EVERY: Duration = Duration::from_secs(2);
 const ALLOCATIONS: usize = 2_500;
 /// mimalloc has lists of free blocks for sizes up to 1 KiB.
 const ALLOCATION: usize = 2 << 10;
-/// A process with less data than this has nothing to return. An idle node has about 6 MiB.
+/// A process with less data has little to return. An idle node has about 6 MiB.
 const SMALL_KIB: u64 = 8 << 10;
 
 /// Returns the memory of a peak to the operating system when it is free again.
@@ -26,7 +26,7 @@ pub fn return_free_memory(runtime: &Runtime) {
         let runtime = Handle::current();
         loop {
             tokio::time::sleep(COLLECT_EVERY).await;
-            // The allocations take all threads from clients for half a millisecond.
+            // The allocations occupy all worker threads for half a millisecond.
             if resident_data_kib().is_some_and(|kib| kib < SMALL_KIB) {
                 continue;
             }

@@ -43,7 +43,7 @@ struct ReconcileLoop {
     /// The group has a quorum, all members and no leases. The loop then runs only after a change,
     /// and once a second.
     is_idle: bool,
-    /// The loop is idle, and no other member exists. So only a change or a failed store needs it.
+    /// The loop is idle and this node is the only member. A tick only checks for a failed store.
     is_alone: bool,
 }
 

@@ -73,10 +73,11 @@ mod tests {
 
     use async_trait::async_trait;
     use tokio::net::UdpSocket;
+    use tokio::time::timeout;
     use waxwing_config::Config;
 
     use super::super::{ClusterView, Control, ControlConfig, new_group, open_store};
-    use crate::membership::{Addresses, Membership, MembershipConfig};
+    use crate::membership::{Addresses, MemberState, Membership, MembershipConfig};
     use crate::model::command::NewKey;
     use crate::model::records::RightsRecord;
     use crate::model::{Change, Command};
@@ -111,6 +112,7 @@ mod tests {
             has_seeds: false,
             expect: 0,
         };
+        membership.handle().set_state(MemberState::Ready);
         let store = open_store(&control_config).unwrap();
         let view = ClusterView::new(membership.handle(), clock);
         let control =
@@ -164,6 +166,28 @@ mod tests {
         create_key(&control, "b").await;
         assert!(has_key("a") && has_key("b"));
         supervisor.shutdown().cancel();
+    }
+
+    #[tokio::test]
+    async fn lone_leader_reopens_failed_store() {
+        let (dir, supervisor) = (tempfile::tempdir().unwrap(), Supervisor::new(Shutdown::new()));
+        let control = start(dir.path(), &supervisor).await;
+        create_key(&control, "a").await;
+        let shared = control.shared.clone();
+        let fail_when_idle = async {
+            // The loop is idle when nothing has changed for some of its rounds.
+            let mut changed = shared.changed.subscribe();
+            while timeout(Duration::from_secs(2), changed.changed()).await.is_ok() {}
+            shared.group().unwrap().stop().await;
+            assert!(shared.has_stopped_group());
+            while shared.group().is_none() || shared.has_stopped_group() {
+                tokio::time::sleep(PAUSE).await;
+            }
+            supervisor.shutdown().cancel();
+        };
+        let both =
+            async { tokio::join!(control.run(supervisor.shutdown().clone()), fail_when_idle) };
+        timeout(Duration::from_secs(30), both).await.expect("the store is reopened");
     }
 
     #[tokio::test]

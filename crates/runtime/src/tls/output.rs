@@ -36,8 +36,8 @@ impl Output {
         }
     }
 
-    /// Like `push`, but first writes what the socket accepts if nothing waits. Then it neither
-    /// allocates nor clones `run`. Returns whether the output and the TLS records are all written.
+    /// Writes `run` if the output is empty, and queues the rest. Allocates nothing if the socket
+    /// accepts all of `run`. Returns whether the output and the TLS records are all written.
     #[inline]
     pub fn write_run(&mut self, io: &Io, run: &Bytes) -> bool {
         // After an error, the next `write` finds it again.

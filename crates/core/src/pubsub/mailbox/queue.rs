@@ -28,7 +28,7 @@ pub(super) use waiting::Awaited;
 /// Entries of at least this size are taken alone, so that their bytes are not copied. Smaller ones
 /// are joined.
 const ALONE_BYTES: usize = 16 * 1024;
-/// Capacity of a queue that has had one entry.
+/// Largest capacity that an empty queue keeps between messages.
 const KEPT_ENTRIES_MAX: usize = 4;
 /// A receiver that has taken nothing for this long no longer slows its publishers down.
 const PACE_PATIENCE: Duration = Duration::from_millis(100);
@@ -351,8 +351,8 @@ impl State {
         any
     }
 
-    /// A short form of `take` for a client that keeps up. Takes nothing unless one batch waits, and
-    /// no other rule of `take` applies.
+    /// The fast path of `take`, for a client that keeps up. Takes nothing unless one batch waits,
+    /// and no other rule of `take` applies.
     #[inline]
     pub(super) fn take_only_batch(&mut self) -> Option<Arc<Batch>> {
         let is_plain = self.shared.is_none() && self.rare.is_none() && self.credit == UNLIMITED;
@@ -388,7 +388,7 @@ impl State {
     }
 
     /// Like `rest`, but keeps a small queue for the next message. `Mailbox::close_if_stalled` frees
-    /// it.
+    /// that queue.
     #[inline]
     pub(super) fn rest_between_messages(&mut self) {
         if self.queue.capacity() > KEPT_ENTRIES_MAX || self.rare.is_some() {

@@ -1,4 +1,4 @@
-//! Tests of the short way to a client that keeps up.
+//! Tests of the fast path for a client that keeps up.
 
 use super::*;
 
@@ -17,10 +17,19 @@ fn take_one(mailbox: &Mailbox) -> Vec<Out> {
     taken
 }
 
+/// Credit and gaps end the fast path, so they are rare here.
+fn mostly_plain_op() -> impl Strategy<Value = Op> {
+    prop_oneof![
+        3 => (0u8..3, 0usize..400).prop_map(|(topic, payload)| Op::Push { topic, payload }),
+        4 => Just(Op::Take { most: 1 }),
+        2 => op(),
+    ]
+}
+
 proptest! {
     #[test]
     fn taking_only_batch_equals_taking_entries(
-        ops in prop::collection::vec(op(), 0..60),
+        ops in prop::collection::vec(mostly_plain_op(), 0..60),
         limit in 2_000usize..60_000,
     ) {
         let both @ [short, long] = &[(); 2].map(|()| Mailbox::new(1, SessionId([1; 16]), limit));
@@ -53,6 +62,19 @@ proptest! {
             prop_assert_eq!(short, long);
         }
     }
+}
+
+#[test]
+fn waiting_publisher_needs_general_path() {
+    let mailbox = Mailbox::new(1, SessionId([1; 16]), 10_000);
+    assert_eq!(mailbox.push(&batch(0, 0, 6_000), secs(1)), PushOutcome::Slow);
+    let wakes = Arc::new(Wakes::default());
+    let waker = Waker::from(wakes.clone());
+    let half_empty = std::pin::pin!(mailbox.half_empty());
+    assert!(half_empty.poll(&mut Context::from_waker(&waker)).is_pending());
+    assert!(mailbox.take_only_batch().is_none());
+    assert_eq!(take_one(&mailbox).len(), 1);
+    assert_eq!(wakes.0.load(Ordering::Relaxed), 1);
 }
 
 #[test]
