@@ -97,9 +97,9 @@ fn head(out: &mut String, report: &StatusReport) -> std::fmt::Result {
     }
     writeln!(
         out,
-        "cluster   {}: {} live members, {} ready, {converged}",
+        "cluster   {}: {}, {} ready, {converged}",
         escape(&cluster.name),
-        cluster.members,
+        counted(cluster.members as u64, "live member"),
         cluster.ready
     )?;
     write!(out, "sessions  {} attached, ", thousands(sessions.grpc))?;
@@ -116,12 +116,12 @@ fn head(out: &mut String, report: &StatusReport) -> std::fmt::Result {
     )?;
     writeln!(
         out,
-        "messages  {} published, {} delivered, {} forwarded, {} dropped in {} gaps",
+        "messages  {} published, {} delivered, {} forwarded, {} dropped in {}",
         thousands(pubsub.published_total),
         thousands(pubsub.delivered_total),
         thousands(pubsub.forwarded_total),
         thousands(pubsub.dropped_total),
-        thousands(pubsub.gaps_total)
+        counted(pubsub.gaps_total, "gap")
     )?;
     write_history(out, &report.history)?;
     write!(

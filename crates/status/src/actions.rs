@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::assemble::ms;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
@@ -68,7 +69,7 @@ impl StatusHandle {
                     TestedNode {
                         name: node.to_string(),
                         receivers,
-                        took_ms: took.map(|took| took.as_secs_f64() * 1_000.0),
+                        took_ms: took.map(ms),
                         has_subscribers: receivers > 0 || interested && took.is_none(),
                     }
                 })

@@ -185,7 +185,7 @@ fn link(inputs: &StatusInputs, member: &Member) -> LinkStatus {
     }
 }
 
-fn ms(duration: Duration) -> f64 {
+pub(super) fn ms(duration: Duration) -> f64 {
     // A multiplication of seconds would give figures like 0.47600000000000003.
     duration.as_nanos() as f64 / 1e6
 }
@@ -276,5 +276,15 @@ fn task_row(name: &str, tasks: &[&TaskReport]) -> TaskStatus {
         state,
         restarts: tasks.iter().map(|task| task.restarts).sum(),
         count: tasks.len() as u64,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Duration, ms};
+
+    #[test]
+    fn milliseconds_have_no_stray_digits() {
+        assert_eq!(ms(Duration::from_micros(476)).to_string(), "0.476");
     }
 }

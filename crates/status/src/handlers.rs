@@ -1,7 +1,6 @@
 //! The handlers that this node calls: their part of the report, their gauges and their problems.
 
-use std::time::Duration;
-
+use super::assemble::ms;
 use metrics::gauge;
 use serde::{Deserialize, Serialize};
 use waxwing_broker::handlers::HandlerReport;
@@ -46,7 +45,6 @@ pub struct HandlerStatus {
 }
 
 pub(super) fn assemble(inputs: &StatusInputs) -> HandlersStatus {
-    let millis = |time: Duration| time.as_secs_f64() * 1_000.0;
     let status = |handler: &HandlerReport| {
         let last = handler.failure.as_ref();
         HandlerStatus {
@@ -60,8 +58,8 @@ pub(super) fn assemble(inputs: &StatusInputs) -> HandlersStatus {
             last_failure: last.map(|last| last.why.to_string()).unwrap_or_default(),
             last_failure_s: last.map_or(0.0, |last| last.age.as_secs_f64()),
             hint: last.map_or("", |last| last.why.advice()).to_owned(),
-            mean_ms: millis(handler.mean),
-            longest_ms: millis(handler.longest),
+            mean_ms: ms(handler.mean),
+            longest_ms: ms(handler.longest),
         }
     };
     HandlersStatus {
