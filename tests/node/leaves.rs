@@ -152,6 +152,41 @@ async fn clients_of_drained_node_leave_unless_they_return() {
     only_these_leave(&backend, &["bob"]).await;
 }
 
+/// A linger that no test waits for.
+const LONG: Duration = Duration::from_secs(600);
+const GRACE: Duration = Duration::from_secs(20);
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn cluster_that_stops_sends_all_leaves() {
+    for names in [&["a"][..], &["a", "b"]] {
+        let backend = backend();
+        let cluster = start(names, &backend, LONG).await;
+        let nodes: Vec<NodeHandle> = names.iter().map(|name| cluster.node(name)).collect();
+        drop(page(&nodes[0], "ann").await);
+        let _bob = page(nodes.last().unwrap(), "bob").await;
+        let drains = futures_util::future::join_all(nodes.iter().map(|node| node.drain(GRACE)));
+        within("the nodes drain", drains).await;
+        only_these_leave(&backend, &["ann", "bob"]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn last_node_sends_leaves_of_earlier_ones() {
+    let backend = backend();
+    let mut cluster = start(&["a", "b", "c"], &backend, LONG).await;
+    let (a, b) = (cluster.node("a"), cluster.node("b"));
+    drop(page(&a, "ann").await);
+    let _cat = page(&cluster.node("c"), "cat").await;
+    all_known(&cluster).await;
+    let _drained = cluster.take("a");
+    within("a drains", a.drain(GRACE)).await;
+    cluster.kill("c").await;
+    cluster.converged(&["b"]).await;
+    assert_eq!(backend.calls("leave"), [] as [Value; 0], "the clients can still return to b");
+    within("b drains", b.drain(GRACE)).await;
+    only_these_leave(&backend, &["ann", "cat"]).await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leave_waits_for_handler_that_is_down() {
     let backend = backend();

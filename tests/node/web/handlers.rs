@@ -1,6 +1,8 @@
 //! Tests of joins that a handler decides.
 
+mod drain;
 mod events;
+mod reports;
 
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -6,18 +6,20 @@
 //! reaches another node.
 //!
 //! Browsers leave over most of the grace period. They connect again within milliseconds, and join
-//! all their channels at once.
+//! all their channels at once. A browser that calls handlers *defers* its departure: the broker
+//! only reports that it is due, and the front ends the attachment after the last answer.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use super::endpoints::{self, Random};
 use super::sessions::AttachmentId;
 use super::state::AttachmentState;
 use super::table::Table;
-use super::{Broker, DisconnectReason, GoAway, Shared};
+use super::{Attachment, Broker, DisconnectReason, GoAway, Shared};
 use crate::supervise::Shutdown;
 use crate::types::Time;
 
@@ -62,6 +64,46 @@ pub(super) enum Pace {
 impl Pace {
     pub(super) fn of(front: &str) -> Self {
         if front == SLOW_FRONT { Self::Slow } else { Self::Fast }
+    }
+}
+
+/// Who ends an attachment when its node drains.
+#[derive(Debug, Default)]
+pub(super) enum Departure {
+    /// The broker ends it.
+    #[default]
+    ByBroker,
+    /// The broker has ended it.
+    Done,
+    /// The front ends it. The waker belongs to the front's task.
+    Deferred(Option<Waker>),
+    /// The front must end it.
+    Due {
+        /// A clone of `Shared::finishing`.
+        _counted: Arc<()>,
+    },
+}
+
+impl Attachment {
+    /// Lets the front end this attachment when the node drains. The front must then call
+    /// `poll_departure`. Returns `false` if the drain has already ended the attachment.
+    pub fn defer_departure(&self) -> bool {
+        let mut departure = self.state.extras().departure.lock();
+        if matches!(*departure, Departure::ByBroker) {
+            *departure = Departure::Deferred(None);
+        }
+        !matches!(*departure, Departure::Done)
+    }
+
+    /// Ready when the front must finish the client's work, and end the attachment.
+    pub fn poll_departure(&self, cx: &Context<'_>) -> Poll<()> {
+        match &mut *self.state.extras().departure.lock() {
+            Departure::Deferred(Some(waker)) => waker.clone_from(cx.waker()),
+            Departure::Deferred(waker) => *waker = Some(cx.waker().clone()),
+            Departure::Due { .. } => return Poll::Ready(()),
+            Departure::ByBroker | Departure::Done => {}
+        }
+        Poll::Pending
     }
 }
 
@@ -168,6 +210,19 @@ impl Broker {
         }
     }
 
+    /// Ends all attachments for this reason. Those that defer their departure end later.
+    pub fn disconnect_all(&self, reason: &str) {
+        let attachments: Vec<_> = self.shared.table.lock().attachments.values().cloned().collect();
+        for state in attachments {
+            self.shared.disconnect(&state, reason.to_owned());
+        }
+    }
+
+    /// Number of attachments whose deferred departure is due.
+    pub fn finishing(&self) -> u64 {
+        Arc::strong_count(&self.shared.finishing) as u64 - 1
+    }
+
     /// Lets the fronts end the connections that have no session.
     pub fn end_requests(&self) {
         self.shared.drain_signals.sessions_ended.cancel();
@@ -216,7 +271,25 @@ impl Shared {
         }
         let stays = self.table.lock().departures.stays(state.id, Pace::of(state.info().front()));
         if !stays {
-            state.end(DisconnectReason::ClosedByNode(away.reason));
+            self.disconnect(state, away.reason);
+        }
+    }
+
+    fn disconnect(&self, state: &AttachmentState, reason: String) {
+        let mut departure = state.extras().departure.lock();
+        match &mut *departure {
+            Departure::ByBroker => {
+                *departure = Departure::Done;
+                drop(departure);
+                state.end(DisconnectReason::ClosedByNode(reason));
+            }
+            Departure::Deferred(waker) => {
+                let waker = waker.take();
+                *departure = Departure::Due { _counted: self.finishing.clone() };
+                drop(departure);
+                waker.into_iter().for_each(Waker::wake);
+            }
+            Departure::Due { .. } | Departure::Done => {}
         }
     }
 }

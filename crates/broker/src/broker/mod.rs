@@ -108,6 +108,8 @@ struct Shared {
     is_ready: AtomicBool,
     is_draining: AtomicBool,
     drain_signals: DrainSignals,
+    /// Each attachment whose deferred departure is due has a clone.
+    finishing: Arc<()>,
     /// Topics with local subscribers, updated once per second. Counting them for every subscribe
     /// costs too much.
     topics: AtomicU64,
@@ -175,6 +177,7 @@ impl Broker {
             is_ready: AtomicBool::new(false),
             is_draining: AtomicBool::new(false),
             drain_signals: DrainSignals::new(supervisor.shutdown()),
+            finishing: Arc::default(),
             topics: AtomicU64::new(0),
             client_events: AtomicU64::new(0),
         });

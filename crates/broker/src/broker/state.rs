@@ -12,6 +12,7 @@ use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::admissions::{self, Admissions};
+use super::departures::Departure;
 use super::open::Welcome;
 use super::sessions::AttachmentId;
 use super::usage::WatchPermit;
@@ -99,6 +100,7 @@ pub(super) struct Extras {
     pub(super) admissions: Admissions,
     /// The topics whose presence the client watches.
     pub(super) watches: Mutex<HashMap<Topic, Watch>>,
+    pub(super) departure: Mutex<Departure>,
     /// Set shortly before the welcome.
     attached: OnceLock<Attached>,
     /// Cancelled when the attachment ends.

@@ -18,6 +18,8 @@ pub(super) struct Publisher {
     pub(super) auth: AuthContext,
     pub(super) topic: Arc<str>,
     pub(super) messages: Vec<PublishEffect>,
+    /// Counts the call in `Handlers::open_calls`.
+    pub(super) _counted: Arc<()>,
 }
 
 impl Publisher {

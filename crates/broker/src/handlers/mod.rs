@@ -46,7 +46,7 @@ pub use call::{Channel, Participant};
 pub use effects::PublishOnDrop;
 pub use report::{HandlerFailure, HandlerReport, HandlersReport};
 pub use sample::{Sample, SampleResult};
-pub use stays::Stay;
+pub use stays::{LastLeaves, Stay};
 pub use transport::{Request, RequestError, Transport};
 
 use crate::broker::{AuthContext, Authenticator, Broker};
@@ -85,6 +85,8 @@ struct Shared {
     deps: HandlersDeps,
     backends: Arc<Backends>,
     stays: Stays,
+    /// The `Publisher` of each join and event has a clone.
+    open_calls: Arc<()>,
 }
 
 /// The answer to a join that the handler has accepted.
@@ -142,7 +144,7 @@ impl Handlers {
         let (of_task, shutdown) = (stays.clone(), deps.supervisor.shutdown().clone());
         deps.supervisor
             .spawn_restarting(Task::HandlerLeaves, move || of_task.clone().run(shutdown.clone()));
-        Self(Arc::new(Shared { deps, backends, stays }))
+        Self(Arc::new(Shared { deps, backends, stays, open_calls: Arc::default() }))
     }
 
     /// Calls the handler, which decides whether the client may join. `payload` belongs to the
@@ -208,6 +210,11 @@ impl Handlers {
         }
     }
 
+    /// Number of joins and events that wait for an answer, or whose messages are not published yet.
+    pub fn open_calls(&self) -> u64 {
+        Arc::strong_count(&self.0.open_calls) as u64 - 1
+    }
+
     /// The owners of records that end soon, with the time. A node that leaves the cluster hands
     /// these records over.
     pub fn lingering(&self) -> HashMap<SessionId, Time> {
@@ -235,6 +242,7 @@ impl Handlers {
             auth: auth.clone(),
             topic: participant.channel.topic.clone(),
             messages: Vec::new(),
+            _counted: self.0.open_calls.clone(),
         }
     }
 }

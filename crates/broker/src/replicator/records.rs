@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::ReplicatorHandle;
-use crate::presence::{Change, Diff, VisiblePresence};
+use crate::presence::{Change, Diff, SHARDS, VisiblePresence};
 use crate::types::{Namespace, Topic};
 
 /// The last change of one record. `before` is the state that `after` has replaced.
@@ -83,5 +83,16 @@ impl ReplicatorHandle {
             Arc::new(RecordChanges { namespace: namespace.clone(), changes, changed })
         };
         Records(self.0.shards.records.get_or_init(noted).clone())
+    }
+
+    /// The current records of all nodes.
+    pub fn all_records(&self, namespace: &Namespace) -> Vec<VisiblePresence> {
+        let mut all = Vec::new();
+        for shard in 0..SHARDS {
+            let tracker = &self.0.shards.lock(shard).tracker;
+            let topics = tracker.topics().filter(|(topic, _)| topic.namespace() == namespace);
+            all.extend(topics.flat_map(|(topic, _)| tracker.snapshot(topic)));
+        }
+        all
     }
 }

@@ -7,6 +7,8 @@
 //! - `pushes` publishes events, tracks presences and renews tokens.
 //! - `handlers` passes joins and events to the handlers of topics.
 //! - `refusals` records for operators what this front refuses.
+//! - `reports` reports refused events that have no reply.
+//! - `departure` finishes the calls to handlers when the node drains.
 //!
 //! Invariants:
 //!
@@ -15,10 +17,12 @@
 //! - A client without channels has no session. An idle client has no futures and no queues.
 //! - The end of a session is not the end of the connection, unless an operator or the node ends it.
 
+mod departure;
 mod handlers;
 mod joins;
 mod pushes;
 mod refusals;
+mod reports;
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -40,8 +44,10 @@ use crate::broker::{Attachment, DisconnectReason, EventReceiver, RequestKind};
 use crate::handlers::Stay;
 use crate::pubsub::{Mailbox, WebForm};
 use crate::router::PublishError;
+use departure::Departure;
 use handlers::{AnsweredEvent, DecidedJoin};
 use joins::{OpenedSession, Subscribed, WaitingJoin};
+use reports::Unreported;
 
 /// Answers that may wait for a connection without a session.
 const OUTPUT_MAX: usize = 64;
@@ -93,6 +99,7 @@ pub(super) struct Client {
     presence_keys: HashMap<Box<str>, String>,
     /// The client's stay in each topic whose handler has accepted it.
     stays: HashMap<Box<str>, Stay>,
+    departure: Departure,
     /// Present only while something runs.
     work: Option<Box<Work>>,
     /// Whether the connection must look at the output, the receiver and `may_receive`.
@@ -117,6 +124,9 @@ struct Work {
     handler_events: usize,
     /// The mailbox has no room for answers.
     is_full: bool,
+    unreported: Unreported,
+    /// The next report must wait.
+    has_reported: bool,
 }
 
 /// What has completed in `Work::running`.
@@ -137,6 +147,11 @@ enum Done {
     MayPublish,
     Answered(Box<AnsweredEvent>),
     HasRoom,
+    MayReport,
+    /// The client has had the time to receive its last `phx_error`.
+    LastEventsRead {
+        session_number: u32,
+    },
 }
 
 impl Client {
@@ -157,6 +172,7 @@ impl Client {
             output: VecDeque::new(),
             presence_keys: HashMap::new(),
             stays: HashMap::new(),
+            departure: Departure::ByBroker,
             work: None,
             has_news: false,
         }
@@ -165,6 +181,10 @@ impl Client {
     /// Carries out the steps of a message. Never waits: joins and refusals continue in
     /// `poll_progress`.
     pub(super) fn receive(&mut self, message: ClientMessage) {
+        // A client that leaves this node joins again on another one.
+        if self.is_leaving() && &*message.event == "phx_join" {
+            return;
+        }
         self.handle(message);
         self.handle_held();
     }
@@ -172,7 +192,9 @@ impl Client {
     /// Ready when `take_output` or `take_receiver` may have something new, or `may_receive` has
     /// changed.
     pub(super) fn poll_progress(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        while let Some(work) = &mut self.work {
+        loop {
+            self.continue_departure(cx);
+            let Some(work) = &mut self.work else { break };
             match work.running.poll_next_unpin(cx) {
                 Poll::Ready(Some(done)) => {
                     self.has_news = true;
@@ -256,6 +278,7 @@ impl Client {
                     self.note_refusal(&refusal.of_request(RequestKind::Join, &topic));
                     self.send_later(reply);
                 }
+                Step::Report { topic, refusal } => self.report(&topic, refusal),
                 Step::Join(join) => self.join(join),
                 Step::Leave { topic } => self.leave(&topic),
                 Step::Publish(event) => self.publish(event),
@@ -292,6 +315,12 @@ impl Client {
             Done::MayPublish => self.work().is_publishing = false,
             Done::Answered(answered) => self.answered(*answered),
             Done::HasRoom => self.work().is_full = false,
+            Done::MayReport => self.next_reports(),
+            Done::LastEventsRead { session_number } => {
+                if session_number == self.session_number {
+                    self.departure = Departure::Closing;
+                }
+            }
         }
         self.start_joins();
         self.publish_next();
@@ -302,6 +331,7 @@ impl Client {
     /// and then continues its stays.
     fn lose_channels(&mut self, reason: &str) -> Option<Attachment> {
         let session = self.session.take();
+        self.departure = Departure::ByBroker;
         self.session_number = self.session_number.wrapping_add(1);
         self.presence_keys = HashMap::new();
         self.stays = HashMap::new();

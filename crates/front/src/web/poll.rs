@@ -42,6 +42,9 @@ use session::{Push, SessionHandle};
 
 /// A request without messages is answered after this time. Clients give up after 20 s.
 const POLL_TIME: Duration = Duration::from_secs(10);
+/// How much longer a request waits while the node drains. The client's next request may find the
+/// port closed, and a handler can take this long.
+const DRAIN_TIME: Duration = Duration::from_secs(9);
 /// What each token begins with. Applications can have a parameter `token` of their own.
 const TOKEN_PREFIX: &str = "poll.";
 /// The token of a client whose session this node does not know.
@@ -86,7 +89,9 @@ pub(super) async fn respond(
     let token = token_of(&parts.headers, parts.uri.query().unwrap_or_default());
     let session = token.as_deref().and_then(|token| shared.polls.get(token));
     match (&parts.method, token.as_deref(), session) {
-        (&Method::GET, Some(token), Some(session)) => Ok(poll(token, &session).await),
+        (&Method::GET, Some(token), Some(session)) => {
+            Ok(poll(token, &session, || shared.deps.broker.is_draining()).await)
+        }
         (&Method::GET, Some(token), None) => Ok(gone(token)),
         (&Method::GET, None, _) => match connect(shared, peer, &parts) {
             Ok(token) => Ok(answer(410, &token, b"")),
@@ -158,12 +163,16 @@ fn gone(token: &str) -> Response {
 }
 
 /// Waits for messages.
-async fn poll(token: &str, session: &SessionHandle) -> Response {
+async fn poll(token: &str, session: &SessionHandle, is_draining: impl Fn() -> bool) -> Response {
     let (waiting, mut messages) = oneshot::channel();
     if session.polls.send(waiting).await.is_err() {
         return gone(token);
     }
-    let received = match tokio::time::timeout(POLL_TIME, &mut messages).await {
+    let mut received = tokio::time::timeout(POLL_TIME, &mut messages).await;
+    if received.is_err() && is_draining() {
+        received = tokio::time::timeout(DRAIN_TIME, &mut messages).await;
+    }
+    let received = match received {
         Ok(Ok(received)) => received,
         Ok(Err(_)) => return gone(token),
         Err(_) => {

@@ -13,6 +13,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::Parts;
 use crate::broker::GoAway;
+use crate::handlers::LastLeaves;
 use crate::link::Direction;
 use crate::log;
 use crate::membership::MemberState;
@@ -31,6 +32,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 const LEAVE_TIME_MAX: Duration = Duration::from_secs(20);
 /// How long watchers have to pass on the last step before their connections close too.
 const LAST_STEP_TIME: Duration = Duration::from_millis(500);
+/// Why the node disconnects the last clients.
+const DRAINED: &str = "this node has drained";
 
 /// The drain of this node, started or not.
 #[derive(Debug)]
@@ -150,10 +153,18 @@ async fn run(
                 }
             }
             Action::ClosePorts => parts.broker.close_ports(),
+            Action::SendLeaves(within) => {
+                end_clients(&parts);
+                tokio::select! {
+                    LastLeaves { ended, unanswered } = parts.handlers.send_last_leaves(within) => {
+                        steps.leaves_sent(ended, unanswered);
+                    }
+                    _ = hurried.wait_for(|hurried| *hurried) => {}
+                    () = parts.supervisor.shutdown().cancelled() => return,
+                }
+            }
             Action::HandOver(within) => {
-                // No client changes anything here after this.
-                parts.broker.close_ports();
-                parts.broker.end_requests();
+                end_clients(&parts);
                 let mut lingering = parts.broker.lingering();
                 lingering.extend(parts.handlers.lingering());
                 tokio::select! {
@@ -169,7 +180,7 @@ async fn run(
             Action::CloseAttachments => {
                 // The clients' next connections then reach other nodes.
                 parts.broker.close_ports();
-                parts.broker.close_all("this node has drained");
+                parts.broker.disconnect_all(DRAINED);
             }
             Action::Leave => {
                 let reported = tokio::time::timeout(LEAVE_TIME_MAX, parts.membership.leave()).await;
@@ -195,6 +206,13 @@ async fn run(
     parts.supervisor.shutdown().cancel();
 }
 
+/// No client changes anything on this node after this call.
+fn end_clients(parts: &Parts) {
+    parts.broker.close_ports();
+    parts.broker.close_all(DRAINED);
+    parts.broker.end_requests();
+}
+
 fn report(reported: &watch::Sender<Progress>, steps: Vec<DrainStep>) {
     if steps.is_empty() {
         return;
@@ -216,6 +234,10 @@ fn observe(parts: &Parts, hurry: bool) -> DrainStatus {
     DrainStatus {
         attached: parts.broker.attached(),
         others,
+        starting: members.live_peers().filter(|peer| peer.state == MemberState::Joining).count(),
+        calls: parts.handlers.open_calls(),
+        finishing: parts.broker.finishing(),
+        has_stays: parts.handlers.has_stays(),
         unacked_bytes: parts.router.queued_for_links()
             + links.iter().filter(live).map(|link| link.unacked_bytes).sum::<u64>(),
         behind: parts.replicator.behind(),

@@ -1,8 +1,10 @@
 //! Decides the next step of a drain, from the node's status and the time.
 //!
-//! The order is: announce the drain, send GOAWAYs, close the ports, wait for the clients, hand over
-//! presences, wait until the peers have all messages and presences and copies of all logs, leave,
-//! close. Only a request to leave at once skips steps. Each wait has a deadline, so a drain ends
+//! The order is: announce the drain, send GOAWAYs, close the ports, wait for the clients and for
+//! their calls to handlers, send each `leave` if no other member is ready, hand over presences,
+//! wait until the peers have all messages and presences and copies of all logs, leave, close.
+//!
+//! Only a request to leave at once skips steps. Each wait has a deadline, so a drain ends
 //! within its grace period. Another member takes over the node's Raft vote meanwhile, and the node
 //! waits for that before it leaves.
 
@@ -20,6 +22,9 @@ const ACKNOWLEDGE_TIME: Duration = Duration::from_secs(2);
 const OPEN_TIME: Duration = Duration::from_millis(1_500);
 /// How long clients can read their messages if no other member can take them.
 const READ_TIME: Duration = Duration::from_secs(1);
+/// How long the node waits for a member that starts, before it sends each `leave` itself. Gossip
+/// may not have reported yet that the member is ready.
+const START_TIME: Duration = Duration::from_secs(3);
 /// How many checks in a row must find everything acknowledged. A message on its way from a send
 /// queue to a link is in neither count.
 const QUIET_CHECKS: u32 = 3;
@@ -39,8 +44,11 @@ pub(super) enum Action {
     Wait,
     /// Close all ports but HTTP for new connections, and disconnect the clients without a GOAWAY.
     ClosePorts,
-    /// Close the remaining attachments.
+    /// Close the remaining attachments. Pages that wait for a handler receive the answer first.
     CloseAttachments,
+    /// End all connections of clients. Then send handlers a `leave` for each client, within this
+    /// time.
+    SendLeaves(Duration),
     /// End all connections of clients after their requests. Then hand the presences of sessions
     /// over to a peer, within this time.
     HandOver(Duration),
@@ -56,6 +64,14 @@ pub(super) struct DrainStatus {
     pub(super) attached: u64,
     /// Members that can take clients.
     pub(super) others: usize,
+    /// Members that are not ready yet.
+    pub(super) starting: usize,
+    /// Joins and events that wait for a handler, or whose effects are not carried out.
+    pub(super) calls: u64,
+    /// Pages that must leave, and may still receive answers of handlers.
+    pub(super) finishing: u64,
+    /// Handlers may still need a `leave`.
+    pub(super) has_stays: bool,
     /// What live peers have not acknowledged, including what has not been sent.
     pub(super) unacked_bytes: u64,
     /// Live peers that do not have all presence changes of this node.
@@ -73,6 +89,7 @@ enum Stage {
     Announcing,
     SendingGoAway,
     Attachments,
+    Calls,
     HandingOver,
     Acknowledging,
     Leaving,
@@ -145,6 +162,7 @@ impl Steps {
                 Action::SendGoAway
             }
             Stage::Attachments => self.await_attachments(status, now),
+            Stage::Calls => self.await_calls(status, now),
             // `handed_over` reports the outcome.
             Stage::HandingOver => self.hand_over(now),
             Stage::Acknowledging => self.await_acknowledgements(status, now),
@@ -179,11 +197,13 @@ impl Steps {
             }
             return Action::Wait;
         }
-        self.stage = Stage::HandingOver;
+        self.stage = Stage::Calls;
         self.reported = None;
         if status.attached == 0 {
             self.report("attachments", "all have disconnected".to_owned(), true);
-            return self.hand_over(now);
+            // While the node waits, no new client may connect.
+            let waits = status.calls > 0 || self.awaits_start(status, now);
+            return if waits { Action::CloseAttachments } else { self.await_calls(status, now) };
         }
         self.report(
             "attachments",
@@ -191,6 +211,51 @@ impl Steps {
             true,
         );
         Action::CloseAttachments
+    }
+
+    /// The messages in the answers of handlers are published here, so the later steps cover them.
+    fn await_calls(&mut self, status: DrainStatus, now: Time) -> Action {
+        self.note_others(status.others, now);
+        if now < self.attachments_until {
+            if status.calls > 0 {
+                let progress = format!("{} wait for handlers", status.calls);
+                self.report_progress("calls", progress, now);
+            }
+            if status.calls > 0 || status.finishing > 0 || self.awaits_start(status, now) {
+                return Action::Wait;
+            }
+        }
+        let has_waited = self.reported.take().is_some();
+        if status.calls > 0 {
+            self.report(
+                "calls",
+                format!("{} not answered by handlers in time", status.calls),
+                true,
+            );
+        } else if has_waited {
+            self.report("calls", "all have ended".to_owned(), true);
+        }
+        if status.others > 0 || !status.has_stays {
+            return self.hand_over(now);
+        }
+        self.stage = Stage::HandingOver;
+        Action::SendLeaves(self.until.since(now) * 3 / 4)
+    }
+
+    /// Whether a member that starts may still take over the stays.
+    fn awaits_start(&self, status: DrainStatus, now: Time) -> bool {
+        let is_early = self.alone_since.is_some_and(|since| now.since(since) < START_TIME);
+        status.has_stays && status.starting > 0 && is_early
+    }
+
+    /// Reports the outcome of `Action::SendLeaves`.
+    pub(super) fn leaves_sent(&mut self, ended: usize, unanswered: usize) {
+        let outcome = match (ended, unanswered) {
+            (0, 0) => return,
+            (_, 0) => format!("{ended} sent to handlers, because no other member is ready"),
+            _ => format!("{unanswered} not answered by handlers; no other member repeats them"),
+        };
+        self.report("leaves", outcome, true);
     }
 
     fn hand_over(&mut self, now: Time) -> Action {

@@ -21,6 +21,9 @@ const CANDIDATE_TIME: Duration = Duration::from_secs(1);
 /// How much longer a node waits if it has lost most of the others. It is probably cut off, and the
 /// clients of the others are still connected.
 const CUT_OFF_TIME: Duration = Duration::from_secs(60);
+/// How long a node that drains waits. It can't repeat a `leave` for long, so it only remembers the
+/// stay for `stop`, in case no other node takes the record over.
+const DRAINING_TIME: Duration = Duration::from_secs(3_600);
 
 impl Stays {
     pub(super) async fn follow(&self, changes: &[RecordChange]) {
@@ -74,24 +77,33 @@ impl Stays {
 }
 
 /// How long this node waits before it takes a record over. `None` if it must not do this: a node
-/// that has just started may not know that the `leave` was sent, and one that leaves can't wait for
-/// an answer.
+/// that has just started may not know that the `leave` was sent.
 fn wait(members: &Members, hash: impl Fn(&str) -> u64) -> Option<Duration> {
     let rank = |member: &Member| (hash(member.name.as_str()), member.name.clone());
-    let me = members.me().filter(|me| me.state == MemberState::Ready).map(rank)?;
+    let me = members.me()?;
+    let me = match me.state {
+        MemberState::Ready => rank(me),
+        MemberState::Draining => return Some(DRAINING_TIME),
+        MemberState::Joining | MemberState::Leaving | MemberState::Down => return None,
+    };
     let ready = members.iter().filter(|member| member.state == MemberState::Ready);
     let better = ready.filter(|member| rank(member) < me).count();
+    let time = CANDIDATE_TIME * u32::try_from(better).ok()?;
+    Some(if is_cut_off(members) { time + CUT_OFF_TIME } else { time })
+}
+
+/// Whether this node has lost most of the others.
+pub(super) fn is_cut_off(members: &Members) -> bool {
     let live = members.iter().filter(|member| member.state.is_live()).count();
     let lost = members.iter().filter(|member| member.state == MemberState::Down).count();
-    let time = CANDIDATE_TIME * u32::try_from(better).ok()?;
-    Some(if lost > live { time + CUT_OFF_TIME } else { time })
+    lost > live
 }
 
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
-    use super::{CANDIDATE_TIME, CUT_OFF_TIME, wait};
+    use super::{CANDIDATE_TIME, CUT_OFF_TIME, DRAINING_TIME, wait};
     use crate::membership::{Addresses, Load, Member, MemberState, Members};
     use crate::types::{Incarnation, NodeName, Time};
 
@@ -125,7 +137,10 @@ mod tests {
                 &[Ready, Down, Ready, Ready][..],
                 [Some(CANDIDATE_TIME * 2), None, Some(CANDIDATE_TIME), Some(Duration::ZERO)],
             ),
-            (&[Ready, Joining, Draining, Leaving], [Some(Duration::ZERO), None, None, None]),
+            (
+                &[Ready, Joining, Draining, Leaving],
+                [Some(Duration::ZERO), None, Some(DRAINING_TIME), None],
+            ),
             (&[Ready, Down, Down, Ready], [Some(CANDIDATE_TIME), None, None, Some(Duration::ZERO)]),
             (&[Ready, Down, Down, Leaving], [Some(CUT_OFF_TIME), None, None, None]),
         ] {

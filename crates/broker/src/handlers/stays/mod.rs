@@ -12,6 +12,7 @@
 //! - `run` sends the calls that are due.
 //! - `follow` reads the records of other nodes. They show which clients have moved there, and which
 //!   nodes have died.
+//! - `stop` ends all stays if the node stops and no other node can continue them.
 //!
 //! Invariants:
 //!
@@ -20,13 +21,15 @@
 //! - Each stay of a client in a topic has a higher epoch than the last one, on every node. A `Stay`
 //!   with an earlier epoch changes nothing.
 //! - Only the node that holds the record sends the `leave`. The record of a dead node ends after
-//!   the linger. One of the other nodes then writes it again, and sends the `leave`.
+//!   the linger. One of the other nodes then writes it again, and sends the `leave`. The
+//!   last node of a cluster that stops does not wait for this.
 //! - Records are written while the table is locked, so they have the same order as its changes. The
 //!   locks of the replicator come after the lock of the table.
 
 mod follow;
 mod record;
 mod run;
+mod stop;
 mod table;
 
 use std::collections::HashMap;
@@ -49,6 +52,7 @@ use crate::router::RouterHandle;
 use crate::supervise::Clock;
 use crate::types::{Namespace, SessionId, Time};
 use record::{Location, Record};
+pub use stop::LastLeaves;
 use table::{Knowledge, Table};
 
 /// The namespace of the records. No key and no token can use it.

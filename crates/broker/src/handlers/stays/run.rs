@@ -66,7 +66,7 @@ impl Stays {
                     (leave, record.is_none())
                 }
             };
-            if is_ours && self.write(&table, &leave.channel) {
+            if is_ours && self.write(&table, &leave.channel) || table.is_ending() {
                 leaves.push(leave);
             } else {
                 table.forget(&leave.channel);

@@ -45,6 +45,8 @@ pub(super) struct Table {
     due: BTreeSet<(Time, Channel)>,
     /// Number of entries with `Phase::has_failed`.
     failed: usize,
+    /// Whether `end_all` was called.
+    is_ending: bool,
 }
 
 #[derive(Debug)]
@@ -257,6 +259,36 @@ impl Table {
         let (user, known) = (user.map(Into::into), Knowledge::Perhaps);
         let (phase, due) = (Phase::Orphaned, Some(now + after));
         self.put(channel, Entry { epoch, user, known, phase, due, is_inherited: true });
+    }
+
+    /// Makes the `leave` of each stay due, because the node stops. Returns the stays that have
+    /// changed.
+    pub(super) fn end_all(&mut self, with_orphans: bool, now: Time) -> Vec<Channel> {
+        self.is_ending = true;
+        let ends = |phase: Phase| match phase {
+            Phase::Here | Phase::Lost => true,
+            Phase::Orphaned => with_orphans,
+            Phase::Leaving { .. } | Phase::Done => false,
+        };
+        let ending = self.entries.iter().filter(|(_, entry)| ends(entry.phase));
+        let ending: Vec<_> =
+            ending.map(|(channel, entry)| (channel.clone(), entry.epoch)).collect();
+        for (channel, epoch) in &ending {
+            self.change(channel, *epoch, ends, |entry| {
+                (entry.phase, entry.due) = (Phase::leaving(now), Some(now));
+            });
+        }
+        ending.into_iter().map(|(channel, _)| channel).collect()
+    }
+
+    /// Whether the node sends each `leave` that is due, even if another node holds the record.
+    pub(super) const fn is_ending(&self) -> bool {
+        self.is_ending
+    }
+
+    /// Number of `leave` calls that the node sends, and that have no answer yet.
+    pub(super) fn leaving(&self) -> usize {
+        self.entries.values().filter(|entry| entry.phase.is_leaving()).count()
     }
 
     pub(super) fn forget(&mut self, channel: &Channel) {

@@ -93,12 +93,10 @@ impl Channels {
         if &*message.event == "phx_leave" {
             return self.leave(at, &message);
         }
-        let step = if channel.joining.is_some() {
-            self.hold(message)
-        } else {
-            push::step(self.form, channel, message)
-        };
-        step.into_iter().collect()
+        if channel.joining.is_some() {
+            return self.hold(message).into_iter().collect();
+        }
+        push::steps(self.form, channel, message)
     }
 
     /// The next message that has waited for the end of a join. Call this after each change, and
@@ -159,11 +157,18 @@ impl Channels {
 
     /// `phx_error` for every channel, which are then forgotten.
     pub(in crate::web) fn lost(&mut self, reason: &str) -> Bytes {
+        let errors = self.errors(reason);
+        self.channels = Vec::new();
+        errors
+    }
+
+    /// `phx_error` for every channel.
+    pub(in crate::web) fn errors(&self, reason: &str) -> Bytes {
         let form = self.form;
-        let ends = std::mem::take(&mut self.channels).into_iter().map(|channel| {
+        let ends = self.channels.iter().map(|channel| {
             let topic = &wire_name(form, &channel.topic);
             let name = ChannelName { topic, join_ref: Some(&channel.join_ref) };
-            let replaced = channel.joining.and_then(|join| join.replaces);
+            let replaced = channel.joining.as_ref().and_then(|join| join.replaces.clone());
             self.with_close(error(form, name, reason), topic, replaced)
         });
         ends.flatten().collect()
@@ -308,8 +313,10 @@ impl Channels {
             self.held.push(message);
             return None;
         }
-        message.reference.as_ref()?;
         let refusal = Refusal::for_good("joining", "wait for the reply to the join");
+        if message.reference.is_none() {
+            return Some(Step::Report { topic: topic_of(&message.topic).into(), refusal });
+        }
         Some(self.answer(&message, message.join_ref.as_deref(), Status::Error, &refusal))
     }
 

@@ -14,6 +14,7 @@
 //!   comes before the first message of the topic. There are three exceptions: a push of a replaced
 //!   channel gets none, a join whose client has left gets none, and a lost channel gets a
 //!   `phx_error`.
+//! - A refused push of a channel is reported, also if the client has requested no reply.
 //! - A client has at most one channel for a topic. A second join of the topic replaces the first
 //!   one, whose `phx_close` follows the new reply (not in version 1).
 //! - A leave undoes a join that still runs.
@@ -54,6 +55,8 @@ pub(super) enum Step {
     /// The join of this topic is refused. Send the reply after `Refusal::delay`, because the client
     /// tries again at once.
     Refuse { topic: Box<str>, refusal: Refusal, reply: Bytes },
+    /// An event is refused, and its client has requested no reply.
+    Report { topic: Box<str>, refusal: Refusal },
     /// Subscribe to the topic, and report the result.
     Join(JoinStep),
     /// End the subscription, the watch and the presences of this topic.

@@ -10,7 +10,7 @@
 use bytes::Bytes;
 
 use super::payload::Members;
-use super::{Channel, PublishStep, ReplyTo, Step, TrackStep, is_reserved};
+use super::{Channel, PublishStep, ReplyTo, Step, Steps, TrackStep, is_reserved};
 use crate::pubsub::WebForm;
 use crate::web::identity::Credential;
 use crate::web::phoenix::{ClientMessage, ClientPayload};
@@ -18,20 +18,30 @@ use crate::web::refusal::Refusal;
 
 const EMPTY: &[u8] = b"{}";
 
-/// The step for a message in this channel. `None` if there is nothing to do.
-pub(super) fn step(form: WebForm, channel: &Channel, message: ClientMessage) -> Option<Step> {
+/// The steps for a message in this channel.
+pub(super) fn steps(form: WebForm, channel: &Channel, message: ClientMessage) -> Steps {
     let ClientMessage { reference, topic, event, payload, .. } = message;
     let join_ref = Some(channel.join_ref.clone());
     let reply = reference.map(|reference| ReplyTo { form, topic, join_ref, reference });
+    let mut reads_reply = reply.is_some();
     let step = match form {
         WebForm::Realtime | WebForm::RealtimeV1 => {
+            let is_broadcast =
+                &*event == "broadcast" || matches!(payload, ClientPayload::Broadcast { .. });
+            reads_reply &= channel.ack || !is_broadcast;
             supabase(channel, &event, &payload, reply.clone())
         }
         WebForm::Phoenix | WebForm::PhoenixV1 | WebForm::Poll | WebForm::Events => {
             phoenix(channel, event, &payload, reply.clone())
         }
     };
-    step.unwrap_or_else(|refusal| Some(Step::Send(reply?.encode(&Err(refusal)))))
+    let refusal = match step {
+        Ok(step) => return step.into_iter().collect(),
+        Err(refusal) => refusal,
+    };
+    let reply = reply.map(|reply| Step::Send(reply.encode(&Err(refusal.clone()))));
+    let report = (!reads_reply).then(|| Step::Report { topic: channel.topic.clone(), refusal });
+    reply.into_iter().chain(report).collect()
 }
 
 fn phoenix(

@@ -73,6 +73,7 @@ fn shown(step: Step) -> Vec<String> {
         Step::Refuse { reply, .. } => {
             return texts(&reply).iter().map(|text| format!("later {text}")).collect();
         }
+        Step::Report { topic, refusal } => format!("report {topic} {}", refusal.code),
         Step::Join(join) => format!("join {} {}", join.id.0, join.topic),
         Step::Leave { topic } => format!("leave {topic}"),
         Step::Publish(step) => {
@@ -319,6 +320,7 @@ fn phoenix_clients_track_themselves_and_renew_their_token() {
         (r#"["1","2","a","x",[1]]"#, "publish a x [1] echo=true 2"),
         (r#"["1","2","a","track",{"n":1}]"#, r#"track a Some("ann") {"n":1} 2"#),
         (r#"["1","2","a","untrack",{}]"#, "untrack a 2"),
+        (r#"["1",null,"a","phx_close",{}]"#, "report a event_reserved"),
         (r#"["1","2","a","access_token",{"access_token":"t"}]"#, "renew 2"),
     ] {
         assert_eq!(client.send(sent), [expected], "{sent}");
@@ -369,6 +371,8 @@ fn supabase_clients_broadcast_with_and_without_reply() {
         assert_eq!(client.send(renew), ["renew no reply"]);
         let signed_out = r#"["1","2","realtime:a","access_token",{"access_token":null}]"#;
         assert!(client.send(signed_out).is_empty());
+        let nameless = client.send(r#"["1","2","realtime:a","broadcast",{}]"#);
+        assert_eq!(nameless.contains(&"report a invalid".to_owned()), !ack, "{nameless:?}");
         let unknown = client.send(r#"["1","2","realtime:a","other",{}]"#);
         assert!(unknown[0].contains(r#""status":"error""#), "{unknown:?}");
     }

@@ -16,6 +16,7 @@ use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::pushes::no_session;
+use super::refusals::{HANDLER_REFUSED, Reason};
 use super::{Client, Done};
 use crate::broker::{Attachment, RequestKind, check_sizes};
 use crate::handlers::{
@@ -62,6 +63,7 @@ impl Client {
         handler: &Arc<Handler>,
         payload: &[u8],
     ) -> Result<(), Refusal> {
+        self.may_call()?;
         if join.replaces {
             // The client receives no messages of the topic until the handler accepts it again.
             self.unsubscribe(&join.topic);
@@ -146,6 +148,7 @@ impl Client {
         handler: &Arc<Handler>,
     ) -> Result<(), Refusal> {
         let PublishStep { topic, event: name, payload, reply, .. } = event;
+        self.may_call()?;
         let session = self.session.as_ref().filter(|session| !session.closed().is_cancelled());
         let session = session.ok_or_else(no_session)?;
         let is_busy =
@@ -174,8 +177,12 @@ impl Client {
     }
 
     pub(super) fn answered(&mut self, answered: AnsweredEvent) {
-        let AnsweredEvent { session_number, topic, join_ref, reply, answer } = answered;
+        let AnsweredEvent { session_number, topic, join_ref, mut reply, answer } = answered;
         self.work().handler_events -= 1;
+        if let Some(reply) = reply.as_mut().filter(|_| self.has_lost_channels()) {
+            // The client may be joining again, and then ignores a reply with the old `join_ref`.
+            reply.join_ref = None;
+        }
         let Answer { is_ok, response, effects, .. } = match answer {
             Ok(answer) => answer,
             Err(failure) => {
@@ -185,14 +192,19 @@ impl Client {
                 if !is_recorded {
                     self.note_refusal(&refusal.of_request(RequestKind::Publish, &topic));
                 }
-                return self.reply(reply, &Err(refusal));
+                self.announce_departure();
+                return self.reply_or_report(&topic, reply, Err(refusal));
             }
         };
         let is_here = session_number == self.session_number
             && self.channels.join_ref(&topic) == Some(&*join_ref);
         let closes = is_here && self.carry_out(&topic, effects);
+        self.announce_departure();
         if let Some(reply) = reply {
             self.send(reply.encode_answer(is_ok, &response));
+        } else if !is_ok {
+            let message = Reason(&response).to_string().into();
+            self.report(&topic, Refusal { message, ..Refusal::for_good(HANDLER_REFUSED, "") });
         }
         if closes {
             self.close(&topic);

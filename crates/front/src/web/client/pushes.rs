@@ -26,12 +26,12 @@ impl Client {
     pub(super) fn publish(&mut self, event: PublishStep) {
         if let Err(refusal) = self.take_event() {
             self.note_refusal(&refusal.of_request(RequestKind::Publish, &event.topic));
-            return self.reply(event.reply, &Err(refusal));
+            return self.reply_or_report(&event.topic, event.reply, Err(refusal));
         }
         let auth = self.session.as_ref().map(Attachment::auth);
         if let Some(handler) = auth.and_then(|it| it.event_handler(&event.topic, &event.event)) {
             if let Err(refusal) = self.call_for_event(&event, &handler) {
-                self.reply(event.reply, &Err(refusal));
+                self.reply_or_report(&event.topic, event.reply, Err(refusal));
             }
             return;
         }
@@ -45,7 +45,7 @@ impl Client {
             && let Some(event) = work.events.pop_front()
         {
             if let Err(refusal) = self.begin_publish(&event) {
-                self.reply(event.reply, &Err(refusal));
+                self.reply_or_report(&event.topic, event.reply, Err(refusal));
             }
         }
     }
@@ -92,7 +92,7 @@ impl Client {
     pub(super) fn track(&mut self, track: TrackStep) {
         let TrackStep { topic, key, meta, reply } = track;
         let tracked = self.take_event().and_then(|()| self.show(&topic, key.as_deref(), &meta));
-        self.reply(reply, &tracked);
+        self.reply_or_report(&topic, reply, tracked);
     }
 
     /// Adds or changes the client's presence in a topic.
@@ -139,7 +139,7 @@ impl Client {
             let session = self.session.as_ref().ok_or_else(no_session)?;
             session.untrack(&untrack_request(topic, request.key)).map_err(Refusal::from)
         });
-        self.reply(reply, &untracked);
+        self.reply_or_report(topic, reply, untracked);
     }
 
     /// Ends the presence that this client has tracked in a topic. Returns whether there was one.

@@ -11,6 +11,8 @@ use super::Client;
 use crate::broker::{self, RequestKind};
 use crate::web::identity::Identity;
 
+pub(super) const HANDLER_REFUSED: &str = "handler_refused";
+
 impl Client {
     pub(super) fn note_refusal(&self, refusal: &broker::Refusal<'_>) {
         match (&self.session, &self.identity) {
@@ -23,13 +25,13 @@ impl Client {
 
     /// Records that the topic's handler has refused the client.
     pub(super) fn note_handler_refusal(&self, topic: &str, response: &RawValue) {
-        let (request, code, message) = (RequestKind::Join, "handler_refused", &Reason(response));
+        let (request, code, message) = (RequestKind::Join, HANDLER_REFUSED, &Reason(response));
         self.note_refusal(&broker::Refusal { request, topic, code, message });
     }
 }
 
 /// Why a handler refuses a client: the `reason` or the `message` of its response.
-struct Reason<'a>(&'a RawValue);
+pub(super) struct Reason<'a>(pub(super) &'a RawValue);
 
 impl fmt::Display for Reason<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -2,6 +2,9 @@
 //!
 //! Messages wait in the client's mailbox until a request takes them. So they have the same limit as
 //! those of a WebSocket, and a gap takes the place of lost ones.
+//!
+//! When a draining node has closed its port, the request that waits may be the client's last one.
+//! If the client has open calls to handlers, this request waits for all their answers.
 
 use std::collections::VecDeque;
 use std::future::{pending, poll_fn};
@@ -26,6 +29,8 @@ use crate::web::phoenix::ClientMessage;
 
 /// A client without a request for this long has gone.
 const IDLE_MAX: Duration = Duration::from_secs(15);
+/// Like `IDLE_MAX`, for a client that leaves a draining node.
+const LEAVING_IDLE_MAX: Duration = Duration::from_secs(1);
 /// Number of bytes of messages in one answer. While so many wait, the client's messages wait, too.
 const WRITE_BYTES_MAX: usize = 256 << 10;
 
@@ -122,6 +127,7 @@ impl PollSession {
         let shared = self.place.shared.clone();
         let shutdown = shared.deps.supervisor.shutdown();
         let mut departure = pin!(shared.deps.broker.departure());
+        let port_closed = &shared.deps.broker.drain_signals().ports_closed;
         let mut idle = Box::pin(sleep(IDLE_MAX));
         let mut pause = None;
         loop {
@@ -134,6 +140,11 @@ impl PollSession {
             }
             let (is_waiting, has_session) = (self.waiting.is_some(), self.receiver.is_some());
             let may_read = self.done.is_none();
+            let is_open = !port_closed.is_cancelled();
+            if !is_open {
+                self.client.leave_after_calls();
+            }
+            let (is_leaving, has_calls) = (self.client.is_leaving(), self.client.has_open_calls());
             let Self { client, polls, pushes, receiver, waiting, .. } = &mut self;
             tokio::select! {
                 () = poll_fn(|cx| client.poll_progress(cx)) => {}
@@ -151,7 +162,7 @@ impl PollSession {
                     self.queue.extend(messages);
                     self.done = Some(done);
                 }
-                entries = take_entries(receiver), if is_waiting => {
+                entries = take_entries(receiver), if is_waiting && !(is_leaving && has_calls) => {
                     if !self.take(entries) {
                         break;
                     }
@@ -161,6 +172,8 @@ impl PollSession {
                     idle.set(sleep(IDLE_MAX));
                 }
                 () = &mut idle, if !is_waiting => return,
+                () = sleep(LEAVING_IDLE_MAX), if !is_waiting && is_leaving && !has_calls => return,
+                () = port_closed.cancelled(), if is_open && has_calls => {}
                 // The broker ends the other sessions.
                 () = &mut departure, if !has_session => break,
                 () = shutdown.cancelled() => break,

@@ -53,12 +53,12 @@ async fn request_without_messages_is_answered_in_time() {
     let session = SessionHandle { polls, pushes, is_known: Arc::default() };
     // Clients give up after 20 s.
     let in_time = Duration::from_secs(15);
-    let polled = tokio::time::timeout(in_time, poll("poll.a", &session)).await;
+    let polled = tokio::time::timeout(in_time, poll("poll.a", &session, || false)).await;
     let expected = json!({ "status": 204, "token": "poll.a", "messages": [] });
     assert_eq!(body(polled.expect("an answer in time")).await, expected);
 
     // The session has not taken the first request from its queue, and answers the second one.
-    let (answered, ()) = tokio::join!(poll("poll.a", &session), async {
+    let (answered, ()) = tokio::join!(poll("poll.a", &session, || false), async {
         let mut waiting = requests.recv().await.unwrap();
         if waiting.is_closed() {
             waiting = requests.recv().await.unwrap();
@@ -70,7 +70,7 @@ async fn request_without_messages_is_answered_in_time() {
     assert_eq!(body(answered).await, expected);
 
     drop(requests);
-    assert_eq!(body(poll("poll.a", &session).await).await["status"], 410);
+    assert_eq!(body(poll("poll.a", &session, || false).await).await["status"], 410);
 }
 
 #[tokio::test]

@@ -213,6 +213,57 @@ fn clients_do_not_wait_for_a_cluster_that_stops() {
 }
 
 #[test]
+fn drain_awaits_calls_until_deadline() {
+    let calls = |calls, finishing| DrainStatus { calls, finishing, ..status(0, 2, 0) };
+    let begin = [
+        (0, calls(1, 0), Action::Announce),
+        (0, calls(1, 0), Action::SendGoAway),
+        (2_000, calls(1, 0), Action::CloseAttachments),
+        (2_000, calls(1, 0), Action::Wait),
+    ];
+    let reported = [
+        "draining: no longer ready for clients.",
+        "clients: 0 must move; 2 other members can take them.",
+        "attachments: all have disconnected.",
+        "calls: 1 wait for handlers...",
+    ];
+    for (ms, left, outcome) in [
+        (4_000, 0, "calls: all have ended."),
+        (28_000, 1, "calls: 1 not answered by handlers in time."),
+    ] {
+        let hand_over = Action::HandOver(Duration::from_millis((30_000 - ms) / 2));
+        let end = [(3_000, calls(0, 1), Action::Wait), (ms, calls(left, 0), hand_over)];
+        let outcome = [outcome, "presences: none to hand over."];
+        check(GRACE, &[&begin[..], &end].concat(), &[&reported[..], &outcome].concat());
+    }
+}
+
+#[test]
+fn only_node_without_ready_peer_sends_leaves() {
+    let stays =
+        |others, starting| DrainStatus { has_stays: true, starting, ..status(0, others, 0) };
+    let waits = [(0, stays(0, 1), Action::CloseAttachments), (2_999, stays(0, 1), Action::Wait)];
+    let secs = Duration::from_secs;
+    for script in [
+        vec![(2_000, stays(1, 0), Action::HandOver(secs(14)))],
+        vec![
+            (2_000, stays(0, 0), Action::SendLeaves(secs(21))),
+            (4_000, stays(0, 0), Action::HandOver(secs(13))),
+        ],
+        [&waits[..], &[(4_000, stays(1, 0), Action::HandOver(secs(13)))]].concat(),
+        [&waits[..], &[(6_000, stays(0, 1), Action::SendLeaves(secs(18)))]].concat(),
+    ] {
+        let mut steps = Steps::new(GRACE, Time::ZERO);
+        for expected in [Action::Announce, Action::SendGoAway] {
+            assert_eq!(steps.next(script[0].1, Time::ZERO), expected);
+        }
+        for (ms, status, expected) in &script {
+            assert_eq!(steps.next(*status, Time::from_millis(*ms)), *expected, "{script:?}");
+        }
+    }
+}
+
+#[test]
 fn zero_grace_waits_for_nothing() {
     check(
         Duration::ZERO,

@@ -61,7 +61,10 @@ impl Model {
                     self.count(&step.reply.unwrap().encode(&Ok(())));
                 }
                 Step::Leave { .. } => {}
-                Step::Track(_) | Step::Untrack { .. } | Step::Renew { .. } => unreachable!(),
+                Step::Track(_)
+                | Step::Untrack { .. }
+                | Step::Renew { .. }
+                | Step::Report { .. } => unreachable!(),
             }
         }
     }
