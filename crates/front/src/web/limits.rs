@@ -37,14 +37,10 @@ pub(super) fn client_address(
     if !is_proxy(address) {
         return address;
     }
-    let values: Vec<&str> = headers
-        .get_all("x-forwarded-for")
-        .iter()
-        .filter_map(|value| value.to_str().ok())
-        .flat_map(|value| value.split(','))
-        .collect();
-    for forwarded in values.iter().rev() {
-        let Some(next) = forwarded_address(forwarded.trim()) else { break };
+    // A client can put any bytes in front of the entry that its load balancer adds to the line.
+    let lines = headers.get_all("x-forwarded-for").iter();
+    for forwarded in lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b',')).rev() {
+        let Some(next) = forwarded_address(forwarded) else { break };
         address = next.to_canonical();
         if !is_proxy(address) {
             break;
@@ -54,7 +50,8 @@ pub(super) fn client_address(
 }
 
 /// Some load balancers add the port.
-fn forwarded_address(text: &str) -> Option<IpAddr> {
+fn forwarded_address(entry: &[u8]) -> Option<IpAddr> {
+    let text = std::str::from_utf8(entry).ok()?.trim_ascii();
     text.parse::<IpAddr>().or_else(|_| text.parse::<SocketAddr>().map(|address| address.ip())).ok()
 }
 
@@ -272,9 +269,15 @@ mod tests {
             ("10.0.0.1", "", "10.0.0.1"),
             ("10.0.0.1", "unknown, 10.0.0.3", "10.0.0.3"),
             ("::ffff:10.0.0.1", "2001:db8::7", "2001:db8::7"),
+            ("10.0.0.1", "büro, 198.51.100.7", "198.51.100.7"),
+            ("10.0.0.1", "1.1.1.1\nbüro, 198.51.100.7", "198.51.100.7"),
+            ("10.0.0.1", "198.51.100.7\n10.0.0.2", "198.51.100.7"),
         ] {
             let mut headers = HeaderMap::new();
-            headers.insert("x-forwarded-for", HeaderValue::from_static(forwarded));
+            for line in forwarded.split('\n') {
+                let line = HeaderValue::from_bytes(line.as_bytes()).unwrap();
+                headers.append("x-forwarded-for", line);
+            }
             let found = client_address(address(peer), &proxies, &headers);
             assert_eq!(found, address(expected), "{peer} {forwarded}");
         }
