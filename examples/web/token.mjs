@@ -8,6 +8,7 @@ const ISSUER = process.env.WAXWING_ISSUER ?? "development";
 const encode = value => Buffer.from(JSON.stringify(value)).toString("base64url");
 
 // `claims` are the user's rights, such as { subscribe: ["room:*"], presence: ["room:*"] }.
+// They are patterns. In text from a user, put a backslash in front of each of * ? [ ] and \.
 export function sign(user, claims, seconds = 3600) {
   const exp = Math.floor(Date.now() / 1000) + seconds;
   const payload = { iss: ISSUER, aud: "waxwing", sub: user, exp, ...claims };

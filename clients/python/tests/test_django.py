@@ -13,6 +13,8 @@ import pytest
 from conftest import free_port, waxwing
 from django.core.exceptions import ImproperlyConfigured, SynchronousOnlyOperation
 from django.db import transaction
+from django.http import HttpRequest
+from django.template import RequestContext, Template
 from django.test import AsyncClient, Client, override_settings
 from django_project.settings import HANDLER_SECRET
 from test_handlers import JOIN, sign
@@ -124,3 +126,10 @@ def test_view_without_login_has_anonymous_token() -> None:
     from django.test import RequestFactory
 
     assert page_token(RequestFactory().get("/"), "room:1")
+
+
+def test_topic_of_page_is_no_pattern() -> None:
+    template = Template('{% load waxwing %}{% waxwing_token topic patterns="news:*" %}')
+    token = template.render(RequestContext(HttpRequest(), {"topic": "room:*"}))
+    claims = json.loads(waxwing("-o", "json", "token", "inspect", stdin=token))["claims"]
+    assert claims["subscribe"] == claims["presence"] == ["room:\\*", "news:*"]

@@ -8,7 +8,7 @@ import sys
 import pytest
 from conftest import APP_SECRET, Secured, waxwing
 
-from waxwing_client import token
+from waxwing_client import literal, token
 from waxwing_client.errors import WaxwingError
 from waxwing_client.http import Http
 
@@ -53,6 +53,16 @@ def test_nodes_accept_tokens_with_a_shared_secret(secured: Secured) -> None:
             with pytest.raises(WaxwingError) as error:
                 client.publish(topic, "hello")
             assert error.value.code == "forbidden"
+
+
+@pytest.mark.parametrize("name", ["*", "?", "[a-z]", "[^b]", "\\a"])
+def test_literal_allows_only_its_topic(secured: Secured, name: str) -> None:
+    signed = token(APP_SECRET, issuer="app", publish=literal(f"room:{name}"))
+    with Http(secured.http, ca=secured.ca, key=signed) as client:
+        assert client.publish(f"room:{name}", "hello").id
+        with pytest.raises(WaxwingError) as error:
+            client.publish("room:a", "hello")
+        assert error.value.code == "forbidden"
 
 
 def test_nodes_accept_tokens_with_ed25519(secured: Secured) -> None:

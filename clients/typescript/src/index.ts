@@ -7,7 +7,7 @@ export type { Answer, Call, Effect } from './http/calls.js';
 export { expressHandler, handler } from './http/handler.js';
 export { http } from './http/http.js';
 export type { History, Http, HttpOptions, HttpPublishOptions, NewMessage } from './http/http.js';
-export { token } from './http/token.js';
+export { literal, token } from './http/token.js';
 export type { TokenOptions } from './http/token.js';
 export { Message } from './model.js';
 export type { Data, Gap, Json, Person, PersonEvent, Presence, Published } from './model.js';

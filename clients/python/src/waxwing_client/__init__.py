@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from .errors import NoNodeError, WaxwingError
 from .events import Changed, Gap, Joined, Left
 from .model import Message, Person, Presence, Published
-from .tokens import token
+from .tokens import literal, token
 
 if TYPE_CHECKING:
     from .client import Client, connect
@@ -36,6 +36,7 @@ __all__ = [
     "Tracked",
     "WaxwingError",
     "connect",
+    "literal",
     "token",
 ]
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import hmac
 import json
+import re
 import time
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
@@ -36,9 +37,10 @@ def token(
     """Return a token for a web page, an app or another client.
 
     `secret` is the content of the issuer's secret file, or a private Ed25519 key in PEM format.
-    Rights are topics and patterns, such as `subscribe=["room:*", "news"]`. The token expires after
-    `expires` seconds. `info` is what others see of the user in lists of people. `claims` are
-    further claims, such as `{"deny_subscribe": ["room:secret"]}`.
+    Rights are patterns, such as `subscribe=["room:*", "news"]`. Pass a topic with text from a user
+    through `literal`. The token expires after `expires` seconds. `info` is what others see of the
+    user in lists of people. `claims` are further claims, such as
+    `{"deny_subscribe": ["room:secret"]}`.
     """
     now = int(time.time())
     times = {"iat": now, "exp": now + int(expires)}
@@ -56,6 +58,14 @@ def token(
         hint = f"nodes accept at most {_TOKEN_LENGTH_MAX}; use patterns, or less info"
         raise WaxwingError(f"the token has {len(signed)} bytes", hint=hint)
     return signed
+
+
+def literal(topic: str) -> str:
+    """Return the pattern that matches only this topic: `subscribe=literal(f"room:{name}")`.
+
+    Without it, a user who names a room `*` gets a token for all rooms.
+    """
+    return re.sub(r"[*?\[\]\\]", r"\\\g<0>", topic)
 
 
 def _list(patterns: Patterns) -> list[str]:

@@ -8,7 +8,7 @@ export interface TokenOptions {
   /** The name of the issuer on the nodes. */
   issuer: string;
   user?: string;
-  /** Topics and patterns that the user may subscribe to, such as `room:*`. */
+  /** Patterns that the user may subscribe to, such as `room:*`. Pass text from a user through `literal`. */
   subscribe?: string | readonly string[];
   publish?: string | readonly string[];
   presence?: string | readonly string[];
@@ -71,6 +71,14 @@ export function token(options: TokenOptions): string {
     `the token has ${signed.length} bytes`,
     `nodes accept at most ${TOKEN_LENGTH_MAX}; use patterns, or less info`,
   );
+}
+
+/**
+ * Returns the pattern that matches only this topic: `subscribe: literal('room:' + name)`. Without
+ * it, a user who names a room `*` gets a token for all rooms.
+ */
+export function literal(topic: string): string {
+  return topic.replace(/[*?[\]\\]/g, '\\$&');
 }
 
 function toList(patterns: string | readonly string[] | undefined): readonly string[] | undefined {

@@ -108,6 +108,7 @@ test('Rails sends Turbo Streams to pages', {
     const html = `<turbo-stream action="append" target="orders">\n<template><li>${name}</li></template></turbo-stream>`;
     ruby(`Waxwing.publish("history:orders", ${JSON.stringify(html)})`);
   };
+  assert.equal(ruby('print Waxwing.literal("room:[*]")'), 'room:\\[\\*\\]');
   const source = ruby('print Waxwing.stream("history:orders", 7)');
   const body = `<script type="module" src="turbo.js"></script><ul id="orders"></ul>
     <turbo-stream-source src="${source.replaceAll('&', '&amp;')}"></turbo-stream-source>`;

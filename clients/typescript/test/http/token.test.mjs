@@ -4,7 +4,7 @@ import { createHmac, generateKeyPairSync, verify } from 'node:crypto';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import express from 'express';
-import { expressHandler, handler, refuse, token } from 'waxwing-client';
+import { expressHandler, handler, literal, refuse, token } from 'waxwing-client';
 
 const parse = (part) => JSON.parse(Buffer.from(part, 'base64url'));
 
@@ -33,6 +33,10 @@ test('token has the claims of its options', () => {
     deny_subscribe: ['room:secret'],
   });
   assert.equal(createHmac('sha256', secret).update(`${header}.${payload}`).digest('base64url'), signature);
+});
+
+test('literal escapes each wildcard', () => {
+  assert.equal(literal('room:*?[a-z]\\ü'), 'room:\\*\\?\\[a-z\\]\\\\ü');
 });
 
 test('private key signs with EdDSA', () => {

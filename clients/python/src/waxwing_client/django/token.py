@@ -7,16 +7,26 @@ from typing import Any
 
 from django.http import HttpRequest
 
+from ..tokens import Patterns, literal
 from .client import client
 
 
-def page_token(request: HttpRequest, *topics: str | Iterable[str], **options: Any) -> str:
+def page_token(
+    request: HttpRequest, *topics: str | Iterable[str], patterns: Patterns = (), **options: Any
+) -> str:
     """Return a token with which the page can join these topics, and show who is online there.
+
+    A topic may contain text from a user, because a `*` in it is no wildcard. `patterns` allows
+    more topics, for example `patterns="room:*"`.
 
     The token names the user who is logged in. `options` are those of `waxwing_client.token`, for
     example `expires=600`. The setting `WAXWING` needs `SECRET` and `ISSUER`.
     """
     user = getattr(request, "user", None)
     name = user.get_username() if user is not None and user.is_authenticated else None
-    patterns = [it for topic in topics for it in ([topic] if isinstance(topic, str) else topic)]
-    return client().token(name, **{"subscribe": patterns, "presence": patterns, **options})
+    rights = [literal(it) for topic in topics for it in _each(topic)] + _each(patterns)
+    return client().token(name, **{"subscribe": rights, "presence": rights, **options})
+
+
+def _each(texts: str | Iterable[str]) -> list[str]:
+    return [texts] if isinstance(texts, str) else list(texts)
