@@ -7,6 +7,7 @@ interface Platform {
   TextDecoder: new () => { decode(bytes: Uint8Array): string };
   AbortController: new () => { abort(): void; signal: object };
   fetch(url: string, options: object): Promise<{ json(): Promise<unknown> }>;
+  addEventListener?(event: string, listener: () => void): void;
   crypto?: { getRandomValues(bytes: Uint8Array): Uint8Array };
   location?: { protocol?: string; origin?: string };
   navigator?: { onLine?: boolean };

@@ -35,10 +35,16 @@ export async function storedTab(storage: AppStorage): Promise<string> {
   const key = `waxwing:tab:${clients}`;
   clients += 1;
   try {
-    const stored = await storage.getItem(key);
-    if (stored) return stored;
-    const tab = randomText();
-    await storage.setItem(key, tab);
+    const tab = (await storage.getItem(key)) || randomText();
+    if (storage === pageStorage() && platform.addEventListener) {
+      // A new window gets a copy of `sessionStorage`, so the secret is there only between two pages.
+      const take = () => void storage.setItem(key, '');
+      take();
+      platform.addEventListener('pageshow', take);
+      platform.addEventListener('pagehide', () => void storage.setItem(key, tab));
+    } else {
+      await storage.setItem(key, tab);
+    }
     return tab;
   } catch {
     // The page works without a storage, but others see a leave and a join when it is reloaded.

@@ -87,6 +87,24 @@ test('reloaded page misses nothing and stays online', { skip }, async () => {
   assert.deepEqual((await seen(ann)).changes.slice(before.changes.length), ['-bob']);
 });
 
+test('second window has a secret of its own', { skip }, async () => {
+  const first = await open(cluster.web[0], `room:${randomUUID()}`, 'ann');
+  await isJoined(first);
+  const [second] = await Promise.all([
+    first.waitForEvent('popup'),
+    first.evaluate(() => void globalThis.open(globalThis.location.href)),
+  ]);
+  await isJoined(second);
+  const secrets = [];
+  for (const page of [first, second, first]) {
+    const [socket] = await Promise.all([page.waitForEvent('websocket'), page.reload()]);
+    secrets.push(new URL(socket.url()).searchParams.get('tab'));
+    await isJoined(page);
+  }
+  assert.notEqual(secrets[0], secrets[1]);
+  assert.equal(secrets[0], secrets[2]);
+});
+
 test('hidden page connects again', { skip }, async (context) => {
   const balancer = await startBalancer(cluster.web);
   context.after(() => balancer.stop());
