@@ -240,9 +240,9 @@ impl Watcher<'_> {
         Ok(false)
     }
 
-    fn print(
+    fn print<T: serde::Serialize>(
         &mut self,
-        object: impl FnOnce() -> serde_json::Value,
+        object: impl FnOnce() -> T,
         text: impl FnOnce() -> String,
     ) -> anyhow::Result<bool> {
         if self.globals.wants_json() {

@@ -1,10 +1,13 @@
 //! Output formats of presences. Lists, events and HTTP use the same names.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Map, Value, json};
+use serde::Serialize;
+use serde_json::value::{RawValue, to_raw_value};
+use serde_json::{Value, json};
 use waxwing_base::date::rfc3339_millis;
 
 use super::codec::Listing;
@@ -14,20 +17,31 @@ use crate::client::{PresenceCount, PresenceEntry};
 /// Maximum number of characters of metadata in a table.
 const META_CHARS: usize = 60;
 
-/// `{"topic","keys":[{"key","metas":[..]}],"count":{"keys","presences"}}`
-pub(super) fn object(topic: &str, listing: &Listing) -> Value {
-    let mut keys: Vec<(&str, Vec<Value>)> = Vec::new();
-    for entry in &listing.entries {
-        match keys.last_mut() {
-            Some((key, metas)) if *key == entry.key => metas.push(meta(entry).into()),
-            _ => keys.push((&entry.key, vec![meta(entry).into()])),
-        }
+/// A JSON object with encoded members, so that metadata keeps its digits.
+#[derive(Debug, Default, Serialize)]
+pub(super) struct Row(BTreeMap<&'static str, Box<RawValue>>);
+
+impl Row {
+    fn put(&mut self, name: &'static str, value: impl Serialize) {
+        self.0.extend(to_raw_value(&value).ok().map(|value| (name, value)));
     }
-    let keys: Vec<Value> =
-        keys.into_iter().map(|(key, metas)| json!({ "key": key, "metas": metas })).collect();
-    let mut object = json!({ "topic": topic, "keys": keys, "count": count(listing.count) });
+}
+
+/// `{"topic","keys":[{"key","metas":[..]}],"count":{"keys","presences"}}`
+pub(super) fn object(topic: &str, listing: &Listing) -> Row {
+    let of_key = |entries: &[PresenceEntry]| {
+        let mut row = Row::default();
+        row.put("key", &entries[0].key);
+        row.put("metas", entries.iter().map(meta).collect::<Vec<_>>());
+        row
+    };
+    let keys = listing.entries.chunk_by(|a, b| a.key == b.key).map(of_key);
+    let mut object = Row::default();
+    object.put("topic", topic);
+    object.put("keys", keys.collect::<Vec<_>>());
+    object.put("count", count(listing.count));
     if listing.more {
-        object["more"] = true.into();
+        object.put("more", true);
     }
     object
 }
@@ -37,42 +51,41 @@ pub(super) fn count(count: PresenceCount) -> Value {
 }
 
 /// The JSON object of one presence, an element of `metas`.
-fn meta(entry: &PresenceEntry) -> Map<String, Value> {
-    let mut row = Map::new();
-    let mut put = |name: &str, value: Value| row.insert(name.to_owned(), value);
-    put("id", entry.id.as_str().into());
-    put("ref", entry.reference.as_str().into());
+fn meta(entry: &PresenceEntry) -> Row {
+    let mut row = Row::default();
+    row.put("id", &entry.id);
+    row.put("ref", &entry.reference);
     if !entry.reference_before.is_empty() {
-        put("prev_ref", entry.reference_before.as_str().into());
+        row.put("prev_ref", &entry.reference_before);
     }
-    put("node", entry.node.as_str().into());
+    row.put("node", &entry.node);
     let since = SystemTime::UNIX_EPOCH + Duration::from_millis(entry.since_ms);
-    put("since", rfc3339_millis(since).into());
-    put("state", state(entry).into());
+    row.put("since", rfc3339_millis(since));
+    row.put("state", state(entry));
     if let Some(left) = entry.leaves_in {
-        put("leaves_in_ms", u64::try_from(left.as_millis()).unwrap_or(u64::MAX).into());
+        row.put("leaves_in_ms", u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
     }
-    match serde_json::from_slice(&entry.meta) {
-        Ok(json) => put("meta", json),
-        Err(_) if entry.meta.is_empty() => put("meta", Value::Null),
-        Err(_) => put("meta_base64", STANDARD.encode(&entry.meta).into()),
-    };
+    if entry.meta.is_empty() || serde_json::from_slice::<Value>(&entry.meta).is_ok() {
+        let line = String::from_utf8_lossy(&entry.meta).replace(['\r', '\n'], "");
+        row.put("meta", RawValue::from_string(line).ok());
+    } else {
+        row.put("meta_base64", STANDARD.encode(&entry.meta));
+    }
     row
 }
 
 /// The JSON object of one change.
-pub(super) fn event(what: &str, topic: &str, entry: &PresenceEntry) -> Value {
-    let mut row = Map::new();
-    row.insert("event".to_owned(), what.into());
-    row.insert("topic".to_owned(), topic.into());
-    row.insert("key".to_owned(), entry.key.as_str().into());
-    row.extend(meta(entry));
+pub(super) fn event(what: &str, topic: &str, entry: &PresenceEntry) -> Row {
+    let mut row = meta(entry);
+    row.put("event", what);
+    row.put("topic", topic);
+    row.put("key", &entry.key);
     if what == "join" {
-        row.insert("first_of_key".to_owned(), entry.first_of_key.into());
+        row.put("first_of_key", entry.first_of_key);
     } else if what == "leave" {
-        row.insert("last_of_key".to_owned(), entry.last_of_key.into());
+        row.put("last_of_key", entry.last_of_key);
     }
-    row.into()
+    row
 }
 
 const fn state(entry: &PresenceEntry) -> &'static str {
@@ -156,7 +169,9 @@ mod tests {
             ],
             "count": { "keys": 2, "presences": 3 },
         });
-        assert_eq!(object("room:1", &listing), expected);
+        assert_eq!(json!(object("room:1", &listing)), expected);
+        let exact = meta(&entry("eve", "1", b"[\n969.6119648827439]"));
+        assert_eq!(exact.0["meta"].get(), "[969.6119648827439]");
     }
 
     #[test]
@@ -167,10 +182,10 @@ mod tests {
             leaves_in: Some(Duration::from_millis(1_300)),
             ..PresenceEntry::default()
         };
-        assert_eq!(meta(&entry)["leaves_in_ms"], 1_300);
+        assert_eq!(json!(meta(&entry))["leaves_in_ms"], 1_300);
         let shown = table(&[entry], SystemTime::UNIX_EPOCH);
         assert!(shown.contains("orphaned, 2 s left"), "{shown}");
         let live = PresenceEntry { key: "bob".to_owned(), ..PresenceEntry::default() };
-        assert!(!meta(&live).contains_key("leaves_in_ms"));
+        assert!(!meta(&live).0.contains_key("leaves_in_ms"));
     }
 }

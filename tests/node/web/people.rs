@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::browser::Browser;
+use super::channels::watcher;
 use super::requests::request;
 use super::{start, token};
 use crate::rights::Keys;
@@ -59,6 +60,35 @@ async fn user_data_comes_only_from_issuer() {
         meta = list["alice"]["metas"][0].clone();
     }
     assert_eq!((&meta["info"], &meta["n"]), (&json!({ "name": "Alice" }), &json!(1)));
+}
+
+/// A parser would change the numbers, and refuse the other values.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn metadata_keeps_its_bytes_until_the_leave() {
+    let node = start(|_| ()).await;
+    let node = node.handle();
+    let mut watcher = watcher(&node).await;
+    let mut page = Browser::connect(&node, &token("ann")).await;
+    page.join("room").await;
+    let deep = format!("{}{}", "[".repeat(200), "]".repeat(200));
+    let odd = format!(r#""z":"party \ud83c","\ud83c":1e999,"deep":{deep}"#);
+    let exact = r#""x":969.6119648827439,"id":123456789012345678901234567890"#;
+    let mut next_diff = async |event: &str, members: &str| {
+        let meta = format!("{{\n{members}}}");
+        page.send(format!(r#"["1",null,"room","{event}",{meta}]"#)).await;
+        let diff = watcher.next().await.into_text().unwrap();
+        let (joins, leaves) = diff.split_once(r#""leaves""#).unwrap();
+        (joins.to_owned(), leaves.to_owned())
+    };
+    let (joins, _) = next_diff("track", &odd).await;
+    assert!(joins.contains(&odd), "{joins}");
+    let (joins, leaves) = next_diff("track", exact).await;
+    assert!(joins.contains(exact) && leaves.contains(&odd), "{joins} {leaves}");
+    let line = format!("GET /v1/topics/room/presence?{}", token("bob"));
+    let (_, list) = request(&node, &line, "", "").await;
+    assert!(list.contains(&format!(r#""meta":{{{exact}}}"#)), "{list}");
+    let (_, leaves) = next_diff("untrack", "").await;
+    assert!(leaves.contains(exact), "{leaves}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -4,12 +4,10 @@
 //! Invariant: no client with a token chooses its own `info`. Clients with an access key are
 //! backends, which track presences for others. Their metadata stays as it is.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
-use serde_json::value::RawValue;
 
 use super::{AuthContext, BrokerError};
+use crate::presence::RawMembers;
 
 const INFO: &str = "info";
 
@@ -21,8 +19,8 @@ impl AuthContext {
     }
 }
 
-/// Replaces the member `info`, or removes it. Metadata that is not a JSON object stays as it is.
-/// Empty metadata counts as an empty object.
+/// Replaces the member `info` by this JSON, or removes it. Metadata that is not a JSON object stays
+/// as it is. Empty metadata counts as an empty object.
 pub fn with_info(meta: Bytes, info: Option<&str>) -> Result<Bytes, BrokerError> {
     // A name in JSON can have escapes, so `info` can be written without these letters.
     let may_have_info = || meta.contains(&b'\\') || meta.windows(4).any(|part| part == b"info");
@@ -33,17 +31,15 @@ pub fn with_info(meta: Bytes, info: Option<&str>) -> Result<Bytes, BrokerError> 
     let invalid = |error: serde_json::Error| {
         BrokerError::Invalid(format!("the metadata is not valid JSON: {error}"))
     };
-    let mut members: BTreeMap<String, &RawValue> = match begin {
-        None => BTreeMap::new(),
+    let mut members: RawMembers<'_> = match begin {
+        None => RawMembers::default(),
         Some(_) => serde_json::from_slice(&meta).map_err(invalid)?,
     };
-    let before = members.remove(INFO);
-    if info.is_none() && before.is_none() {
+    if !members.remove(INFO) && info.is_none() {
         return Ok(meta);
     }
-    let info: Option<&RawValue> = info.map(serde_json::from_str).transpose().map_err(invalid)?;
-    members.extend(info.map(|info| (INFO.to_owned(), info)));
-    serde_json::to_vec(&members).map(Bytes::from).map_err(invalid)
+    let info = info.map(|info| format!("\"{INFO}\":{info}"));
+    Ok(members.encode(&info.unwrap_or_default()).into())
 }
 
 #[cfg(test)]
@@ -62,6 +58,7 @@ mod tests {
             (r#"{"info":1,"info":2}"#, ann, r#"{"info":{"name":"Ann"}}"#),
             (r#"{"info":"me","n":1e99}"#, None, r#"{"n":1e99}"#),
             (r#"{"\u0069nfo":"me"}"#, None, "{}"),
+            (r#"{"z":1e999,"info":1,"\ud83c":"\ud83c"}"#, None, r#"{"z":1e999,"\ud83c":"\ud83c"}"#),
             // Without a change, each byte stays.
             ("", None, ""),
             (r#"{ "of": {"info": 1} }"#, None, r#"{ "of": {"info": 1} }"#),
@@ -76,7 +73,7 @@ mod tests {
     #[test]
     fn invalid_json_with_info_is_refused() {
         // Some JSON parsers of other languages accept these objects.
-        for meta in [r#"{"info":"me","n":NaN}"#, r#"{"info":"me","\ud800":1}"#, r#"{"info":1}}"#] {
+        for meta in [r#"{"info":"me","n":NaN}"#, r#"{"info":1}}"#] {
             assert!(with_info(Bytes::from(meta), None).is_err(), "{meta}");
         }
     }

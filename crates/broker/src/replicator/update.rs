@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::presence::{Count, Reference, VisiblePresence};
+use crate::presence::{Count, VisiblePresence};
 use crate::types::{NodeName, Time, Topic};
 
 /// Limit for the entries of one update. Further entries follow in other updates.
@@ -41,8 +41,8 @@ pub enum UpdateKind {
     /// that another part follows. `reset` means that the watcher must drop its old list.
     Snapshot { entries: Vec<Listed>, first: bool, more: bool, reset: bool },
     /// Net changes, to be applied in this order: joins, updates, leaves. A large step has several
-    /// updates.
-    Diff { joins: Vec<Listed>, updates: Vec<(Listed, Reference)>, leaves: Vec<Listed> },
+    /// updates. A changed presence comes with its earlier state.
+    Diff { joins: Vec<Listed>, updates: Vec<(Listed, VisiblePresence)>, leaves: Vec<Listed> },
     /// For watchers that receive counts only.
     Count,
 }

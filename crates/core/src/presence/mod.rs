@@ -16,6 +16,7 @@ mod delta;
 mod diff;
 mod injected_bug;
 mod log;
+mod metadata;
 mod name;
 mod names;
 mod order;
@@ -41,6 +42,7 @@ pub use delta::{
 pub use diff::{Change, Diff};
 #[doc(hidden)]
 pub use injected_bug::InjectedBug;
+pub use metadata::RawMembers;
 pub use requests::{
     HandoverEntry, NO_SESSION, Outcome, Owner, Track, TrackError, Tracked, Untrack, Untracked,
 };

@@ -6,11 +6,12 @@
 
 mod verifying_key;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use ring::hmac;
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 use waxwing_base::types::Namespace;
@@ -268,7 +269,7 @@ impl Issuers {
         let rules = rights
             .rules()
             .map_err(|_| bad_claim("a pattern", "is empty or too long, or there are too many"))?;
-        let info = claims.info.or_else(|| issuer.info(&all));
+        let info = issuer.info(credential, claims.info.is_some());
         let principal = Principal::Token {
             issuer: claims.iss.into(),
             kid: kid.into(),
@@ -280,7 +281,7 @@ impl Issuers {
             rules,
             ends_s: Some(claims.exp),
             issued_s: claims.iat,
-            info: info.map(|info| info.to_string().into()),
+            info,
             by,
         }))
     }
@@ -349,12 +350,19 @@ impl Issuer {
         Ok(namespace)
     }
 
-    /// What other users see of this one, from the claims that the entry names.
-    fn info(&self, claims: &Map<String, Value>) -> Option<Value> {
-        let shown = self.info.iter().filter_map(|name| claims.get_key_value(&**name));
-        let mut info = Map::new();
-        info.extend(shown.map(|(name, value)| (name.clone(), value.clone())));
-        (!info.is_empty()).then_some(Value::Object(info))
+    /// What other users see of this one: the claim `info` if the token has it, or else the claims
+    /// that the entry names. The values keep their bytes, because a parser rounds numbers.
+    fn info(&self, token: &[u8], has_info: bool) -> Option<Box<str>> {
+        if !has_info && self.info.is_empty() {
+            return None;
+        }
+        let mut claims: BTreeMap<Box<str>, Box<RawValue>> =
+            jsonwebtoken::dangerous::insecure_decode_claims(token).ok()?;
+        if has_info {
+            return claims.remove("info").map(Into::into);
+        }
+        claims.retain(|name, _| self.info.contains(name));
+        serde_json::to_string(&claims).ok().filter(|_| !claims.is_empty()).map(Into::into)
     }
 }
 

@@ -19,7 +19,7 @@ use super::error::ErrorBody;
 use super::presence::{CountRow, KeyRow, MetaRow, by_key, meta_row};
 use crate::broker::{DisconnectReason, EventEncoder, GoAway, Welcome};
 use crate::log;
-use crate::presence::Reference;
+use crate::presence::VisiblePresence;
 use crate::replicator::{Listed, Update, UpdateKind};
 use crate::request::EVENT_STREAM;
 
@@ -149,8 +149,8 @@ fn encode(update: &Update) -> Bytes {
     }
 }
 
-fn updated((after, before): &(Listed, Reference)) -> EntryRow {
-    EntryRow { prev_ref: Some(before.to_string()), ..entry(after) }
+fn updated((after, before): &(Listed, VisiblePresence)) -> EntryRow {
+    EntryRow { prev_ref: Some(before.reference().to_string()), ..entry(after) }
 }
 
 /// Leaves out how long an orphan stays, because an event is encoded once for all clients.

@@ -12,6 +12,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use serde_json::value::RawValue;
 use waxwing_base::date::rfc3339_millis;
 
 use super::backend::{Backend, PresenceWatcher};
@@ -62,7 +63,7 @@ pub(super) struct MetaRow {
     #[serde(skip_serializing_if = "Option::is_none")]
     leaves_in_ms: Option<u64>,
     /// Metadata. `null` if they are empty or not JSON.
-    meta: Value,
+    meta: Option<Box<RawValue>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     meta_base64: Option<String>,
 }
@@ -237,7 +238,7 @@ pub(super) fn by_key(entries: &[Listed], now: Option<Time>) -> Vec<KeyRow> {
 
 pub(super) fn meta_row(shown: &crate::presence::VisiblePresence, now: Option<Time>) -> MetaRow {
     let meta = shown.meta();
-    let json = serde_json::from_slice(meta).ok();
+    let json = as_json(meta);
     let is_opaque = json.is_none() && !meta.is_empty();
     let left = now.and_then(|now| shown.leaves_at().map(|at| at.since(now)));
     let since = SystemTime::UNIX_EPOCH + Duration::from_millis(shown.since_ms());
@@ -248,7 +249,14 @@ pub(super) fn meta_row(shown: &crate::presence::VisiblePresence, now: Option<Tim
         since: rfc3339_millis(since),
         state: if shown.orphaned() { "orphaned" } else { "live" },
         leaves_in_ms: left.map(|left| u64::try_from(left.as_millis()).unwrap_or(u64::MAX)),
-        meta: json.unwrap_or(Value::Null),
+        meta: json,
         meta_base64: is_opaque.then(|| STANDARD.encode(meta)),
     }
+}
+
+/// The metadata on one line, with the digits that were sent. `None` unless a strict parser accepts
+/// it, because one presence must not keep a backend from reading the list.
+fn as_json(meta: &[u8]) -> Option<Box<RawValue>> {
+    serde_json::from_slice::<Value>(meta).ok()?;
+    RawValue::from_string(String::from_utf8_lossy(meta).replace(['\r', '\n'], "")).ok()
 }

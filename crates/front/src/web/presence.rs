@@ -8,15 +8,21 @@
 //! - A changed entry is in `joins` with its new reference, and in `leaves` with the old one.
 //! - A list in several parts is one `presence_state`, and then a `presence_diff` with joins for each
 //!   further part.
+//! - Metadata keeps its bytes, in `joins` and in `leaves`.
 //! - Each message is encoded once for all clients that use the same form.
 
 mod own;
 
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use serde_json::{Map, Value, json};
+use serde_json::json;
+use serde_json::value::RawValue;
 
 use super::channel::wire_name;
-use crate::presence::{Reference, VisiblePresence};
+use crate::presence::{RawMembers, VisiblePresence};
 use crate::pubsub::{WebForm, WebMessage};
 use crate::replicator::{Listed, Update, UpdateKind, WEB_FORMS};
 
@@ -25,8 +31,22 @@ pub(super) use own::{is_own_key, own_presence};
 const _: () = assert!(WEB_FORMS == WebForm::COUNT, "each form has a place in an update");
 
 /// Keys that older clients mistake for members of every JavaScript object. They would show a wrong
-/// list, so these keys are left out.
-const REFUSED_KEYS: [&str; 3] = ["__proto__", "constructor", "prototype"];
+/// list or none, so these keys are left out.
+const REFUSED_KEYS: [&str; 13] = [
+    "__defineGetter__",
+    "__defineSetter__",
+    "__lookupGetter__",
+    "__lookupSetter__",
+    "__proto__",
+    "constructor",
+    "hasOwnProperty",
+    "isPrototypeOf",
+    "propertyIsEnumerable",
+    "prototype",
+    "toLocaleString",
+    "toString",
+    "valueOf",
+];
 
 pub(super) fn encode(update: &Update, form: WebForm) -> Bytes {
     update.web(form.index(), |update| message(update, form)).clone()
@@ -35,68 +55,63 @@ pub(super) fn encode(update: &Update, form: WebForm) -> Bytes {
 fn message(update: &Update, form: WebForm) -> Bytes {
     let (event, payload) = match &update.kind {
         UpdateKind::Snapshot { entries, first: true, .. } => {
-            ("presence_state", by_key(entries.iter().map(entry)))
+            ("presence_state", by_key(entries.iter().map(listed)))
         }
         UpdateKind::Snapshot { entries, .. } => {
-            ("presence_diff", diff(&by_key(entries.iter().map(entry)), &json!({})))
+            ("presence_diff", diff(&by_key(entries.iter().map(listed)), "{}"))
         }
         UpdateKind::Diff { joins, updates, leaves } => {
-            let changed = updates.iter().map(|(listed, before)| changed(&listed.shown, *before));
-            let joins = by_key(joins.iter().map(entry).chain(changed));
-            let replaced = updates.iter().map(|(listed, before)| left(&listed.shown, *before));
-            let leaves = leaves.iter().map(|listed| left(&listed.shown, listed.shown.reference()));
-            ("presence_diff", diff(&joins, &by_key(leaves.chain(replaced))))
+            let changed = updates.iter().map(|(after, before)| entry(&after.shown, Some(before)));
+            let joins = by_key(joins.iter().map(listed).chain(changed));
+            let replaced = updates.iter().map(|(_, before)| entry(before, None));
+            ("presence_diff", diff(&joins, &by_key(leaves.iter().map(listed).chain(replaced))))
         }
         UpdateKind::Count => {
             let (keys, presences) = (update.count.keys, update.count.presences);
-            ("presence_count", json!({ "keys": keys, "presences": presences }))
+            ("presence_count", json!({ "keys": keys, "presences": presences }).to_string())
         }
     };
     let topic = &wire_name(form, &update.topic.to_string());
-    let payload = &payload.to_string();
-    WebMessage { join_ref: None, reference: None, topic, event, payload }.encode(form)
+    WebMessage { join_ref: None, reference: None, topic, event, payload: &payload }.encode(form)
 }
 
-fn diff(joins: &Value, leaves: &Value) -> Value {
-    json!({ "joins": joins, "leaves": leaves })
+fn diff(joins: &str, leaves: &str) -> String {
+    format!(r#"{{"joins":{joins},"leaves":{leaves}}}"#)
 }
 
 /// Groups entries by their keys: `{"ann":{"metas":[..]}}`.
-fn by_key<'a>(entries: impl Iterator<Item = (&'a str, Value)>) -> Value {
-    let mut keys = Map::new();
+fn by_key<'a>(entries: impl Iterator<Item = (&'a str, String)>) -> String {
+    let mut keys: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for (key, meta) in entries.filter(|(key, _)| !REFUSED_KEYS.contains(key)) {
-        let key = keys.entry(key).or_insert_with(|| json!({ "metas": [] }));
-        if let Some(metas) = key["metas"].as_array_mut() {
-            metas.push(meta);
-        }
+        keys.entry(key).or_default().push(meta);
     }
-    keys.into()
+    let keys = keys.iter();
+    let keys =
+        keys.map(|(key, metas)| format!(r#"{}:{{"metas":[{}]}}"#, json!(key), metas.join(",")));
+    format!("{{{}}}", keys.collect::<Vec<_>>().join(","))
 }
 
-fn entry(listed: &Listed) -> (&str, Value) {
-    (listed.shown.key(), meta(&listed.shown))
+fn listed(listed: &Listed) -> (&str, String) {
+    entry(&listed.shown, None)
 }
 
-fn changed(shown: &VisiblePresence, before: Reference) -> (&str, Value) {
-    let mut meta = meta(shown);
-    meta["phx_ref_prev"] = before.to_string().into();
-    (shown.key(), meta)
-}
-
-/// Clients remove an entry by its reference alone.
-fn left(shown: &VisiblePresence, reference: Reference) -> (&str, Value) {
-    (shown.key(), json!({ "phx_ref": reference.to_string() }))
-}
-
-/// The metadata with the reference. Metadata that is not an object becomes the member `meta`.
-fn meta(shown: &VisiblePresence) -> Value {
-    let mut meta = match serde_json::from_slice(shown.meta()) {
-        Ok(Value::Object(meta)) => meta,
-        Ok(Value::Null) | Err(_) => Map::new(),
-        Ok(other) => Map::from_iter([("meta".to_owned(), other)]),
+/// The key, and the metadata with the references. Metadata that is not an object becomes the member
+/// `meta`, or `meta_base64` if it is not JSON.
+fn entry<'a>(shown: &'a VisiblePresence, before: Option<&VisiblePresence>) -> (&'a str, String) {
+    let mut own = format!(r#""phx_ref":"{}""#, shown.reference());
+    own.extend(before.map(|before| format!(r#","phx_ref_prev":"{}""#, before.reference())));
+    let meta = shown.meta();
+    if let Ok(mut members) = serde_json::from_slice::<RawMembers<'_>>(meta) {
+        members.remove("phx_ref");
+        members.remove("phx_ref_prev");
+        return (shown.key(), members.encode(&own));
+    }
+    let other = match serde_json::from_slice::<Option<&RawValue>>(meta) {
+        Ok(Some(json)) => format!(r#","meta":{json}"#),
+        Err(_) if !meta.is_empty() => format!(r#","meta_base64":"{}""#, STANDARD.encode(meta)),
+        Ok(None) | Err(_) => String::new(),
     };
-    meta.insert("phx_ref".to_owned(), shown.reference().to_string().into());
-    meta.into()
+    (shown.key(), format!("{{{own}{other}}}"))
 }
 
 #[cfg(test)]

@@ -93,7 +93,8 @@ impl Reader {
                 joins.iter().try_for_each(|listed| self.join(listed))?;
                 for (listed, before) in updates {
                     let had = self.list.insert(identity(listed), listed.shown.reference());
-                    if had != Some(*before) {
+                    let before = before.reference();
+                    if had != Some(before) {
                         return Err(format!(
                             "{:?} is updated from {before}, had {had:?}",
                             identity(listed)

@@ -4,7 +4,7 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap};
 
-use crate::presence::{Change, Reference, VisiblePresence};
+use crate::presence::{Change, VisiblePresence};
 use crate::replicator::update::{ENTRIES_MAX, Listed, UPDATE_BYTES_MAX, UpdateKind};
 
 /// Its size is limited by the topic's presences, before and after the changes.
@@ -61,7 +61,7 @@ struct KeyChange {
 #[derive(Debug, Default)]
 pub(in crate::replicator) struct Step {
     joins: Vec<Listed>,
-    updates: Vec<(Listed, Reference)>,
+    updates: Vec<(Listed, VisiblePresence)>,
     leaves: Vec<Listed>,
 }
 
@@ -107,7 +107,7 @@ impl PendingChanges {
                 (Some(before), Some(after)) if before.reference() == after.reference() => {}
                 (Some(before), Some(after)) => {
                     let listed = Listed { shown: after, first_of_key: false, last_of_key: false };
-                    step.updates.push((listed, before.reference()));
+                    step.updates.push((listed, before));
                 }
                 (Some(before), None) => step.leaves.push(Listed {
                     shown: before,
@@ -131,7 +131,7 @@ impl Step {
     pub(super) fn into_kinds(self) -> Vec<UpdateKind> {
         enum One {
             Join(Listed),
-            Update(Listed, Reference),
+            Update(Listed, VisiblePresence),
             Leave(Listed),
         }
         let joins = self.joins.into_iter().map(One::Join);
@@ -139,7 +139,8 @@ impl Step {
         let leaves = self.leaves.into_iter().map(One::Leave);
         let all = joins.chain(updates).chain(leaves);
         let cost = |one: &One| match one {
-            One::Join(listed) | One::Update(listed, _) | One::Leave(listed) => cost(listed),
+            One::Join(listed) | One::Leave(listed) => cost(listed),
+            One::Update(listed, before) => cost(listed) + before.meta().len(),
         };
         in_parts(all, cost, |ones| {
             let (mut joins, mut updates, mut leaves) = (Vec::new(), Vec::new(), Vec::new());

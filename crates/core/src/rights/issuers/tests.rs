@@ -99,10 +99,10 @@ fn entry_gives_rights_to_tokens_without_any() {
     for (topic, expected) in [("user:ann", true), ("user:bob", false), ("team:", false)] {
         assert_eq!(ann.rules.allows(Action::Subscribe(topic.as_bytes())), expected, "{topic}");
     }
-    let own = grant(&json!({ "publish": ["lobby"], "info": { "name": "A" } }));
+    let own = grant(&json!({ "publish": ["lobby"], "info": { "x": 969.611_964_882_743_9 } }));
     assert!(own.rules.allows(Action::Publish(b"lobby")));
     assert!(!own.rules.allows(Action::Subscribe(b"user:ann")));
-    assert_eq!(own.info.as_deref(), Some(r#"{"name":"A"}"#));
+    assert_eq!(own.info.as_deref(), Some(r#"{"x":969.6119648827439}"#));
 }
 
 #[test]

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::super::codec::duration;
 use crate::broker::{BrokerError, TrackRequest, UntrackRequest, page_text};
-use crate::presence::{Count, Reference};
+use crate::presence::{Count, VisiblePresence};
 use crate::proto::frames::message_bytes;
 use crate::proto::v1;
 use crate::replicator::{Listed, Page, Update, UpdateKind};
@@ -71,8 +71,8 @@ pub(super) fn count(count: Count) -> v1::CountResponse {
     v1::CountResponse { presences: count.presences as u64, keys: count.keys as u64 }
 }
 
-fn updated(after: &Listed, before: &Reference) -> v1::PresenceEntry {
-    v1::PresenceEntry { prev_ref: before.to_string(), ..entry(after) }
+fn updated(after: &Listed, before: &VisiblePresence) -> v1::PresenceEntry {
+    v1::PresenceEntry { prev_ref: before.reference().to_string(), ..entry(after) }
 }
 
 /// Only the entries of a page have `leaves_in`. Watchers share an encoded event and receive it at

@@ -36,9 +36,8 @@ pub(in crate::web) fn is_own_key(subject: Option<&str>, key: &str) -> bool {
 
 fn key_of(subject: Option<&str>, requested: Option<&str>) -> Result<String, Refusal> {
     let requested = requested.filter(|requested| !requested.is_empty());
-    let name = subject.or(requested).unwrap_or_default();
-    if REFUSED_KEYS.contains(&name) || subject.is_some_and(|subject| subject.starts_with(GUEST)) {
-        let message = "the key of this presence is reserved; use another one";
+    if subject.is_some_and(|name| name.starts_with(GUEST) || REFUSED_KEYS.contains(&name)) {
+        let message = "this user can't be listed, because its name is reserved; use another `sub`";
         return Err(Refusal::for_good("key_reserved", message));
     }
     Ok(match (subject, requested) {
@@ -66,7 +65,8 @@ mod tests {
             (None, Some("~bob"), Ok("~~bob")),
             (Some("~bob"), None, Err("key_reserved")),
             (Some("__proto__"), None, Err("key_reserved")),
-            (None, Some("__proto__"), Err("key_reserved")),
+            (Some("toString"), None, Err("key_reserved")),
+            (None, Some("toString"), Ok("~toString")),
         ] {
             let found = key_of(subject, requested).map_err(|refusal| refusal.code);
             assert_eq!(found.as_deref().map_err(|code| *code), key, "{subject:?} {requested:?}");

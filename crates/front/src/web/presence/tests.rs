@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::{REFUSED_KEYS, encode};
+use super::encode;
 use crate::presence::{Diff, Owner, Track, Tracker, Untrack, VisiblePresence};
 use crate::pubsub::WebForm;
 use crate::replicator::{Listed, Update, UpdateKind};
@@ -126,7 +126,7 @@ impl Room {
             match find(&before, shown) {
                 None => joins.push(listed(shown)),
                 Some(old) if old.reference() != shown.reference() => {
-                    updates.push((listed(shown), old.reference()));
+                    updates.push((listed(shown), old.clone()));
                 }
                 Some(_) => {}
             }
@@ -203,7 +203,7 @@ fn messages_match_phoenix() {
     let meta = json!({ "phx_ref": reference(&room), "phx_ref_prev": first, "seat": "w" });
     let changed = json!({
         "joins": { "ann": { "metas": [meta] } },
-        "leaves": { "ann": { "metas": [{ "phx_ref": first }] } },
+        "leaves": { "ann": { "metas": [{ "phx_ref": first, "seat": "n" }] } },
     });
     assert_eq!(room.changes(), json!([null, null, "game:9", "presence_diff", changed]));
 }
@@ -216,12 +216,16 @@ fn unusual_keys_and_metadata_do_no_harm() {
     {
         room.track(key, "1", meta.to_owned());
     }
-    for key in REFUSED_KEYS {
+    // The result of `Object.getOwnPropertyNames(Object.prototype)`.
+    let inherited = "constructor __defineGetter__ __defineSetter__ hasOwnProperty __lookupGetter__ \
+        __lookupSetter__ isPrototypeOf propertyIsEnumerable toString valueOf __proto__ toLocaleString";
+    for key in inherited.split(' ') {
         room.track(key, "1", "{}".to_owned());
     }
     let mut client = Client::default();
     room.list().iter().for_each(|part| client.receive(part));
     assert_eq!(client.0.keys().collect::<Vec<_>>(), ["a", "b", "c", "d"]);
     assert_eq!(client.0["b"][0]["meta"], json!([1]));
+    assert_eq!(client.0["c"][0]["meta_base64"], "bm8gSlNPTg==");
     assert_ne!(client.0["d"][0]["phx_ref"], "mine");
 }
