@@ -350,6 +350,8 @@ async fn drain_hands_over_presences_without_events() {
     cluster.eventually("all list 2,000", |node| count(node, "room") == 2_000).await;
     let watches =
         [watch(&cluster.node("a"), "room").await, watch(&cluster.node("c"), "room").await];
+    let is_complete = |_: &NodeHandle| watches[0].state.lock().list.len() == 2_000;
+    cluster.eventually("the watcher has both parts of the list", is_complete).await;
     let before = watches[0].state.lock().list.clone();
 
     let draining = cluster.take("b");
