@@ -152,11 +152,9 @@ export async function testPhoenix(tests, name, { Socket, Presence, LongPoll }, {
     let errors = 0;
     one.onError(() => { errors += 1; });
     const other = await joined(connect("ann", { tab }), topic, { presence: { seat: "s" } });
-    await until("the first window has lost the session", () => errors === 1);
-    await until("both are joined", () => one.isJoined() && other.isJoined());
     await result(other.push("move", {}));
     await until("the first window hears the other", () => got(one, "move").length === 1);
-    assert.equal(errors, 1);
+    assert.equal(errors, 0);
   });
 
   await run("refusals name their reason", async () => {

@@ -8,6 +8,7 @@ mod events;
 mod handlers;
 mod history;
 mod identity;
+mod pages;
 mod people;
 mod polling;
 mod requests;

@@ -1443,6 +1443,16 @@ pub struct SessionMoved {
     /// the session has ended
     #[prost(bool, tag = "5")]
     pub ended: bool,
+    /// If present, the epoch is 0 and the session has not moved. Older nodes then change nothing.
+    #[prost(message, optional, tag = "6")]
+    pub probe: ::core::option::Option<PageProbe>,
+}
+/// Requests the state of the web page that has the session.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PageProbe {
+    /// ping the page first
+    #[prost(bool, tag = "1")]
+    pub pings: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SessionKnown {
@@ -1453,6 +1463,22 @@ pub struct SessionKnown {
     /// the highest epoch that this node knows
     #[prost(uint64, tag = "3")]
     pub epoch: u64,
+    /// The answer to a `PageProbe`. Absent if this node knows no such page.
+    #[prost(oneof = "session_known::Page", tags = "4, 5")]
+    pub page: ::core::option::Option<session_known::Page>,
+}
+/// Nested message and enum types in `SessionKnown`.
+pub mod session_known {
+    /// The answer to a `PageProbe`. Absent if this node knows no such page.
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Page {
+        /// the page is connected; whether it has answered the ping
+        #[prost(bool, tag = "4")]
+        HasAnswered(bool),
+        /// the page has gone
+        #[prost(uint32, tag = "5")]
+        LingerLeftMs(u32),
+    }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SnapshotWanted {}

@@ -1,4 +1,4 @@
-//! Tests of channels that live longer than one message: events, presences, copied and reloaded
+//! Tests of channels that live longer than one message: events, presences, reloaded
 //! pages, and pages with another user.
 
 use std::time::Duration;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use waxwing::node::NodeHandle;
 
 use super::browser::Browser;
-use super::{backend, config, publish, start, token};
+use super::{config, start, token};
 use crate::cluster::Cluster;
 use crate::rights::Keys;
 
@@ -95,26 +95,6 @@ async fn repeated_token_is_no_event() {
         let renewal = json!({ "access_token": query.replace("token=", "") });
         push(&mut page, reference, "access_token", renewal).await;
         assert_eq!(page.json().await, reply("1", reference));
-    }
-}
-
-/// A browser copies the secret when it duplicates a page.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn two_pages_with_one_secret_both_stay() {
-    let node = start(|_| ()).await;
-    let node = node.handle();
-    let query = format!("{}{TAB}", token("ann"));
-    let mut first = Browser::connect(&node, &query).await;
-    first.join("room").await;
-    let mut second = Browser::connect(&node, &query).await;
-    second.join("room").await;
-    let lost = json!(["1", "1", "room", "phx_error", { "reason": "superseded" }]);
-    assert_eq!(first.json().await, lost);
-    first.join("room").await;
-    let backend = backend(&node).await;
-    publish(&backend, "room", "moved", &[b"{}"]).await;
-    for page in [&mut first, &mut second] {
-        assert_eq!(page.json().await, json!([null, null, "room", "moved", {}]));
     }
 }
 

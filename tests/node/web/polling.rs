@@ -62,7 +62,7 @@ impl<'a> Poller<'a> {
         messages
     }
 
-    async fn join(&self, topic: &str) {
+    pub(super) async fn join(&self, topic: &str) {
         self.push(&[json!(["1", "1", topic, "phx_join", { "watch": "none" }]).to_string()]).await;
         let reply = json!(["1", "1", topic, "phx_reply", { "status": "ok", "response": {} }]);
         assert_eq!(self.messages(1).await, [reply]);

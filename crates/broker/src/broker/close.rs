@@ -43,6 +43,9 @@ impl Drop for Attachment {
         shared.supervisor.run_in_steps(Task::EndedClient, move || remains.end_some());
         {
             let mut table = shared.table.lock();
+            if let Some(page) = table.pages.remove(&self.state.id) {
+                shared.release_forgotten(&self.state, &page);
+            }
             table.attachments.remove(&self.state.id);
             table.attachments_by_key.remove(&self.info.auth, self.state.id);
             if let Some(ends) = self.info.ends {

@@ -1,5 +1,7 @@
 //! Presence requests of attachments. The broker checks them, and the replicator carries them out.
 
+mod page;
+
 use std::mem::take;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -19,6 +21,7 @@ use crate::presence::{Outcome, Owner, Track, TrackError, Tracked, Untrack};
 use crate::pubsub::mailbox::Mailbox;
 use crate::replicator::{Update, Watcher, Watching};
 use crate::types::{Namespace, Topic};
+pub(super) use page::Page;
 
 /// A client's request to track a presence.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -113,7 +116,11 @@ impl Attachment {
                 },
             ));
         }
-        let done = shared.track_valid(&shared.owner(state), verb, &tracks, &limits);
+        let owner = shared.owner(state);
+        let done = shared.track_valid(&owner, verb, &tracks, &limits);
+        if done.iter().any(|answer| matches!(answer, Err(BrokerError::Superseded))) {
+            shared.end_displaced(owner.session, owner.epoch);
+        }
         for (track, answer) in tracks.iter().zip(&done) {
             // After other errors, another session or a newer revision has the presence.
             if let Err(error) = answer
@@ -147,15 +154,6 @@ impl Attachment {
         // The result is ignored, because a presence that is not tracked is no error.
         let _ = self.shared.replicator.untrack(self.session(), &untrack);
         Ok(())
-    }
-
-    /// Removes the presences that the client has not tracked again since it connected. A web page
-    /// that was reloaded knows nothing of its earlier presences. Call this when the page has had
-    /// the time to join its channels.
-    pub fn untrack_forgotten(&self) {
-        if self.state.check_not_superseded().is_ok() {
-            self.shared.replicator.untrack_forgotten(self.session());
-        }
     }
 
     /// Checks a watch. `begin_watch` starts it, after the reply.

@@ -77,6 +77,9 @@ impl Shared {
             }
         }
         if let Some(round) = round {
+            for (session, epoch) in self.replicator.take_displaced() {
+                self.end_displaced(session, epoch);
+            }
             // Each client is checked twice per interval, and a share of them in each round.
             let shares = (keep_alive_interval(&limits).as_secs() / 2).max(1);
             let share = u64::from(round) % shares;

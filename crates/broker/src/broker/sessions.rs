@@ -81,6 +81,14 @@ impl Sessions {
         self.lingers.iter().map(|(until, session)| (session, until))
     }
 
+    /// When the session ends, if it lingers.
+    pub(crate) fn linger_end(&self, session: SessionId) -> Option<Time> {
+        match self.by_id.get(&session)? {
+            Stored::Single(_) => None,
+            Stored::Other(entry) => entry.expires,
+        }
+    }
+
     pub(crate) fn view(&self, session: SessionId) -> Option<SessionView> {
         Some(match self.by_id.get(&session)? {
             Stored::Single(attachment) => SessionView {

@@ -10,6 +10,7 @@ use tokio::sync::Notify;
 use super::departures::Departures;
 use super::http_writers::HttpWriters;
 use super::lease_sessions::LeaseSessions;
+use super::presence::Page;
 use super::revocation::ByKey;
 use super::sessions::{AttachmentId, Input, Output, Sessions};
 use super::state::{AttachmentState, ClientInfo};
@@ -17,7 +18,7 @@ use super::usage::SessionPermit;
 use super::users::Users;
 use super::{AuthContext, BrokerError, DisconnectReason, Shared};
 use crate::injected_bugs::{self, InjectedBug};
-use crate::router::{SessionDirectory, SessionKnown, SessionMoved};
+use crate::router::{PageProbe, PageState, SessionDirectory, SessionKnown, SessionMoved};
 use crate::types::{Namespace, SessionId, Time};
 
 #[derive(Debug, Default)]
@@ -25,6 +26,8 @@ pub(super) struct Table {
     pub(super) sessions: Sessions,
     pub(super) attachments: HashMap<AttachmentId, Arc<AttachmentState>>,
     pub(super) attachments_by_key: ByKey<AttachmentId>,
+    /// The attachments of pages that have brought their own secret.
+    pub(super) pages: HashMap<AttachmentId, Page>,
     /// The client of each session, lingering sessions included. Ordered, so that a list of some
     /// sessions doesn't visit the others.
     pub(super) clients: BTreeMap<SessionId, Arc<ClientInfo>>,
@@ -222,6 +225,10 @@ impl SessionDirectory for Directory {
             _ => None,
         });
         known.unwrap_or_default()
+    }
+
+    fn probe_page(&self, probe: PageProbe) -> PageState {
+        self.0.upgrade().map_or(PageState::Unknown, |shared| shared.probe_page(probe))
     }
 }
 

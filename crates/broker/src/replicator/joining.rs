@@ -127,6 +127,12 @@ impl ReplicatorHandle {
     pub fn joined(&self) {
         *self.0.joining.0.lock() = None;
         self.0.watches.admit();
+        self.0.has_joined.cancel();
+    }
+
+    /// Waits for `joined`.
+    pub async fn until_joined(&self) {
+        self.0.has_joined.cancelled().await;
     }
 }
 

@@ -50,7 +50,7 @@ use crate::membership::SharedMembers;
 use crate::presence::{
     Count, Diff, Owner, SHARDS, Track, TrackError, Tracked, Tracker, Untrack, Untracked, shard_of,
 };
-use crate::supervise::{Clock, Supervisor, Task};
+use crate::supervise::{Clock, Shutdown, Supervisor, Task};
 use crate::types::{ClusterName, Namespace, NodeName, SessionId, Time, Topic, TopicHasher};
 
 pub use self::hand_over::HandoverResult;
@@ -108,6 +108,8 @@ pub struct Replicator {
     partial_transfers: Mutex<PartialTransfers>,
     handovers: PendingHandovers,
     joining: Joining,
+    /// Cancelled when `joining` is over.
+    has_joined: Shutdown,
     handover_tickets: AtomicU64,
 }
 
@@ -156,6 +158,7 @@ impl Replicator {
             partial_transfers: Mutex::default(),
             handovers: PendingHandovers::default(),
             joining: Joining::default(),
+            has_joined: Shutdown::new(),
             handover_tickets: AtomicU64::new(1),
         })
     }
@@ -268,10 +271,16 @@ impl ReplicatorHandle {
         })
     }
 
-    /// Removes the presences that the session has not tracked again since it was attached to this
-    /// node.
-    pub fn untrack_forgotten(&self, session: SessionId) {
-        self.0.change_all(|tracker, diff, now| tracker.untrack_forgotten(session, now, diff));
+    /// Ends the presences that the attachment has adopted and not tracked again. With `release`,
+    /// they stay for this time, and no later attachment adopts them.
+    pub fn untrack_forgotten(&self, owner: &Owner, release: Option<Duration>) {
+        self.0
+            .change_all(|tracker, diff, now| tracker.untrack_forgotten(owner, release, now, diff));
+    }
+
+    /// See [`Tracker::take_displaced`].
+    pub fn take_displaced(&self) -> Vec<(SessionId, u64)> {
+        (0..SHARDS).flat_map(|shard| self.0.shards.lock(shard).tracker.take_displaced()).collect()
     }
 
     /// The session was attached to this node, which owns all of its presences from here on.

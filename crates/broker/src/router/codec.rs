@@ -5,18 +5,20 @@ mod convert;
 mod tests;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message as _;
 
 use crate::proto::peer as pb;
+use crate::proto::peer::session_known::Page;
 use crate::pubsub::history::Start;
 use crate::pubsub::interest::{Change, Subject};
 use crate::pubsub::mailbox::{Entry, Marker};
 use crate::pubsub::{Batch, Gap, GapReason};
 use crate::types::{Namespace, Pattern, SessionId, Topic, TopicHasher, topic::TOPIC_LEN_CEILING};
 
-use super::{SessionKnown, SessionMoved};
+use super::{PageProbe, PageState, SessionKnown, SessionMoved};
 pub(super) use convert::{parse_batch, to_batch};
 
 /// Control frames between two routers.
@@ -29,6 +31,8 @@ pub(super) enum Control {
     Delivered { ticket: u64, subscriptions: u64 },
     SessionMoved { ticket: u64, moved: SessionMoved },
     SessionKnown { ticket: u64, known: SessionKnown },
+    PageProbe { ticket: u64, probe: PageProbe },
+    PageKnown { ticket: u64, state: PageState },
     Sync { ticket: u64 },
     NamesWanted(NamesWanted),
     Names { ticket: u64, names: Vec<Bytes> },
@@ -135,9 +139,27 @@ pub(super) fn control(control: &Control) -> Bytes {
             epoch: moved.epoch,
             overlap: moved.overlap,
             ended: moved.ended,
+            probe: None,
         }),
-        &Control::SessionKnown { ticket, known } => {
-            Kind::SessionKnown(pb::SessionKnown { ticket, known: known.known, epoch: known.epoch })
+        &Control::SessionKnown { ticket, known: SessionKnown { known, epoch } } => {
+            Kind::SessionKnown(pb::SessionKnown { ticket, known, epoch, page: None })
+        }
+        Control::PageProbe { ticket, probe } => Kind::SessionMoved(pb::SessionMoved {
+            ticket: *ticket,
+            session: Bytes::copy_from_slice(&probe.session.0),
+            probe: Some(pb::PageProbe { pings: probe.pings }),
+            ..pb::SessionMoved::default()
+        }),
+        &Control::PageKnown { ticket, state } => {
+            let page = match state {
+                PageState::Unknown => None,
+                PageState::Lingering(left) => {
+                    Some(Page::LingerLeftMs(u32::try_from(left.as_millis()).unwrap_or(u32::MAX)))
+                }
+                PageState::Silent => Some(Page::HasAnswered(false)),
+                PageState::Alive => Some(Page::HasAnswered(true)),
+            };
+            Kind::SessionKnown(pb::SessionKnown { ticket, page, ..pb::SessionKnown::default() })
         }
         &Control::Sync { ticket } => Kind::Sync(pb::Sync { ticket }),
         Control::NamesWanted(NamesWanted { ticket, namespace, glob }) => {
@@ -189,16 +211,25 @@ pub(super) fn parse_control(bytes: Bytes) -> Result<Control, CodecError> {
         Kind::Delivered(pb::Delivered { ticket, subscriptions }) => {
             Control::Delivered { ticket, subscriptions }
         }
-        Kind::SessionMoved(moved) => Control::SessionMoved {
-            ticket: moved.ticket,
-            moved: SessionMoved {
-                session: session(&moved.session)?.ok_or(CodecError::Bad("session"))?,
-                epoch: moved.epoch,
-                overlap: moved.overlap,
-                ended: moved.ended,
-            },
-        },
-        Kind::SessionKnown(pb::SessionKnown { ticket, known, epoch }) => {
+        Kind::SessionMoved(moved) => {
+            let pb::SessionMoved { ticket, epoch, overlap, ended, probe, .. } = moved;
+            let session = session(&moved.session)?.ok_or(CodecError::Bad("session"))?;
+            if let Some(pb::PageProbe { pings }) = probe {
+                Control::PageProbe { ticket, probe: PageProbe { session, pings } }
+            } else {
+                let moved = SessionMoved { session, epoch, overlap, ended };
+                Control::SessionMoved { ticket, moved }
+            }
+        }
+        Kind::SessionKnown(pb::SessionKnown { ticket, page: Some(page), .. }) => {
+            let state = match page {
+                Page::LingerLeftMs(ms) => PageState::Lingering(Duration::from_millis(ms.into())),
+                Page::HasAnswered(false) => PageState::Silent,
+                Page::HasAnswered(true) => PageState::Alive,
+            };
+            Control::PageKnown { ticket, state }
+        }
+        Kind::SessionKnown(pb::SessionKnown { ticket, known, epoch, page: None }) => {
             Control::SessionKnown { ticket, known: SessionKnown { known, epoch } }
         }
         Kind::Sync(pb::Sync { ticket }) => Control::Sync { ticket },

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::codec::{self, Control, Item};
 use super::peer::{ActiveLink, GapRecipients, PeerState, PendingGap};
 use super::source::Source;
-use super::{Router, SessionKnown};
+use super::{PageState, Router, SessionKnown};
 use crate::link::{Direction, LinkHandler, LinkInfo, LinkSource, Pace, ResumeState};
 use crate::log;
 use crate::metrics::names;
@@ -84,7 +84,19 @@ impl LinkHandler for Router {
                 self.deliveries.answer(ticket, &link.peer, subscriptions, self.clock.now());
             }
             (Direction::Out, Control::SessionKnown { ticket, known }) => {
-                self.session_lookups.answer(ticket, &link.peer, known, self.clock.now());
+                let answer = (known, PageState::Unknown);
+                self.session_lookups.answer(ticket, &link.peer, answer, self.clock.now());
+            }
+            (Direction::Out, Control::PageKnown { ticket, state }) => {
+                let answer = (SessionKnown::default(), state);
+                self.session_lookups.answer(ticket, &link.peer, answer, self.clock.now());
+            }
+            (Direction::In, Control::PageProbe { ticket, probe }) => {
+                let state = self.directory.get().map(|directory| directory.probe_page(probe));
+                self.answer(
+                    &peer,
+                    &Control::PageKnown { ticket, state: state.unwrap_or_default() },
+                );
             }
             (Direction::Out, Control::Sync { ticket }) => self.send_marker(&peer, ticket),
             (Direction::Out, Control::Names { ticket, names }) => {
@@ -115,6 +127,7 @@ impl LinkHandler for Router {
                 Control::Applied { .. }
                 | Control::SnapshotWanted
                 | Control::SessionMoved { .. }
+                | Control::PageProbe { .. }
                 | Control::NamesWanted(_),
             )
             | (
@@ -123,6 +136,7 @@ impl LinkHandler for Router {
                 | Control::Changes { .. }
                 | Control::Delivered { .. }
                 | Control::SessionKnown { .. }
+                | Control::PageKnown { .. }
                 | Control::Sync { .. }
                 | Control::Names { .. },
             ) => return Err("the control frame is only valid in the other direction".to_owned()),

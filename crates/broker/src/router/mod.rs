@@ -19,6 +19,7 @@ mod publish;
 mod reports;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod rules;
+mod sessions;
 mod source;
 mod subscribe;
 mod watch;
@@ -48,12 +49,11 @@ pub use self::publish::{
     Confirm, DeliveryScope, EnqueuedPublish, MemberTrace, Publish, PublishError, Published,
 };
 pub use self::reports::{RouterReport, SlowMailbox, TopicReport};
+pub use self::sessions::{PageProbe, PageState};
 pub use self::subscribe::{Confirmed, InactiveSubscriptions};
 
 /// Longest time that a publisher waits for receivers that are over half full and still drain.
 pub const PACE_MAX: Duration = Duration::from_millis(5);
-/// Longest time to wait for what peers know of a session.
-const SESSION_LOOKUP_WAIT: Duration = Duration::from_millis(300);
 
 /// Whether a session is known, and its highest epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -77,6 +77,7 @@ pub struct SessionMoved {
 pub trait SessionDirectory: Send + Sync + 'static {
     /// Ends attachments of a lower epoch. Returns what this node knows of the session.
     fn moved(&self, moved: SessionMoved) -> SessionKnown;
+    fn probe_page(&self, probe: PageProbe) -> PageState;
 }
 
 #[derive(Debug, Clone)]
@@ -115,7 +116,7 @@ pub struct Router {
     /// Notified when `interest` has counts to announce.
     stale_counts: Notify,
     deliveries: Arc<PendingRequests<u64>>,
-    session_lookups: Arc<PendingRequests<SessionKnown>>,
+    session_lookups: Arc<PendingRequests<sessions::SessionAnswer>>,
     syncs: Arc<PendingRequests<()>>,
     /// Requests for markers, with their numbers as results.
     sync: SharedRun<u64>,
@@ -286,34 +287,6 @@ impl RouterHandle {
     /// it.
     pub async fn sync(&self) -> u64 {
         self.0.sync().await
-    }
-
-    /// Reports the session to all linked peers. With `wait`, waits up to 300 ms for what they know
-    /// of it.
-    pub async fn session_moved(&self, moved: SessionMoved, wait: bool) -> SessionKnown {
-        use self::codec::Control;
-
-        let request = wait.then(|| self.0.session_lookups.issue());
-        let number = request.as_ref().map_or(0, |request| request.number);
-        let message = Control::SessionMoved { ticket: number, moved };
-        let mut recipients = Vec::new();
-        for peer in self.0.peers().iter() {
-            if let Some(up) = &peer.state.lock().out
-                && up.source.send(&message)
-            {
-                recipients.push(peer.name.clone());
-            }
-        }
-        let mut best = SessionKnown::default();
-        if let Some(request) = request {
-            for (_, answer) in request.answers(&recipients, SESSION_LOOKUP_WAIT).await {
-                if let Some((known, _)) = answer {
-                    best.known |= known.known;
-                    best.epoch = best.epoch.max(known.epoch);
-                }
-            }
-        }
-        best
     }
 }
 

@@ -45,6 +45,8 @@ pub(super) struct Session {
     /// Number of this node's claims that the session owns.
     pub(super) holds: usize,
     pub(super) expires: Option<Time>,
+    /// The attachment adopts nothing that was requested before this epoch.
+    pub(super) adopts_from: u64,
     /// Hashes of untracked presences, and the stamp of each request. Later requests remain valid.
     untracked: VecDeque<(u64, RequestStamp)>,
 }
@@ -66,7 +68,8 @@ impl Session {
     #[cfg(test)]
     fn fingerprint(&self, hash: &mut impl std::hash::Hasher) {
         use std::hash::Hash;
-        (self.epoch, self.linger, self.state, self.expires, self.holds).hash(hash);
+        (self.epoch, self.linger, self.state, self.expires, self.holds, self.adopts_from)
+            .hash(hash);
         self.untracked.hash(hash);
     }
 
@@ -180,6 +183,7 @@ impl Sessions {
             state,
             holds: 0,
             expires: None,
+            adopts_from: 0,
             untracked: VecDeque::new(),
         });
         if owner.epoch < session.epoch {
@@ -208,6 +212,7 @@ impl Sessions {
             state: State::Held,
             holds: 0,
             expires: None,
+            adopts_from: 0,
             untracked: VecDeque::new(),
         });
         let later = match held.state {

@@ -2,7 +2,8 @@
 //!
 //! A client without channels has none. Its first join opens one, and so does the first join after
 //! its token has expired. A client that sends the same secret after a reload, or to another node,
-//! resumes its session there, so that others see neither a leave nor a join.
+//! resumes its session there, so that others see neither a leave nor a join. If another page still
+//! uses this session, the browser has copied the secret, and the copy gets a session of its own.
 //!
 //! Invariant: the secret never leaves the node. Presences show only a hash of it.
 
@@ -18,6 +19,7 @@ use crate::broker::{
     Welcome,
 };
 use crate::config::Limits;
+use crate::pubsub::web::WebFrame;
 use crate::pubsub::{Copies, WebForm};
 use crate::replicator::Update;
 use crate::types::ResumeToken;
@@ -26,6 +28,10 @@ use crate::types::ResumeToken;
 pub(super) const TAB_PARAMETER: &str = "tab";
 /// A shorter secret could be guessed, and with it the session of another client.
 const TAB_LEN_MIN: usize = 16;
+/// This many pages with one secret find their sessions again. Further ones get random sessions.
+const COPIES_MAX: usize = 4;
+/// A WebSocket ping without a payload.
+pub(super) const PING: Bytes = Bytes::from_static(&[0x80 | WebFrame::Ping as u8, 0]);
 
 /// Identifies the sessions of one page.
 #[derive(Debug, Clone)]
@@ -70,8 +76,10 @@ impl Tab {
         Self { token: ResumeToken::new(token), is_new: true }
     }
 
-    pub(super) const fn is_new(&self) -> bool {
-        self.is_new
+    /// The session of the next page that has the same secret.
+    fn of_copy(&self) -> Self {
+        // No user has an empty name.
+        Self { token: self.session_of(Some("")), is_new: false }
     }
 
     /// Each user of a page has a session of their own. If another user logs in, the presences of
@@ -93,24 +101,31 @@ impl WebSession {
         form: WebForm,
         label: &ClientLabel,
     ) -> Result<Self, BrokerError> {
-        let session = tab.session_of(auth.subject());
-        let token = if tab.is_new { Vec::new() } else { session.as_bytes().to_vec() };
-        let request = ConnectRequest {
-            auth,
+        let request = |token: &[u8]| ConnectRequest {
+            auth: auth.clone(),
             front: FRONT,
             client: label.agent.to_string(),
             address: label.address.to_string(),
-            token,
+            token: token.to_vec(),
             epoch: 0,
             linger: None,
             overlap: false,
         };
         let copies = Copies::OneWithin(shared.deps.limits.get().web_waiting);
         let (broker, encoder) = (&shared.deps.broker, encoder(form));
-        let attachment = if tab.is_new {
-            broker.open_new(request, session, encoder, copies).await?
-        } else {
-            broker.open_with(request, encoder, copies).await?
+        let mut pages = 1;
+        let attachment = loop {
+            let session = tab.session_of(auth.subject());
+            if tab.is_new {
+                break broker.open_new(request(&[]), session, encoder, copies).await?;
+            }
+            let ping = (form != WebForm::Poll).then_some(PING);
+            let opened = broker.open_page(request(session.as_bytes()), ping, encoder, copies);
+            if let Some(attachment) = opened.await? {
+                break attachment;
+            }
+            *tab = if pages < COPIES_MAX { tab.of_copy() } else { Tab::random() };
+            pages += 1;
         };
         tab.is_new = false;
         let receiver = attachment.receiver();

@@ -45,6 +45,16 @@ fn any_control() -> impl Strategy<Value = Control> {
         (any::<u64>(), any::<bool>(), any::<u64>()).prop_map(|(ticket, known, epoch)| {
             Control::SessionKnown { ticket, known: SessionKnown { known, epoch } }
         }),
+        (any::<u64>(), any::<[u8; 16]>(), any::<bool>()).prop_map(|(ticket, session, pings)| {
+            Control::PageProbe { ticket, probe: PageProbe { session: SessionId(session), pings } }
+        }),
+        (any::<u64>(), any::<u32>(), 0..3_usize).prop_map(|(ticket, ms, at)| {
+            let lingering = PageState::Lingering(Duration::from_millis(ms.into()));
+            Control::PageKnown {
+                ticket,
+                state: [lingering, PageState::Silent, PageState::Alive][at],
+            }
+        }),
         (any::<u64>(), any::<[u8; 3]>()).prop_map(|(ticket, glob)| {
             let (namespace, glob) = (Namespace::default(), glob.to_vec().into());
             Control::NamesWanted(NamesWanted { ticket, namespace, glob })

@@ -219,13 +219,13 @@ fn presence_not_tracked_again_can_be_removed() {
     for key in ["left", "stays"] {
         nodes.track(0, &owner(1, 1, 5_000), &track(key, "1", "x", 0));
     }
-    nodes.on(0, |node, now, diff| node.untrack_forgotten(session(1), now, diff));
+    nodes.on(0, |node, now, diff| node.untrack_forgotten(&owner(1, 1, 5_000), None, now, diff));
     nodes.sync();
     let back = owner(1, 2, 5_000);
     nodes.on(1, |node, now, diff| node.attached(&back, now, diff));
     nodes.on(0, |node, now, _| node.moved(session(1), 2, now));
     nodes.track(1, &back, &track("stays", "1", "x", 0));
-    nodes.on(1, |node, now, diff| node.untrack_forgotten(session(1), now, diff));
+    nodes.on(1, |node, now, diff| node.untrack_forgotten(&back, None, now, diff));
     nodes.sync();
     nodes.sleep(20_000);
     nodes.sync();
@@ -234,6 +234,40 @@ fn presence_not_tracked_again_can_be_removed() {
         let mut events = nodes.events(at);
         events.sort();
         assert_eq!(events, ["+left/1=x", "+stays/1=x", "-left/1=x"]);
+    }
+}
+
+/// The presence of the earlier page is on a node that was cut off.
+#[test]
+fn loaded_page_adopts_no_late_presence() {
+    let mut nodes = Nodes::new(2);
+    nodes.track(0, &owner(1, 1, 5_000), &track("left", "1", "x", 0));
+    let back = owner(1, 2, 5_000);
+    nodes.on(1, |node, now, diff| node.attached(&back, now, diff));
+    nodes.on(1, |node, now, diff| node.untrack_forgotten(&back, None, now, diff));
+    nodes.sync();
+    nodes.on(0, |node, now, diff| node.ended(session(1), now, diff));
+    nodes.sync();
+    assert!(nodes.list(1).is_empty(), "{:?}", nodes.list(1));
+}
+
+/// Node 0 was cut off, so the client's next attachment has got a lower epoch.
+#[test]
+fn attachment_that_loses_presence_is_reported() {
+    for has_untracked in [false, true] {
+        let mut nodes = Nodes::new(2);
+        let old = owner(1, 3, 5_000);
+        nodes.on(0, |node, now, diff| node.attached(&old, now, diff));
+        if has_untracked {
+            nodes.track(0, &old, &track("ann", "1", "x", 0));
+            nodes.on(0, |node, now, diff| {
+                node.untrack(session(1), &untrack("ann", "1", 0), now, diff)
+            });
+        }
+        nodes.track(1, &owner(1, 1, 5_000), &track("ann", "1", "x", 0));
+        nodes.sync();
+        let displaced = [0, 1].map(|at| Vec::from_iter(nodes.all[at].take_displaced()));
+        assert_eq!(displaced, [vec![], vec![(session(1), 1)]], "{has_untracked}");
     }
 }
 

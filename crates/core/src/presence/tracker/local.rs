@@ -1,5 +1,6 @@
 //! Requests of sessions on this node.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use waxwing_base::types::{SessionId, Time};
@@ -220,10 +221,19 @@ impl Tracker {
         Untracked::Done
     }
 
-    /// Untracks each presence that the session has not tracked again since it was attached to this
-    /// node.
-    pub fn untrack_forgotten(&mut self, session: SessionId, now: Time, diff: &mut Diff) {
-        let Some(epoch) = self.sessions.attached(session) else { return };
+    /// Untracks each presence that the attachment has adopted and not tracked again. It adopts no
+    /// further ones. `release` is that of [`Untrack`].
+    pub fn untrack_forgotten(
+        &mut self,
+        owner: &Owner,
+        release: Option<Duration>,
+        now: Time,
+        diff: &mut Diff,
+    ) {
+        let Owner { session, epoch, .. } = *owner;
+        let is_attached = self.sessions.attached(session) == Some(epoch);
+        let Some(known) = self.sessions.get_mut(session).filter(|_| is_attached) else { return };
+        known.adopts_from = epoch;
         let is_forgotten =
             |slot: &Slot| slot.replica == self.me && slot.claim.requested().epoch < epoch;
         let own = self.set.owned_by(session).filter(|(_, slot)| is_forgotten(slot));
@@ -231,11 +241,17 @@ impl Tracker {
             topic: self.set.topic(slot.presence).clone(),
             key: slot.claim.key().into(),
             id: Some(slot.claim.id().into()),
-            release: None,
+            release,
         });
         for untrack in forgotten.collect::<Vec<_>>() {
             self.untrack(session, &untrack, now, diff);
         }
+    }
+
+    /// The attachments that have lost a presence to another node since the last call, as sessions
+    /// and epochs. The other node knows an attachment of the session that seems to be later.
+    pub fn take_displaced(&mut self) -> BTreeSet<(SessionId, u64)> {
+        std::mem::take(&mut self.displaced)
     }
 
     /// Removes the owner of a claim. Otherwise the session, attached to another node, would adopt

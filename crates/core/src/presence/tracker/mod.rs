@@ -18,7 +18,7 @@ mod read;
 mod replica_status;
 mod work;
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use foldhash::fast::RandomState;
 use litemap::LiteMap;
@@ -65,6 +65,8 @@ pub struct Tracker {
     /// Presences that the running call has touched, and their previous visible state.
     touched: Vec<(u32, Option<VisiblePresence>)>,
     lags: BTreeMap<(Replica, NodeName), ReplicaLag>,
+    /// See `take_displaced`.
+    displaced: BTreeSet<(SessionId, u64)>,
     shown: usize,
     keys: usize,
     version: u64,
@@ -96,6 +98,7 @@ impl Tracker {
             local: HashMap::default(),
             touched: Vec::new(),
             lags: BTreeMap::new(),
+            displaced: BTreeSet::new(),
             shown: 0,
             keys: 0,
             version: 0,

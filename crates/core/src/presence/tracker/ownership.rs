@@ -39,6 +39,9 @@ impl Tracker {
                     self.local.entry(slot).or_default().concurrent = Some(concurrent);
                 }
                 Some(OwnershipChange::Yield { slot, to }) => {
+                    if self.set.slots[to].claim.session() == self.set.slots[slot].claim.session() {
+                        self.note_displaced(slot);
+                    }
                     let because = self.dot(&self.set.slots[to]);
                     self.withdraw(slot, Some(because), now);
                 }
@@ -85,9 +88,19 @@ impl Tracker {
             };
             let ended: Vec<(u32, RequestStamp)> = own.filter_map(adopted).collect();
             for (own, at) in ended {
+                self.note_displaced(own);
                 self.local.entry(own).or_default().untracked = Some(at);
                 self.end(own, now);
             }
+        }
+    }
+
+    /// Call it before another node ends this claim in the name of its own session.
+    fn note_displaced(&mut self, slot: u32) {
+        let claim = &self.set.slots[slot].claim;
+        let (session, epoch) = (claim.session(), claim.requested().epoch);
+        if self.sessions.attached(session) == Some(epoch) {
+            self.displaced.insert((session, epoch));
         }
     }
 
@@ -184,7 +197,10 @@ impl Tracker {
         let session = slot.claim.session();
         let epoch = self.sessions.attached(session)?;
         let known = self.sessions.get(session)?;
-        if known.has_untracked(self.hash_of(slot.presence), slot.claim.requested()) {
+        let requested = slot.claim.requested();
+        if requested.epoch < known.adopts_from
+            || known.has_untracked(self.hash_of(slot.presence), requested)
+        {
             return None;
         }
         Some(Owner { session, epoch, linger: known.linger })

@@ -30,8 +30,6 @@ use crate::web::session::{Tab, WebSession};
 const JOIN_TIME_MAX: Duration = Duration::from_secs(8);
 /// A refusal after this time is not delayed further.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// Time for a page to join its channels and to track its presences, beyond the linger.
-const LOAD_TIME: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(super) struct WaitingJoin {
@@ -45,7 +43,6 @@ pub(super) struct WaitingJoin {
 #[derive(Debug)]
 pub(super) struct OpenedSession {
     tab: Tab,
-    may_have_presences: bool,
     session: Result<WebSession, Refusal>,
 }
 
@@ -135,7 +132,6 @@ impl Client {
         let auth = self.authenticate()?;
         let (shared, form) = (self.shared.clone(), self.channels.form());
         let (mut tab, label) = (self.tab.clone(), self.label.clone());
-        let may_have_presences = !tab.is_new();
         self.work().is_opening = true;
         self.run(async move {
             let opening = WebSession::open(&shared, auth, &mut tab, form, &label);
@@ -144,7 +140,7 @@ impl Client {
                 Ok(opened) => opened.map_err(Refusal::from),
                 Err(_) => Err(busy()),
             };
-            Done::SessionOpened(Box::new(OpenedSession { tab, may_have_presences, session }))
+            Done::SessionOpened(Box::new(OpenedSession { tab, session }))
         });
         Ok(())
     }
@@ -162,7 +158,7 @@ impl Client {
     }
 
     pub(super) fn opened(&mut self, opened: OpenedSession) {
-        let OpenedSession { tab, may_have_presences, session } = opened;
+        let OpenedSession { tab, session } = opened;
         self.work().is_opening = false;
         let WebSession { attachment, receiver } = match session {
             Ok(session) => session,
@@ -181,13 +177,19 @@ impl Client {
             // one stays.
             let _ = self.renew_session(&auth, None);
         }
-        if may_have_presences {
+        if let Some(time) = self.session.as_ref().and_then(Attachment::time_to_track) {
             let session_number = self.session_number;
-            let time = self.shared.deps.limits.get().linger + LOAD_TIME;
             self.run(async move {
                 tokio::time::sleep(time).await;
                 Done::PageLoaded { session_number }
             });
+        }
+    }
+
+    /// The client has answered a ping, so a copy of its page can't take its session over.
+    pub(in crate::web) fn note_pong(&self) {
+        if let Some(session) = &self.session {
+            session.note_pong();
         }
     }
 

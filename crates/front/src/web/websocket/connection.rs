@@ -25,6 +25,7 @@ use crate::web::identity::Identity;
 use crate::web::limits::{AddressPermit, Rates, UNKNOWN_BYTES_MAX};
 use crate::web::listener::Peer;
 use crate::web::phoenix::{decode_binary, decode_text};
+use crate::web::session::PING;
 use crate::web::socket::{FrameError, Frames, Received};
 
 /// The node pings each client so often, because load balancers close quiet connections.
@@ -35,8 +36,6 @@ const SILENCE_MAX: Duration = Duration::from_secs(60);
 const CLOSE_TIME_MAX: Duration = Duration::from_secs(1);
 /// After this many reads in a row, the task yields to other connections.
 const READS_MAX: usize = 4;
-/// A ping without a payload.
-const PING: &[u8] = &[0x80 | WebFrame::Ping as u8, 0];
 
 pub(super) struct Connection {
     shared: Arc<Shared>,
@@ -170,7 +169,7 @@ impl Connection {
             let Some(wait) = next_ping(now.since(self.heard)) else {
                 return Poll::Ready(End::Close(code::PROTOCOL));
             };
-            self.socket.writing.lock().output.push(Bytes::from_static(PING));
+            self.socket.writing.lock().output.push(PING);
             self.next_ping.set(tokio::time::sleep(wait));
         }
         if self.receiver.is_some() {
@@ -267,7 +266,11 @@ impl Connection {
                 Some(Received::Text(text)) => decode_text(&text),
                 Some(Received::Binary(frame)) => decode_binary(&frame),
                 Some(Received::Close) => return Err(End::Closed),
-                Some(Received::Ping) | None => continue,
+                Some(Received::Ping) => {
+                    self.client.note_pong();
+                    continue;
+                }
+                None => continue,
             };
             self.client.receive(message.map_err(|_| End::Close(code::UNKNOWN_MESSAGE))?);
         }
