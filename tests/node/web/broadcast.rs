@@ -94,6 +94,8 @@ async fn user_needs_rule_and_backend_right_to_publish() {
         (&backend, "room", "typing", 202),
         (&backend, "room", "order", 202),
         (&backend, "lobby", "typing", 403),
+        (&page, "room", "error", 422),
+        (&backend, "room", "error", 202),
         // A rule closes the topic to subscribers, and not to publishers.
         (&page, "closed", "typing", 403),
         (&all, "closed", "typing", 202),
@@ -103,4 +105,28 @@ async fn user_needs_rule_and_backend_right_to_publish() {
         let (status, response) = request(&node, &line, &headers, "{}").await;
         assert_eq!(status, expected, "{topic} {event}: {response}");
     }
+}
+
+/// The token allows everything, and so does the rule.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn user_sends_reserved_event_on_no_path() {
+    let node = start(|_| ()).await;
+    let (node, token) = (&node.handle(), &token("ann"));
+    let events = "token_expired close error open mark gap chan_reply_2 presence_diff phx_close";
+    let refusals = events.split(' ').map(async |event| {
+        let envelope = json!({ "event": event, "payload": {} });
+        for (topic, name) in [("room", event), ("realtime:room", "broadcast")] {
+            let mut page = Browser::connect(node, token).await;
+            page.join(topic).await;
+            page.send(json!(["1", "2", topic, name, envelope]).to_string()).await;
+            let answer = page.json().await.to_string();
+            assert!(answer.contains("event_reserved"), "{topic} {event}: {answer}");
+        }
+        let line = format!("POST {MANY}/room/events/{event}?{token}");
+        assert_eq!(request(node, &line, JSON, "{}").await.0, 422, "{event}");
+        let line = format!("POST /v1/topics/room/publish?{token}");
+        let (_, response) = request(node, &line, &format!("waxwing-event: {event}\r\n"), "").await;
+        assert!(response.contains("event_reserved"), "{event}: {response}");
+    });
+    futures_util::future::join_all(refusals).await;
 }

@@ -12,9 +12,10 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::Shared;
-use super::channel::is_reserved;
+use super::channel::{is_of_channels, is_reserved};
 use super::identity::Credential;
 use super::refusal::Refusal;
+use super::topics::is_backend_of;
 use crate::broker::{AuthContext, ClientEvent};
 use crate::config::Limits;
 use crate::json::Json;
@@ -139,7 +140,9 @@ async fn send_one(
     auth: &AuthContext,
     event: ClientEvent<'_>,
 ) -> Result<(), Refusal> {
-    if event.event.is_empty() || is_reserved(event.event) {
+    let is_refused = is_reserved(event.event)
+        && (is_of_channels(event.event) || !is_backend_of(shared, auth, event.topic));
+    if event.event.is_empty() || is_refused {
         return Err(invalid("bad_event", "the event has no name, or a reserved one"));
     }
     let published = shared.deps.broker.send_event_once(auth, event).await.map_err(|error| {

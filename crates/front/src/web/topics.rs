@@ -8,6 +8,7 @@
 //!   in `info` who is behind a key.
 //! - No other client can take over the presence that a guest has in a channel.
 //! - A user can read history, but not delete it. The broker checks that.
+//! - A user with the right to publish can't send the events that are reserved in a channel.
 //! - The routes receive no credential.
 
 use std::net::{IpAddr, SocketAddr};
@@ -20,6 +21,7 @@ use axum::response::Response;
 use futures_util::StreamExt as _;
 
 use super::Shared;
+use super::channel::{is_reserved, reserved_event};
 use super::identity::Credential;
 use super::limits::{AddressPermit, client_address};
 use super::listener::Peer;
@@ -70,6 +72,10 @@ fn admit(
         let message = "this client may only have presences under its own key";
         return Err(Refusal::new(StatusCode::FORBIDDEN, "foreign_key", message));
     }
+    let event = parts.headers.get("waxwing-event").filter(|_| auth.subject().is_some());
+    if event.is_some_and(|event| is_reserved(&String::from_utf8_lossy(event.as_bytes()))) {
+        return Err(reserved_event());
+    }
     let permit = accepts_events(&parts.headers).then(|| shared.take_connection(address));
     Ok((auth, permit.transpose()?))
 }
@@ -87,14 +93,15 @@ fn may_have(shared: &Shared, auth: &AuthContext, path: &str) -> bool {
 
 /// Whether the client is a backend for the topic of this presence.
 fn is_backend(shared: &Shared, auth: &AuthContext, path: &str) -> bool {
-    let Some([topic, ..]) = presence_path(path).filter(|_| auth.subject().is_none()) else {
-        return false;
-    };
+    let Some([topic, ..]) = presence_path(path) else { return false };
+    percent_decode(topic).is_ok_and(|topic| is_backend_of(shared, auth, &topic))
+}
+
+/// Whether the client is no user, and may publish to the topic.
+pub(super) fn is_backend_of(shared: &Shared, auth: &AuthContext, topic: &str) -> bool {
     let topic_max = shared.deps.limits.get().topic;
-    percent_decode(topic).is_ok_and(|topic| {
-        let topic = shared.deps.router.hasher().topic(auth.namespace(), &topic, topic_max);
-        topic.is_ok_and(|topic| auth.may_publish_to(&topic).is_ok())
-    })
+    let topic = shared.deps.router.hasher().topic(auth.namespace(), topic, topic_max);
+    auth.subject().is_none() && topic.is_ok_and(|topic| auth.may_publish_to(&topic).is_ok())
 }
 
 /// Counts the client's connection until the body ends.

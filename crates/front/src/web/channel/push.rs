@@ -10,7 +10,7 @@
 use bytes::Bytes;
 
 use super::payload::Members;
-use super::{Channel, PublishStep, ReplyTo, Step, Steps, TrackStep, is_reserved};
+use super::{Channel, PublishStep, ReplyTo, Step, Steps, TrackStep, is_reserved, reserved_event};
 use crate::pubsub::WebForm;
 use crate::web::identity::Credential;
 use crate::web::phoenix::{ClientMessage, ClientPayload};
@@ -113,8 +113,7 @@ fn publish(
     reply: Option<ReplyTo>,
 ) -> Result<Step, Refusal> {
     if is_reserved(&event) {
-        let message = "clients can't send this event, because it belongs to the protocol";
-        return Err(Refusal::for_good("event_reserved", message));
+        return Err(reserved_event());
     }
     let (topic, echo) = (channel.topic.clone(), channel.echo);
     Ok(Step::Publish(PublishStep { topic, event, payload, echo, reply }))
