@@ -249,9 +249,13 @@ class Cluster:
             until(f"{node.name} receives a snapshot", lambda: node.control().get("applied", 0) > ENTRIES)
 
     def replace_voters(self, new: list[Node]) -> None:
-        """With two more nodes, there are five voters. After one has left, there are three."""
+        """With two more nodes, there are five voters. Some seconds after both have left, there are three."""
         def is_voter(node: Node) -> bool:
             return node.control().get("role") in ("voter", "leader")
+
+        def voters() -> int:
+            members = json.loads(self.nodes[0].run("control", "status").stdout or "{}").get("members", [])
+            return sum(member["role"] in ("voter", "leader") for member in members)
 
         for _ in range(3):
             self.trap = trap = Trap("voter change", True)
@@ -259,10 +263,13 @@ class Cluster:
             self.recover()
             until("five voters", lambda: all(map(is_voter, self.running())))
             self.trap = trap = Trap("voter change", True)
-            new[0].end(signal.SIGTERM)
+            for node in new:
+                node.end(signal.SIGTERM)
+            until("three voters", lambda: trap.killed or voters() == 3)
             self.change()
             self.recover()
-            new[0].start()
+            for node in new:
+                node.start()
 
     def check(self) -> None:
         newest = self.nodes[-1]

@@ -11,10 +11,14 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Options for three nodes that form a group, with or without data directories.
 fn three_nodes(order: Order, durable: bool) -> (Options, tempfile::TempDir) {
+    nodes(3, order, durable)
+}
+
+fn nodes(count: usize, order: Order, durable: bool) -> (Options, tempfile::TempDir) {
     let dir = tempfile::tempdir().unwrap();
-    let data = |name: &str| vec![format!("--data-dir={}", dir.path().join(name).display())];
-    let flags_of = if durable { ["a", "b", "c"].map(data).to_vec() } else { Vec::new() };
-    (Options { order, flags_of, ..Options::with_flags(&["--expect=3"]) }, dir)
+    let data = |name: char| vec![format!("--data-dir={}/{name}", dir.path().display())];
+    let flags_of = if durable { ('a'..).take(count).map(data).collect() } else { Vec::new() };
+    (Options { order, flags_of, ..Options::with_flags(&[&format!("--expect={count}")]) }, dir)
 }
 
 /// Returns the group and the leader of a node. Fails without a leader or a quorum.
@@ -218,4 +222,60 @@ async fn returning_voter_becomes_learner_then_voter() {
     cluster.kill9(1);
     wait_for_voters(&cluster, ["a", "c", "d"]).await;
     create(&cluster, 2, "after").await;
+}
+
+/// Drains a node. It must not wait in vain for a change of the voters.
+async fn drain(cluster: &Cluster, node: usize) {
+    let _ = cluster.cli(node, &["drain", "--self", "--wait"]).await.expect_code(0);
+    cluster.node(node).exit(TIMEOUT).await.unwrap();
+    assert!(!cluster.node(node).log_text().contains("taken over the Raft vote in time"));
+}
+
+/// Waits until these nodes have one of them as their leader. Returns the leader.
+async fn leader_among(cluster: &Cluster, nodes: &[usize]) -> usize {
+    let is_among = async || {
+        let (_, leader) = one_group(cluster, nodes).await;
+        nodes.iter().copied().find(|node| cluster.names()[*node] == leader).ok_or(leader)
+    };
+    cluster.eventually("a running node leads", TIMEOUT, is_among).await.0
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restarted_voter_replaces_a_dead_one() {
+    let (options, _dir) = three_nodes(Order::Given, true);
+    let cluster = Cluster::start(3, options).await;
+    one_group(&cluster, &[0, 1, 2]).await;
+    drain(&cluster, 2).await;
+    let leader = leader_among(&cluster, &[0, 1]).await;
+    // The first rule needs a new format, which the absent voter reads.
+    create(&cluster, leader, "before").await;
+    let rule = ["namespace", "rule", "before", "room:*", "--join", "off"];
+    let output = cluster.cli(leader, &rule).await;
+    assert!(!output.stderr.contains("earlier version"), "{output:?}");
+    cluster.kill9(leader);
+    cluster.restart(2);
+    leader_among(&cluster, &[1 - leader, 2]).await;
+    create(&cluster, 2, "after").await;
+}
+
+async fn shrink(from: usize, to: usize) {
+    let (options, _dir) = nodes(from, Order::Given, true);
+    let cluster = Cluster::start(from, options).await;
+    let mut running: Vec<usize> = (0..from).collect();
+    one_group(&cluster, &running).await;
+    while running.len() > to {
+        drain(&cluster, running.remove(0)).await;
+        leader_among(&cluster, &running).await;
+        create(&cluster, from - 1, &format!("with-{}", running.len())).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn three_nodes_shrink_to_one() {
+    shrink(3, 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn five_nodes_shrink_to_two() {
+    shrink(5, 2).await;
 }

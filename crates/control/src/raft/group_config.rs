@@ -11,6 +11,8 @@
 //! - A live voter keeps its vote, even if another member would be a better one.
 //! - A voter that is down for `REPLACE_AFTER` loses its vote to a ready member. Without such a
 //!   member it keeps the vote for `DOWN_MAX`.
+//! - A draining voter with a disk keeps its vote if no ready member can take it, and the other
+//!   voters are a live majority. So a restart of one of three nodes leaves three voters.
 //! - A member that does not read the group's state gets no vote, and loses the one that it has to a
 //!   ready member. It can neither confirm a change nor lead.
 
@@ -62,7 +64,7 @@ pub struct ObservedMember {
 pub enum MemberHealth {
     Joining,
     Ready,
-    /// Draining or leaving. Another member takes its vote at once.
+    /// Draining or leaving. It loses its vote at once, unless `keeps_vote` holds.
     Going,
     Down {
         since: Time,
@@ -137,6 +139,17 @@ pub fn next(group_config: &GroupConfig, seen: &[ObservedMember], now: Time) -> O
         !group_config.voters.contains(id) && view.tenure(group_config, **id).is_over()
     };
     group_config.members.keys().find(gone).map(|id| Step::Remove(*id))
+}
+
+/// Whether this draining voter keeps its vote, so that it need not wait for a change of the voters.
+pub fn keeps_vote(
+    group_config: &GroupConfig,
+    seen: &[ObservedMember],
+    id: RaftId,
+    now: Time,
+) -> bool {
+    let is_settled = !group_config.changing && group_config.unfinished.is_none();
+    is_settled && View::of(seen, group_config.format, now).keeps_vote(group_config, id)
 }
 
 /// Whether the group consists of exactly these members, all are ready, and no step is due.
@@ -250,6 +263,30 @@ impl<'a> View<'a> {
         self.reader(id).is_some_and(|seen| !is_down(seen))
     }
 
+    /// Whether a voter that drains keeps its vote. Other voters that drain do not count for the
+    /// majority, because they are about to stop.
+    fn keeps_vote(&self, group_config: &GroupConfig, id: RaftId) -> bool {
+        let stays = |voter: &&RaftId| {
+            self.reader(**voter).is_some_and(|seen| {
+                matches!(seen.health, MemberHealth::Joining | MemberHealth::Ready)
+            })
+        };
+        let others = group_config.voters.iter().filter(|voter| **voter != id);
+        group_config.voters.contains(&id)
+            && group_config.members.get(&id).is_some_and(|member| member.durable)
+            && self.candidates(group_config).next().is_none()
+            && others.filter(stays).count() * 2 > group_config.voters.len()
+    }
+
+    /// The learners that can take a vote.
+    fn candidates(&self, group_config: &GroupConfig) -> impl Iterator<Item = RaftId> {
+        group_config.members.keys().copied().filter(|id| {
+            !group_config.voters.contains(id)
+                && !group_config.behind.contains(id)
+                && self.is_ready(*id)
+        })
+    }
+
     /// How long a member may stay in the group and keep its vote.
     fn tenure(&self, group_config: &GroupConfig, id: RaftId) -> Tenure {
         let Some(member) = group_config.members.get(&id) else { return Tenure::Over };
@@ -260,6 +297,7 @@ impl<'a> View<'a> {
         match seen.map(|seen| seen.health) {
             Some(MemberHealth::Joining | MemberHealth::Ready) if is_too_old => Tenure::Replaced,
             Some(MemberHealth::Joining | MemberHealth::Ready) => Tenure::Stays,
+            Some(MemberHealth::Going) if self.keeps_vote(group_config, id) => Tenure::Stays,
             Some(MemberHealth::Going) => Tenure::Over,
             Some(MemberHealth::Down { since }) => match self.now.since(since) {
                 down if down < REPLACE_AFTER => Tenure::Stays,
@@ -284,12 +322,7 @@ impl<'a> View<'a> {
                 Tenure::Over => {}
             }
         }
-        let mut new: Vec<RaftId> = group_config.members.keys().copied().collect();
-        new.retain(|id| {
-            !group_config.voters.contains(id)
-                && !group_config.behind.contains(id)
-                && self.is_ready(*id)
-        });
+        let mut new: Vec<RaftId> = self.candidates(group_config).collect();
         new.sort_by_key(|id| {
             let member = &group_config.members[id];
             let since = self.by_id.get(id).map(|seen| seen.since);
@@ -305,7 +338,14 @@ impl<'a> View<'a> {
         };
         // Ready voters come first, then live ones, then by id.
         keep.sort_by_key(|id| (Reverse(self.is_ready(*id)), Reverse(self.is_live(*id)), *id));
-        keep.into_iter().chain(new).chain(dead).take(size).collect()
+        let ranked: Vec<RaftId> = keep.into_iter().chain(new).chain(dead).collect();
+        let first = |size: usize| ranked.iter().copied().take(size).collect::<BTreeSet<_>>();
+        if !self.is_reachable(&group_config.voters) {
+            return first(size);
+        }
+        // Voters that have just stopped must not outnumber the rest when more voters drain.
+        let mut smaller = (1..=size).rev().step_by(2).map(first);
+        smaller.find(|voters| self.is_reachable(voters)).unwrap_or_else(|| first(size))
     }
 
     /// Whether a majority of these voters is live.

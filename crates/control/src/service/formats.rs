@@ -15,6 +15,7 @@ use super::super::model::fields::FIELDS_FORMAT;
 use super::super::model::{Answer, Change, Refusal, State};
 use super::super::raft::calls::ProposalError;
 use super::super::raft::group_config::GroupConfig;
+use super::super::raft::types::RaftId;
 use super::ControlHandle;
 use crate::membership::{Member, MemberState};
 
@@ -32,6 +33,19 @@ pub enum FormatError {
     Proposal(#[from] ProposalError),
     #[error(transparent)]
     Refused(#[from] Refusal),
+}
+
+/// The newest format that each member reads. Gossip forgets a member that has drained, although it
+/// may still be a voter.
+#[derive(Debug, Default)]
+pub(super) struct KnownFormats(BTreeMap<RaftId, u16>);
+
+impl KnownFormats {
+    pub(super) fn update(&mut self, members: &[Member], group_config: &GroupConfig) {
+        self.0.retain(|id, _| group_config.members.contains_key(id));
+        let announced = members.iter().filter_map(|member| member.control);
+        self.0.extend(announced.map(|control| (control.id, control.format)));
+    }
 }
 
 impl ControlHandle {
@@ -55,11 +69,22 @@ impl ControlHandle {
     /// Members that do not read this format.
     pub(super) fn members_below(&self, format: u16) -> Vec<String> {
         let group_config = self.shared.group().map(|group| group.group_config());
-        below(format, &self.shared.cluster_view.all_members(), &group_config.unwrap_or_default())
+        let members = self.shared.cluster_view.all_members();
+        below(
+            format,
+            &members,
+            &group_config.unwrap_or_default(),
+            &self.shared.known_formats.lock(),
+        )
     }
 }
 
-fn below(format: u16, members: &[Member], group_config: &GroupConfig) -> Vec<String> {
+fn below(
+    format: u16,
+    members: &[Member],
+    group_config: &GroupConfig,
+    formats: &KnownFormats,
+) -> Vec<String> {
     // All versions read format 1.
     if format <= 1 {
         return Vec::new();
@@ -73,7 +98,9 @@ fn below(format: u16, members: &[Member], group_config: &GroupConfig) -> Vec<Str
         _ => (*name).to_owned(),
     });
     // A node that started after a member had died never sees that member.
-    let in_group = group_config.members.values().map(|member| member.name.as_str());
+    let may_be_old = |id: &RaftId| formats.0.get(id).is_none_or(|reads| *reads < format);
+    let in_group = group_config.members.iter().filter(|(id, _)| may_be_old(id));
+    let in_group = in_group.map(|(_, member)| member.name.as_str());
     let unseen = in_group.filter(|name| !known.contains_key(name));
     old.chain(unseen.map(|name| format!("{name} (gone)"))).collect()
 }
@@ -82,7 +109,7 @@ fn below(format: u16, members: &[Member], group_config: &GroupConfig) -> Vec<Str
 mod tests {
     use std::collections::BTreeMap;
 
-    use super::below;
+    use super::{KnownFormats, below};
     use crate::membership::{Addresses, Load, Member, MemberState, RaftMembership};
     use crate::raft::group_config::GroupConfig;
     use crate::raft::types::RaftMember;
@@ -107,6 +134,18 @@ mod tests {
     }
 
     #[test]
+    fn drained_voter_keeps_its_known_format() {
+        let voter = RaftMember { name: "b".to_owned(), ..RaftMember::default() };
+        let group_config = GroupConfig { members: [(1, voter)].into(), ..GroupConfig::default() };
+        for (format, expected) in [(2, &[][..]), (1, &["b (gone)"])] {
+            let mut formats = KnownFormats::default();
+            formats.update(&[member("b", MemberState::Draining, Some(format))], &group_config);
+            formats.update(&[], &group_config);
+            assert_eq!(below(2, &[], &group_config, &formats), expected);
+        }
+    }
+
+    #[test]
     fn every_member_must_read_a_new_format() {
         let mut members = vec![
             member("a", MemberState::Ready, Some(2)),
@@ -118,10 +157,11 @@ mod tests {
             .map(|name| RaftMember { name: name.to_owned(), ..RaftMember::default() });
         let in_group: BTreeMap<_, _> = (1..).zip(in_group).collect();
         let mut group_config = GroupConfig { members: in_group, ..GroupConfig::default() };
-        assert_eq!(below(2, &members, &group_config), ["b", "c (down)", "d", "z (gone)"]);
-        assert!(below(1, &members, &group_config).is_empty());
+        let formats = KnownFormats::default();
+        assert_eq!(below(2, &members, &group_config, &formats), ["b", "c (down)", "d", "z (gone)"]);
+        assert!(below(1, &members, &group_config, &formats).is_empty());
         members.truncate(1);
         group_config.members.retain(|_, member| member.name == "a");
-        assert!(below(2, &members, &group_config).is_empty());
+        assert!(below(2, &members, &group_config, &formats).is_empty());
     }
 }

@@ -40,6 +40,8 @@ pub use view::{MemberView, Role};
 use super::model::{Answer, Batch, Change, Command, GroupId, MemberAt, State};
 pub use super::raft::bootstrap::WaitReason;
 use super::raft::calls::{ProposalError, RpcTransport};
+use super::raft::group_config::keeps_vote;
+use super::raft::leader_tasks::Members as _;
 pub use super::raft::store::ChangeCursor;
 use super::raft::store::{Changed, FILE, StateReader, Store, StoreError};
 use super::raft::types::RaftId;
@@ -48,6 +50,7 @@ use crate::link::CallHandler;
 use crate::supervise::{Clock, Shutdown, blocking};
 use crate::types::{ClusterName, NodeName};
 use current_group::CurrentGroup;
+use formats::KnownFormats;
 use writer::PendingProposal;
 
 /// Limit for waiting changes. Further changes are refused.
@@ -91,6 +94,7 @@ struct Shared {
     empty_state: StateReader,
     changed: Changed,
     status: Mutex<GroupStatus>,
+    known_formats: Mutex<KnownFormats>,
     /// An operator has requested `control init`.
     init: AtomicBool,
     /// The node has dropped its store, and has not joined a group since.
@@ -180,6 +184,7 @@ impl Control {
                 empty_state: StateReader::default(),
                 changed: Changed::default(),
                 status: Mutex::new(GroupStatus::Waiting(WaitReason::Settling)),
+                known_formats: Mutex::default(),
                 init: AtomicBool::new(false),
                 rejoins: AtomicBool::new(false),
                 wake: tokio::sync::Notify::new(),
@@ -383,9 +388,12 @@ impl ControlHandle {
         }
     }
 
-    /// Whether this node has a vote that the group can move to another member.
+    /// Whether this draining node has a vote that the group moves to another member.
     pub fn can_hand_over_vote(&self) -> bool {
-        self.shared.group().is_some_and(|group| group.needs_this_vote())
+        let shared = &self.shared;
+        let Some(group) = shared.group().filter(Group::needs_this_vote) else { return false };
+        let (seen, me) = (shared.cluster_view.observed_members(), group.report().id);
+        !keeps_vote(&group.group_config(), &seen, me, shared.clock.now())
     }
 
     fn request_init(&self) {

@@ -121,6 +121,8 @@ impl ReconcileLoop {
         let decision = decide(config, &self.live, own.as_ref(), self.settled, now);
         self.set_status(&decision);
         if let (Some(group), Some(own)) = (&group, &own) {
+            let members = shared.cluster_view.all_members();
+            shared.known_formats.lock().update(&members, &group.group_config());
             let is_stable =
                 has_quorum && decision == Decision::Stay && self.is_complete(group, now);
             group.set_ticking(!(is_stable && own.leads && self.live.len() == 1));

@@ -7,7 +7,7 @@ use proptest::prelude::{ProptestConfig, any, prop, prop_assert, prop_assert_eq, 
 
 use super::{
     DOWN_MAX, GroupConfig, MemberHealth, Missing, ObservedMember, REPLACE_AFTER, RaftMember, Step,
-    VotersProblem, has_all_members, next, problem,
+    VotersProblem, has_all_members, keeps_vote, next, problem,
 };
 use crate::types::Time;
 
@@ -181,6 +181,46 @@ fn dead_voters_of_five_leave_a_majority() {
     }
 }
 
+/// Each row: the health of the members, whether they have disks, and the expected voters. The
+/// health is `r`eady, `j`oining, `g`oing or `d`own. Capitals are learners.
+#[test]
+fn draining_voter_keeps_vote_beside_a_majority() {
+    let rows: [(&str, bool, &[u64]); 11] = [
+        ("rrg", true, &[1, 2, 3]),
+        ("rjg", true, &[1, 2, 3]),
+        ("rrgJ", true, &[1, 2, 3]),
+        ("rrg", false, &[1]),
+        ("rrgR", true, &[1, 2, 4]),
+        ("rgd", true, &[1]),
+        ("rgg", true, &[1]),
+        ("gR", true, &[2]),
+        ("rrrgd", true, &[1, 2, 3, 4, 5]),
+        ("rrgdd", true, &[1, 2, 4]),
+        ("rggdd", true, &[1]),
+    ];
+    for (healths, durable, expected) in rows {
+        let (mut group_config, mut all) = (GroupConfig::default(), Vec::new());
+        for ((letter, name), id) in healths.chars().zip('a'..).zip(1..) {
+            let health = match letter.to_ascii_lowercase() {
+                'r' => MemberHealth::Ready,
+                'j' => MemberHealth::Joining,
+                'g' => MemberHealth::Going,
+                _ => MemberHealth::Down { since: LATE },
+            };
+            let mut member = seen(name, id, health);
+            member.member.durable = durable;
+            group_config.members.insert(id, member.member.clone());
+            group_config.voters.extend(letter.is_lowercase().then_some(id));
+            all.push(member);
+        }
+        let draining = healths.find('g').unwrap() as u64 + 1;
+        let keeps = keeps_vote(&group_config, &all, draining, LATE);
+        assert_eq!(keeps, expected.contains(&draining), "{healths}");
+        settle(&mut group_config, &all, LATE);
+        assert_eq!(group_config.voters, expected.iter().copied().collect(), "{healths}");
+    }
+}
+
 #[test]
 fn unfinished_change_comes_before_others() {
     let all: Vec<_> =
@@ -320,10 +360,10 @@ proptest! {
             prop_assert!(voters <= 5);
             prop_assert!(voters % 2 == 1, "{:?}", settled);
             prop_assert!(voters == 5 || waiting.count() < 2, "{:?}", settled);
-            for id in &settled.voters {
-                let going = all.iter().any(|seen| seen.id == Some(*id) && seen.health == MemberHealth::Going);
-                prop_assert!(!going || settled.voters.len() == 1 || !settled.voters.iter().any(&ready), "{:?}", settled);
-            }
+            // The end of all drains leaves a majority, if any voter is left to take over.
+            let going = |id: &u64| all.iter().any(|seen| seen.id == Some(*id) && seen.health == MemberHealth::Going);
+            let staying = settled.voters.iter().filter(|id| live(id) && !going(id)).count();
+            prop_assert!(staying * 2 > voters || !settled.voters.iter().any(&ready), "{:?}", settled);
         }
     }
 
