@@ -6,8 +6,8 @@
 //!   guarantee is broken, or if a rare situation occurs in none of them.
 //! - `simulation find BUG` proves that the simulation detects an injected bug.
 //!
-//! There are two kinds. `run` injects many faults at a time. `recovery` has topics with history,
-//! and one fault at a time.
+//! `run` injects many faults at a time. `recovery` has topics with history, and one fault at a time.
+//! `rules` starts nodes without a Raft quorum.
 
 mod clients;
 mod determinism;
@@ -15,6 +15,7 @@ mod host;
 mod network;
 mod plan;
 mod recovery;
+mod rules;
 mod run;
 mod sweep;
 mod switchboard;
@@ -71,9 +72,11 @@ enum Arguments {
     },
 }
 
-/// Some bugs need topics with history.
+/// Some bugs need topics with history, or topic rules.
 fn first_seed(bug: InjectedBug, from: u64) -> u64 {
-    if recovery::finds(bug) && from < recovery::FIRST_SEED {
+    if rules::finds(bug) && from < rules::FIRST_SEED {
+        from + rules::FIRST_SEED
+    } else if recovery::finds(bug) && from < recovery::FIRST_SEED {
         from + recovery::FIRST_SEED
     } else {
         from
@@ -111,7 +114,9 @@ fn main() -> ExitCode {
                     .without_time()
                     .init();
             }
-            let verdict = if has_history {
+            let verdict = if seed >= rules::FIRST_SEED {
+                rules::run(seed)
+            } else if has_history {
                 recovery::run(seed)
             } else {
                 run::run(seed, bug, history.as_deref())

@@ -9,13 +9,15 @@ use anyhow::Context as _;
 use serde::Serialize;
 use waxwing::injected_bugs::InjectedBug;
 
-use crate::recovery;
 use crate::verdict::{RARE, Verdict};
+use crate::{recovery, rules};
 
 /// Number of simulations from which a sweep must contain each rare situation.
 const MIN_SIMULATIONS_FOR_RARE: u64 = 100;
 /// A sweep adds one simulation with history for this many seeds.
 const SEEDS_FOR_HISTORY: u64 = 4;
+/// A sweep adds one simulation of topic rules for this many seeds.
+const SEEDS_FOR_RULES: u64 = 10;
 /// Limit of lines shown for each failed seed.
 const SHOWN: usize = 5;
 
@@ -42,8 +44,10 @@ pub(crate) fn run(from: u64, count: u64, jobs: usize) -> anyhow::Result<Report> 
     let mut running: VecDeque<(u64, Child)> = VecDeque::new();
     let with_history = |seed: u64| recovery::FIRST_SEED + seed / SEEDS_FOR_HISTORY;
     let with_history = with_history(from)..with_history(from + count);
+    let with_rules = |seed: u64| rules::FIRST_SEED + seed / SEEDS_FOR_RULES;
+    let others = with_history.chain(with_rules(from)..with_rules(from + count));
     let is_general = from < recovery::FIRST_SEED;
-    let mut seeds = (from..from + count).chain(with_history.filter(|_| is_general));
+    let mut seeds = (from..from + count).chain(others.filter(|_| is_general));
     loop {
         while running.len() < jobs.max(1)
             && let Some(seed) = seeds.next()
@@ -118,7 +122,7 @@ impl Report {
     /// Rare situations that occurred in no simulation.
     fn missing_situations(&self) -> Vec<&'static str> {
         let met = |name: &str| self.met.get(name).is_some_and(|count| *count > 0);
-        let names = RARE.iter().map(|(name, _)| *name).chain(recovery::RARE);
+        let names = RARE.iter().map(|(name, _)| *name).chain(recovery::RARE).chain(rules::RARE);
         names.filter(|name| self.simulations >= MIN_SIMULATIONS_FOR_RARE && !met(name)).collect()
     }
 

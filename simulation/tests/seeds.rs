@@ -61,6 +61,14 @@ fn returning_subscribers_miss_nothing() {
     }
 }
 
+/// These simulations have topic rules, and no messages.
+#[test]
+fn nodes_without_quorum_keep_topics_closed() {
+    for seed in ["9000001", "9000003"] {
+        assert_eq!(verdict(seed)["violations"], serde_json::json!([]), "seed {seed}");
+    }
+}
+
 #[test]
 fn other_seeds_break_no_guarantee() {
     for seed in ["100", "101", "102"] {
@@ -84,6 +92,8 @@ fn injected_bugs_are_detected() {
         ("receivers-before-number", "1000001"),
         ("answer-before-interest", "1000000"),
         ("copy-with-hole", "1000000"),
+        ("open-without-rules", "9000000"),
+        ("vote-lost-at-restart", "9000000"),
     ] {
         let output = simulation(&["find", bug, seed, "1"]);
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));

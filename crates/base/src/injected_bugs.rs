@@ -38,10 +38,14 @@ pub enum InjectedBug {
     AnswerBeforeInterest,
     /// A copy of a log that misses messages counts as complete.
     CopyWithHole,
+    /// A node without a copy of the Raft state serves clients when it has tried to connect.
+    OpenWithoutRules,
+    /// A draining voter loses its vote, although no other member can take it.
+    VoteLostAtRestart,
 }
 
 impl InjectedBug {
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 16] = [
         Self::DeliveryAfterGap,
         Self::GapCountOffByOne,
         Self::InterestByTopic,
@@ -56,6 +60,8 @@ impl InjectedBug {
         Self::ReceiversBeforeNumber,
         Self::AnswerBeforeInterest,
         Self::CopyWithHole,
+        Self::OpenWithoutRules,
+        Self::VoteLostAtRestart,
     ];
 
     /// Name of the bug on a command line.
@@ -75,6 +81,8 @@ impl InjectedBug {
             Self::ReceiversBeforeNumber => "receivers-before-number",
             Self::AnswerBeforeInterest => "answer-before-interest",
             Self::CopyWithHole => "copy-with-hole",
+            Self::OpenWithoutRules => "open-without-rules",
+            Self::VoteLostAtRestart => "vote-lost-at-restart",
         }
     }
 }

@@ -103,6 +103,11 @@ impl MembershipHandle {
         self.members().iter().all(|member| member.me) && self.sees_expected()
     }
 
+    /// Whether a seed may be another node than this one.
+    pub fn has_other_seeds(&self) -> bool {
+        self.shared.core.lock().has_other_seeds()
+    }
+
     /// Notifies at every change of the view. Clone the borrowed value, and release the borrow
     /// before any other call. A change holds `core` while it waits for the borrow, so another call
     /// would deadlock.

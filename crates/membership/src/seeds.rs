@@ -26,6 +26,13 @@ pub(super) struct Lookup {
     pub(super) failed: Option<String>,
 }
 
+impl Lookup {
+    /// Whether the seed may be another node than this one.
+    pub(super) const fn may_be_other(&self) -> bool {
+        self.failed.is_some() || !self.addresses.is_empty()
+    }
+}
+
 /// Returns every address of every seed once, without this node's own. A seed that does not resolve
 /// is left out, and may resolve at the next attempt.
 pub(super) async fn resolve(seeds: &[String], own: OwnAddresses) -> Vec<SocketAddr> {
@@ -67,10 +74,7 @@ async fn look_up_one(seed: &str, own: OwnAddresses) -> Lookup {
 /// is its own only seed.
 pub(super) fn unanswered(lookups: &[Lookup], heard: impl Fn(SocketAddr) -> bool) -> Option<String> {
     const SHOWN: usize = 5;
-    let others: Vec<_> = lookups
-        .iter()
-        .filter(|lookup| lookup.failed.is_some() || !lookup.addresses.is_empty())
-        .collect();
+    let others: Vec<_> = lookups.iter().filter(|lookup| lookup.may_be_other()).collect();
     if others.is_empty() || others.iter().any(|it| it.addresses.iter().any(|at| heard(*at))) {
         return None;
     }

@@ -87,6 +87,10 @@ impl Core {
         }
     }
 
+    pub(super) fn has_other_seeds(&self) -> bool {
+        self.lookups.len() < self.seeds.len() || self.lookups.iter().any(Lookup::may_be_other)
+    }
+
     /// Logs that no seed answers: once, and then rarely.
     fn log_alone(&mut self, now: Time) {
         let problem = self.problems.iter().find(|problem| problem.code == SEEDS_UNREACHABLE);

@@ -146,7 +146,17 @@ impl AccessUpdater {
     fn refresh(&self, led: Option<Time>) {
         let is_led = led.is_some_and(|at| self.clock.now().since(at) < STALE_AFTER);
         let closed = self.stale_keys == StaleKeys::Refuse && !is_led;
+        self.apply(&mut self.current.lock(), closed);
+    }
+
+    /// Gives the broker the current Raft state, without waiting for the next update.
+    pub(super) fn catch_up(&self) {
         let mut current = self.current.lock();
+        let closed = current.closed;
+        self.apply(&mut current, closed);
+    }
+
+    fn apply(&self, current: &mut AccessState, closed: bool) {
         let mut seen = current.seen;
         let changes = self.control.access_since(&mut seen);
         if changes.as_ref().is_some_and(BTreeSet::is_empty) && current.closed == closed {
@@ -160,7 +170,7 @@ impl AccessUpdater {
             log::info!("there is a Raft leader: cluster keys are accepted again");
         }
         current.closed = closed;
-        let ended = self.set(&mut current, changes.as_ref());
+        let ended = self.set(current, changes.as_ref());
         current.seen = seen;
         if let Some(ended) = ended.filter(|ended| *ended > 0) {
             log::info!(sessions = ended, "ended sessions whose keys were revoked or changed");

@@ -16,6 +16,7 @@ use super::drain::DrainRun;
 use super::identity::IncarnationFile;
 use super::log_level::LogLevels;
 use super::ports::{Bound, Ports};
+use super::rules::RulesGuard;
 use super::{Environment, Node, NodeHandle, Parts, issuer_keys, load, notices, readiness};
 use crate::broker::{self, Authenticator, Broker};
 use crate::config::Config;
@@ -196,6 +197,11 @@ pub(super) async fn start(
     });
 
     notices::started(&parts);
+    // Before the fronts, so that no client comes in earlier.
+    if broker.authenticator().requires_auth() {
+        let guard = Arc::new(RulesGuard::new(parts.clone()));
+        supervisor.spawn_restarting(Task::ControlRules, move || guard.clone().run());
+    }
     supervisor.spawn(Task::LinkAcceptor, links.run(links_listener, shutdown.clone()));
     let deps = GrpcDeps {
         broker: broker.clone(),

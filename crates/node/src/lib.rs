@@ -18,6 +18,7 @@ mod parent;
 mod ports;
 mod readiness;
 mod reload;
+mod rules;
 mod signals;
 pub mod telemetry;
 
@@ -28,7 +29,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
-use waxwing_base::types;
+use waxwing_base::{injected_bugs, types};
 use waxwing_broker::{broker, handlers, replicator, router};
 use waxwing_config as config;
 use waxwing_control as control;

@@ -2,9 +2,10 @@
 //! that they had, and know the keys of token issuers. Time limits keep a partition or a dead seed
 //! from blocking clients for long.
 //!
-//! The broker holds publishes back until the node is connected, and has the topic rules of the
-//! cluster. Otherwise a publish could miss subscribers that the node does not know yet, or a
-//! topic's history.
+//! The broker holds publishes back until the node is connected. Otherwise a publish could miss
+//! subscribers that the node does not know yet.
+//!
+//! The wait for the topic rules has no time limit. `rules` decides when it ends.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,9 +28,6 @@ const PRESENCES_STALL_MAX: Duration = Duration::from_secs(5);
 const PRESENCES_TIME_MAX: Duration = Duration::from_secs(120);
 /// How long the node waits for the keys of token issuers. Without them, it refuses their tokens.
 const KEYS_TIME_MAX: Duration = Duration::from_secs(5);
-/// How long the node waits for the topic rules. They differ for longer if the nodes have different
-/// access files.
-const RULES_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The progress of a joining node.
 #[derive(Debug, Clone, Copy)]
@@ -109,7 +107,6 @@ async fn until_drain(drain_run: &DrainRun) {
 async fn join(parts: &Parts, drain_run: &DrainRun) {
     let began = parts.clock.now();
     let mut seen = until_connected(parts, began).await;
-    let _ = tokio::time::timeout(RULES_TIME_MAX, until_rules_known(parts)).await;
     // The node accepts publishes from here on, because they need no presences.
     drain_run.unless_begun(|| parts.broker.set_ready());
     if parts.membership.isolated().is_some() {
@@ -120,6 +117,11 @@ async fn join(parts: &Parts, drain_run: &DrainRun) {
     let _ = tokio::time::timeout(KEYS_TIME_MAX, until_keys_tried(parts)).await;
     // Called first. Clients that connect because the node is ready then need not wait for lists.
     parts.replicator.joined();
+    until_rules_known(parts).await;
+    if seen.verdict() == Verdict::TimedOut {
+        // Members may have appeared meanwhile. The time limit is over, so this does not wait.
+        seen = until_connected(parts, began).await;
+    }
     drain_run.unless_begun(|| parts.membership.set_state(MemberState::Ready));
 
     let is_connected = seen.verdict() == Verdict::Ready;
@@ -194,19 +196,11 @@ async fn until_presences(parts: &Parts, connected: bool) -> Vec<NodeName> {
     }
 }
 
-/// Waits until this node applies the same topic rules as a ready member. A node without keys has no
-/// such rules.
 async fn until_rules_known(parts: &Parts) {
-    let requires_auth = parts.broker.authenticator().requires_auth();
-    while requires_auth && !has_rules(&parts.membership.members(), parts.membership.me().rules) {
+    let authenticator = parts.broker.authenticator();
+    while authenticator.missing_rules().is_some_and(|missing| !missing.allows_readiness) {
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
-}
-
-fn has_rules(members: &Members, own: Option<u64>) -> bool {
-    let ready = members.live_peers().filter(|member| member.state == MemberState::Ready);
-    let mut rules = ready.filter_map(|member| member.rules).peekable();
-    rules.peek().is_none() || rules.any(|rules| Some(rules) == own)
 }
 
 async fn until_keys_tried(parts: &Parts) {
@@ -230,10 +224,9 @@ fn names<'a>(names: impl Iterator<Item = &'a NodeName>) -> String {
 mod tests {
     use std::time::Duration;
 
-    use super::{JoinProgress, PresenceWait, Verdict, has_rules};
-    use crate::membership::{Addresses, Load, Member, MemberState, Members};
+    use super::{JoinProgress, PresenceWait, Verdict};
     use crate::replicator::MissingState;
-    use crate::types::{Incarnation, NodeName, Time};
+    use crate::types::Time;
 
     fn check(has_seeds: bool, expect: usize, live: usize, connected: bool, ms: u64) -> Verdict {
         let tried = Duration::from_millis(ms);
@@ -274,39 +267,6 @@ mod tests {
         let mut patience = PresenceWait::new(at(0));
         let is_over = (0..).find(|s| patience.is_over(&lacking(1_000 - s), at(s * 1_000)));
         assert_eq!(is_over, Some(120));
-    }
-
-    #[test]
-    fn node_awaits_rules_of_one_ready_member() {
-        use MemberState::{Joining, Ready};
-        let member = |(at, (state, rules)): (usize, &(MemberState, Option<u64>))| {
-            let name = NodeName::parse(&format!("n{at}")).unwrap();
-            let member = Member {
-                name: name.clone(),
-                incarnation: Incarnation(1),
-                addresses: Addresses::default(),
-                version: String::new(),
-                state: *state,
-                load: Load::default(),
-                control: None,
-                rules: *rules,
-                me: false,
-                since: Time::ZERO,
-                problem: None,
-            };
-            (name, member)
-        };
-        for (peers, own, expected) in [
-            (vec![], None, true),
-            (vec![(Ready, None)], None, true),
-            (vec![(Joining, Some(1))], None, true),
-            (vec![(Ready, Some(1))], None, false),
-            (vec![(Ready, Some(1)), (Ready, None)], Some(2), false),
-            (vec![(Ready, Some(1)), (Ready, Some(2))], Some(2), true),
-        ] {
-            let members = Members { by_name: peers.iter().enumerate().map(member).collect() };
-            assert_eq!(has_rules(&members, own), expected, "{peers:?}, own {own:?}");
-        }
     }
 
     #[test]

@@ -71,6 +71,9 @@ problem_codes! {
     STALE_KEYS = Error "stale_keys",
         "This node has no Raft leader, and `security.stale_keys` is `refuse`. It rejects new clients with keys stored in the cluster.",
         "Start the missing voters. `waxwing control status` lists them.";
+    RULES_UNKNOWN = Error "rules_unknown",
+        "This node has no copy of the Raft state, so it may lack topic rules. It refuses the clients of namespaces that its access file does not name.",
+        "Start the missing nodes. If they are lost for good, see [A node without the rules](../operations.md#a-node-without-the-rules).";
     CERTIFICATE_EXPIRED = Error "certificate_expired",
         "The node's certificate has expired, or the one for browsers.",
         "Run `waxwing certs node NAME --replace`, and install the new certificate. Renew the one for browsers at its authority.";
@@ -131,6 +134,9 @@ problem_codes! {
     TOPIC_RULES_DIFFER = Warning "topic_rules_differ",
         "A member applies other topic rules than this node.",
         "Compare the `[[namespace]]` entries in the access files of both nodes, and whether both nodes require keys.";
+    RULES_NOT_STORED = Warning "rules_not_stored",
+        "This node takes topic rules from the cluster and has no data directory. After a restart it needs a Raft quorum to serve clients. The rules are lost if all nodes restart at once.",
+        "Give the node a `node.data_dir`, and restart it.";
     HISTORY_NOT_COPIED = Warning "history_not_copied",
         "No other node has all messages that this node keeps for topics with history. They are lost if the node is killed.",
         "Look for links that are down, and for nodes with another version: `waxwing members`.";

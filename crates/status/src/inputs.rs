@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waxwing_broker::handlers::HandlersReport;
+use waxwing_core::rights::cluster::MissingRules;
 
 use crate::broker::{AuthReport, SessionCounts};
 use crate::config::{Config, Limits};
@@ -133,6 +134,7 @@ impl StatusInputs {
         not_ready(&Readiness {
             fatal: self.fatal.as_deref(),
             isolated: self.isolated.as_deref(),
+            missing_rules: self.auth.missing_rules,
             state: self.me.state,
             expect: self.node.expect,
             live: self.live(),
@@ -147,6 +149,7 @@ impl StatusInputs {
 pub(super) struct Readiness<'a> {
     pub fatal: Option<&'a str>,
     pub isolated: Option<&'a str>,
+    pub missing_rules: Option<MissingRules>,
     pub state: MemberState,
     pub expect: usize,
     pub live: usize,
@@ -164,6 +167,11 @@ pub(super) fn not_ready(inputs: &Readiness<'_>) -> Option<String> {
     }
     if let Some(reason) = inputs.isolated {
         return Some(format!("this node is isolated: {reason}"));
+    }
+    if let Some(missing) = inputs.missing_rules.filter(|missing| !missing.allows_readiness)
+        && matches!(inputs.state, MemberState::Joining | MemberState::Ready)
+    {
+        return Some(missing.why.to_owned());
     }
     match inputs.state {
         MemberState::Ready => None,

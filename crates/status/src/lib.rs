@@ -160,6 +160,7 @@ impl StatusHandle {
         let reason = inputs::not_ready(&Readiness {
             fatal: deps.supervisor.fatal().as_deref(),
             isolated: deps.membership.isolated().as_deref(),
+            missing_rules: deps.broker.authenticator().missing_rules(),
             state: deps.membership.me().state,
             expect: deps.node.expect,
             live: 1 + members.live_peers().count(),

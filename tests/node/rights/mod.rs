@@ -12,6 +12,7 @@ mod revocation;
 pub(crate) mod tokens;
 mod topic_rules;
 mod unauthenticated;
+mod unknown_rules;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -42,7 +42,7 @@ interface JoinReply extends HandlerResponse {
 const ANSWER_MS = 10_000;
 const CONNECTION_MS = 5000;
 /** These refusals end by themselves, so only a second one in a row is reported. */
-const TEMPORARY = ['token_expired', 'busy', 'draining', 'superseded'];
+const TEMPORARY = ['token_expired', 'busy', 'draining', 'rules_unknown', 'superseded'];
 /** The next join may succeed with another token. */
 const OF_TOKEN = ['token_expired', 'unauthenticated', 'forbidden'];
 

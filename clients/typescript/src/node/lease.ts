@@ -95,6 +95,7 @@ export class Lease {
           'no_quorum',
           'control_unknown',
           'draining',
+          'rules_unknown',
           'not_held',
         ].includes(code);
         if (isLast || !isPassing) throw error;

@@ -60,7 +60,7 @@ export class Subscriber implements Source {
     } catch (error) {
       const { code } = error as WaxwingError;
       if (code === 'no_history') return { messages: [], position: '', more: false, lost: code };
-      if (['no_node', 'timeout', 'draining', 'closed'].includes(code)) return undefined;
+      if (['no_node', 'timeout', 'draining', 'rules_unknown', 'closed'].includes(code)) return undefined;
       throw error;
     }
   }

@@ -14,6 +14,7 @@ use parking_lot::RwLock;
 use super::usage::{NamespaceUsages, NamespaceWatch};
 use super::{AuthContext, Broker, BrokerError, Incidents, Shared};
 use crate::metrics::names;
+use crate::rights::cluster::MissingRules;
 use crate::rights::{AccessPolicy, Action, AuthError, Claimed, Grant, Handler};
 use crate::supervise::Clock;
 use crate::types::Namespace;
@@ -26,6 +27,7 @@ struct Inner {
     /// `None` if clients need no key. The policy can change while the node runs, but not to or from
     /// `None`.
     access: Option<RwLock<Arc<AccessPolicy>>>,
+    missing_rules: RwLock<Option<MissingRules>>,
     usages: NamespaceUsages,
     clock: Clock,
     /// Whether a client has sent a token that an unknown key of a known issuer signed.
@@ -66,6 +68,7 @@ impl Authenticator {
     ) -> Self {
         Self(Arc::new(Inner {
             access: access.map(RwLock::new),
+            missing_rules: RwLock::default(),
             usages: NamespaceUsages::default(),
             clock,
             has_unknown_signer: AtomicBool::new(false),
@@ -86,8 +89,17 @@ impl Authenticator {
         self.0.access.is_some()
     }
 
+    /// Why the node refuses the namespaces that may have rules in the cluster, if it does.
+    pub fn missing_rules(&self) -> Option<MissingRules> {
+        *self.0.missing_rules.read()
+    }
+
+    pub(super) fn set_missing_rules(&self, missing: Option<MissingRules>) {
+        *self.0.missing_rules.write() = missing;
+    }
+
     /// The access policy. `None` if clients need no key.
-    pub(super) fn policy(&self) -> Option<Arc<AccessPolicy>> {
+    pub fn policy(&self) -> Option<Arc<AccessPolicy>> {
         self.0.access.as_ref().map(|access| access.read().clone())
     }
 
@@ -113,9 +125,39 @@ impl Authenticator {
         authenticated.inspect_err(|error| self.note_refusal(front, credential, error))
     }
 
+    /// Like `authenticate`, for requests about the node. A key that may observe works while the
+    /// node lacks the topic rules, so that an operator can repair the cluster.
+    pub fn authenticate_operator(
+        &self,
+        front: &'static str,
+        credential: Option<&[u8]>,
+        requested: Option<Namespace>,
+    ) -> Result<AuthContext, BrokerError> {
+        let authenticated = self.check_credential(front, credential, requested);
+        let auth =
+            authenticated.inspect_err(|error| self.note_refusal(front, credential, error))?;
+        auth.may_observe().or_else(|_| self.check_rules_known(&auth))?;
+        Ok(auth)
+    }
+
     /// Like `authenticate`, but records no refusal for operators. For clients that may stay
     /// connected without a valid credential.
     pub fn identify(
+        &self,
+        front: &'static str,
+        credential: Option<&[u8]>,
+        requested: Option<Namespace>,
+    ) -> Result<AuthContext, BrokerError> {
+        // Read first. The rules that open the node may also refuse this credential.
+        let was_closed = self.missing_rules().is_some();
+        let auth = self.check_credential(front, credential, requested)?;
+        if was_closed && !self.overrides_namespace(auth.namespace().as_str()) {
+            return Err(BrokerError::RulesUnknown);
+        }
+        Ok(auth)
+    }
+
+    fn check_credential(
         &self,
         front: &'static str,
         credential: Option<&[u8]>,
@@ -128,23 +170,29 @@ impl Authenticator {
         // The lock is held until the quota is looked up. Otherwise a new entry could keep a quota
         // of the old policy.
         let access = access.read();
-        let authenticated = credential
-            .ok_or(AuthError::Missing)
-            .and_then(|credential| self.0.check(&access, credential))
-            .map_err(|why| (why.reason(), BrokerError::Auth(why)))
-            .and_then(|grant| match requested {
-                Some(requested) if requested != grant.namespace => {
-                    Err(("namespace", BrokerError::OtherNamespace))
-                }
-                _ => {
-                    let now = self.0.clock.now();
-                    let usage = Some(self.0.usages.of(&grant.namespace, &access, now));
-                    Ok(AuthContext {
-                        namespace: grant.namespace.clone(),
-                        grant: Some(grant),
-                        usage,
-                        front,
-                    })
+        let checked = credential.map_or(Err(AuthError::Missing), |it| self.0.check(&access, it));
+        if let (Some(credential), Err(why)) = (credential, &checked)
+            && self.missing_rules().is_some()
+            && access.may_be_in_cluster(credential, *why)
+        {
+            return Err(BrokerError::RulesUnknown);
+        }
+        let authenticated =
+            checked.map_err(|why| (why.reason(), BrokerError::Auth(why))).and_then(|grant| {
+                match requested {
+                    Some(requested) if requested != grant.namespace => {
+                        Err(("namespace", BrokerError::OtherNamespace))
+                    }
+                    _ => {
+                        let now = self.0.clock.now();
+                        let usage = Some(self.0.usages.of(&grant.namespace, &access, now));
+                        Ok(AuthContext {
+                            namespace: grant.namespace.clone(),
+                            grant: Some(grant),
+                            usage,
+                            front,
+                        })
+                    }
                 }
             });
         authenticated.map_err(|(reason, error)| {
@@ -154,6 +202,10 @@ impl Authenticator {
     }
 
     fn note_refusal(&self, front: &'static str, credential: Option<&[u8]>, error: &BrokerError) {
+        // The status reports this as a problem of the node.
+        if *error == BrokerError::RulesUnknown {
+            return;
+        }
         let Some(access) = self.policy() else { return };
         let read = |credential: &[u8]| match error {
             BrokerError::Auth(why) => access.claimed(credential, *why),
@@ -227,12 +279,17 @@ pub struct AuthReport {
     /// leader for too long.
     pub rejects_cluster_keys: bool,
     pub unread_keys: Vec<UnreadKeys>,
+    pub missing_rules: Option<MissingRules>,
+    /// Whether the node applies topic rules that are stored in the cluster.
+    pub has_cluster_rules: bool,
 }
 
 impl AuthReport {
     /// Whether no client can authenticate, because there is no key and no issuer.
     pub const fn rejects_everyone(&self) -> bool {
-        self.requires_auth && self.keys == 0 && self.issuers == 0 && self.cluster_keys == 0
+        let has_none = self.keys == 0 && self.issuers == 0 && self.cluster_keys == 0;
+        // A node without the Raft state does not know whether the cluster has keys.
+        self.requires_auth && has_none && self.missing_rules.is_none()
     }
 }
 
@@ -253,6 +310,8 @@ impl Authenticator {
             overridden: access.overridden(),
             rejects_cluster_keys: access.rejects_cluster_keys(),
             unread_keys: unread_keys.collect(),
+            missing_rules: self.missing_rules(),
+            has_cluster_rules: access.has_cluster_rules(),
         }
     }
 

@@ -112,6 +112,9 @@ pub enum BrokerError {
     NoHistory,
     #[error("this node is draining")]
     Draining,
+    /// The node may lack rules of the client's namespace.
+    #[error("this node does not know the topic rules of the cluster yet")]
+    RulesUnknown,
     #[error("the session has a newer attachment; this one can only receive, and end with a bye")]
     Superseded,
     /// A session can acquire a lease only through the node that it is attached to.
@@ -163,6 +166,7 @@ impl BrokerError {
             Self::EventNotAllowed => "event_not_allowed",
             Self::NoHistory => "no_history",
             Self::Draining => "draining",
+            Self::RulesUnknown => "rules_unknown",
             Self::Superseded => "superseded",
             Self::SessionNotHere(_) => "session_not_here",
             Self::Invalid(_) => "invalid",
@@ -232,6 +236,7 @@ impl BrokerError {
                 "set history in a rule for this topic: waxwing namespace rule --history, or [[namespace.rule]] of the access file"
             }
             Self::Draining => "connect to another node",
+            Self::RulesUnknown => "try again, or connect to another node; see: waxwing status",
             Self::Superseded => "send the request on the newer attachment",
             Self::SessionNotHere(_) => {
                 "send the request to the node that the session is attached to, after its welcome"

@@ -207,6 +207,8 @@ impl Broker {
             Some(BrokerError::TooManySessions { max: sessions_max })
         } else {
             let authorized = shared.check_not_revoked(&request.auth);
+            let authorized =
+                authorized.and_then(|()| shared.authenticator.check_rules_known(&request.auth));
             authorized.and_then(|()| table.acquire_session_permit(session, &request.auth)).err()
         };
         if let Some(refused) = refused {

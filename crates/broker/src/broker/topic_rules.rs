@@ -1,11 +1,15 @@
 //! Finds out who may join a topic, applies changed topic rules to connected clients, and finds out
 //! which nodes apply them.
+//!
+//! Invariant: a node that may lack rules of the cluster has only attachments of namespaces that its
+//! access file names. The module `rules` of the node decides when that is.
 
 use std::collections::HashSet;
 use std::time::Duration;
 
 use super::state::AttachmentState;
-use super::{Authenticator, Broker, DisconnectReason, Shared};
+use super::{AuthContext, Authenticator, Broker, BrokerError, DisconnectReason, Shared};
+use crate::rights::cluster::MissingRules;
 use crate::rights::{AccessPolicy, JoinRule};
 use crate::types::{Namespace, NodeName, SessionId, Topic};
 
@@ -22,9 +26,30 @@ impl Authenticator {
         let rules = quota.as_ref().and_then(|quota| quota.rules.as_ref());
         Some(rules.map(|rules| rules.join(topic.as_bytes())).unwrap_or_default())
     }
+
+    /// Refuses a client if the node may lack the rules of its namespace.
+    pub(super) fn check_rules_known(&self, auth: &AuthContext) -> Result<(), BrokerError> {
+        // An entry of the cluster precedes a template of the file, so only a name counts.
+        if self.missing_rules().is_some() && !self.overrides_namespace(auth.namespace().as_str()) {
+            return Err(BrokerError::RulesUnknown);
+        }
+        Ok(())
+    }
 }
 
 impl Shared {
+    pub(super) fn end_clients_without_rules(&self) {
+        if self.authenticator.missing_rules().is_none() {
+            return;
+        }
+        let attachments: Vec<_> = self.table.lock().attachments.values().cloned().collect();
+        for state in attachments {
+            if let Err(error) = self.authenticator.check_rules_known(&state.info().auth) {
+                state.end(DisconnectReason::ClosedByNode(error.to_string()));
+            }
+        }
+    }
+
     /// Ends the attachments that have joined a topic of these namespaces which is now closed. Their
     /// clients connect again and join their topics, and learn which ones are refused.
     pub(super) fn end_closed_topics(&self, namespaces: &[Namespace]) {
@@ -39,6 +64,12 @@ impl Shared {
 }
 
 impl Broker {
+    /// Closes the node for the namespaces that may have rules in the cluster. `None` opens it.
+    pub fn set_missing_rules(&self, missing: Option<MissingRules>) {
+        self.authenticator().set_missing_rules(missing);
+        self.shared.end_clients_without_rules();
+    }
+
     /// Ends the attachments of these sessions, because handlers consider their clients gone. When
     /// the clients join their topics again, the handlers learn that they are present.
     pub fn end_reported(&self, sessions: &HashSet<SessionId>) {

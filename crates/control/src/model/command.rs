@@ -97,6 +97,18 @@ pub enum Change {
 }
 
 impl Change {
+    /// Whether a node that lacks this change may allow clients too much.
+    pub const fn may_restrict_clients(&self) -> bool {
+        matches!(
+            self,
+            Self::CreateNamespace { .. }
+                | Self::UpdateNamespace { .. }
+                | Self::DeleteNamespace { .. }
+                | Self::SetNamespaceField { .. }
+                | Self::RevokeKey { .. }
+        )
+    }
+
     /// The first format of log entries and calls that has this command.
     const fn format(&self) -> u16 {
         match self {

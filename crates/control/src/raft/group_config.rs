@@ -22,6 +22,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::types::{RaftId, RaftMember};
+use crate::injected_bugs::{self, InjectedBug};
 use crate::types::Time;
 
 const VOTERS_MAX: usize = 5;
@@ -273,6 +274,7 @@ impl<'a> View<'a> {
         };
         let others = group_config.voters.iter().filter(|voter| **voter != id);
         group_config.voters.contains(&id)
+            && !injected_bugs::is(InjectedBug::VoteLostAtRestart)
             && group_config.members.get(&id).is_some_and(|member| member.durable)
             && self.candidates(group_config).next().is_none()
             && others.filter(stays).count() * 2 > group_config.voters.len()

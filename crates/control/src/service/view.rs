@@ -82,6 +82,12 @@ impl ControlHandle {
         })
     }
 
+    /// Whether this node has a copy of the state: it has applied all changes from before the group
+    /// added it. The copy may lack later changes.
+    pub fn has_copy(&self) -> bool {
+        self.shared.reader().has_joined()
+    }
+
     /// Index of the last applied entry, or 0.
     pub fn applied(&self) -> u64 {
         self.shared.reader().applied()

@@ -200,6 +200,27 @@ impl AccessPolicy {
         self.file.quotas.override_entry(name)
     }
 
+    /// Whether the file has entries for namespaces, and none of them is a template. The cluster has
+    /// no rules for the keys of such a file.
+    pub fn lists_namespaces_by_name(&self) -> bool {
+        self.file.quotas.has_only_names()
+    }
+
+    /// Whether the node applies topic rules that are stored in the cluster.
+    pub fn has_cluster_rules(&self) -> bool {
+        let mut quotas = self.cluster.iter().flat_map(|cluster| &cluster.quotas);
+        quotas.any(|(name, quota)| quota.rules.is_some() && !self.overrides_namespace(name))
+    }
+
+    /// Whether the cluster may have the key or the namespace that `authenticate` has missed.
+    pub fn may_be_in_cluster(&self, credential: &[u8], why: AuthError) -> bool {
+        match why {
+            AuthError::Unknown => key::id_of(credential).is_some_and(|id| !self.has_file_key(id)),
+            AuthError::BadClaim { claim, .. } => claim == "namespace",
+            _ => false,
+        }
+    }
+
     /// Number of cluster keys that are ignored because the file has a key with the same id. Visits
     /// all keys of the file.
     pub fn count_overridden(&self, keys: &dyn ClusterKeys) -> usize {

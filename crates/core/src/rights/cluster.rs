@@ -65,6 +65,16 @@ pub struct ClusterAccess {
     pub overridden: usize,
 }
 
+/// Why a node may lack topic rules of the cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct MissingRules {
+    pub why: &'static str,
+    /// What an operator can do.
+    pub hint: &'static str,
+    /// Whether the node is ready nevertheless, for the namespaces of its access file.
+    pub allows_readiness: bool,
+}
+
 impl std::fmt::Debug for KeyVersion {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("KeyVersion").field("revision", &self.revision).finish_non_exhaustive()

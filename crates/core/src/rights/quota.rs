@@ -235,6 +235,11 @@ impl Quotas {
             || name.contains('*') && self.templates.iter().any(covers_it)
     }
 
+    /// Whether there are quotas, and none of them is a template.
+    pub(super) fn has_only_names(&self) -> bool {
+        !self.by_name.is_empty() && self.templates.is_empty()
+    }
+
     /// The quota of exactly this name.
     pub(super) fn exact(&self, namespace: &Namespace) -> Option<&Arc<Quota>> {
         self.by_name.get(namespace.as_str())

@@ -54,9 +54,9 @@ pub fn status_of(error: &BrokerError) -> Status {
         BrokerError::Publish(PublishError::UnknownNode(_)) | BrokerError::UnknownSession(_) => {
             Code::NotFound
         }
-        BrokerError::Publish(PublishError::NotConnected(_)) | BrokerError::Draining => {
-            Code::Unavailable
-        }
+        BrokerError::Publish(PublishError::NotConnected(_))
+        | BrokerError::Draining
+        | BrokerError::RulesUnknown => Code::Unavailable,
         BrokerError::Auth(_) => Code::Unauthenticated,
         BrokerError::OtherNamespace
         | BrokerError::OtherUser
@@ -125,7 +125,9 @@ pub fn authenticate_any_namespace(
     let credential = headers.get(http::header::AUTHORIZATION);
     let credential = credential.and_then(|credential| bearer(credential.as_bytes()));
     let named = if authenticator.requires_auth() { None } else { requested };
-    authenticator.authenticate(super::FRONT, credential, named).map_err(|error| status_of(&error))
+    authenticator
+        .authenticate_operator(super::FRONT, credential, named)
+        .map_err(|error| status_of(&error))
 }
 
 /// Like `authenticate`, but decides only how much the connection may use.

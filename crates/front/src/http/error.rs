@@ -105,9 +105,9 @@ impl From<BrokerError> for ApiError {
             | BrokerError::NoHistory
             | BrokerError::Publish(PublishError::UnknownNode(_))
             | BrokerError::UnknownSession(_) => StatusCode::NOT_FOUND,
-            BrokerError::Publish(PublishError::NotConnected(_)) | BrokerError::Draining => {
-                StatusCode::SERVICE_UNAVAILABLE
-            }
+            BrokerError::Publish(PublishError::NotConnected(_))
+            | BrokerError::Draining
+            | BrokerError::RulesUnknown => StatusCode::SERVICE_UNAVAILABLE,
         };
         Self::new(status, error.code(), error.to_string(), error.hint())
     }

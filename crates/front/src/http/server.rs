@@ -202,7 +202,12 @@ fn authenticate(authenticator: &Authenticator, request: &Request) -> Result<Auth
     });
     let credential =
         headers.get(header::AUTHORIZATION).and_then(|credential| bearer(credential.as_bytes()));
-    Ok(authenticator.authenticate(super::FRONT, credential, requested.transpose()?)?)
+    let authenticate = match request.uri().path() {
+        "/status" | "/status/cluster" | "/status/why" | "/status/follow" | "/status/disconnect"
+        | "/metrics" => Authenticator::authenticate_operator,
+        _ => Authenticator::authenticate,
+    };
+    Ok(authenticate(authenticator, super::FRONT, credential, requested.transpose()?)?)
 }
 
 fn validate(request: &Request, requires_auth: bool) -> Result<(), ApiError> {

@@ -9,9 +9,9 @@ use super::cluster::ClusterLayout;
 use super::connection::ClientSession;
 use super::script::ScriptCache;
 use super::server_info::{NodeInfo, NodeStats, ServerStats};
-use super::session::ServerContext;
+use super::session::{AuthFailure, ServerContext};
 use super::{RespDeps, Shared};
-use crate::broker::AuthContext;
+use crate::broker::{AuthContext, BrokerError};
 use crate::config::Secret;
 use crate::log;
 use crate::metrics::names;
@@ -49,23 +49,26 @@ impl ServerContext for NodeContext<'_> {
 
     /// With authentication on, the secret is a key or token, and the user is its namespace. The
     /// user `default` leaves the namespace to the key.
-    fn authenticate(&self, user: &[u8], secret: &[u8]) -> Option<AuthContext> {
+    fn authenticate(&self, user: &[u8], secret: &[u8]) -> Result<AuthContext, AuthFailure> {
         let RespDeps { broker, config, .. } = &self.shared.deps;
         let user = String::from_utf8_lossy(user);
         let user = Some(&*user).filter(|user| *user != "default");
         if broker.authenticator().requires_auth() {
             let requested = user.map(Namespace::parse).transpose();
-            return requested.ok().and_then(|requested| {
-                broker.authenticator().authenticate(super::FRONT, Some(secret), requested).ok()
+            let requested = requested.map_err(|_| AuthFailure::Wrong)?;
+            let auth = broker.authenticator().authenticate(super::FRONT, Some(secret), requested);
+            return auth.map_err(|error| match error {
+                BrokerError::RulesUnknown => AuthFailure::RulesUnknown,
+                _ => AuthFailure::Wrong,
             });
         }
         let wanted = config.password.as_ref().map(Secret::expose);
         if user.is_none() && wanted.is_none_or(|wanted| wanted.ct_eq(secret).into()) {
-            return Some(AuthContext::anonymous(self.shared.channels.clone()));
+            return Ok(AuthContext::anonymous(self.shared.channels.clone()));
         }
         metrics::counter!(names::AUTH_FAILURES, "front" => super::FRONT, "reason" => "password")
             .increment(1);
-        None
+        Err(AuthFailure::Wrong)
     }
 
     fn unix_us(&self) -> u64 {

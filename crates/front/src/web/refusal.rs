@@ -116,6 +116,7 @@ impl From<BrokerError> for Refusal {
             BrokerError::NotOwner
             | BrokerError::Superseded
             | BrokerError::Draining
+            | BrokerError::RulesUnknown
             | BrokerError::Publish(_) => (StatusCode::SERVICE_UNAVAILABLE, false),
         };
         let code = match &error {

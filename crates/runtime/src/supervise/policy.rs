@@ -44,6 +44,8 @@ pub enum Task {
     ControlReports,
     /// Applies changes of the keys stored in the cluster.
     ControlAccess,
+    /// Keeps the node closed while it may lack topic rules.
+    ControlRules,
     /// Reads the keys that token issuers publish.
     IssuerKeys,
     /// Sends a request to a handler, publishes the messages of an answer, or closes unused
@@ -128,6 +130,7 @@ impl Task {
             | Self::ControlWriter
             | Self::ControlReports
             | Self::ControlAccess
+            | Self::ControlRules
             | Self::IssuerKeys
             | Self::HandlerLeaves
             | Self::Probe
@@ -185,6 +188,7 @@ impl Task {
             Self::ControlWriter => "control-writer",
             Self::ControlReports => "control-reports",
             Self::ControlAccess => "control-access",
+            Self::ControlRules => "control-rules",
             Self::IssuerKeys => "issuer-keys",
             Self::HandlerCalls => "handler-calls",
             Self::HandlerLeaves => "handler-leaves",

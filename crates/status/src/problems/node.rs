@@ -58,6 +58,10 @@ fn unready(inputs: &StatusInputs, reason: String) -> DetectedProblem {
     } else {
         format!("this node is not ready: {reason}")
     };
-    let hint = if inputs.live() < inputs.node.expect { "start the missing nodes" } else { WAIT };
+    let hint = match inputs.auth.missing_rules {
+        _ if inputs.live() < inputs.node.expect => "start the missing nodes",
+        Some(missing) if !missing.allows_readiness => missing.hint,
+        _ => WAIT,
+    };
     problem(codes::NOT_READY, "", message, hint)
 }

@@ -1,9 +1,21 @@
 //! Problems with what all members should have: the Raft state, and the topic rules.
 
+use super::place::place;
 use super::{DetectedProblem, codes, problem};
 use crate::inputs::StatusInputs;
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
+    if let Some(missing) = inputs.auth.missing_rules {
+        let effect = "it refuses the clients of namespaces that its access file does not name";
+        let message = format!("{}; {effect}", missing.why);
+        all.push(problem(codes::RULES_UNKNOWN, "", message, missing.hint));
+    }
+    if inputs.auth.has_cluster_rules && !inputs.control.durable {
+        let message = "this node takes topic rules from the cluster and has no data directory; after a restart, it needs a Raft quorum to serve clients";
+        let hint =
+            format!("give the node on {} a node.data_dir, and restart it", place(&inputs.me));
+        all.push(problem(codes::RULES_NOT_STORED, "", message.to_owned(), hint));
+    }
     for peer in inputs.members.live_peers() {
         let name = peer.name.as_str();
         if peer.control.map_or(1, |control| control.format) < inputs.control.format {
@@ -12,7 +24,7 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
             );
             let hint = format!("upgrade {name} to version {}", inputs.node.version);
             all.push(problem(codes::CONTROL_OLD_MEMBER, name, message, hint));
-        } else if peer.rules != inputs.me.rules {
+        } else if peer.rules != inputs.me.rules && inputs.auth.missing_rules.is_none() {
             let message = format!("{name} applies other topic rules than this node");
             let me = &inputs.node.name;
             let hint = format!(

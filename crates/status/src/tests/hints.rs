@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waxwing_broker::handlers::{HandlerFailure, HandlerReport, RequestError};
+use waxwing_core::rights::cluster::MissingRules;
 
 use super::{healthy, name, set_links, set_state};
 use crate::broker::{AuthReport, UnreadKeys};
@@ -99,6 +100,7 @@ fn all() -> Vec<DetectedProblem> {
             inputs.web_certificate = Some(not_after);
         })
     };
+    let missing_rules = MissingRules { why: "no copy", hint: "wait", allows_readiness: false };
     let all = [
         found(|inputs| inputs.fatal = Some("front-grpc ended".to_owned())),
         found(|inputs| inputs.isolated = Some("no member hears it".to_owned())),
@@ -133,6 +135,8 @@ fn all() -> Vec<DetectedProblem> {
             unread_keys: vec![unread(false), unread(true)],
             ..AuthReport::default()
         }),
+        with_auth(AuthReport { missing_rules: Some(missing_rules), ..AuthReport::default() }),
+        found(|inputs| (inputs.auth.has_cluster_rules, inputs.control.durable) = (true, false)),
         in_group(|group| group.stopped = Some("disk full".to_owned())),
         in_group(|group| group.quorum = false),
         in_group(|group| group.voters_problem = Some(VotersProblem::Unfinished)),

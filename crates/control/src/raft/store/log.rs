@@ -2,7 +2,7 @@
 //!
 //! Every write is durable before it returns, so `append` runs its callback at once. The committed
 //! position needs no fsync of its own. It is saved with the next write, and after a crash it is
-//! only older.
+//! only older. `Machine` saves it earlier for the entries that a start needs.
 //!
 //! Invariant: each entry up to the last one is in the log or in the snapshot, after a crash at any
 //! moment. openraft 0.9.25 purges the log while the state machine still installs the snapshot that

@@ -3,10 +3,14 @@
 //! After a start, the state is the last snapshot. openraft then applies the log from there up to
 //! the last known commit. A snapshot is durable before it is reported, and before any entry that it
 //! includes is deleted.
+//!
+//! Invariant: a start without a quorum has every topic rule and every revocation that the node had
+//! applied. So the commit of such an entry is durable before the entry is applied.
 
 use std::collections::BTreeSet;
 use std::io::Cursor;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use openraft::storage::{RaftStateMachine, Snapshot};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, StorageIOError};
@@ -48,6 +52,9 @@ pub struct ChangeSet {
 
 #[derive(Debug, Default)]
 struct Shared {
+    me: RaftId,
+    /// See `StateReader::has_joined`.
+    has_joined: AtomicBool,
     applied_state: RwLock<AppliedState>,
     changes: Mutex<ChangeSet>,
     /// Both change only while `applied_state` is locked for writing.
@@ -64,6 +71,8 @@ pub type Changed = watch::Sender<()>;
 #[derive(Debug)]
 pub struct Machine {
     disk: Disk,
+    /// The commit that the disk had when it was opened.
+    committed_at_start: Option<Position>,
     shared: Arc<Shared>,
 }
 
@@ -90,6 +99,12 @@ impl StateReader {
         let applied_state = self.shared.applied_state.read();
         let old = applied_state.membership.membership().get_joint_config().first();
         old.map(|voters| voters.contains(&id))
+    }
+
+    /// Whether an applied configuration has included this member. The state then has all changes
+    /// from before the member was added.
+    pub fn has_joined(&self) -> bool {
+        self.shared.has_joined.load(Ordering::Acquire)
     }
 
     /// Index of the last applied entry, or 0.
@@ -139,6 +154,8 @@ impl StateReader {
 impl Machine {
     pub(super) fn new(
         disk: Disk,
+        me: RaftId,
+        committed_at_start: Option<Position>,
         snapshot: Option<(SnapshotMeta, State)>,
         changed: Changed,
     ) -> (Self, StateReader) {
@@ -150,6 +167,8 @@ impl Machine {
             });
         let index = watch::Sender::new(index(applied_state.applied));
         let shared = Arc::new(Shared {
+            me,
+            has_joined: AtomicBool::new(includes(&applied_state.membership, me)),
             applied_state: RwLock::new(applied_state),
             changes: Mutex::new(ChangeSet { all: true, ..ChangeSet::default() }),
             recent_access: Mutex::default(),
@@ -157,8 +176,27 @@ impl Machine {
             index,
             changed,
         });
-        (Self { disk, shared: shared.clone() }, StateReader { shared })
+        (Self { disk, committed_at_start, shared: shared.clone() }, StateReader { shared })
     }
+
+    /// Whether a start without a quorum must apply this entry.
+    fn is_needed_at_start(&self, entry: &Entry) -> bool {
+        let is_needed = match &entry.payload {
+            EntryPayload::Blank => false,
+            EntryPayload::Membership(membership) => {
+                !self.shared.has_joined.load(Ordering::Acquire)
+                    && membership.get_node(&self.shared.me).is_some()
+            }
+            EntryPayload::Normal(batch) => {
+                batch.commands.iter().any(|command| command.change.may_restrict_clients())
+            }
+        };
+        is_needed && Some(entry.log_id) > self.committed_at_start
+    }
+}
+
+fn includes(membership: &Membership, id: RaftId) -> bool {
+    membership.membership().get_node(&id).is_some()
 }
 
 fn index(applied: Option<Position>) -> u64 {
@@ -178,6 +216,7 @@ impl Shared {
                 EntryPayload::Blank => Answers::default(),
                 EntryPayload::Membership(membership) => {
                     applied_state.membership = Membership::new(Some(entry.log_id), membership);
+                    self.note_membership(&applied_state.membership);
                     Answers::default()
                 }
                 EntryPayload::Normal(batch) => {
@@ -199,9 +238,14 @@ impl Shared {
         answers
     }
 
+    fn note_membership(&self, membership: &Membership) {
+        self.has_joined.fetch_or(includes(membership, self.me), Ordering::AcqRel);
+    }
+
     fn replace(&self, new: AppliedState) {
         let mut applied_state = self.applied_state.write();
         *applied_state = new;
+        self.note_membership(&applied_state.membership);
         *self.changes.lock() = ChangeSet { all: true, ..ChangeSet::default() };
         *self.recent_access.lock() = Recent::default();
         *self.recent_leases.lock() = Recent::default();
@@ -224,7 +268,7 @@ impl ChangeSet {
 ///
 /// | Requirement | Here |
 /// | --- | --- |
-/// | Either the state or every snapshot is durable. | Every snapshot is. `apply` writes nothing. |
+/// | Either the state or every snapshot is durable. | Every snapshot is. `apply` writes no state. |
 /// | A restart begins with the last snapshot. | `new`; openraft then applies the log up to `committed`. |
 /// | The entries after the snapshot are in the log. | `LogStore::purge` |
 /// | When `install_snapshot` returns, the snapshot is durable, the only one, and the state. | One transaction, then `replace`. |
@@ -243,6 +287,12 @@ impl RaftStateMachine<TypeConfig> for Machine {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
+        let entries: Vec<Entry> = entries.into_iter().collect();
+        if entries.iter().any(|entry| self.is_needed_at_start(entry)) {
+            let committed = entries.last().map(|entry| entry.log_id);
+            let saved = self.disk.write(move |tables| records::put_committed(tables, committed));
+            saved.await.map_err(|error| StorageIOError::<RaftId>::write(any(&error)))?;
+        }
         Ok(self.shared.apply(entries.into_iter()))
     }
 

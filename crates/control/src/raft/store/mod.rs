@@ -235,7 +235,13 @@ impl Store {
     pub fn split(&mut self, changed: Changed) -> (LogStore, Machine, StateReader) {
         let contents = std::mem::take(&mut self.contents);
         let log = LogStore::new(self.disk.clone(), contents.committed);
-        let (machine, reader) = Machine::new(self.disk.clone(), contents.snapshot, changed);
+        let (machine, reader) = Machine::new(
+            self.disk.clone(),
+            self.identity().raft_id,
+            contents.committed,
+            contents.snapshot,
+            changed,
+        );
         (log, machine, reader)
     }
 }

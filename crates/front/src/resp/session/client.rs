@@ -1,6 +1,6 @@
 //! The commands `HELLO`, `AUTH` and `CLIENT`.
 
-use super::{Action, Replies, SYNTAX, ServerContext, Session, number};
+use super::{Action, AuthFailure, Replies, SYNTAX, ServerContext, Session, number};
 use crate::pubsub::Resp;
 use crate::resp::frame::Command;
 use crate::resp::server_info;
@@ -70,9 +70,13 @@ impl Session {
         password: &[u8],
         context: &dyn ServerContext,
     ) -> Result<Action, &'static str> {
-        let Some(auth) = context.authenticate(user, password) else {
-            return Err("WRONGPASS invalid username-password pair or user is disabled.");
-        };
+        let auth = context.authenticate(user, password).map_err(|failure| match failure {
+            AuthFailure::Wrong => "WRONGPASS invalid username-password pair or user is disabled.",
+            // Redis clients try again after this prefix.
+            AuthFailure::RulesUnknown => {
+                "LOADING this node does not know the topic rules of the cluster yet; try again, or connect to another node"
+            }
+        })?;
         if self.auth.as_ref().is_some_and(|own| **own != auth) {
             return Err(
                 "ERR this connection uses another key; send RESET first, or open another connection",

@@ -81,14 +81,21 @@ pub(super) enum Action {
     Quit,
 }
 
+/// Why a client is not authenticated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum AuthFailure {
+    Wrong,
+    /// The node may lack the topic rules. The same credentials may work later.
+    RulesUnknown,
+}
+
 /// What a session needs from the node.
 pub(super) trait ServerContext {
     /// The id of the session's client.
     fn client_id(&self) -> u64;
     /// Whether clients must authenticate.
     fn requires_auth(&self) -> bool;
-    /// Returns `None` if the credentials are rejected.
-    fn authenticate(&self, user: &[u8], secret: &[u8]) -> Option<AuthContext>;
+    fn authenticate(&self, user: &[u8], secret: &[u8]) -> Result<AuthContext, AuthFailure>;
     /// Returns the time in microseconds since 1970.
     fn unix_us(&self) -> u64;
     /// Writes a client's `DEBUG LOG` message to the node's log.

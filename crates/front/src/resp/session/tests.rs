@@ -8,7 +8,7 @@ mod transactions;
 use std::cell::Cell;
 use std::collections::BTreeSet;
 
-use super::{Action, ServerContext, Session};
+use super::{Action, AuthFailure, ServerContext, Session};
 use crate::broker::AuthContext;
 use crate::membership::Members;
 use crate::resp::cluster::ClusterLayout;
@@ -36,12 +36,12 @@ impl ServerContext for Node {
         self.password.is_some()
     }
 
-    fn authenticate(&self, user: &[u8], secret: &[u8]) -> Option<AuthContext> {
+    fn authenticate(&self, user: &[u8], secret: &[u8]) -> Result<AuthContext, AuthFailure> {
         if user == b"default" && self.password.is_none_or(|password| password == secret) {
-            return Some(AuthContext::anonymous(Namespace::default()));
+            return Ok(AuthContext::anonymous(Namespace::default()));
         }
         self.failures.set(self.failures.get() + 1);
-        None
+        Err(AuthFailure::Wrong)
     }
 
     fn unix_us(&self) -> u64 {
