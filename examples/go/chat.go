@@ -41,7 +41,7 @@ func main() {
 		fmt.Println(message.data)
 	})
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		report(send("POST", topic+"/publish", name+": "+lines.Text()))
+		report(send("POST", topic+"/publish?confirm=cluster", name+": "+lines.Text()))
 	}
 	report(send("DELETE", online, ""))
 }

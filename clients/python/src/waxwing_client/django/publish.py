@@ -10,6 +10,7 @@ from django.db import transaction
 from django.utils.asyncio import async_unsafe
 
 from ..errors import WaxwingError
+from ..http import Confirm
 from ..model import encode
 from .client import client
 
@@ -17,28 +18,38 @@ log = logging.getLogger("waxwing_client")
 
 
 @async_unsafe("publish() waits for a node. Use: await apublish(...)")
-def publish(topic: str, data: object, *, event: str = "", using: str | None = None) -> None:
+def publish(
+    topic: str,
+    data: object,
+    *,
+    event: str = "",
+    using: str | None = None,
+    confirm: Confirm = "node",
+) -> None:
     """Publish text, bytes or JSON when the current transaction is committed.
 
     After a rollback, nothing is published. Without a transaction, this publishes at once.
 
     If no node accepts the message, the log `waxwing_client` has the reason. Your view continues,
     because its data is already saved. Use `client().publish` to receive errors.
+
+    With `confirm="cluster"`, messages keep their order through different nodes, and a topic's
+    history keeps them if a node dies.
     """
-    send = partial(_send, topic, encode(data), event)
+    send = partial(_send, topic, encode(data), event, confirm)
     if transaction.get_connection(using).in_atomic_block:
         transaction.on_commit(send, using)
     else:
         send()
 
 
-async def apublish(topic: str, data: object, *, event: str = "") -> None:
+async def apublish(topic: str, data: object, *, event: str = "", confirm: Confirm = "node") -> None:
     """Publish at once, in asynchronous code, which has no transactions in Django."""
-    await sync_to_async(_send, thread_sensitive=False)(topic, encode(data), event)
+    await sync_to_async(_send, thread_sensitive=False)(topic, encode(data), event, confirm)
 
 
-def _send(topic: str, data: bytes, event: str) -> None:
+def _send(topic: str, data: bytes, event: str, confirm: Confirm) -> None:
     try:
-        client().publish(topic, data, event=event)
+        client().publish(topic, data, event=event, confirm=confirm)
     except WaxwingError as error:
         log.error("a message to %s was not published: %s", topic, error)
