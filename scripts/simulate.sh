@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Runs simulations of clusters. Complete nodes run in one thread, with a simulated network and time.
-# The seed determines everything that happens. With seeds from 1000000 on, topics have history. A
-# sweep of other seeds adds one of these for every four.
+# The seed determines everything that happens. With seeds from 1000000 on, topics have history. From
+# 2000000 on, they keep their latest value, and from 9000000 on, nodes start without a quorum. A
+# sweep of lower seeds adds some of each kind.
 #
 #   scripts/simulate.sh [sweep [FROM [COUNT]]] [--jobs N] [--json FILE]    default: 200 seeds from 0
 #   scripts/simulate.sh run SEED [--log] [--history FILE]                  repeats one simulation

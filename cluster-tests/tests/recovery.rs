@@ -8,6 +8,7 @@ use cluster_tests::cluster::{Cluster, FORM_TIMEOUT, Options};
 use cluster_tests::recovery::{Journal, Load, PREFIX, Publisher, Report, Subscriber};
 use cluster_tests::rng::Rng;
 use nix::sys::signal::Signal;
+use waxwing::proto::v1::{Confirm, PublishRequest};
 
 const NODES: usize = 3;
 /// Nodes keep 100 messages of each topic. With these numbers, that covers 30 seconds.
@@ -111,4 +112,33 @@ async fn silent_node_that_returns_repeats_nothing() {
     run.cluster.sigcont(0);
     run.journal.continued(stop);
     run.finish().await;
+}
+
+/// The deletion names no missing node, because the others have forgotten the paused one.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn forgotten_node_brings_no_deleted_message_back() {
+    let options = Options::with_flags(&["--development", "--cluster-forget-after", "2s"]);
+    let cluster = Cluster::start(NODES, options).await;
+    let (deleted, other) = (format!("{PREFIX}deleted"), format!("{PREFIX}other"));
+    for (node, topic) in [(0, &deleted), (1, &other)] {
+        let (topic, text, confirm) = (topic.clone(), "secret".into(), Confirm::Cluster.into());
+        let request = PublishRequest { topic, text, confirm, ..PublishRequest::default() };
+        let mut client = cluster.client(node, "publisher").await;
+        client.publish_request(request).await.expect("the node accepts the message");
+    }
+    cluster.history_copied(FORM_TIMEOUT).await.expect("all messages are copied");
+    cluster.sigstop(0);
+    let is_deleted = async || {
+        let members = cluster.status(1).await.members().len();
+        let output = cluster.cli(1, &["history", "delete", &deleted, "-o", "json"]).await;
+        let is_done = members < NODES && output.json()["missing"] == serde_json::json!([]);
+        is_done.then_some(()).ok_or_else(|| format!("{members} members, {output:?}"))
+    };
+    cluster.eventually("the deletion names no missing node", TIMEOUT * 2, is_deleted).await;
+    cluster.sigcont(0);
+    cluster.eventually_all_see("the node is back", FORM_TIMEOUT, &cluster.names()).await;
+    for (topic, is_kept) in [(&deleted, false), (&other, true)] {
+        let output = cluster.cli(0, &["history", topic]).await.expect_code(0);
+        assert_eq!(output.stdout.contains("secret"), is_kept, "{output:?}");
+    }
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use waxwing::config::{Config, ListenConfig, Secret};
 use waxwing::membership::MemberState;
 use waxwing::node::{Environment, Node, NodeHandle};
+use waxwing::pubsub::history::HistoryRules;
 use waxwing::supervise::Clock;
 use waxwing::telemetry::LogLevel;
 
@@ -63,11 +64,18 @@ pub(crate) struct Shared {
     pub(crate) observations: NodeObservations,
     /// By name of the node.
     pub(crate) drains: Rc<RefCell<BTreeMap<String, DrainState>>>,
+    /// Replaces the rules for history of each node that starts.
+    pub(crate) history_rules: Option<HistoryRules>,
 }
 
 impl Shared {
     pub(crate) fn new(switchboard: Switchboard) -> Self {
-        Self { switchboard, observations: Rc::default(), drains: Rc::default() }
+        Self {
+            switchboard,
+            observations: Rc::default(),
+            drains: Rc::default(),
+            history_rules: None,
+        }
     }
 }
 
@@ -129,7 +137,7 @@ impl Drop for Disks {
 /// Runs the node until the host crashes. `epoch_ms` is what the host's wall clock showed when the
 /// simulation started.
 pub(crate) async fn run(config: Config, shared: Shared, epoch_ms: u64) -> turmoil::Result {
-    let Shared { switchboard, observations, drains } = shared;
+    let Shared { switchboard, observations, drains, history_rules } = shared;
     let name = config.node.name.as_str().to_owned();
     let local = turmoil::lookup(name.as_str());
     let elapsed = turmoil::sim_elapsed().unwrap_or_default();
@@ -141,6 +149,9 @@ pub(crate) async fn run(config: Config, shared: Shared, epoch_ms: u64) -> turmoi
         .await
         .map_err(|error| format!("{name} does not start: {error:#}"))?;
     let handle = node.handle();
+    if let Some(rules) = history_rules {
+        handle.router().set_history_rules(rules);
+    }
     loop {
         observations.borrow_mut().insert(name.clone(), observe(&name, &handle));
         if drains.borrow().get(&name) == Some(&DrainState::Requested) {

@@ -78,6 +78,8 @@ fn first_seed(bug: InjectedBug, from: u64) -> u64 {
         from + rules::FIRST_SEED
     } else if recovery::finds(bug) && from < recovery::FIRST_SEED {
         from + recovery::FIRST_SEED
+    } else if recovery::finds_with_latest(bug) && from < recovery::FIRST_LATEST_SEED {
+        from + recovery::FIRST_LATEST_SEED
     } else {
         from
     }

@@ -1,9 +1,11 @@
 //! Simulations of topics with history. One fault follows another, and the next one waits until all
 //! messages have a second copy. So no confirmed message may be lost.
 //!
-//! Seeds from `FIRST_SEED` on run these simulations.
+//! Seeds from `FIRST_SEED` on run these simulations. From `FIRST_LATEST_SEED` on, their topics
+//! keep the latest value.
 
 mod clients;
+mod latest;
 mod plan;
 
 use std::cell::{Cell, RefCell};
@@ -30,6 +32,7 @@ use clients::Stage;
 use plan::{Fault, RecoveryPlan};
 
 pub(crate) const FIRST_SEED: u64 = 1_000_000;
+pub(crate) const FIRST_LATEST_SEED: u64 = 2_000_000;
 /// Situations that many simulations must contain.
 pub(crate) const RARE: [&str; 1] = [RECOVERED];
 const RECOVERED: &str = "returned to a topic and received everything";
@@ -58,6 +61,7 @@ struct Simulation<'a> {
     journal: Journal,
     now_us: Arc<AtomicU64>,
     stage: Rc<Cell<Stage>>,
+    latest: Rc<RefCell<latest::Findings>>,
     faults: BTreeMap<String, u64>,
     violations: Vec<String>,
     /// The last field, because the directories must outlive the nodes.
@@ -74,11 +78,22 @@ pub(crate) fn finds(bug: InjectedBug) -> bool {
     )
 }
 
+/// Whether only simulations with `latest` can find the bug.
+pub(crate) fn finds_with_latest(bug: InjectedBug) -> bool {
+    matches!(
+        bug,
+        InjectedBug::WallClocksDecide
+            | InjectedBug::EndOfStartForgotten
+            | InjectedBug::SupersededValueStays
+            | InjectedBug::DeletionUncoversValue
+    )
+}
+
 /// Runs the simulation of this seed and checks what the subscribers received.
 pub(crate) fn run(seed: u64) -> anyhow::Result<Verdict> {
     let plan = RecoveryPlan::of(seed);
     let mut simulation = Simulation::build(seed, &plan)?;
-    if let Err(error) = simulation.execute(&plan.faults) {
+    if let Err(error) = simulation.execute(&plan) {
         simulation.violations.push(format!("the simulation ended early: {error}"));
     }
     Ok(simulation.verdict(seed))
@@ -89,7 +104,8 @@ impl Simulation<'_> {
         let mut rng = Rng::new(seed ^ 0x7265_636f_7665_7279);
         let mut sim = new_sim(plan.settings.latency_max, &mut rng);
         let switchboard = Switchboard::new(rng.fork());
-        let shared = host::Shared::new(switchboard.clone());
+        let history_rules = plan.has_latest.then(latest::rules);
+        let shared = host::Shared { history_rules, ..host::Shared::new(switchboard.clone()) };
         let nodes = plan.settings.nodes;
         let addresses: Vec<IpAddr> = (0..nodes).map(|node| sim.lookup(host::name(node))).collect();
         let disks = Disks::new();
@@ -104,12 +120,18 @@ impl Simulation<'_> {
             });
         }
         let now_us = Arc::new(AtomicU64::new(0));
-        let journal = Journal::new(&Recorder::for_simulation(now_us.clone()));
-        let stage = Rc::new(Cell::new(Stage::Publish));
+        let recorder = Recorder::for_simulation(now_us.clone());
+        let (journal, latest) = (Journal::new(&recorder), Rc::default());
+        let stage = Rc::new(Cell::new(Stage::Form));
         let clients = sim.lookup(CLIENTS);
         let grpc = addresses.iter().map(|address| format!("{address}:{}", host::GRPC)).collect();
         let nodes = as_nodes(SimulatedNetwork { local: clients, switchboard }, grpc);
-        sim.client(CLIENTS, clients::run(nodes, journal.clone(), rng.fork(), stage.clone()));
+        if plan.has_latest {
+            let findings = Rc::clone(&latest);
+            sim.client(CLIENTS, latest::run(nodes, recorder, rng.fork(), stage.clone(), findings));
+        } else {
+            sim.client(CLIENTS, clients::run(nodes, journal.clone(), rng.fork(), stage.clone()));
+        }
         Ok(Self {
             sim,
             addresses,
@@ -118,15 +140,20 @@ impl Simulation<'_> {
             journal,
             now_us,
             stage,
+            latest,
             faults: BTreeMap::new(),
             violations: Vec::new(),
             _disks: disks,
         })
     }
 
-    fn execute(&mut self, faults: &[(Duration, Fault)]) -> turmoil::Result {
+    fn execute(&mut self, plan: &RecoveryPlan) -> turmoil::Result {
         self.until_copied("at the start")?;
-        for (pause, fault) in faults {
+        self.stage.set(Stage::Publish);
+        for (pause, fault) in &plan.faults {
+            if !self.latest.borrow().violations.is_empty() {
+                return Ok(());
+            }
             self.run_for(*pause)?;
             *self.faults.entry(fault.kind().to_owned()).or_default() += 1;
             self.inject(fault)?;
@@ -134,6 +161,9 @@ impl Simulation<'_> {
         }
         self.stage.set(Stage::Receive);
         self.run_for(ANSWERED_WITHIN)?;
+        if plan.has_latest {
+            self.run_for(latest::AGE)?;
+        }
         let until = self.sim.elapsed() + ARRIVED_WITHIN;
         while self.journal.check().lost.count > 0 && self.sim.elapsed() < until {
             self.run_for(CHECK_INTERVAL)?;
@@ -267,14 +297,16 @@ impl Simulation<'_> {
         let mut violations = verdict::of_process(&verdict::metrics());
         violations.extend(self.violations);
         violations.extend(report.violations());
+        let latest = self.latest.take();
+        violations.extend(latest.violations);
         let met =
             [(RECOVERED, report.recovered), (NOT_RECOVERED, report.not_recovered.len() as u64)];
         Verdict {
             seed,
             trace: format!("{:016x}", self.journal.fingerprint()),
             simulated_ms: u64::try_from(self.sim.elapsed().as_millis()).unwrap_or(u64::MAX),
-            published: report.confirmed + report.unconfirmed,
-            delivered: report.received,
+            published: report.confirmed + report.unconfirmed + latest.published,
+            delivered: report.received + latest.received,
             gaps: 0,
             tracked: 0,
             presence_events: 0,

@@ -16,6 +16,8 @@ use crate::{recovery, rules};
 const MIN_SIMULATIONS_FOR_RARE: u64 = 100;
 /// A sweep adds one simulation with history for this many seeds.
 const SEEDS_FOR_HISTORY: u64 = 4;
+/// A sweep adds one simulation with `latest` for this many seeds.
+const SEEDS_FOR_LATEST: u64 = 30;
 /// A sweep adds one simulation of topic rules for this many seeds.
 const SEEDS_FOR_RULES: u64 = 10;
 /// Limit of lines shown for each failed seed.
@@ -46,6 +48,8 @@ pub(crate) fn run(from: u64, count: u64, jobs: usize) -> anyhow::Result<Report> 
     let with_history = with_history(from)..with_history(from + count);
     let with_rules = |seed: u64| rules::FIRST_SEED + seed / SEEDS_FOR_RULES;
     let others = with_history.chain(with_rules(from)..with_rules(from + count));
+    let with_latest = |seed: u64| recovery::FIRST_LATEST_SEED + seed / SEEDS_FOR_LATEST;
+    let others = others.chain(with_latest(from)..with_latest(from + count));
     let is_general = from < recovery::FIRST_SEED;
     let mut seeds = (from..from + count).chain(others.filter(|_| is_general));
     loop {

@@ -61,6 +61,12 @@ fn returning_subscribers_miss_nothing() {
     }
 }
 
+/// The clocks of this simulation differ, and all nodes restart twice.
+#[test]
+fn new_subscribers_receive_the_latest_value() {
+    expect_no_violation("2000000");
+}
+
 /// These simulations have topic rules, and no messages.
 #[test]
 fn nodes_without_quorum_keep_topics_closed() {
@@ -92,6 +98,10 @@ fn injected_bugs_are_detected() {
         ("receivers-before-number", "1000001"),
         ("answer-before-interest", "1000000"),
         ("copy-with-hole", "1000000"),
+        ("wall-clocks-decide", "2000000"),
+        ("end-of-start-forgotten", "2000000"),
+        ("superseded-value-stays", "2000000"),
+        ("deletion-uncovers-value", "2000000"),
         ("open-without-rules", "9000000"),
         ("vote-lost-at-restart", "9000000"),
     ] {

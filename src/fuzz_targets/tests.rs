@@ -56,6 +56,19 @@ fn current_frames() -> Vec<(&'static str, &'static str, Vec<u8>)> {
     all
 }
 
+/// What a parser reads from a frame. Fields that later releases have added count only if the frame
+/// has them.
+fn meaning(parser: impl Fn(&[u8]) -> Option<String>, frame: &[u8]) -> Option<String> {
+    const ABSENT: [&str; 5] = [
+        ", ended_at: None",
+        ", ended_ago: None",
+        ", highest: Stamp(0)",
+        ", logs: []",
+        ", stamp: None",
+    ];
+    Some(ABSENT.iter().fold(parser(frame)?, |text, field| text.replace(field, "")))
+}
+
 /// Every later release must understand a release's frames in the same way. `WAXWING_RECORD=1`
 /// records the frames of this release that have no record yet. It never changes a record.
 #[test]
@@ -65,7 +78,8 @@ fn recorded_frames_keep_their_meaning() {
     for (parser, name, bytes) in current_frames() {
         let file = own.join(parser).join(name);
         if !file.exists() && std::env::var_os("WAXWING_RECORD").is_some() {
-            let summary = super::by_name(parser)(&bytes).expect("an encoded frame decodes");
+            let summary =
+                meaning(super::by_name(parser), &bytes).expect("an encoded frame decodes");
             fs::create_dir_all(file.parent().unwrap()).unwrap();
             fs::write(&file, &bytes).unwrap();
             fs::write(file.with_extension("txt"), summary).unwrap();
@@ -83,7 +97,7 @@ fn recorded_frames_keep_their_meaning() {
                     continue;
                 }
                 let wanted = fs::read_to_string(file.with_extension("txt")).unwrap();
-                let summary = parser(&fs::read(&file).unwrap());
+                let summary = meaning(parser, &fs::read(&file).unwrap());
                 assert_eq!(summary.as_deref(), Some(&*wanted), "{}", file.display());
                 replayed += 1;
             }

@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use waxwing::config::Config;
 use waxwing::node::NodeHandle;
-use waxwing::pubsub::history::{Deletion, Since};
+use waxwing::pubsub::history::{Deletion, HistoryRules, Keep, Since};
 use waxwing::router::{DeletionResult, HistoryPage};
 use waxwing::types::{Namespace, Topic};
 
 use crate::cluster::{Cluster, publish, within};
+use crate::history::keep_all;
 
 /// The nodes keep the messages of this topic.
 const KEPT: &str = "history:room";
@@ -137,4 +138,34 @@ async fn second_node_gets_messages_from_before_its_start() {
     cluster.kill("a").await;
     cluster.converged(&["b"]).await;
     assert_eq!(kept(&cluster, "b").await, ["1", "2"]);
+}
+
+/// Two nodes have a copy of the killed node's log.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deletion_counts_messages_of_ended_start_once() {
+    let mut cluster = Cluster::with_history(&["a", "b", "c"]).await;
+    publish_all(&cluster, "a", &["1", "2"]).await;
+    publish_all(&cluster, "b", &["3"]).await;
+    cluster.kill("a").await;
+    cluster.converged(&["b", "c"]).await;
+    copied(&cluster).await;
+    let node = cluster.node("c");
+    let (namespace, topic) = (Namespace::default(), Some(topic(&node)));
+    let deletion = Deletion { namespace, topic, message: None, user: None };
+    let deleted = within("all nodes answer", node.router().delete_history(deletion)).await;
+    assert_eq!((deleted.messages, kept(&cluster, "b").await), (3, Vec::new()));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn messages_end_with_their_rule() {
+    let mut cluster = Cluster::with_history(&["a", "b"]).await;
+    publish_all(&cluster, "a", &["of an ended start"]).await;
+    cluster.kill("a").await;
+    cluster.converged(&["b"]).await;
+    publish_all(&cluster, "b", &["of a live start"]).await;
+    assert_eq!(kept(&cluster, "b").await.len(), 2);
+    let node = cluster.node("b");
+    node.router().set_history_rules(HistoryRules::default());
+    keep_all(&node, Keep::DEFAULT);
+    assert_eq!(kept(&cluster, "b").await, [""; 0]);
 }

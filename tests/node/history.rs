@@ -47,9 +47,9 @@ fn numbers(range: std::ops::RangeInclusive<u32>) -> Vec<String> {
 }
 
 /// Lets a node keep the messages of all topics.
-fn keep_all(node: &NodeHandle, keep: Keep) {
+pub(crate) fn keep_all(node: &NodeHandle, keep: Keep) {
     let glob = b"*".as_slice().into();
-    let all = PatternHistory { glob, history: Some(Some(keep)), latest: None };
+    let all = PatternHistory { glob, history: Some(Some(keep)), latest: Some(keep.latest) };
     let history = Arc::new(NamespaceHistory([all].into()));
     let by_name = HashMap::from([("default".into(), history)]);
     node.router().set_history_rules(HistoryRules::new(by_name, Vec::new()));

@@ -36,6 +36,14 @@ pub enum InjectedBug {
     ReceiversBeforeNumber,
     /// A client that returns gets its missed messages before all nodes know of its subscription.
     AnswerBeforeInterest,
+    /// Nodes ignore the stamps of other nodes, so their wall clocks order messages.
+    WallClocksDecide,
+    /// A node that receives the copy of an ended start counts the start's age from that moment.
+    EndOfStartForgotten,
+    /// Each log keeps its latest value of a topic, although another log has a later one.
+    SupersededValueStays,
+    /// A new subscriber receives an earlier value if the latest one is deleted.
+    DeletionUncoversValue,
     /// A copy of a log that misses messages counts as complete.
     CopyWithHole,
     /// A node without a copy of the Raft state serves clients when it has tried to connect.
@@ -45,7 +53,7 @@ pub enum InjectedBug {
 }
 
 impl InjectedBug {
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 20] = [
         Self::DeliveryAfterGap,
         Self::GapCountOffByOne,
         Self::InterestByTopic,
@@ -59,6 +67,10 @@ impl InjectedBug {
         Self::ConfirmedTooEarly,
         Self::ReceiversBeforeNumber,
         Self::AnswerBeforeInterest,
+        Self::WallClocksDecide,
+        Self::EndOfStartForgotten,
+        Self::SupersededValueStays,
+        Self::DeletionUncoversValue,
         Self::CopyWithHole,
         Self::OpenWithoutRules,
         Self::VoteLostAtRestart,
@@ -80,6 +92,10 @@ impl InjectedBug {
             Self::ConfirmedTooEarly => "confirmed-too-early",
             Self::ReceiversBeforeNumber => "receivers-before-number",
             Self::AnswerBeforeInterest => "answer-before-interest",
+            Self::WallClocksDecide => "wall-clocks-decide",
+            Self::EndOfStartForgotten => "end-of-start-forgotten",
+            Self::SupersededValueStays => "superseded-value-stays",
+            Self::DeletionUncoversValue => "deletion-uncovers-value",
             Self::CopyWithHole => "copy-with-hole",
             Self::OpenWithoutRules => "open-without-rules",
             Self::VoteLostAtRestart => "vote-lost-at-restart",

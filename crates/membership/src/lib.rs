@@ -21,6 +21,7 @@ mod gossip_socket;
 mod isolation;
 mod member;
 mod own_address;
+mod partitions;
 mod peers;
 mod problems;
 mod receiver;
@@ -166,6 +167,12 @@ impl MembershipHandle {
     pub fn confirmed_dead(&self, replica: &Replica) -> bool {
         let now = self.shared.clock.now();
         self.shared.core.lock().view.confirmed_dead(replica, now)
+    }
+
+    /// A number that rises when this node learns that the cluster has forgotten it. It rises before
+    /// the node is linked again.
+    pub fn times_forgotten(&self) -> u64 {
+        self.shared.core.lock().times_forgotten
     }
 
     /// The address to dial for this member's peer port: its override, else the advertised address.

@@ -102,7 +102,7 @@ async fn handle_control(shared: &Shared, sender: &Sender, control: Control, sour
             }
         }
         Control::ProbeReply { boot, source } => shared.probe_answered(boot, source),
-        Control::Refusal { incarnation, why } => shared.refused(incarnation, why),
+        Control::Refusal { incarnation, why } => shared.refused(&sender.name, incarnation, why),
         Control::Farewell { incarnation } => {
             let replica =
                 Replica { name: sender.name.clone(), incarnation: Incarnation(incarnation) };

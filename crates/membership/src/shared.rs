@@ -18,6 +18,7 @@ use super::gossip_socket::GossipSocket;
 use super::isolation;
 use super::member::{MemberState, SharedMembers};
 use super::own_address::ProbeReplies;
+use super::partitions::Partitions;
 use super::problems::{self, Findings, Problem};
 use super::record::{self, NodeRecord};
 use super::seeds::Lookup;
@@ -67,6 +68,8 @@ pub(super) struct Core {
     refused: Option<(Refusal, Time)>,
     /// An incarnation of this node that others know, and that is at least as high as its own.
     newer_incarnation: Option<Incarnation>,
+    partitions: Partitions,
+    pub(super) times_forgotten: u64,
     pub(super) left: bool,
     pub(super) saved: Option<Saved>,
     pub(super) not_stored: Option<String>,
@@ -149,6 +152,8 @@ impl Shared {
             problems: Vec::new(),
             refused: None,
             newer_incarnation: None,
+            partitions: Partitions::default(),
+            times_forgotten: 0,
             left: false,
             saved: None,
             not_stored: None,
@@ -191,6 +196,7 @@ impl Shared {
         let core = &mut *core;
         core.saved = Some(saved);
         let merged = core.view.tick(now, &core.me, entries);
+        core.partitions.note(&merged.members, self.config.forget_after, now);
         self.gossip_socket.set_routes(core.view.all_addresses());
         let before = self.live_peers();
         let changed = self.members.send_if_modified(|members| {
@@ -337,7 +343,7 @@ impl Shared {
         }
     }
 
-    pub(super) fn refused(&self, incarnation: u64, refusal: Refusal) {
+    pub(super) fn refused(&self, by: &NodeName, incarnation: u64, refusal: Refusal) {
         let now = self.clock.now();
         let mut core = self.core.lock();
         // A refusal of an earlier run with this name and address is outdated.
@@ -345,7 +351,10 @@ impl Shared {
             return;
         }
         match refusal {
-            Refusal::Floor(floor) => core.note_newer_incarnation(Incarnation(floor)),
+            Refusal::Floor(floor) => {
+                core.times_forgotten += u64::from(!core.partitions.has_outnumbered(by));
+                core.note_newer_incarnation(Incarnation(floor));
+            }
             Refusal::NameInUse(_) | Refusal::Full { .. } => core.refused = Some((refusal, now)),
         }
         self.wake.notify_one();

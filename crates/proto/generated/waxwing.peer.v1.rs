@@ -1291,6 +1291,10 @@ pub struct Batch {
     /// like `Marker.start`; empty if the topic has no history
     #[prost(string, tag = "10")]
     pub start: ::prost::alloc::string::String,
+    /// The stamp of the last message, from a hybrid logical clock: milliseconds since 1970, times
+    /// 65,536, plus a counter. 0 without history.
+    #[prost(fixed64, tag = "11")]
+    pub stamp: u64,
 }
 /// Messages of the sending node that this link lost, in their place in the order.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1308,7 +1312,7 @@ pub struct Gap {
 /// One control payload. "Down" is from the dialer to the acceptor, and "up" is the reverse.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Control {
-    #[prost(oneof = "control::Kind", tags = "1, 2, 3, 4, 5, 6, 8, 7, 9, 10")]
+    #[prost(oneof = "control::Kind", tags = "1, 2, 3, 4, 5, 6, 8, 7, 9, 10, 11")]
     pub kind: ::core::option::Option<control::Kind>,
 }
 /// Nested message and enum types in `Control`.
@@ -1345,6 +1349,9 @@ pub mod control {
         /// up
         #[prost(message, tag = "10")]
         Names(super::Names),
+        /// down
+        #[prost(message, tag = "11")]
+        StampSeen(super::StampSeen),
     }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1487,6 +1494,15 @@ pub struct SnapshotWanted {}
 pub struct Sync {
     #[prost(uint64, tag = "1")]
     pub ticket: u64,
+    /// If not 0, the sender's highest stamp. The receiver observes it, and replies with `StampSeen`
+    /// instead of a marker. An older version replies with a marker.
+    #[prost(fixed64, tag = "2")]
+    pub stamp: u64,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StampSeen {
+    #[prost(uint64, tag = "1")]
+    pub ticket: u64,
 }
 /// Requests the topics of a namespace that have subscribers on the receiving node.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1509,7 +1525,7 @@ pub struct Names {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HistoryCall {
-    #[prost(oneof = "history_call::Kind", tags = "1, 2, 3, 4, 5")]
+    #[prost(oneof = "history_call::Kind", tags = "1, 2, 3, 4, 5, 6")]
     pub kind: ::core::option::Option<history_call::Kind>,
 }
 /// Nested message and enum types in `HistoryCall`.
@@ -1526,11 +1542,13 @@ pub mod history_call {
         Read(super::LogRead),
         #[prost(message, tag = "5")]
         Delete(super::LogDelete),
+        #[prost(message, tag = "6")]
+        Latest(super::LatestStamps),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HistoryReply {
-    #[prost(oneof = "history_reply::Kind", tags = "1, 2, 3, 4, 5, 6")]
+    #[prost(oneof = "history_reply::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]
     pub kind: ::core::option::Option<history_reply::Kind>,
 }
 /// Nested message and enum types in `HistoryReply`.
@@ -1554,6 +1572,9 @@ pub mod history_reply {
         Deleted(super::LogDeleted),
         #[prost(string, tag = "6")]
         Refused(::prost::alloc::string::String),
+        /// to `latest`
+        #[prost(message, tag = "7")]
+        LatestHeard(super::LatestStampsHeard),
     }
 }
 /// Continues the receiver's copy of a start's log.
@@ -1581,6 +1602,9 @@ pub struct CopyAppend {
     /// in the last part: the generation of its own copy, which the receiver's copy then has, too.
     #[prost(uint64, optional, tag = "7")]
     pub generation: ::core::option::Option<u64>,
+    /// from another holder: how long ago the start ended
+    #[prost(uint64, optional, tag = "8")]
+    pub ended_ago_ms: ::core::option::Option<u64>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CopyState {
@@ -1619,6 +1643,9 @@ pub struct LogItem {
     /// who published the messages, if a token named its user
     #[prost(string, tag = "4")]
     pub user: ::prost::alloc::string::String,
+    /// like `LogPart.highest`, for the last item of a topic with `latest`
+    #[prost(fixed64, tag = "8")]
+    pub highest: u64,
     #[prost(oneof = "log_item::Content", tags = "5, 6, 7")]
     pub content: ::core::option::Option<log_item::Content>,
 }
@@ -1733,6 +1760,9 @@ pub struct StartHeard {
     /// the receiver's last message id when it noticed the end of the start
     #[prost(string, tag = "4")]
     pub ended: ::prost::alloc::string::String,
+    /// how long ago the start ended
+    #[prost(uint64, optional, tag = "5")]
+    pub ended_ago_ms: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TopicParts {
@@ -1767,6 +1797,10 @@ pub struct LogPart {
     /// the node of the start
     #[prost(string, tag = "9")]
     pub node: ::prost::alloc::string::String,
+    /// The highest stamp of the topic that the log knows. Its message may be deleted, or in another
+    /// log.
+    #[prost(fixed64, tag = "10")]
+    pub highest: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LogDelete {
@@ -1782,9 +1816,37 @@ pub struct LogDelete {
     #[prost(string, tag = "4")]
     pub user: ::prost::alloc::string::String,
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LogDeleted {
     /// deleted from the receiver's own log
     #[prost(uint64, tag = "1")]
     pub messages: u64,
+    /// The same for each log of the receiver that has lost messages, with its copies.
+    #[prost(message, repeated, tag = "2")]
+    pub logs: ::prost::alloc::vec::Vec<DeletedFromLog>,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeletedFromLog {
+    #[prost(string, tag = "1")]
+    pub start: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub messages: u64,
+}
+/// Topics with `latest`, and the stamps of their newest confirmed messages. Messages with lower
+/// stamps are superseded.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct LatestStamps {
+    #[prost(message, repeated, tag = "1")]
+    pub topics: ::prost::alloc::vec::Vec<LatestStamp>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LatestStamp {
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub topic: ::prost::alloc::string::String,
+    #[prost(fixed64, tag = "3")]
+    pub stamp: u64,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LatestStampsHeard {}

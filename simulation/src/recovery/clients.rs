@@ -20,6 +20,8 @@ const EVERY: Duration = Duration::from_millis(150);
 /// What the clients do. Only `recovery.rs` changes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Stage {
+    /// The nodes have not yet found each other.
+    Form,
     Publish,
     /// Nothing more is published.
     Receive,

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster_tests::rng::Rng;
+use waxwing::pubsub::history::copies::OMITTED_AFTER;
 
+use super::{FIRST_LATEST_SEED, latest};
 use crate::plan::{Mode, Plan};
 
 #[derive(Debug)]
@@ -13,6 +15,8 @@ pub(crate) struct RecoveryPlan {
     pub(crate) settings: Plan,
     /// Faults that follow each other, each with the time in front of it.
     pub(crate) faults: Vec<(Duration, Fault)>,
+    /// The topics keep their latest value, and one client checks it.
+    pub(crate) has_latest: bool,
 }
 
 /// A fault. The numbers are those of nodes.
@@ -50,12 +54,27 @@ impl RecoveryPlan {
             group: false,
             steps: Vec::new(),
         };
+        if seed >= FIRST_LATEST_SEED {
+            return Self::with_latest(Plan { nodes: 3, ..settings }, &mut rng);
+        }
         let faults = (0..rng.within(2..6)).map(|_| {
             // A short pause often finds subscribers that are away since the last fault.
             let pause = if rng.one_in(2) { rng.ms(0..300) } else { rng.ms(500..5_000) };
             (pause, Fault::of(&mut rng, nodes))
         });
-        Self { settings, faults: faults.collect() }
+        Self { settings, faults: faults.collect(), has_latest: false }
+    }
+
+    /// Two deployments and a killed node. Before the second deployment, positions begin to omit the
+    /// starts that the first one has ended.
+    fn with_latest(settings: Plan, rng: &mut Rng) -> Self {
+        let faults = vec![
+            (rng.ms(4_000..6_000), Fault::RollingRestart),
+            (rng.ms(0..5_000), Fault::Kill(rng.below(settings.nodes), rng.ms(50..5_000))),
+            (latest::AGE + OMITTED_AFTER, Fault::RollingRestart),
+            (rng.ms(3_000..6_000), Fault::Drain(rng.below(settings.nodes), Duration::ZERO)),
+        ];
+        Self { settings, faults, has_latest: true }
     }
 }
 

@@ -180,7 +180,7 @@ impl Attachment {
             return None;
         }
         let is_return = since.is_some();
-        let latest = publish.keep.latest.then_some(Ok(Since::Last(1)));
+        let latest = publish.keep.latest.then_some(Ok(Since::Latest));
         let (topic, since) = (topic.clone(), since.or(latest));
         Some(Join { topic, since, is_return, position: Position::default(), number: None })
     }

@@ -12,7 +12,7 @@ use prost::Message as _;
 
 use crate::proto::peer as pb;
 use crate::proto::peer::session_known::Page;
-use crate::pubsub::history::Start;
+use crate::pubsub::history::{Stamp, Start};
 use crate::pubsub::interest::{Change, Subject};
 use crate::pubsub::mailbox::{Entry, Marker};
 use crate::pubsub::{Batch, Gap, GapReason};
@@ -33,7 +33,8 @@ pub(super) enum Control {
     SessionKnown { ticket: u64, known: SessionKnown },
     PageProbe { ticket: u64, probe: PageProbe },
     PageKnown { ticket: u64, state: PageState },
-    Sync { ticket: u64 },
+    Sync { ticket: u64, stamp: Option<Stamp> },
+    StampSeen { ticket: u64 },
     NamesWanted(NamesWanted),
     Names { ticket: u64, names: Vec<Bytes> },
 }
@@ -161,7 +162,10 @@ pub(super) fn control(control: &Control) -> Bytes {
             };
             Kind::SessionKnown(pb::SessionKnown { ticket, page, ..pb::SessionKnown::default() })
         }
-        &Control::Sync { ticket } => Kind::Sync(pb::Sync { ticket }),
+        &Control::Sync { ticket, stamp } => {
+            Kind::Sync(pb::Sync { ticket, stamp: stamp.unwrap_or_default().0 })
+        }
+        &Control::StampSeen { ticket } => Kind::StampSeen(pb::StampSeen { ticket }),
         Control::NamesWanted(NamesWanted { ticket, namespace, glob }) => {
             Kind::NamesWanted(pb::NamesWanted {
                 ticket: *ticket,
@@ -232,7 +236,10 @@ pub(super) fn parse_control(bytes: Bytes) -> Result<Control, CodecError> {
         Kind::SessionKnown(pb::SessionKnown { ticket, known, epoch, page: None }) => {
             Control::SessionKnown { ticket, known: SessionKnown { known, epoch } }
         }
-        Kind::Sync(pb::Sync { ticket }) => Control::Sync { ticket },
+        Kind::Sync(pb::Sync { ticket, stamp }) => {
+            Control::Sync { ticket, stamp: Stamp(stamp).non_zero() }
+        }
+        Kind::StampSeen(pb::StampSeen { ticket }) => Control::StampSeen { ticket },
         Kind::NamesWanted(pb::NamesWanted { ticket, namespace, glob }) => {
             if glob.len() > TOPIC_LEN_CEILING {
                 return Err(CodecError::Bad("pattern"));

@@ -18,6 +18,7 @@ use crate::types::Topic;
 
 impl LinkHandler for Router {
     fn up(&self, link: &LinkInfo) -> Arc<dyn LinkSource> {
+        self.clear_if_forgotten();
         match link.direction {
             Direction::Out => self.with_peer(&link.peer, |peer| self.up_outgoing(peer, link)),
             Direction::In => {
@@ -98,7 +99,13 @@ impl LinkHandler for Router {
                     &Control::PageKnown { ticket, state: state.unwrap_or_default() },
                 );
             }
-            (Direction::Out, Control::Sync { ticket }) => self.send_marker(&peer, ticket),
+            (Direction::Out, Control::Sync { ticket, stamp }) => match stamp {
+                Some(stamp) => self.observe_stamp(&peer, ticket, stamp),
+                None => self.send_marker(&peer, ticket),
+            },
+            (Direction::In, Control::StampSeen { ticket }) => {
+                self.syncs.answer(ticket, &link.peer, (), self.clock.now());
+            }
             (Direction::Out, Control::Names { ticket, names }) => {
                 self.names.answer(ticket, &link.peer, names, self.clock.now());
             }
@@ -126,6 +133,7 @@ impl LinkHandler for Router {
                 Direction::Out,
                 Control::Applied { .. }
                 | Control::SnapshotWanted
+                | Control::StampSeen { .. }
                 | Control::SessionMoved { .. }
                 | Control::PageProbe { .. }
                 | Control::NamesWanted(_),
@@ -248,6 +256,7 @@ impl Router {
         let too_late = state.gone_since.is_some_and(|since| now - since >= age);
         let all_lost = link.had_epoch && (reported || too_late);
         let source = Arc::new(Source::incoming(self.interest.clone(), all_lost));
+        self.send_stamp(&source);
         state.applied = None;
         state.barrier = None;
         if link.resume_state == ResumeState::Unknown || all_lost {

@@ -38,6 +38,7 @@ use crate::config::limits::LimitsHandle;
 use crate::link::LinkHandler;
 use crate::membership::MembershipHandle;
 use crate::pubsub::gap::GapCounts;
+use crate::pubsub::history::Stamp;
 use crate::pubsub::interest::LocalInterest;
 use crate::pubsub::{Mailbox, Origin, Registry};
 use crate::supervise::{Clock, Supervisor, Task};
@@ -239,15 +240,16 @@ impl Router {
 
     /// See `RouterHandle::sync`.
     async fn sync(&self) -> u64 {
-        self.sync.begin_or_join(self.request_markers()).await
+        self.sync.begin_or_join(self.request_markers(None)).await
     }
 
-    async fn request_markers(&self) -> u64 {
+    /// With a stamp, the peers observe it and reply at once, without a marker.
+    async fn request_markers(&self, stamp: Option<Stamp>) -> u64 {
         let request = self.syncs.issue();
         let mut recipients = Vec::new();
         for peer in self.peers().iter() {
             if let Some(up) = &peer.state.lock().inward
-                && up.source.send(&codec::Control::Sync { ticket: request.number })
+                && up.source.send(&codec::Control::Sync { ticket: request.number, stamp })
             {
                 recipients.push(peer.name.clone());
             }

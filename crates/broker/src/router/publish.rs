@@ -125,7 +125,7 @@ impl EnqueuedPublish {
 
     /// With `Confirm::Cluster`, waits until all interested members have answered, or until the
     /// confirm limit. If the topic has history, also waits until a second node has the messages,
-    /// for 1 s at most. Otherwise returns at once.
+    /// for 1 s at most, and until all peers know their stamp. Otherwise returns at once.
     pub async fn confirmed(self) -> Published {
         let Self { router, published, pending } = self;
         match pending {
@@ -148,7 +148,8 @@ impl PendingConfirmation {
         let answers = match kept {
             None => answers.await,
             Some(last) => {
-                let (answers, is_copied) = tokio::join!(answers, router.copied(last, since));
+                let (copied, stamped) = (router.copied(last, since), router.spread_stamp());
+                let (answers, is_copied, ()) = tokio::join!(answers, copied, stamped);
                 published.copies += u32::from(is_copied);
                 answers
             }

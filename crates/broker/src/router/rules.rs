@@ -52,6 +52,7 @@ pub fn sample_history_replies() -> Vec<(&'static str, Vec<u8>)> {
 pub fn sample_frames() -> Vec<(&'static str, Vec<u8>)> {
     use super::codec::{Control, NamesWanted};
     use super::{SessionKnown, SessionMoved};
+    use crate::pubsub::history::Stamp;
     use crate::pubsub::interest::{Change, Subject};
     use crate::types::{Namespace, Pattern, SessionId};
     let changes = vec![
@@ -86,7 +87,9 @@ pub fn sample_frames() -> Vec<(&'static str, Vec<u8>)> {
             "session-known",
             Control::SessionKnown { ticket: 2, known: SessionKnown { known: true, epoch: 3 } },
         ),
-        ("sync", Control::Sync { ticket: 3 }),
+        ("sync", Control::Sync { ticket: 3, stamp: None }),
+        ("sync-stamp", Control::Sync { ticket: 3, stamp: Some(Stamp(11)) }),
+        ("stamp-seen", Control::StampSeen { ticket: 3 }),
         ("names-wanted", Control::NamesWanted(wanted)),
         ("names", Control::Names { ticket: 4, names: vec![Bytes::from_static(b"ab")] }),
     ];

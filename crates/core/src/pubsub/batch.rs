@@ -9,13 +9,17 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use waxwing_base::types::{Incarnation, NodeName, SessionId, Topic};
 
-use super::history::{Position, Start};
+use super::history::{Position, Stamp, Start};
 use super::resp::{self, Forms, Resp};
 use super::web::{self, WebForm, WebForms};
 use super::{Messages, encode};
 
 /// Memory that a batch needs besides its bytes. Queues count it.
 const BATCH_OVERHEAD: usize = 320;
+
+/// How far a stamp can be ahead of the time of its message, in milliseconds. Nodes whose clocks
+/// differ by half of this refuse each other.
+const STAMP_LEAD_MAX_MS: u64 = 60_000;
 
 pub(super) const BASE32: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
@@ -104,6 +108,8 @@ pub struct Batch {
 #[derive(Debug)]
 pub struct BatchHistory {
     start: Start,
+    /// Of the last message. `None` if a node of an older version has published or copied the batch.
+    stamp: Option<Stamp>,
     /// The position of this node's subscribers after the batch.
     position: OnceLock<Position>,
 }
@@ -167,7 +173,22 @@ impl Batch {
     /// it.
     #[must_use]
     pub fn with_history(self, start: Start) -> Self {
-        Self { kept: Some(Box::new(BatchHistory { start, position: OnceLock::new() })), ..self }
+        self.with_stamped_history(start, None)
+    }
+
+    /// Like `with_history`, with the stamp of the last message.
+    #[must_use]
+    pub fn with_stamped_history(self, start: Start, stamp: Option<Stamp>) -> Self {
+        let kept = BatchHistory { start, stamp, position: OnceLock::new() };
+        Self { kept: Some(Box::new(kept)), ..self }
+    }
+
+    /// Gives a part of a batch the history of the complete batch.
+    fn with_history_of(self, complete: &Self) -> Self {
+        let Some(kept) = &complete.kept else { return self };
+        let later = complete.last().saturating_sub(self.last());
+        let stamp = kept.stamp.map(|stamp| Stamp(stamp.0.saturating_sub(later)));
+        self.with_stamped_history(kept.start, stamp)
     }
 
     /// A batch without messages. It sends subscribers their position in a quiet topic.
@@ -182,6 +203,23 @@ impl Batch {
     /// The start of the node that published the batch. `None` if the topic has no history.
     pub fn start(&self) -> Option<Start> {
         self.kept.as_ref().map(|kept| kept.start)
+    }
+
+    /// The stamp that the last message received when it was published, if it is known.
+    pub fn own_stamp(&self) -> Option<Stamp> {
+        self.kept.as_ref()?.stamp
+    }
+
+    /// The stamp of the last message. Its time replaces an unknown one.
+    pub fn stamp(&self) -> Stamp {
+        self.own_stamp().unwrap_or(Stamp::at(self.head.time_ms))
+    }
+
+    /// Whether all messages are certainly earlier than the one with this stamp. If their own stamp
+    /// is unknown, it may be the stamp of one of them.
+    pub fn precedes(&self, stamp: Stamp) -> bool {
+        let at_most = || Stamp::at(self.head.time_ms.saturating_add(STAMP_LEAD_MAX_MS));
+        self.own_stamp().unwrap_or_else(at_most) < stamp
     }
 
     /// The position of a subscriber that has this batch and all earlier messages.
@@ -236,10 +274,7 @@ impl Batch {
         };
         let head = Head { ticket: 0, ..self.head.clone() };
         let batch = Self::new(head, self.origin.clone(), self.source.clone(), grpc, self.cost);
-        match self.start() {
-            Some(start) => batch.with_history(start),
-            None => batch,
-        }
+        batch.with_history_of(self)
     }
 
     /// The messages with these numbers, without encoded forms. The batch must have at least one of
@@ -268,10 +303,7 @@ impl Batch {
             Source::Payloads(messages) => Self::payloads(head, origin, messages.part(at)),
             Source::Ready => Self::ready_made(head, origin, encode::part(self.grpc(), &at)),
         };
-        match self.start() {
-            Some(start) => part.with_history(start),
-            None => part,
-        }
+        part.with_history_of(self)
     }
 
     pub fn head(&self) -> &Head {

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::{CodecError, parse_start, parse_topic, session};
 use crate::proto::peer as pb;
 use crate::pubsub::batch::Head;
+use crate::pubsub::history::Stamp;
 use crate::pubsub::{Batch, MessagesBuilder};
 use crate::types::TopicHasher;
 
@@ -30,6 +31,7 @@ pub(in crate::router) fn to_batch(batch: &Batch) -> pb::Batch {
         time_ms: head.time_ms,
         payloads,
         start: batch.start().map_or_else(String::new, |start| start.to_string()),
+        stamp: batch.own_stamp().unwrap_or_default().0,
     }
 }
 
@@ -60,7 +62,7 @@ pub(in crate::router) fn parse_batch(
     }
     let parsed = Batch::ready_made(head, origin.clone(), event);
     Ok(match start {
-        Some(start) => parsed.with_history(start),
+        Some(start) => parsed.with_stamped_history(start, Stamp(batch.stamp).non_zero()),
         None => parsed,
     })
 }

@@ -31,7 +31,9 @@ fn any_control() -> impl Strategy<Value = Control> {
         (any::<u64>(), changes()).prop_map(|(from, changes)| Control::Changes { from, changes }),
         any::<u64>().prop_map(|version| { Control::Applied { version } }),
         Just(Control::SnapshotWanted),
-        any::<u64>().prop_map(|ticket| Control::Sync { ticket }),
+        (any::<u64>(), 0..3_u64)
+            .prop_map(|(ticket, stamp)| Control::Sync { ticket, stamp: Stamp(stamp).non_zero() }),
+        any::<u64>().prop_map(|ticket| Control::StampSeen { ticket }),
         (any::<u64>(), any::<u64>())
             .prop_map(|(ticket, subscriptions)| Control::Delivered { ticket, subscriptions }),
         (any::<u64>(), any::<[u8; 16]>(), any::<u64>(), any::<bool>(), any::<bool>()).prop_map(

@@ -52,6 +52,9 @@ impl CallHandler for HistoryCallHandler {
                 Err(error) => return refused(error.to_string()),
             };
             let is_deletion = matches!(call, Call::Delete(_));
+            if is_deletion {
+                router.before_deletion().await;
+            }
             let reply = router.answer_call(&from, call);
             if is_deletion && !router.deletions_are_copied().await {
                 return refused("the copy of this node's log still has the messages".into());
@@ -101,17 +104,18 @@ impl Router {
     /// each topic. An answer with about `Read::bytes_max` bytes ends before the last topic, but has
     /// at least one. This node also reads its own logs with it, with its own name as `from`.
     pub(super) fn answer_call(&self, from: &NodeName, call: Call) -> Reply {
+        self.clear_if_forgotten();
         let history = self.registry.history();
         match call {
             Call::Append { start, after: None, .. } => {
                 Reply::Append(history.copies.lock().upto(start))
             }
-            Call::Append { start, node, after: Some(after), items, generation } => {
+            Call::Append { start, node, after: Some(after), items, generation, ended_at } => {
                 // The rules of this node may come later.
                 history.turn_on();
                 let sender = self.sender(from, start, &node);
                 let rules = history.rules.read().now().clone();
-                let part = Part { after, items, generation };
+                let part = Part { after, items, generation, ended_at };
                 let appended = history.copies.lock().append(start, &node, sender, part, &rules);
                 appended.map_or_else(refuse, |upto| Reply::Append(Some(upto)))
             }
@@ -137,7 +141,11 @@ impl Router {
                 Reply::Tail(history.copies.lock().tail(start, after, TOPICS_MAX))
             }
             Call::Read(read) => self.read_here(&read),
-            Call::Delete(deletion) => Reply::Delete { messages: self.delete_here(deletion) },
+            Call::Delete(deletion) => self.delete_here(deletion),
+            Call::Latest(topics) => {
+                topics.iter().for_each(|(topic, stamp)| history.supersede(topic, *stamp));
+                Reply::Latest
+            }
         }
     }
 
@@ -193,7 +201,8 @@ impl Router {
         let own = self.registry.history().start();
         let heard = copies.heard().map(|(start, node, generation)| {
             let ended = copies.end_of(start).map(|end| (own, end.number));
-            HeardStart { start, generation, node: node.clone(), ended }
+            let ended_ago = copies.ended_at(start).map(|at| self.clock.now().since(at));
+            HeardStart { start, generation, node: node.clone(), ended, ended_ago }
         });
         Reply::Read { topics, heard: heard.collect() }
     }
@@ -204,7 +213,7 @@ impl Router {
         let ago_ms = u64::try_from((self.clock.now() - at).as_millis()).unwrap_or(u64::MAX);
         match since {
             Since::Time(ms) if *ms > self.clock.unix_ms().saturating_sub(ago_ms) => 0,
-            Since::Position(_) | Since::Time(_) | Since::Last(_) => number,
+            Since::Position(_) | Since::Time(_) | Since::Last(_) | Since::Latest => number,
         }
     }
 
@@ -227,6 +236,8 @@ impl Router {
             (rules.began(topic), rules.now().clone())
         };
         let began = match began {
+            // A new node takes numbers for deletions and ends before it has the rules.
+            _ if !self.has_published() => 0,
             u64::MAX => upto,
             _ if self.history.rules_age.covers(&rules, since) => 0,
             began => began.saturating_sub(1),

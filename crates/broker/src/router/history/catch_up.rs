@@ -141,7 +141,8 @@ impl Router {
         if reached.is_none() && loss.is_none() {
             self.history.outcomes.caught_up();
         }
-        hole.fill(Fill { batches, reached, gap: loss.map(|loss| gap(&topic, loss)) });
+        let (gap, at_least) = (loss.map(|loss| gap(&topic, loss)), self.at_least(missed, true));
+        hole.fill(Fill { batches, reached, gap, at_least });
         true
     }
 }

@@ -5,6 +5,7 @@ mod convert;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub(in crate::router) mod rules;
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,7 +20,7 @@ use super::super::codec::{CodecError, parse_topic};
 use crate::proto::peer as pb;
 use crate::pubsub::history::copies::{CountingCopy, Tail};
 use crate::pubsub::history::log::{Deletion, Items, NewerTopics};
-use crate::pubsub::history::{LogPart, Since, Start};
+use crate::pubsub::history::{LogPart, Since, Stamp, Start, StartInfo};
 use crate::types::{Time, Topic, TopicHasher};
 
 /// A request to another member.
@@ -33,6 +34,8 @@ pub(super) enum Call {
         after: Option<u64>,
         items: Items,
         generation: Option<u64>,
+        /// See `Part::ended_at`.
+        ended_at: Option<Time>,
     },
     /// Announces which copy of a start counts from now on.
     Counts {
@@ -46,6 +49,8 @@ pub(super) enum Call {
     },
     Read(Read),
     Delete(Deletion),
+    /// Announces the stamps of the values of topics with `latest`.
+    Latest(Vec<(Topic, Stamp)>),
 }
 
 /// Reads topics from the receiver's log, and from its copies of starts that are not live for the
@@ -71,8 +76,12 @@ pub(super) enum Reply {
         heard: Vec<HeardStart>,
     },
     Delete {
+        /// From the receiver's own log.
         messages: u64,
+        /// From each of its logs, with its copies. An older version sends none.
+        logs: Vec<(Start, u64)>,
     },
+    Latest,
     Refused(String),
 }
 
@@ -87,6 +96,25 @@ pub(super) struct HeardStart {
     /// If the start has ended: the own start of the node that answers, and the number that it had
     /// reached when it noticed the end.
     pub(super) ended: Option<(Start, u64)>,
+    /// How long ago the start ended. An older version does not send it.
+    pub(super) ended_ago: Option<Duration>,
+}
+
+impl HeardStart {
+    /// Adds this answer to what other nodes know.
+    pub(super) fn add_to(self, starts: &mut HashMap<Start, StartInfo>) {
+        let known = starts.entry(self.start).or_default();
+        known.node = self.node;
+        known.generation = known.generation.max(self.generation);
+        known.ended_ago = known.ended_ago.into_iter().chain(self.ended_ago).min();
+        if let Some((start, number)) = self.ended {
+            known.ended.set(start, number);
+        }
+    }
+}
+
+pub(super) fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// The time before `now`, or the first one of this node's clock.
@@ -99,15 +127,18 @@ pub(super) fn ago(now: Time, by: Duration) -> Time {
 pub(super) fn call(call: &Call, now: Time) -> Bytes {
     use pb::history_call::Kind;
     let kind = match call {
-        Call::Append { start, node, after, items, generation } => Kind::Append(pb::CopyAppend {
-            start: start.to_string(),
-            node: node.to_string(),
-            after: *after,
-            items: items.items.iter().map(|item| to_item(item, now)).collect(),
-            upto: items.upto,
-            floor: items.floor,
-            generation: *generation,
-        }),
+        Call::Append { start, node, after, items, generation, ended_at } => {
+            Kind::Append(pb::CopyAppend {
+                start: start.to_string(),
+                node: node.to_string(),
+                after: *after,
+                items: items.items.iter().map(|item| to_item(item, now)).collect(),
+                upto: items.upto,
+                floor: items.floor,
+                generation: *generation,
+                ended_ago_ms: ended_at.map(|at| millis(now.since(at))),
+            })
+        }
         Call::Counts { start, counting } => Kind::Counts(pb::CopyCounts {
             start: start.to_string(),
             generation: counting.generation,
@@ -123,6 +154,9 @@ pub(super) fn call(call: &Call, now: Time) -> Bytes {
             bytes_max: *bytes_max,
         }),
         Call::Delete(deletion) => Kind::Delete(to_deletion(deletion)),
+        Call::Latest(topics) => {
+            Kind::Latest(pb::LatestStamps { topics: topics.iter().map(to_latest).collect() })
+        }
     };
     pb::HistoryCall { kind: Some(kind) }.encode_to_vec().into()
 }
@@ -142,7 +176,8 @@ pub(super) fn parse_call(
                 floor: append.floor,
             };
             let (after, generation) = (append.after, append.generation);
-            Call::Append { start, node, after, items, generation }
+            let ended_at = append.ended_ago_ms.map(|ms| ago(now, Duration::from_millis(ms)));
+            Call::Append { start, node, after, items, generation, ended_at }
         }
         Kind::Counts(pb::CopyCounts { start, generation, keeper, node }) => Call::Counts {
             start: required_start(&start)?,
@@ -165,6 +200,10 @@ pub(super) fn parse_call(
             })
         }
         Kind::Delete(deletion) => Call::Delete(parse_deletion(deletion, hasher)?),
+        Kind::Latest(pb::LatestStamps { topics }) => {
+            let topics = topics.iter().map(|topic| parse_latest(topic, hasher));
+            Call::Latest(topics.collect::<Result<_, _>>()?)
+        }
     })
 }
 
@@ -193,10 +232,19 @@ pub(super) fn reply(reply: &Reply) -> Bytes {
                     generation: it.generation,
                     node: it.node.to_string(),
                     ended: it.ended.map(to_id).unwrap_or_default(),
+                    ended_ago_ms: it.ended_ago.map(millis),
                 })
                 .collect(),
         }),
-        Reply::Delete { messages } => Kind::Deleted(pb::LogDeleted { messages: *messages }),
+        Reply::Delete { messages, logs } => {
+            let log = |&(start, messages): &(Start, u64)| pb::DeletedFromLog {
+                start: start.to_string(),
+                messages,
+            };
+            let logs = logs.iter().map(log).collect();
+            Kind::Deleted(pb::LogDeleted { messages: *messages, logs })
+        }
+        Reply::Latest => Kind::LatestHeard(pb::LatestStampsHeard {}),
         Reply::Refused(why) => Kind::Refused(why.clone()),
     };
     pb::HistoryReply { kind: Some(kind) }.encode_to_vec().into()
@@ -223,6 +271,7 @@ pub(super) fn parse_reply(bytes: Bytes, hasher: &TopicHasher) -> Result<Reply, C
                     generation: it.generation,
                     node: parse_node(&it.node)?,
                     ended: parse_optional_id(&it.ended)?,
+                    ended_ago: it.ended_ago_ms.map(Duration::from_millis),
                 })
             });
             Reply::Read {
@@ -230,9 +279,25 @@ pub(super) fn parse_reply(bytes: Bytes, hasher: &TopicHasher) -> Result<Reply, C
                 heard: heard.collect::<Result<_, CodecError>>()?,
             }
         }
-        Kind::Deleted(pb::LogDeleted { messages }) => Reply::Delete { messages },
+        Kind::Deleted(pb::LogDeleted { messages, logs }) => {
+            let logs = logs.iter().map(|log| Ok((required_start(&log.start)?, log.messages)));
+            Reply::Delete { messages, logs: logs.collect::<Result<_, CodecError>>()? }
+        }
+        Kind::LatestHeard(pb::LatestStampsHeard {}) => Reply::Latest,
         Kind::Refused(why) => Reply::Refused(why),
     })
+}
+
+fn to_latest((topic, stamp): &(Topic, Stamp)) -> pb::LatestStamp {
+    let namespace = topic.namespace().to_string();
+    pb::LatestStamp { namespace, topic: topic.to_string(), stamp: stamp.0 }
+}
+
+fn parse_latest(
+    pb::LatestStamp { namespace, topic, stamp }: &pb::LatestStamp,
+    hasher: &TopicHasher,
+) -> Result<(Topic, Stamp), CodecError> {
+    Ok((parse_topic(namespace, topic.as_bytes(), hasher)?, Stamp(*stamp)))
 }
 
 fn to_kept_topic((topic, last): &(Topic, u64)) -> pb::KeptTopic {

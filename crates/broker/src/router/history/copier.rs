@@ -177,7 +177,8 @@ impl Router {
         node: &Arc<str>,
     ) -> Result<Option<u64>, CallError> {
         let (node, items) = (node.clone(), Items::default());
-        let call = Call::Append { start, node, after: None, items, generation: None };
+        let call =
+            Call::Append { start, node, after: None, items, generation: None, ended_at: None };
         match self.call_in_time(member, &call).await? {
             Reply::Append(upto) => Ok(upto),
             _ => Err(wrong_reply()),
@@ -192,16 +193,20 @@ impl Router {
         node: &Arc<str>,
         part: Part,
     ) -> Result<u64, CallError> {
-        let Part { after, items, generation } = part;
+        let Part { after, items, generation, ended_at } = part;
         let (node, after) = (node.clone(), Some(after));
-        let call = Call::Append { start, node, after, items, generation };
+        let call = Call::Append { start, node, after, items, generation, ended_at };
         match self.call_in_time(member, &call).await? {
             Reply::Append(Some(upto)) => Ok(upto),
             _ => Err(wrong_reply()),
         }
     }
 
-    async fn call_in_time(&self, member: &Replica, call: &Call) -> Result<Reply, CallError> {
+    pub(super) async fn call_in_time(
+        &self,
+        member: &Replica,
+        call: &Call,
+    ) -> Result<Reply, CallError> {
         let reply = tokio::time::timeout(PART_MAX, self.call_peer(&member.name, call)).await;
         reply.unwrap_or_else(|_| Err(CallError::NoAnswer("no answer in time".to_owned())))
     }

@@ -4,6 +4,7 @@
 //! is an entry of the log, so the copies of live starts follow in order. A node answers when its
 //! keeper has followed. So the messages don't come back if the node then dies.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use waxwing_base::sort::sort;
@@ -12,19 +13,20 @@ use super::super::{Router, RouterHandle};
 use super::COPY_MAX;
 use super::codec::{Call, Reply, ago};
 use crate::link::CallError;
-use crate::membership::MemberState;
-use crate::pubsub::history::{Deletion, SecondCopy};
+use crate::pubsub::history::{Deletion, SecondCopy, Start};
 use crate::types::NodeName;
 
-/// How long a node may take. Before it answers, it waits for its keeper.
+/// How long a node may take. Before it answers, it waits for `ANNOUNCE_MAX` and for its keeper.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
+/// How long a node announces its latest values before it deletes.
+const ANNOUNCE_MAX: Duration = Duration::from_millis(500);
 /// All nodes notice the end of another one within this time.
 const NOTICE_MAX: Duration = Duration::from_secs(5);
 
 /// The result of a deletion.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeletionResult {
-    /// Messages that were in the logs of live nodes.
+    /// Messages that live nodes had. Each counts once, although two nodes had it.
     pub messages: u64,
     /// Nodes that have not confirmed the deletion, silent ones that may come back, and nodes that
     /// have just ended. These nodes, or copies of their logs, may still have the messages.
@@ -32,18 +34,25 @@ pub struct DeletionResult {
 }
 
 impl Router {
-    /// Deletes from the logs of this node. Returns how many messages its own log had.
-    pub(super) fn delete_here(&self, deletion: Deletion) -> u64 {
+    /// Announces the latest values first. Afterwards, the log may have no item for a deleted value,
+    /// and other nodes would keep the value before it.
+    pub(super) async fn before_deletion(&self) {
+        let _ = tokio::time::timeout(ANNOUNCE_MAX, self.announce_latest()).await;
+    }
+
+    /// Deletes from the logs of this node.
+    pub(super) fn delete_here(&self, deletion: Deletion) -> Reply {
         let history = self.registry.history();
         if !history.is_on() {
-            return 0;
+            return Reply::Delete { messages: 0, logs: Vec::new() };
         }
         self.close_ended_copies();
         let now = self.clock.now();
-        history.copies.lock().delete(&deletion, now);
-        let deleted = self.registry.delete_kept(deletion, now);
+        let mut logs = history.copies.lock().delete(&deletion, now);
+        let messages = self.registry.delete_kept(deletion, now);
+        logs.push((history.start(), messages));
         self.history.copier.appended.notify_one();
-        deleted
+        Reply::Delete { messages, logs }
     }
 
     /// Waits until the copy of this node's log has followed all deletions so far. Returns false if
@@ -66,10 +75,7 @@ impl Router {
             let copies = self.registry.history().copies.lock();
             copies.ended_since(since).filter_map(|node| NodeName::parse(node).ok()).collect()
         };
-        let members = self.membership.members();
-        let silent = members.iter().filter(|member| member.state == MemberState::Down);
-        let silent = silent.filter(|member| !self.membership.confirmed_dead(&member.replica()));
-        silent.map(|member| member.name.clone()).chain(ended).collect()
+        self.silent_members().into_iter().chain(ended).collect()
     }
 }
 
@@ -79,23 +85,33 @@ impl RouterHandle {
         let router = &self.0;
         let call = Call::Delete(deletion.clone());
         let here = async {
-            let messages = router.delete_here(deletion);
-            (messages, router.deletions_are_copied().await)
+            router.before_deletion().await;
+            let reply = router.delete_here(deletion);
+            (reply, router.deletions_are_copied().await)
         };
-        let ((messages, is_copied), replies) =
-            tokio::join!(here, router.call_all(&call, ANSWER_MAX));
-        let mut deleted = DeletionResult { messages, missing: router.uncertain_nodes() };
+        let ((own, is_copied), replies) = tokio::join!(here, router.call_all(&call, ANSWER_MAX));
+        let mut deleted = DeletionResult { messages: 0, missing: router.uncertain_nodes() };
         if !is_copied {
             deleted.missing.push(router.config.name.clone());
         }
-        for (node, reply) in replies {
+        let mut by_start = HashMap::<Start, u64>::new();
+        for (node, reply) in replies.into_iter().chain([(router.config.name.clone(), Ok(own))]) {
             match reply {
-                Ok(Reply::Delete { messages }) => deleted.messages += messages,
+                Ok(Reply::Delete { messages, logs }) if logs.is_empty() => {
+                    deleted.messages += messages;
+                }
+                Ok(Reply::Delete { logs, .. }) => {
+                    for (start, messages) in logs {
+                        let most = by_start.entry(start).or_default();
+                        *most = messages.max(*most);
+                    }
+                }
                 // The node's version has no logs.
                 Err(CallError::Unsupported) => {}
                 Ok(_) | Err(_) => deleted.missing.push(node),
             }
         }
+        deleted.messages += by_start.values().sum::<u64>();
         sort(&mut deleted.missing);
         deleted.missing.dedup();
         deleted

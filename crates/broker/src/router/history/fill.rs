@@ -51,7 +51,7 @@ impl Drop for OpenHole<'_> {
         if !self.is_filled {
             let reached = self.hole.after.clone();
             let gap = reached.is_none().then(|| gap(&self.topic, Loss::NoAnswer));
-            self.put(Fill { batches: Vec::new(), reached, gap });
+            self.put(Fill { reached, gap, ..Fill::default() });
         }
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::super::{Confirmed, Router, RouterHandle};
-use super::fill::{OpenHole, Page, begin_of};
+use super::fill::{OpenHole, Page, begin_of, gap};
 use super::reads::lost;
 use crate::pubsub::Mailbox;
 use crate::pubsub::history::{Loss, Position, Since};
@@ -139,7 +139,10 @@ impl Router {
             if let Some(hole) = hole {
                 position.get_or_insert_with(|| hole.hole.upto.clone());
                 let (batches, reached) = page.take(&missed);
-                hole.fill(Fill { batches, reached, gap: None });
+                // The reply reports a loss only to a client that has sent `since`.
+                let gap = missed.loss.filter(|_| !is_return).map(|loss| gap(&topic, loss));
+                let at_least = self.at_least(&missed, is_settled);
+                hole.fill(Fill { batches, reached, gap, at_least });
             }
             let recovered = missed.loss.or(unsure).map_or(Ok(()), Err);
             if is_return {

@@ -5,14 +5,13 @@
 //! ended.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::super::Router;
 use super::catch_up::RETRY;
-use super::codec::{Call, HeardStart, Read, Reply};
+use super::codec::{Call, HeardStart, Read, Reply, ago};
 use super::reads::ANSWER_MAX;
-use crate::pubsub::history::{LogPart, Since, Start};
+use crate::pubsub::history::{LogPart, Since, Start, StartInfo};
 use crate::types::{Namespace, Topic};
 
 /// How long this node waits for members that don't answer.
@@ -36,16 +35,13 @@ impl Router {
             tokio::time::sleep(RETRY).await;
         }
         let (_, heard) = self.ask_for_logs(Vec::new(), Vec::new()).await;
-        let mut starts: HashMap<Start, (u64, Arc<str>)> = HashMap::new();
-        for HeardStart { start, generation, node, .. } in heard {
-            let known = starts.entry(start).or_insert((0, node));
-            known.0 = generation.max(known.0);
-        }
+        let mut starts: HashMap<Start, StartInfo> = HashMap::new();
+        heard.into_iter().for_each(|heard| heard.add_to(&mut starts));
         let live = self.live_origins();
         starts.remove(&self.registry.history().start());
         {
             let progress = self.registry.history().progress.lock();
-            starts.retain(|start, (_, node)| progress.is_over(*start, node, &live));
+            starts.retain(|start, it| progress.is_over(*start, &it.node, &live));
         }
         if starts.is_empty() {
             return;
@@ -55,10 +51,15 @@ impl Router {
         let topics = vec![(any.expect("the name is valid"), Since::Last(1))];
         let (copies, _) = self.ask_for_logs(topics, starts.keys().copied().collect()).await;
         let mut progress = self.registry.history().progress.lock();
-        for (start, (generation, node)) in starts {
+        for (start, StartInfo { node, generation, ended_ago, .. }) in starts {
             let is_it = |it: &&LogPart| it.start == start && it.generation == Some(generation);
             if let Some(copy) = copies.iter().find(is_it).filter(|copy| !copy.is_old) {
-                progress.learn(start, &node, copy.upto, self.clock.now());
+                progress.learn(
+                    start,
+                    &node,
+                    copy.upto,
+                    ago(self.clock.now(), ended_ago.unwrap_or_default()),
+                );
             }
             if !live.contains(&node) {
                 // The node may come back with later messages.

@@ -11,6 +11,8 @@
 //! - `learning`: finds the logs of other nodes after this node has started.
 //! - `losses`: reports gaps, or lets subscribers read the lost messages.
 //! - `upkeep`: ages, limits and marks.
+//! - `stamps`: lets later messages of all nodes sort after a confirmed one.
+//! - `latest`: announces the values of topics with `latest`.
 //! - `deletion`: deletes messages on all nodes.
 //!
 //! `pubsub::history` has the logs. Everything here runs only while a topic has history.
@@ -23,16 +25,19 @@ mod deletion;
 mod ends;
 mod fill;
 mod joins;
+mod latest;
 mod learning;
 mod losses;
 mod reads;
 mod report;
 mod sharing;
+mod stamps;
 #[cfg(test)]
 mod tests;
 mod upkeep;
 
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -41,6 +46,7 @@ use tokio::sync::OnceCell;
 
 use super::{Router, RouterHandle, SharedRun};
 use crate::link::LinksHandle;
+use crate::log;
 use crate::pubsub::Mailbox;
 use crate::pubsub::history::HistoryRules;
 use crate::pubsub::registry::KeptPublish;
@@ -61,12 +67,17 @@ pub(super) struct HistoryTasks {
     peers: OnceLock<Arc<dyn calls::PeerCalls>>,
     reads: reads::ReadQueue,
     pub(in crate::router) copier: copier::CopierState,
+    latest: latest::LatestAnnouncements,
+    /// The last result of `MembershipHandle::times_forgotten`.
+    times_forgotten: AtomicU64,
     outcomes: report::Outcomes,
     rules_age: upkeep::RulesAge,
     /// Set once this node follows the logs of all members. See `learn_ended_starts`.
     learned: OnceCell<()>,
     /// Lets clients that return at the same time wait together. See `Router::settled`.
     settling: SharedRun<()>,
+    /// Lets confirmed publishes share a request. See `Router::spread_stamp`.
+    spreading: SharedRun<()>,
     /// Mailboxes that `catch_up_all` reads for, by their ids.
     catching_up: Mutex<HashMap<u64, Arc<Mailbox>>>,
 }
@@ -95,6 +106,30 @@ impl Router {
         });
     }
 
+    /// Lets the kept messages follow the current rules.
+    fn apply_rules(&self, former: &Arc<HistoryRules>) {
+        let history = self.registry.history();
+        let rules = history.rules.read().now().clone();
+        if !Arc::ptr_eq(former, &rules) && history.apply_rules(former, &rules) {
+            self.history.latest.begin_again();
+        }
+    }
+
+    /// Drops all messages if the cluster has forgotten this node. The node has then missed
+    /// deletions whose answers did not name it. Call this before any message leaves a log.
+    pub(super) fn clear_if_forgotten(&self) {
+        let times = self.membership.times_forgotten();
+        let history = self.registry.history();
+        if self.history.times_forgotten.fetch_max(times, Ordering::AcqRel) < times
+            && history.is_on()
+        {
+            log::warn!(
+                "dropped the history of this node: the cluster had forgotten the node, so it may have missed deletions"
+            );
+            history.clear();
+        }
+    }
+
     /// Names of the live peers, as batches carry them.
     fn live_origins(&self) -> Vec<Arc<str>> {
         let members = self.membership.members();
@@ -108,7 +143,7 @@ impl RouterHandle {
         self.0.start_history(links);
     }
 
-    /// Replaces the rules of all namespaces.
+    /// Replaces the rules of all namespaces. They also apply to the messages that are kept already.
     pub fn set_history_rules(&self, rules: HistoryRules) {
         let (registry, history) = (&self.0.registry, self.0.registry.history());
         if !rules.is_empty() {
@@ -116,7 +151,8 @@ impl RouterHandle {
         }
         // Numbers that only served this node's own checks don't count.
         let next = if self.0.has_published() { registry.next_number() } else { 1 };
-        history.rules.write().replace(Arc::new(rules), next);
+        let former = history.rules.write().replace(Arc::new(rules), next);
+        self.0.apply_rules(&former);
     }
 
     /// How a publish to this topic is kept. `None` if the topic has no history. `user` is the user

@@ -14,7 +14,7 @@ use tokio::sync::{Notify, oneshot};
 use super::super::{Router, RouterHandle};
 use super::COPY_MAX;
 use super::catch_up::RETRY;
-use super::codec::{Call, HeardStart, Read, Reply, ago};
+use super::codec::{Call, Read, Reply, ago, millis};
 use super::joins::JOIN_MAX;
 use super::sharing::{Group, Request, Steps, group};
 use crate::link::CallError;
@@ -22,10 +22,11 @@ use crate::membership::MemberState;
 use crate::pubsub::Batch;
 use crate::pubsub::history::copies::OMITTED_AFTER;
 use crate::pubsub::history::{
-    Answers, LogPart, Loss, MissedMessages, Position, ReadRange, Since, Start, StartInfo, merge,
+    Answers, Keep, LogPart, Loss, MissedMessages, Position, ReadRange, Since, Start, StartInfo,
+    merge,
 };
 use crate::supervise::{Shutdown, YieldBudget};
-use crate::types::{Time, Topic};
+use crate::types::{NodeName, Time, Topic};
 
 /// Topics of one call. Answers end earlier if they become too large.
 const TOPICS_MAX: usize = 1_000;
@@ -135,21 +136,30 @@ impl Router {
         let mut budget = YieldBudget::new(self.clock);
         loop {
             let mut groups = VecDeque::from(group(self.history.reads.next().await));
-            while let Some(first) = groups.front() {
+            while !groups.is_empty() {
                 let next = || groups.iter().take(TOPICS_MAX);
                 let read = Read {
                     topics: next().map(|it| (it.topic.clone(), it.since.clone())).collect(),
-                    ended: self.ended_starts(&first.topic),
+                    ended: self.ended_starts(),
                     bytes_max: next().map(|it| it.room).sum::<u64>().min(ANSWER_BYTES as u64),
                 };
-                let (recent, omitted_ms) = (Arc::new(self.recent_starts()), self.omitted_ms());
+                let (recent, now_ms) = (Arc::new(self.recent_starts()), self.clock.unix_ms());
                 let LogAnswers { topics, heard, is_incomplete } = self.read_topics(read).await;
                 let (heard, is_cut_off) = (Arc::new(heard), self.is_cut_off());
                 for parts in topics {
                     let Some(group) = groups.pop_front() else { break };
                     let (heard, recent) = (heard.clone(), recent.clone());
-                    let answers =
-                        Answers { parts, heard, recent, omitted_ms, is_incomplete, is_cut_off };
+                    let age = self.registry.history().keep(&group.topic).unwrap_or(Keep::MAX).age;
+                    let omitted_ms = now_ms.saturating_sub(millis(age + OMITTED_AFTER));
+                    let answers = Answers {
+                        parts,
+                        heard,
+                        recent,
+                        age,
+                        omitted_ms,
+                        is_incomplete,
+                        is_cut_off,
+                    };
                     budget.next(async { self.answer_group(group, &answers) }).await;
                 }
             }
@@ -170,14 +180,7 @@ impl Router {
                     for (all, parts) in answers.topics.iter_mut().zip(topics) {
                         all.extend(parts);
                     }
-                    for HeardStart { start, generation, node, ended } in heard {
-                        let known = answers.heard.entry(start).or_default();
-                        known.node = node;
-                        known.generation = known.generation.max(generation);
-                        if let Some((start, number)) = ended {
-                            known.ended.set(start, number);
-                        }
-                    }
+                    heard.into_iter().for_each(|heard| heard.add_to(&mut answers.heard));
                 }
                 // The member has no logs. Clients learn that from `has_peer_without_log`.
                 Err(CallError::Unsupported) => {}
@@ -217,17 +220,23 @@ impl Router {
         2 * down >= members.iter().count()
     }
 
-    /// Positions omit starts that ended before this time, in milliseconds since 1970.
-    fn omitted_ms(&self) -> u64 {
-        let ages = self.registry.history().rules.read().now().ages();
-        let omitted_after = ages.map_or(Duration::ZERO, |(_, longest)| longest + OMITTED_AFTER);
-        let omitted_after = u64::try_from(omitted_after.as_millis()).unwrap_or(u64::MAX);
-        self.clock.unix_ms().saturating_sub(omitted_after)
+    /// Members that are down, and may come back with their logs.
+    pub(super) fn silent_members(&self) -> Vec<NodeName> {
+        let members = self.membership.members();
+        let down = members.iter().filter(|member| member.state == MemberState::Down);
+        let silent = down.filter(|member| !self.membership.confirmed_dead(&member.replica()));
+        silent.map(|member| member.name.clone()).collect()
+    }
+
+    /// Returns `Fill::at_least` for the result of a read.
+    pub(super) fn at_least(&self, missed: &MissedMessages, is_sure: bool) -> Option<Position> {
+        let hears_all = is_sure && missed.loss != Some(Loss::NoAnswer);
+        (!hears_all || !self.silent_members().is_empty()).then(|| missed.position.clone())
     }
 
     /// Starts of other nodes that publish nothing now, as far as this node knows. Nodes that take
     /// one of them for live then answer from their copies too.
-    fn ended_starts(&self, topic: &Topic) -> Vec<Start> {
+    fn ended_starts(&self) -> Vec<Start> {
         let members = self.membership.members();
         let live = members.live_peers().filter_map(|member| {
             let peer = self.find_peer(&member.name)?;
@@ -235,9 +244,8 @@ impl Router {
             state.start.filter(|_| state.heard == Some(member.incarnation))
         });
         let live: Vec<Start> = live.collect();
-        // All topics have the same starts.
-        let known = self.registry.history().progress.lock().position(topic);
-        known.iter().map(|(start, _)| start).filter(|start| !live.contains(start)).collect()
+        let progress = self.registry.history().progress.lock();
+        progress.starts().filter(|start| !live.contains(start)).collect()
     }
 }
 

@@ -176,7 +176,7 @@ mod tests {
                 batches.push(Arc::new(batch(last + gap + 1, count)));
                 last += gap + u64::from(count);
             }
-            let items = TopicItems { batches, floor, more };
+            let items = TopicItems { batches, floor, more, ..TopicItems::default() };
             let (start, upto) = (start(), last + 3);
             let part = LogPart { start, generation: None, upto, items, is_newer: false, is_old: false };
             let answers = Answers { parts: vec![part], ..Answers::default() };

@@ -21,7 +21,9 @@ use crate::membership::{Addresses, MemberState, Membership, MembershipConfig};
 use crate::pubsub::batch::Head;
 use crate::pubsub::history::copies::Tail;
 use crate::pubsub::history::rules::{HistoryRules, NamespaceHistory, PatternHistory};
-use crate::pubsub::history::{Keep, Log, LogPart, Loss, Position, ReadRange, Since, Start};
+use crate::pubsub::history::{
+    Deletion, Keep, Log, LogPart, Loss, Position, ReadRange, Since, Start,
+};
 use crate::pubsub::mailbox::Entry;
 use crate::pubsub::{Batch, Copies, GapReason, Mailbox, MessagesBuilder, Origin};
 use crate::supervise::{Clock, Shutdown, Supervisor, Task};
@@ -93,7 +95,8 @@ impl PeerCalls for OtherMember {
                     vec![LogPart { start, generation, upto, items, is_newer: false, is_old: false }]
                 };
                 let (start, generation, node) = (log.start(), self.heard, "b".into());
-                let heard = vec![HeardStart { start, generation, node, ended: None }];
+                let heard =
+                    vec![HeardStart { start, generation, node, ended: None, ended_ago: None }];
                 Reply::Read { topics: read.topics.iter().map(part).collect(), heard }
             }
             Call::Tail { after, .. } => {
@@ -293,4 +296,15 @@ async fn member_without_logs_gets_no_copy() {
     assert!(keepers().eq(["b", "a"]));
     router.peer(&NodeName::parse("b").unwrap()).state.lock().has_log = Some(false);
     assert!(keepers().eq(["a"]));
+}
+
+#[tokio::test]
+async fn deletion_before_the_rules_hides_no_message() {
+    let node = Node::start(OtherMember::new(&[5, 7])).await;
+    RouterHandle(node.router.clone()).set_history_rules(HistoryRules::default());
+    let (namespace, user) = (Namespace::default(), Some("ann".into()));
+    node.router.delete_here(Deletion { namespace, topic: None, message: None, user });
+    let wanted = ReadRange { since: Since::Position(position(5)), upto: None, most: u32::MAX };
+    let missed = node.router.read(topic(), wanted, 1 << 20).await;
+    assert_eq!((missed.batches.len(), missed.loss), (1, None));
 }

@@ -45,6 +45,7 @@ impl Router {
     ///
     /// - gives the logs their limits, and removes what is too old;
     /// - calls `RuleLog::tick` and `Acks::prune`;
+    /// - announces the values of topics with `latest`;
     /// - requests markers from the peers (`sync`), so that positions stay fresh;
     /// - sends marks to the subscribers of some stripes, so that each topic gets one before half of
     ///   the shortest age has passed;
@@ -54,7 +55,8 @@ impl Router {
     pub(super) async fn maintain_history(self: Arc<Self>, shutdown: Shutdown) {
         // Each of these futures may wait for other nodes, and must not delay the others.
         let work = async {
-            tokio::join!(self.tend_logs(), self.request_positions(), self.follow_ends());
+            let (logs, latest) = (self.tend_logs(), self.follow_latest());
+            tokio::join!(logs, latest, self.request_positions(), self.follow_ends());
         };
         tokio::select! {
             () = shutdown.cancelled() => {}
@@ -65,6 +67,8 @@ impl Router {
     async fn tend_logs(&self) {
         let history = self.registry.history();
         let (mut ticks, mut stripe) = (self.clock.ticks(UPKEEP_INTERVAL), 0);
+        // The rules of the last two ticks, the older ones first.
+        let mut former = [(); 2].map(|()| Arc::<HistoryRules>::default());
         loop {
             ticks.tick().await;
             if !history.is_on() {
@@ -77,6 +81,10 @@ impl Router {
                 rules.now().clone()
             };
             self.history.rules_age.note(&rules, self.clock.unix_ms());
+            // Messages that were on their way into a log at a change still have the former rule.
+            self.apply_rules(&former[0]);
+            former = [former[1].clone(), rules.clone()];
+            history.progress.lock().set_ages(rules.clone(), self.clock.now());
             history.acks.prune();
             // Without rules of its own, this node can still have copies.
             let (shortest, longest) =
@@ -117,6 +125,14 @@ impl Router {
             budget.next(async { self.registry.push_marks(stripes, &self.origin, now) }).await;
         }
         if to == STRIPES { 0 } else { to }
+    }
+
+    async fn follow_latest(&self) {
+        let mut ticks = self.clock.ticks(UPKEEP_INTERVAL);
+        loop {
+            ticks.tick().await;
+            self.announce_latest().await;
+        }
     }
 
     async fn request_positions(&self) {

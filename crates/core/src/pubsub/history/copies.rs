@@ -23,11 +23,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_base::sort::sort;
 use waxwing_base::types::{Time, Topic};
 
 pub use self::cursor::Cursor;
 pub use self::known::End;
+pub(super) use self::known::OLD_AFTER;
 use self::known::{KnownStart, LogCopy};
 pub use self::plan::{Action, CopyPlan, Step};
 use super::log::{Deletion, Items, Log, LogLimits, LogReport, NewerTopics};
@@ -35,11 +37,13 @@ use super::merge::LogPart;
 use super::position::{Since, Start};
 use super::rules::HistoryRules;
 
-/// New positions omit a start after the longest age and this time.
+/// New positions omit a start after the age of their topic and this time.
 pub const OMITTED_AFTER: Duration = Duration::from_secs(90);
 /// Limit for old copies. They only have messages of topics with `latest`. Above the limit, the
-/// oldest ones are dropped.
+/// empty ones are dropped, and then the oldest ones.
 const OLD_MAX: usize = 256;
+/// Number of superseded batches that one call of `expire` evicts at most.
+const EVICTIONS_MAX: usize = 1_000;
 /// How much later another node may receive a deletion. Until then, it can still send copies with
 /// the deleted messages.
 const DELETION_DELAY_MAX: Duration = Duration::from_secs(10);
@@ -85,6 +89,8 @@ pub struct Part {
     /// From the node of the start: the generation of the copy that it makes. From another holder:
     /// the generation of its own copy, which this copy then has too. Only its last part has it.
     pub generation: Option<u64>,
+    /// From another holder: when the start ended.
+    pub ended_at: Option<Time>,
 }
 
 /// Why a node does not take items for its copy. The sender then requests the state of the copy.
@@ -131,11 +137,13 @@ impl Copies {
         part: Part,
         rules: &HistoryRules,
     ) -> Result<u64, AppendError> {
-        let Part { after, items, generation } = part;
+        let Part { after, items, generation, ended_at } = part;
         if after > 0 && self.upto(start).is_none_or(|upto| upto < after) {
             return Err(AppendError::Hole);
         }
-        let known = self.starts.entry(start).or_insert_with(|| KnownStart::new(node));
+        let ended_at = ended_at.filter(|_| !injected_bugs::is(InjectedBug::EndOfStartForgotten));
+        let new = || KnownStart { inherited_end: ended_at, ..KnownStart::new(node) };
+        let known = self.starts.entry(start).or_insert_with(new);
         let copy = known.copy.get_or_insert_with(|| LogCopy::new(start));
         let given = generation.unwrap_or_default();
         match sender {
@@ -196,13 +204,13 @@ impl Copies {
             // An incomplete copy may have a later generation.
             Some(_) | None => {}
         }
-        known.heard = generation;
+        (known.heard, known.inherited_end) = (generation, None);
         true
     }
 
     /// Deletes messages from copies of starts that have ended. Other copies follow the log of their
-    /// start.
-    pub fn delete(&mut self, deletion: &Deletion, now: Time) {
+    /// start. Returns how many messages each copy has lost.
+    pub fn delete(&mut self, deletion: &Deletion, now: Time) -> Vec<(Start, u64)> {
         let has_ended = |(start, _): (Start, u64)| {
             self.starts.get(&start).is_none_or(|known| known.ended.is_some())
         };
@@ -210,14 +218,29 @@ impl Copies {
             self.deleted.push_back((now, deletion.clone()));
         }
         self.forget_deletions(now);
-        for known in self.starts.values_mut() {
+        let mut counts = Vec::new();
+        for (start, known) in &mut self.starts {
             if known.ended.is_none() {
                 known.lived = Some(now);
             } else if let Some(copy) = &mut known.copy {
-                let deleted: u64 = copy.logs().map(|log| log.carry_out(deletion)).sum();
-                copy.deletions += u64::from(deleted > 0);
+                let deleted = copy.logs().map(|log| log.carry_out(deletion)).max();
+                if let Some(deleted) = deleted.filter(|deleted| *deleted > 0) {
+                    copy.deletions += 1;
+                    counts.push((*start, deleted));
+                }
             }
         }
+        counts
+    }
+
+    /// Drops all copies.
+    pub(super) fn clear(&mut self) {
+        self.starts.values_mut().for_each(|known| known.copy = None);
+    }
+
+    /// The logs of all copies.
+    pub(super) fn logs(&mut self) -> impl Iterator<Item = &mut Log> {
+        self.starts.values_mut().filter_map(|known| known.copy.as_mut()).flat_map(LogCopy::logs)
     }
 
     fn forget_deletions(&mut self, now: Time) {
@@ -233,15 +256,33 @@ impl Copies {
         self.limits = Some(limits);
     }
 
-    /// Each copy may use what the others leave, and at least an equal share.
+    /// Each copy may use what the others leave, and at least an equal share. Superseded messages
+    /// leave their room to others, and `evict_superseded` frees it.
     fn share_limits(&mut self) {
         let Some(limits) = self.limits else { return };
         let copies = self.starts.values().filter_map(|known| known.copy.as_ref());
-        let (count, total) = copies.fold((0, 0), |(n, sum), copy| (n + 1, sum + copy.bytes()));
+        let (count, total) =
+            copies.fold((0, 0), |(n, sum), copy| (n + 1, sum + copy.needed_bytes()));
         for copy in self.starts.values_mut().filter_map(|known| known.copy.as_mut()) {
-            let left = limits.bytes.saturating_sub(total - copy.bytes());
+            let left = limits.bytes.saturating_sub(total - copy.needed_bytes());
             copy.set_limits(LogLimits { bytes: left.max(limits.bytes / count), ..limits });
         }
+    }
+
+    /// Evicts superseded messages while the copies exceed their limit together. Returns whether
+    /// more have to follow.
+    fn evict_superseded(&mut self) -> bool {
+        let limit = self.limits.map_or(u64::MAX, |limits| limits.bytes);
+        let (mut excess, mut evicted) = (self.report().1.bytes.saturating_sub(limit), 0);
+        for log in self.logs() {
+            while excess > 0
+                && evicted < EVICTIONS_MAX
+                && let Some(bytes) = log.evict_superseded()
+            {
+                (excess, evicted) = (excess.saturating_sub(bytes), evicted + 1);
+            }
+        }
+        evicted == EVICTIONS_MAX
     }
 
     /// For a node that reads the end of a start.
@@ -286,9 +327,14 @@ impl Copies {
         self.starts.get(&start)?.ended
     }
 
-    /// The nodes of starts whose end this node noticed at this time or later.
+    /// When the start ended, also if that was before this node began. `None` if it has not ended.
+    pub fn ended_at(&self, start: Start) -> Option<Time> {
+        self.starts.get(&start)?.ended_at()
+    }
+
+    /// The nodes of starts that ended at this time or later.
     pub fn ended_since(&self, time: Time) -> impl Iterator<Item = &Arc<str>> {
-        let ended = move |known: &&KnownStart| known.ended.is_some_and(|end| end.at >= time);
+        let ended = move |known: &&KnownStart| known.ended_at().is_some_and(|at| at >= time);
         self.starts.values().filter(ended).map(|known| &known.node)
     }
 
@@ -324,22 +370,23 @@ impl Copies {
     pub fn expire(&mut self, age: Duration, now: Time) -> bool {
         self.share_limits();
         self.forget_deletions(now);
-        let mut more = false;
+        let mut more = self.evict_superseded();
         for copy in self.starts.values_mut() {
             more |= copy.expire(age, now);
         }
         let mut forgotten = self.forgotten;
         self.starts.retain(|_, known| {
             let is_needed = !known.is_forgotten(age, now);
-            forgotten = forgotten.max(known.ended.filter(|_| !is_needed));
+            forgotten = forgotten.max(known.end_to_remember(age, now).filter(|_| !is_needed));
             is_needed
         });
         let old = self.starts.iter().filter(|(_, known)| known.is_old);
-        let mut old: Vec<_> = old.map(|(start, known)| (known.ended, *start)).collect();
+        let old = old.map(|(start, known)| (!known.is_empty(), known.ended_at(), *start));
+        let mut old: Vec<_> = old.collect();
         sort(&mut old);
-        for (ended, start) in &old[..old.len().saturating_sub(OLD_MAX)] {
-            forgotten = forgotten.max(*ended);
-            self.starts.remove(start);
+        for (.., start) in &old[..old.len().saturating_sub(OLD_MAX)] {
+            let known = self.starts.remove(start);
+            forgotten = forgotten.max(known.and_then(|known| known.end_to_remember(age, now)));
         }
         self.forgotten = forgotten;
         more

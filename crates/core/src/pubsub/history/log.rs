@@ -10,6 +10,7 @@
 //! - **Copies** find in a topic's next item which messages the log had evicted before. So if the
 //!   last messages are deleted, an item without content takes their place too.
 //! - **Deletions** are items too, so a copy carries them out in their place.
+//! - **Latest values** stay until a later message supersedes them (`latest`).
 //!
 //! Invariant: above the floor that `read` returns, no message of the topic is missing, apart from
 //! deleted ones.
@@ -17,9 +18,10 @@
 mod deletions;
 mod eviction;
 mod items;
+mod latest;
 mod sizes;
 #[cfg(test)]
-pub(super) mod tests;
+pub(in crate::pubsub) mod tests;
 mod topic;
 
 use std::collections::{BTreeMap, HashSet};
@@ -34,9 +36,10 @@ use self::sizes::Sizes;
 use self::topic::{Floor, LoggedBatch, TopicLog};
 use super::position::{Since, Start};
 use super::rules::{HistoryRules, Keep};
+use super::stamp::Stamp;
 use crate::pubsub::Batch;
 use crate::pubsub::split_map::SplitMap;
-pub use items::{Content, Deletion, Item, Items, LogReport, NewerTopics, TopicItems};
+pub use items::{Content, Deletion, Item, Items, LatestStamps, LogReport, NewerTopics, TopicItems};
 
 /// Limits for all topics of a log together, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -156,13 +159,12 @@ impl Log {
         self.upto = last;
         self.epoch_ms = logged.batch.head().time_ms.saturating_sub(at.as_millis());
         let log = self.topics.get_or_insert_with(topic.clone(), || {
-            let known = self.quiet.remove(&topic).map(|(trace, floor)| {
-                self.traces.remove(&trace);
-                floor
-            });
+            let (trace, known) = self.quiet.remove(&topic).unzip();
+            let trace = trace.and_then(|trace| self.traces.remove(&trace));
+            let highest = trace.map(|trace| trace.highest).unwrap_or_default();
             let copied = before.map(|number| Floor { number, at });
             let floor = copied.into_iter().chain(known).max_by_key(|floor| floor.number);
-            TopicLog::new(last, floor.unwrap_or(self.floor), keep)
+            TopicLog::new(last, floor.unwrap_or(self.floor), keep, highest)
         });
         log.keep = keep;
         log.push(logged);
@@ -171,12 +173,7 @@ impl Log {
         {
             self.batches.remove(&oldest.last);
         }
-        let ends = log.ends().unwrap_or(at);
-        if ends < log.due {
-            self.due.remove(&(log.due, log.listed.id));
-            log.due = ends;
-            self.due.insert((ends, log.listed.id), topic.clone());
-        }
+        log.schedule(&topic, &mut self.due);
         self.sizes.update(&topic, log);
         self.batches.insert(last, topic);
         for _ in 0..EVICTIONS_PER_APPEND {
@@ -192,7 +189,7 @@ impl Log {
         if items.floor > self.upto {
             self.unsure = self.unsure.max(items.floor);
         }
-        for Item { last, before, at, user, content } in items.items {
+        for Item { last, before, at, user, highest, content } in items.items {
             if last <= self.upto {
                 continue;
             }
@@ -203,11 +200,14 @@ impl Log {
                         self.evict_all(batch.topic());
                     }
                     let keep = rules.of(batch.topic()).unwrap_or(KEEP_UNKNOWN);
-                    self.push(LoggedBatch::new(batch, at, user), Some(before), keep);
+                    self.push(LoggedBatch::new(batch.clone(), at, user), Some(before), keep);
+                    if highest > batch.stamp() {
+                        self.supersede(batch.topic(), highest);
+                    }
                 }
                 Content::Evicted(topic) => {
                     self.evict_all(&topic);
-                    self.leave_trace(topic, (last, at), Floor { number: before, at });
+                    self.leave_trace(topic, (last, at), Floor { number: before, at }, highest);
                 }
                 Content::Deletion(deletion) => {
                     self.delete(last, &deletion, at);
@@ -253,12 +253,14 @@ impl Log {
         let Floor { number, at } = self.floor_of(topic);
         let is_older = matches!(since, Since::Time(ms) if at < self.time(*ms));
         let floor = if is_older { 0 } else { number };
-        let mut items = TopicItems { floor, ..TopicItems::default() };
+        let mut items =
+            TopicItems { floor, highest: self.highest_of(topic), ..TopicItems::default() };
         let Some(log) = self.topics.get(topic) else { return items };
         let after = match since {
             Since::Position(position) => position.get(self.start).unwrap_or(0),
             Since::Time(ms) => log.before_time(self.time(*ms)),
             Since::Last(messages) => log.before_newest(u64::from(*messages)),
+            Since::Latest => log.before_newest(1),
         };
         let mut bytes = 0;
         for logged in log.batches.range(log.index_after(after)..) {

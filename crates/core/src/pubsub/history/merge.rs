@@ -2,7 +2,7 @@
 //!
 //! - Of each start, one log counts: that of its node, or else the copy that its node has announced
 //!   last. Messages that only another copy lacks were never confirmed.
-//! - Messages of one start keep their order. Between starts, their times decide.
+//! - Messages of one start keep their order. Between starts, their stamps decide.
 //! - Messages behind the bound arrive live, so they are left out.
 //!
 //! Invariant: without a `Loss`, every confirmed message after the client's position and up to the
@@ -15,9 +15,14 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
+use waxwing_base::injected_bugs::{self, InjectedBug};
+
+use super::copies::OLD_AFTER;
 use super::log::TopicItems;
 use super::position::{Position, Since, Start};
+use super::stamp::Stamp;
 use crate::pubsub::Batch;
 
 /// What one log has of a topic.
@@ -44,7 +49,9 @@ pub struct Answers {
     pub heard: Arc<HashMap<Start, StartInfo>>,
     /// Starts that were live a moment ago. They may still confirm messages that no copy has yet.
     pub recent: Arc<BTreeSet<Start>>,
-    /// Positions omit starts that ended before this time, in milliseconds since 1970.
+    /// For how long the topic keeps messages.
+    pub age: Duration,
+    /// The topic's positions omit starts that ended before this time, in milliseconds since 1970.
     pub omitted_ms: u64,
     /// Whether a live node did not answer.
     pub is_incomplete: bool,
@@ -62,6 +69,8 @@ pub struct StartInfo {
     /// If the start has ended: for each node that noticed it, the node's own start, and the number
     /// that it had reached. A position with one of these numbers is from after the end.
     pub ended: Position,
+    /// How long ago the start ended, at least. `None` if no node knows it.
+    pub ended_ago: Option<Duration>,
 }
 
 impl StartInfo {
@@ -89,7 +98,7 @@ impl ReadRange {
     fn position(&self) -> Option<&Position> {
         match &self.since {
             Since::Position(position) => Some(position),
-            Since::Time(_) | Since::Last(_) => None,
+            Since::Time(_) | Since::Last(_) | Since::Latest => None,
         }
     }
 }
@@ -159,9 +168,16 @@ pub struct MissedMessages {
 ///
 /// The position then includes the lost messages, so that the client learns of each loss once.
 pub fn merge(answers: Answers, wanted: &ReadRange) -> MissedMessages {
-    let Answers { parts, heard, recent, omitted_ms, is_incomplete, is_cut_off } = answers;
+    let Answers { parts, heard, recent, age, omitted_ms, is_incomplete, is_cut_off } = answers;
     let may_be_elsewhere = is_incomplete || is_cut_off;
-    let logs = counting(parts, &heard);
+    let mut logs = counting(parts, &heard);
+    for copy in logs.values_mut().filter(|log| log.generation.is_some()) {
+        // Its holder judges by the longest age of all topics.
+        copy.is_old |= heard.get(&copy.start).and_then(|it| it.ended_ago) >= Some(age + OLD_AFTER);
+    }
+    if wanted.since == Since::Latest {
+        remove_superseded(&mut logs);
+    }
     let mut position = Position::default();
     // Without a bound, the messages of an unknown start may be missing.
     let mut losses =
@@ -248,7 +264,19 @@ fn counting(parts: Vec<LogPart>, heard: &HashMap<Start, StartInfo>) -> BTreeMap<
     logs
 }
 
-/// Takes messages in the order of their times. Returns whether more follow.
+/// Removes the messages that precede the highest stamp of the topic. If the message with this stamp
+/// is gone, none is left.
+fn remove_superseded(logs: &mut BTreeMap<Start, LogPart>) {
+    if injected_bugs::is(InjectedBug::DeletionUncoversValue) {
+        return;
+    }
+    let highest = logs.values().map(|log| log.items.highest).max().unwrap_or_default();
+    for log in logs.values_mut() {
+        log.items.batches.retain(|batch| !batch.precedes(highest));
+    }
+}
+
+/// Takes messages in the order of their stamps. Returns whether more follow.
 fn select(
     sources: &mut [Source],
     wanted: &ReadRange,
@@ -256,15 +284,15 @@ fn select(
 ) -> (Vec<Arc<Batch>>, bool) {
     let found: u64 = sources.iter().map(Source::messages).sum();
     let mut skipped = match wanted.since {
-        Since::Last(most) if !sources.iter().any(|source| source.is_cut) => {
-            found.saturating_sub(u64::from(most))
-        }
-        _ => 0,
+        _ if sources.iter().any(|source| source.is_cut) => 0,
+        Since::Last(most) => found.saturating_sub(u64::from(most)),
+        Since::Latest => found.saturating_sub(1),
+        Since::Position(_) | Since::Time(_) => 0,
     };
     let (mut batches, mut left) = (Vec::new(), u64::from(wanted.most));
     loop {
         let unread = sources.iter_mut().filter(|source| !source.is_read());
-        let Some(source) = unread.min_by_key(|source| source.next_ms()) else {
+        let Some(source) = unread.min_by_key(|source| source.next_stamp()) else {
             return (batches, false);
         };
         let next = source.batches.pop_front().filter(|_| left > 0);
@@ -308,7 +336,7 @@ impl Source {
         wanted: &ReadRange,
         ended_later: Option<bool>,
     ) -> Option<(Self, Option<Loss>)> {
-        let LogPart { start, upto: end, items, is_newer, is_old, .. } = log;
+        let LogPart { start, generation, upto: end, items, is_newer, is_old, .. } = log;
         let has = wanted.position().map(|position| position.get(start));
         let bound = wanted.upto.as_ref().map(|upto| upto.get(start));
         let is_omitted = is_old && bound.flatten().is_none();
@@ -316,6 +344,9 @@ impl Source {
             // Positions can lack a start that was over, or one that had not begun.
             (Some(None), _) if ended_later.is_some() => ended_later == Some(true),
             (Some(None), _) if is_old => false,
+            (None, Some(None)) if injected_bugs::is(InjectedBug::EndOfStartForgotten) => is_old,
+            // The start has ended, and positions no longer have it.
+            (None, Some(None)) if generation.is_some() => true,
             // The start is so new that all its messages arrive live.
             (None | Some(None), Some(None)) => is_old,
             _ => true,
@@ -336,7 +367,7 @@ impl Source {
         let is_whole = match wanted.since {
             Since::Position(_) => has >= floor,
             Since::Time(_) => floor == 0,
-            Since::Last(_) => true,
+            Since::Last(_) | Since::Latest => true,
         };
         let loss = if is_newer { Loss::RuleIsNewer } else { Loss::Evicted };
         // The log may still have some of the messages below the floor.
@@ -361,9 +392,9 @@ impl Source {
         self.batches.is_empty() && !self.is_cut
     }
 
-    /// When the next messages were published. `None` if the log has to be read again first.
-    fn next_ms(&self) -> Option<u64> {
-        self.batches.front().map(|(batch, _)| batch.head().time_ms)
+    /// The stamp of the next batch. `None` if the log has to be read again first.
+    fn next_stamp(&self) -> Option<Stamp> {
+        self.batches.front().map(|(batch, _)| batch.stamp())
     }
 
     /// Puts into the client's position what it has of the start.

@@ -21,7 +21,9 @@ pub mod merge;
 pub mod position;
 pub mod progress;
 pub mod rules;
+pub mod stamp;
 
+use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
@@ -37,6 +39,7 @@ pub use merge::{Answers, LogPart, Loss, MissedMessages, ReadRange, StartInfo, me
 pub use position::{Position, Since, Start};
 pub use progress::Progress;
 pub use rules::{HistoryRules, Keep, RuleLog};
+pub use stamp::{Stamp, StampClock};
 
 /// The history of one node. The registry owns it.
 #[derive(Debug)]
@@ -44,6 +47,7 @@ pub struct History {
     /// Whether any topic has history, here or on another node.
     is_on: AtomicBool,
     start: Start,
+    pub stamps: StampClock,
     pub rules: RwLock<RuleLog>,
     pub own: Mutex<Log>,
     pub progress: Mutex<Progress>,
@@ -57,6 +61,7 @@ impl History {
         Self {
             is_on: AtomicBool::new(false),
             start,
+            stamps: StampClock::default(),
             rules: RwLock::default(),
             own: Mutex::new(Log::new(start)),
             progress: Mutex::default(),
@@ -89,6 +94,41 @@ impl History {
             return None;
         }
         self.rules.read().now().of(topic)
+    }
+
+    /// Lets the messages in all logs follow changed rules. A topic whose rule is gone loses its
+    /// messages. Returns whether a topic with messages has begun to keep its latest one.
+    pub fn apply_rules(&self, former: &HistoryRules, rules: &HistoryRules) -> bool {
+        let mut topics = HashSet::new();
+        self.each_log(|log| topics.extend(log.topics(|name| rules.differs_from(former, name))));
+        let is_latest = |keep: Option<Keep>| keep.is_some_and(|keep| keep.latest);
+        let mut has_new_latest = false;
+        for topic in &topics {
+            let (before, keep) = (former.of(topic), rules.of(topic));
+            if keep != before {
+                self.each_log(|log| log.set_keep(topic, keep));
+                has_new_latest |= is_latest(keep) && !is_latest(before);
+            }
+        }
+        has_new_latest
+    }
+
+    /// The topic has, or had, a confirmed message with this stamp. Earlier messages are no longer
+    /// its latest value.
+    pub fn supersede(&self, topic: &Topic, stamp: Stamp) {
+        self.stamps.observe(stamp);
+        self.each_log(|log| log.supersede(topic, stamp));
+    }
+
+    /// Evicts all messages of this node's log, and drops its copies.
+    pub fn clear(&self) {
+        self.own.lock().clear();
+        self.copies.lock().clear();
+    }
+
+    fn each_log(&self, mut visit: impl FnMut(&mut Log)) {
+        visit(&mut self.own.lock());
+        self.copies.lock().logs().for_each(visit);
     }
 }
 

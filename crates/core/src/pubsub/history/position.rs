@@ -135,6 +135,11 @@ impl Position {
         Self(self.iter().filter(is_beyond).collect())
     }
 
+    /// Keeps the entries for which `is_kept` returns true.
+    pub fn retain(&mut self, mut is_kept: impl FnMut(Start, u64) -> bool) {
+        self.0.retain(|(start, number)| is_kept(*start, *number));
+    }
+
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -174,6 +179,8 @@ pub enum Since {
     Time(u64),
     /// This many of the newest messages.
     Last(u32),
+    /// The value of a topic with `latest`: its newest message, unless that one is gone.
+    Latest,
 }
 
 impl Since {

@@ -21,6 +21,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -28,12 +29,17 @@ use foldhash::fast::RandomState;
 use waxwing_base::shrink::shrink_map;
 use waxwing_base::types::{Time, Topic};
 
+use super::copies::OMITTED_AFTER;
 use super::position::{Position, Start};
+use super::rules::{HistoryRules, Keep};
 
 #[derive(Debug, Default)]
 pub struct Progress {
     starts: Vec<StartProgress>,
     nodes: HashMap<Arc<str>, NodeProgress>,
+    /// From the last call of `set_ages`.
+    rules: Arc<HistoryRules>,
+    now: Time,
 }
 
 #[derive(Debug)]
@@ -46,8 +52,8 @@ struct StartProgress {
     recent: HashMap<Topic, u64, RandomState>,
     /// When this node had read the end of a start that has ended.
     ended: Option<Time>,
-    /// The start ended long ago, so positions omit it. If its node was only silent, it may come
-    /// back, and continues where it was.
+    /// The start ended long ago, so the positions of all topics omit it. If its node was only
+    /// silent, it may come back, and continues where it was.
     is_omitted: bool,
     /// Number of signs of life so far.
     heard: u64,
@@ -153,13 +159,31 @@ impl Progress {
         }
     }
 
-    /// How far the subscribers of the topic have the messages of other nodes.
+    /// How far the subscribers of the topic have the messages of other nodes. The position omits
+    /// starts that ended much longer ago than the topic keeps messages.
     pub fn position(&self, topic: &Topic) -> Position {
+        let age = LazyCell::new(|| self.rules.of(topic).unwrap_or(Keep::MAX).age);
+        let is_old = |ended: Time| {
+            let ago = self.now.since(ended);
+            ago > OMITTED_AFTER && ago > *age + OMITTED_AFTER
+        };
         let mut position = Position::default();
         for start in self.starts.iter().filter(|start| !start.is_omitted) {
-            position.set(start.start, start.of(topic));
+            if !start.ended.is_some_and(is_old) {
+                position.set(start.start, start.of(topic));
+            }
         }
         position
+    }
+
+    /// The starts that the position of any topic may have.
+    pub fn starts(&self) -> impl Iterator<Item = Start> {
+        self.starts.iter().filter(|start| !start.is_omitted).map(|start| start.start)
+    }
+
+    /// Sets the rules and the time by which `position` omits starts. Call this once a second.
+    pub fn set_ages(&mut self, rules: Arc<HistoryRules>, now: Time) {
+        (self.rules, self.now) = (rules, now);
     }
 
     /// Everything below the number `next` of this start has arrived. `ticket` is the request that
@@ -266,10 +290,10 @@ impl Progress {
 
     /// Adds a start that had ended before this node began. Its messages up to this number were
     /// published before all subscriptions on this node.
-    pub fn learn(&mut self, start: Start, node: &Arc<str>, upto: u64, now: Time) {
+    pub fn learn(&mut self, start: Start, node: &Arc<str>, upto: u64, ended: Time) {
         let start = self.start(start, node);
         start.advance(upto);
-        start.ended.get_or_insert(now);
+        start.ended.get_or_insert(ended);
     }
 
     /// Starts that ended before this time leave all positions.

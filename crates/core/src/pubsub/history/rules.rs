@@ -169,6 +169,18 @@ impl HistoryRules {
         })
     }
 
+    /// Whether any topic has `latest`.
+    pub fn has_latest(&self) -> bool {
+        let templates = self.templates.iter().map(|(_, history)| history);
+        let mut patterns = self.by_name.values().chain(templates).flat_map(|history| &*history.0);
+        patterns.any(|rule| rule.latest == Some(true))
+    }
+
+    /// Whether the namespace has different settings in the other rules.
+    pub fn differs_from(&self, other: &Self, namespace: &Namespace) -> bool {
+        self.of_namespace(namespace) != other.of_namespace(namespace)
+    }
+
     /// What is kept of the topic. `None` means that it has no history.
     pub fn of(&self, topic: &Topic) -> Option<Keep> {
         if !topic.is_text() || topic.namespace().is_sharded() {
@@ -228,21 +240,22 @@ impl RulesEnd {
 }
 
 impl RuleLog {
-    /// `next` is the number of this node's next message.
-    pub fn replace(&mut self, rules: Arc<HistoryRules>, next: u64) {
+    /// `next` is the number of this node's next message. Returns the rules before the call.
+    pub fn replace(&mut self, rules: Arc<HistoryRules>, next: u64) -> Arc<HistoryRules> {
         if rules == self.now {
-            return;
+            return self.now.clone();
         }
         let rules = std::mem::replace(&mut self.now, rules);
         if next <= 1 {
             // Nothing was published, so no message is missing from the log.
-            return;
+            return rules;
         }
-        self.former.push(Former { rules, end: RulesEnd::UNKNOWN });
+        self.former.push(Former { rules: rules.clone(), end: RulesEnd::UNKNOWN });
         if self.former.len() > FORMER_MAX {
             // Many rules can change within a second, so this end may still be unknown.
             self.forgotten = self.former.remove(0).end;
         }
+        rules
     }
 
     /// Call this once a second. A publish reads the rules shortly before it takes its number. So

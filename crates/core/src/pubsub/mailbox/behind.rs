@@ -17,11 +17,13 @@
 //!
 //! A client that returns can also be *ahead*. If a node falls silent, some of its last messages may
 //! have reached only the client's former node. This node and the copy of the log lack them. If the
-//! silent node comes back, they arrive here, and the mailbox leaves them out.
+//! silent node comes back, they arrive here, and the mailbox leaves them out (`ahead`).
 //!
 //! Invariant: a mailbox gets each message of the topic once, in the order of its start, in spite of
 //! all events between the steps. Messages that fill a hole may come after later ones of other
 //! topics.
+
+mod ahead;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -31,6 +33,7 @@ use foldhash::fast::RandomState;
 use parking_lot::MutexGuard;
 use waxwing_base::types::{Time, Topic};
 
+use self::ahead::Ahead;
 use super::queue::State;
 use super::{Entry, Mailbox, PushOutcome, wake};
 use crate::pubsub::history::Position;
@@ -40,9 +43,8 @@ use crate::pubsub::{Batch, Gap, GapReason};
 #[derive(Debug, Default)]
 pub(super) struct Behind {
     topics: HashMap<Topic, Missing, RandomState>,
-    /// Up to where the client is ahead of this node, for the starts concerned. No position is
-    /// empty.
-    ahead: HashMap<Topic, Position, RandomState>,
+    /// The topics in which the client is ahead of this node.
+    ahead: HashMap<Topic, Ahead, RandomState>,
     /// Whether a task knows of the mailbox and will read for it.
     is_listed: bool,
     /// Number of calls of `begin_join` and `begin_fill`.
@@ -86,6 +88,9 @@ pub struct Fill {
     pub reached: Option<Position>,
     /// For messages that no node has any more.
     pub gap: Option<Gap>,
+    /// The client's position at the end of the hole, if this node does not hear all members. The
+    /// positions of later messages are then never lower.
+    pub at_least: Option<Position>,
 }
 
 impl Mailbox {
@@ -173,7 +178,7 @@ impl Mailbox {
         if beyond.is_empty() {
             ahead.remove(topic);
         } else {
-            ahead.insert(topic.clone(), beyond);
+            ahead.insert(topic.clone(), Ahead::new(beyond));
         }
         *begun += 1;
         let hole = Hole { after: join.is_none().then_some(has), upto, number: *begun };
@@ -219,27 +224,11 @@ impl Behind {
     fn new_part(&mut self, batch: &Arc<Batch>) -> Option<Arc<Batch>> {
         let topic = batch.topic();
         let Some(ahead) = self.ahead.get_mut(topic) else { return Some(batch.clone()) };
-        let position = || batch.position().cloned().unwrap_or_default();
-        let known = batch.start().and_then(|start| Some((start, ahead.get(start)?)));
-        let part = if batch.count() == 0 {
-            // The client takes over the position of a mark.
-            let mut position = position();
-            *ahead = ahead.beyond(&position);
-            position.raise(ahead);
-            Some(batch.part(0..1, Some(position)))
-        } else if let Some((start, has)) = known {
-            if batch.last() >= has {
-                ahead.remove(start);
-            }
-            let numbers = batch.head().first.max(has + 1)..batch.last() + 1;
-            (!numbers.is_empty()).then(|| batch.part(numbers, Some(position())))
-        } else {
-            return Some(batch.clone());
-        };
+        let part = ahead.new_part(batch);
         if ahead.is_empty() {
             self.ahead.remove(topic);
         }
-        part.map(Arc::new)
+        part
     }
 }
 
@@ -321,7 +310,7 @@ impl State {
             Some(Missing::Since(_) | Missing::Joining { .. }) => false,
             None => {
                 if let Some(ahead) = behind.ahead.get(topic) {
-                    position.raise(ahead);
+                    ahead.raise(&mut position);
                 }
                 behind.topics.insert(topic.clone(), Missing::Since(position));
                 !std::mem::replace(&mut behind.is_listed, true)
@@ -338,11 +327,18 @@ impl State {
         if !behind.topics.get(topic).is_some_and(is_same) {
             return false;
         }
-        let later = match behind.topics.remove(topic) {
+        let mut later = match behind.topics.remove(topic) {
             Some(Missing::Filling { later, .. }) => later,
             _ => None,
         };
         self.bytes -= cost_of(later.as_deref());
+        if let Some(position) = fill.at_least {
+            let ahead = behind.ahead.entry(topic.clone()).or_default();
+            ahead.show(position, &filled.upto);
+            let raised =
+                |later: Vec<_>| later.iter().filter_map(|it| behind.new_part(it)).collect();
+            later = later.map(raised);
+        }
         if let Some(gap) = fill.gap {
             self.push_gap(gap);
         }

@@ -92,7 +92,9 @@ impl Registry {
         let batch = {
             let mut log = self.history.own.lock();
             let first = self.numbers.fetch_add(count.into(), Ordering::Relaxed);
-            let batch = make(first).with_history(self.history.start());
+            let batch = make(first);
+            let stamp = self.history.stamps.take(batch.head().time_ms, count);
+            let batch = batch.with_stamped_history(self.history.start(), Some(stamp));
             log.append(&batch, user, keep, now);
             Arc::new(batch)
         };
@@ -128,6 +130,7 @@ impl Registry {
         let topic = batch.topic();
         if start != self.history.start() {
             self.history.turn_on();
+            self.history.stamps.observe(batch.stamp());
             let mut progress = self.history.progress.lock();
             let arrival = progress.receive(start, batch.origin(), topic, batch.last(), now);
             drop(progress);

@@ -6,12 +6,12 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::super::super::codec::{CodecError, parse_batch, parse_start, parse_topic, to_batch};
-use super::ago;
+use super::{ago, millis};
 use crate::proto::peer as pb;
 use crate::pubsub::Batch;
 use crate::pubsub::history::log::{Content, Deletion, Item, TopicItems};
 use crate::pubsub::history::position::parse_id;
-use crate::pubsub::history::{LogPart, Position, Since, Start};
+use crate::pubsub::history::{LogPart, Position, Since, Stamp, Start};
 use crate::types::{Namespace, NodeName, Time, Topic, TopicHasher};
 
 pub(super) fn required_start(text: &str) -> Result<Start, CodecError> {
@@ -35,7 +35,8 @@ pub(super) fn to_item(item: &Item, now: Time) -> pb::LogItem {
     pb::LogItem {
         last: item.last,
         before: item.before,
-        age_ms: u64::try_from(now.since(item.at).as_millis()).unwrap_or(u64::MAX),
+        age_ms: millis(now.since(item.at)),
+        highest: item.highest.0,
         user: item.user.as_deref().unwrap_or_default().to_owned(),
         content: Some(content),
     }
@@ -50,7 +51,7 @@ pub(super) fn parse_items(
     now: Time,
 ) -> Result<Vec<Item>, CodecError> {
     use pb::log_item::Content as Kind;
-    let parse = |pb::LogItem { last, before, age_ms, user, content }| {
+    let parse = |pb::LogItem { last, before, age_ms, user, highest, content }| {
         let content = match content.ok_or(CodecError::Unknown)? {
             Kind::Batch(batch) => {
                 let batch = parse_kept(batch, start, node, hasher)?;
@@ -68,7 +69,7 @@ pub(super) fn parse_items(
         };
         let at = ago(now, Duration::from_millis(age_ms));
         let user = Some(user).filter(|user| !user.is_empty()).map(Into::into);
-        Ok(Item { last, before, at, user, content })
+        Ok(Item { last, before, at, user, highest: Stamp(highest), content })
     };
     items.into_iter().map(parse).collect()
 }
@@ -136,6 +137,8 @@ pub(super) fn to_read(topic: &Topic, since: &Since) -> pb::TopicRead {
         Since::Position(position) => Kind::Position(position.to_string()),
         Since::Time(ms) => Kind::TimeMs(*ms),
         Since::Last(messages) => Kind::Last(*messages),
+        // Only the reader treats the two differently.
+        Since::Latest => Kind::Last(1),
     };
     pb::TopicRead {
         namespace: topic.namespace().to_string(),
@@ -171,6 +174,7 @@ pub(super) fn to_part(part: &LogPart) -> pb::LogPart {
         batches: batches.iter().map(|batch| to_kept(batch)).collect(),
         more: part.items.more,
         is_old: part.is_old,
+        highest: part.items.highest.0,
         node: batches.first().map(|batch| batch.origin().to_string()).unwrap_or_default(),
     }
 }
@@ -188,7 +192,12 @@ pub(super) fn parse_part(part: pb::LogPart, hasher: &TopicHasher) -> Result<LogP
         start,
         generation: part.generation,
         upto: part.upto,
-        items: TopicItems { batches, floor: part.floor, more: part.more },
+        items: TopicItems {
+            batches,
+            floor: part.floor,
+            more: part.more,
+            highest: Stamp(part.highest),
+        },
         is_newer: part.is_newer,
         is_old: part.is_old,
     })

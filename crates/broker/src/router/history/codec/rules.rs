@@ -36,7 +36,7 @@ mod samples {
     use crate::pubsub::batch::Head;
     use crate::pubsub::history::copies::{CountingCopy, Tail};
     use crate::pubsub::history::log::{Content, Deletion, Item, Items, NewerTopics, TopicItems};
-    use crate::pubsub::history::{LogPart, Position, Since, Start};
+    use crate::pubsub::history::{LogPart, Position, Since, Stamp, Start};
     use crate::pubsub::{Batch, MessagesBuilder, Origin};
     use crate::types::{Incarnation, Namespace, NodeName, Topic};
 
@@ -58,7 +58,10 @@ mod samples {
         messages.push(b"two", "", []);
         let (topic, exclude) = (topic("room"), None);
         let head = Head { topic, first: 5, count: 2, time_ms: 9, exclude, ticket: 0 };
-        Arc::new(Batch::local(head, messages.finish(), origin()).with_history(start()))
+        Arc::new(
+            Batch::local(head, messages.finish(), origin())
+                .with_stamped_history(start(), Some(Stamp(11))),
+        )
     }
 
     fn deletion() -> Deletion {
@@ -73,7 +76,7 @@ mod samples {
     fn items() -> Items {
         let item = |last, seconds, content| {
             let (at, user) = (ago(NOW, Duration::from_secs(seconds)), Some("ann".into()));
-            Item { last, before: 3, at, user, content }
+            Item { last, before: 3, at, user, highest: Stamp(last), content }
         };
         let items = vec![
             item(6, 30, Content::Batch(batch())),
@@ -85,9 +88,10 @@ mod samples {
 
     pub(super) fn calls() -> Vec<(&'static str, Call)> {
         let (start, node): (_, Arc<str>) = (start(), "a".into());
-        let append = |after, items, generation| {
+        let append = |after, items, generation: Option<u64>| {
             let node = node.clone();
-            Call::Append { start, node, after, items, generation }
+            let ended_at = generation.map(|_| ago(NOW, Duration::from_secs(5)));
+            Call::Append { start, node, after, items, generation, ended_at }
         };
         let counting = CountingCopy { generation: 3, keeper: "b".into(), node: node.clone() };
         let mut position = Position::default();
@@ -99,12 +103,13 @@ mod samples {
             (topic("room"), Since::Last(1)),
         ];
         vec![
-            ("append", append(Some(4), items(), Some(3))),
+            ("append-stamps", append(Some(4), items(), Some(3))),
             ("ask", append(None, Items::default(), None)),
             ("counts", Call::Counts { start, counting }),
             ("tail", Call::Tail { start, after: 4 }),
             ("read", Call::Read(Read { topics, ended: vec![start], bytes_max: 1_000 })),
             ("delete", Call::Delete(deletion())),
+            ("latest", Call::Latest(vec![(topic("room"), Stamp(11))])),
         ]
     }
 
@@ -115,7 +120,7 @@ mod samples {
             start: start(),
             generation,
             upto: 12,
-            items: TopicItems { batches, floor: 2, more: true },
+            items: TopicItems { batches, floor: 2, more: true, highest: Stamp(12) },
             is_newer: true,
             is_old: true,
         };
@@ -125,6 +130,7 @@ mod samples {
             generation: 3,
             node: "a".into(),
             ended,
+            ended_ago: ended.map(|_| Duration::from_secs(5)),
         });
         let heard = heard.into();
         vec![
@@ -132,8 +138,9 @@ mod samples {
             ("no-copy", Reply::Append(None)),
             ("heard", Reply::Counts),
             ("tail", Reply::Tail(Tail { heard: 3, generation: Some(2), topics })),
-            ("read", Reply::Read { topics: vec![parts, Vec::new()], heard }),
-            ("deleted", Reply::Delete { messages: 2 }),
+            ("read-stamps", Reply::Read { topics: vec![parts, Vec::new()], heard }),
+            ("deleted-logs", Reply::Delete { messages: 2, logs: vec![(start(), 2)] }),
+            ("latest-heard", Reply::Latest),
             ("refused", Reply::Refused("why".to_owned())),
         ]
     }

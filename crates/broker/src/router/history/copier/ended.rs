@@ -127,11 +127,12 @@ impl Router {
             *deletions = Some(count);
             *cursor = Cursor::default();
         }
+        let ended_at = copies.ended_at(copy.start);
         if !cursor.has_all || cursor.upto < log.upto() {
-            return Some(cursor.part(log, PART_BYTES, self.clock.now()));
+            return Some(Part { ended_at, ..cursor.part(log, PART_BYTES, self.clock.now()) });
         }
         let items = Items { items: Vec::new(), upto: log.upto(), floor: log.floor() };
-        Some(Part { after: log.upto(), items, generation: Some(copy.generation) })
+        Some(Part { after: log.upto(), items, generation: Some(copy.generation), ended_at })
     }
 
     /// Whether this node could leave without the only copy of a log.

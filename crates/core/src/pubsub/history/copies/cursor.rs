@@ -41,7 +41,7 @@ impl Cursor {
         self.continued = Some(now);
         let items = log.after(self.upto, bytes_max);
         self.has_all = items.upto >= log.upto();
-        Part { after: self.upto, items, generation: None }
+        Part { after: self.upto, items, generation: None, ended_at: None }
     }
 }
 

@@ -13,7 +13,7 @@ use crate::pubsub::history::position::Start;
 const IDLE_MAX: Duration = Duration::from_secs(60);
 /// A copy is old after the longest age and this time. Nodes notice the end of a start at different
 /// times, so this is shorter than `OMITTED_AFTER`.
-const OLD_AFTER: Duration = Duration::from_secs(30);
+pub(in crate::pubsub::history) const OLD_AFTER: Duration = Duration::from_secs(30);
 /// Positions of clients may have a start for this many ages after its end.
 const AGES_NEEDED: u32 = 3;
 
@@ -23,6 +23,8 @@ pub(super) struct KnownStart {
     /// The highest generation that this node knows. 0: none.
     pub(super) heard: u64,
     pub(super) ended: Option<End>,
+    /// When the start ended, if this node has learned of it only afterwards.
+    pub(super) inherited_end: Option<Time>,
     /// When this node last received a deletion while the start was live. The start's own log has
     /// the deletions up to then.
     pub(super) lived: Option<Time>,
@@ -59,8 +61,25 @@ pub(super) struct LogCopy {
 
 impl KnownStart {
     pub(super) fn new(node: &Arc<str>) -> Self {
-        let (ended, lived, copy) = (None, None, None);
-        Self { node: node.clone(), heard: 0, ended, lived, is_old: false, copy }
+        let (ended, inherited_end, lived, copy) = (None, None, None, None);
+        Self { node: node.clone(), heard: 0, ended, inherited_end, lived, is_old: false, copy }
+    }
+
+    /// When the start ended. `None` if it has not ended.
+    pub(super) fn ended_at(&self) -> Option<Time> {
+        self.ended.map(|noticed| self.inherited_end.unwrap_or(noticed.at))
+    }
+
+    /// What `Copies::forgotten` must cover if this node forgets the start. A node that has just
+    /// learned of an old start leaves it out. Otherwise clients that left a moment ago would count
+    /// as having missed its messages.
+    pub(super) fn end_to_remember(&self, age: Duration, now: Time) -> Option<End> {
+        self.ended.filter(|noticed| now.since(noticed.at) >= age)
+    }
+
+    /// Whether this node has no message of the start.
+    pub(super) fn is_empty(&self) -> bool {
+        self.copy.as_ref().is_none_or(|copy| copy.log.is_empty())
     }
 
     /// The copy, if it is the one that counts.
@@ -70,7 +89,7 @@ impl KnownStart {
 
     /// Evicts old messages. Returns whether there are more.
     pub(super) fn expire(&mut self, age: Duration, now: Time) -> bool {
-        self.is_old = self.ended.is_some_and(|ended| now.since(ended.at) >= age + OLD_AFTER);
+        self.is_old = self.ended_at().is_some_and(|at| now.since(at) >= age + OLD_AFTER);
         let counts = self.counting().is_some();
         let Some(copy) = &mut self.copy else { return false };
         let idle_since = *copy.idle_since.get_or_insert(now);
@@ -84,9 +103,8 @@ impl KnownStart {
 
     /// Whether no position needs the start any more.
     pub(super) fn is_forgotten(&self, age: Duration, now: Time) -> bool {
-        let is_empty = self.copy.as_ref().is_none_or(|copy| copy.log.is_empty());
         let needed = age * AGES_NEEDED + OMITTED_AFTER;
-        is_empty && self.ended.is_some_and(|ended| now.since(ended.at) >= needed)
+        self.is_empty() && self.ended_at().is_some_and(|at| now.since(at) >= needed)
     }
 }
 
@@ -118,6 +136,12 @@ impl LogCopy {
 
     pub(super) fn bytes(&self) -> u64 {
         self.log.report().bytes + self.renewed.as_ref().map_or(0, |log| log.report().bytes)
+    }
+
+    /// Like `bytes`, without superseded messages.
+    pub(super) fn needed_bytes(&self) -> u64 {
+        let logs = [&self.log].into_iter().chain(&self.renewed);
+        self.bytes() - logs.map(Log::superseded_bytes).sum::<u64>()
     }
 
     /// A complete copy stays until the new one counts.

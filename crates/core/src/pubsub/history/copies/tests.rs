@@ -8,7 +8,8 @@ use waxwing_base::types::{ClusterName, Incarnation, Namespace, NodeName, Replica
 
 use super::*;
 use crate::pubsub::batch::Head;
-use crate::pubsub::history::{Keep, Position, SecondCopy};
+use crate::pubsub::history::log::tests as logs;
+use crate::pubsub::history::{Keep, Position, SecondCopy, Stamp};
 use crate::pubsub::{Batch, Messages, Origin};
 
 fn name(name: &str) -> NodeName {
@@ -49,7 +50,7 @@ fn append(
     items: Items,
     generation: Option<u64>,
 ) -> Result<u64, AppendError> {
-    let part = Part { after, items, generation };
+    let part = Part { after, items, generation, ended_at: None };
     copies.append(start(), &origin().name, sender, part, &HistoryRules::default())
 }
 
@@ -203,7 +204,7 @@ impl Cluster {
     fn deliver(&mut self, to: &Replica, request: Request) -> Option<u64> {
         let copies = &mut self.peers.iter_mut().find(|peer| peer.member == *to)?.copies;
         match request {
-            Request::Append(Part { after, items, generation }) => {
+            Request::Append(Part { after, items, generation, .. }) => {
                 append(copies, Sender::Origin, after, items, generation).ok()
             }
             Request::Count(copy) => copies.set_counting(start(), &copy, true).then_some(0),
@@ -370,4 +371,51 @@ fn ended_copy_loses_deleted_and_old_messages() {
     // This node has no rule for the topic, so it keeps messages for as long as any rule can.
     assert_eq!(is_old_after(Keep::MAX.age + age), None);
     assert_eq!(copies.forgotten().map(|end| end.number), Some(7));
+}
+
+/// Receives the log from another holder, and notices that its start has ended.
+fn hold(copies: &mut Copies, log: &Log, ended: Time, now: Time) {
+    let items = log.after(0, usize::MAX);
+    let end = Items { items: Vec::new(), ..items };
+    let rules = logs::rules_for_all(logs::LATEST);
+    for (after, items, generation) in [(0, items, None), (log.upto(), end, Some(1))] {
+        let part = Part { after, items, generation, ended_at: Some(ended) };
+        copies.append(log.start(), &origin().name, Sender::Holder, part, &rules).unwrap();
+    }
+    let all = copies.heard().map(|(start, ..)| start).collect();
+    copies.set_ended(&all, now, || 7);
+}
+
+/// The copies have room for two and a half sets of values. Each start publishes a complete set.
+#[test]
+fn superseded_values_leave_room_for_the_latest() {
+    let topics: Vec<Topic> = (0..10).map(|it| logs::topic("default", &it.to_string())).collect();
+    let bytes = logs::log_of_values(1, &topics, 1).report().bytes * 5 / 2;
+    let mut copies = Copies::default();
+    copies.set_limits(LogLimits { bytes, namespace_bytes: bytes });
+    for version in 1..=6 {
+        let log = logs::log_of_values(version, &topics, version);
+        hold(&mut copies, &log, Time::ZERO, Time::ZERO);
+        for topic in &topics {
+            copies.logs().for_each(|log| log.supersede(topic, Stamp(version)));
+        }
+        while copies.expire(Keep::DEFAULT.age, Time::ZERO) {}
+        assert_eq!(copies.log(log.start()).unwrap().0.report().messages, 10, "{version}");
+        assert!(copies.report().1.bytes <= bytes, "{version}");
+    }
+}
+
+#[test]
+fn new_holder_knows_how_old_a_start_is() {
+    let (mut copies, now) = (Copies::default(), Time::ZERO + Keep::MAX.age);
+    let log = logs::log_of_values(7, &[topic()], 1);
+    hold(&mut copies, &log, Time::ZERO, now);
+    copies.expire(Keep::DEFAULT.age, now);
+    let parts = copies.read(&topic(), &Since::Latest, usize::MAX, &BTreeSet::from([start()]));
+    assert_eq!((parts[0].is_old, parts[0].items.batches.len()), (true, 1));
+
+    assert_eq!(copies.delete(&deletion(None), now), [(start(), 1)]);
+    copies.expire(Keep::DEFAULT.age, now);
+    assert_eq!(copies.heard().count(), 0);
+    assert_eq!(copies.forgotten(), None, "clients that left a moment ago have missed nothing");
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use waxwing_base::types::{Time, Topic};
 
 use super::topic::LoggedBatch;
-use super::{Content, Deletion, Item, Log};
+use super::{Content, Deletion, Item, Log, Stamp};
 
 impl Deletion {
     fn concerns(&self, logged: &LoggedBatch) -> bool {
@@ -46,7 +46,8 @@ impl Log {
         if number > self.upto {
             self.upto = number;
             let content = Content::Deletion(deletion);
-            let item = Item { last: number, before: 0, at: now, user: None, content };
+            let highest = Stamp::default();
+            let item = Item { last: number, before: 0, at: now, user: None, highest, content };
             self.traces.insert(number, item);
         }
         topics
@@ -101,6 +102,8 @@ impl Log {
         self.sizes.update(topic, log);
         if log.batches.is_empty() {
             self.retire(topic, last);
+        } else {
+            self.schedule(topic);
         }
         deleted
     }

@@ -1,12 +1,49 @@
 //! Evicts messages that are too old or too many. Each function does a small step, so that publishes
 //! never wait long for the log.
 
-use waxwing_base::types::{Time, Topic};
+use waxwing_base::types::{Namespace, Time, Topic};
 
 use super::topic::Floor;
-use super::{Content, Item, Log, TRACE_AGE, TRACE_BYTES, TRACES_SHARE};
+use super::{Content, Item, Keep, Log, Stamp, TRACE_AGE, TRACE_BYTES, TRACES_SHARE};
 
 impl Log {
+    /// The topics with messages, of the selected namespaces.
+    pub fn topics(&self, is_selected: impl Fn(&Namespace) -> bool) -> Vec<Topic> {
+        let namespaces = self.sizes.namespaces().filter(|namespace| is_selected(namespace));
+        namespaces.flat_map(|namespace| self.sizes.topics_of(namespace)).collect()
+    }
+
+    /// Changes what a topic keeps. `None` evicts all its messages.
+    pub fn set_keep(&mut self, topic: &Topic, keep: Option<Keep>) {
+        let Some(keep) = keep else { return self.evict_all(topic) };
+        let Some(log) = self.topics.get_mut(topic) else { return };
+        log.keep = keep;
+        while log.has_too_much()
+            && let Some(oldest) = log.pop()
+        {
+            self.batches.remove(&oldest.last);
+        }
+        self.sizes.update(topic, log);
+        self.schedule(topic);
+    }
+
+    /// Evicts all messages. They supersede no message of another log afterwards.
+    pub fn clear(&mut self) {
+        for topic in self.topics(|_| true) {
+            if let Some(log) = self.topics.get_mut(&topic) {
+                log.highest = Stamp::default();
+            }
+            self.evict_all(&topic);
+        }
+    }
+
+    /// Lets `evict_old` find the topic when its oldest batch is too old.
+    pub(super) fn schedule(&mut self, topic: &Topic) {
+        if let Some(log) = self.topics.get_mut(topic) {
+            log.schedule(topic, &mut self.due);
+        }
+    }
+
     /// Evicts the oldest batch of the largest topic if the topics exceed a limit together.
     pub(super) fn make_room(&mut self) -> bool {
         let Some(topic) = self.sizes.largest_above_limit() else { return false };
@@ -23,7 +60,7 @@ impl Log {
         let topic = topic.clone();
         let Some(log) = self.topics.get_mut(&topic) else { return false };
         let ends = log.ends().unwrap_or(now);
-        let is_latest = log.keep.latest && log.batches.len() == 1;
+        let is_latest = log.keep.latest && log.batches.len() == 1 && !log.is_superseded();
         if ends <= now && !is_latest {
             self.evict(&topic);
             return true;
@@ -53,7 +90,7 @@ impl Log {
     }
 
     /// Evicts the oldest batch of a topic.
-    fn evict(&mut self, topic: &Topic) {
+    pub(super) fn evict(&mut self, topic: &Topic) {
         let Some(log) = self.topics.get_mut(topic) else { return };
         if let Some(oldest) = log.pop() {
             self.batches.remove(&oldest.last);
@@ -73,22 +110,30 @@ impl Log {
 
     /// Replaces a topic without messages by an item in the place of the last one, which was evicted
     /// or deleted. A copy may have passed the floor, but not that place, and then learns the floor
-    /// from this item.
+    /// from this item. For a topic with `latest`, the item keeps earlier values from being read.
     pub(super) fn retire(&mut self, topic: &Topic, last: (u64, Time)) {
         let Some(log) = self.topics.remove(topic) else { return };
         self.due.remove(&(log.due, log.listed.id));
-        if log.floor.number > 0 && last.0 > self.floor.number {
-            self.leave_trace(topic.clone(), last, log.floor);
+        if (log.floor.number > 0 || log.keep.latest) && last.0 > self.floor.number {
+            let highest = log.latest_stamp().unwrap_or_default();
+            self.leave_trace(topic.clone(), last, log.floor, highest);
         }
     }
 
     /// The topic has no messages up to `last`, which was published at `at`. Those up to the floor
     /// are evicted, and the others are deleted.
-    pub(super) fn leave_trace(&mut self, topic: Topic, (last, at): (u64, Time), floor: Floor) {
+    pub(super) fn leave_trace(
+        &mut self,
+        topic: Topic,
+        (last, at): (u64, Time),
+        floor: Floor,
+        highest: Stamp,
+    ) {
         if let Some((former, _)) = self.quiet.insert(topic.clone(), (last, floor)) {
             self.traces.remove(&former);
         }
         let content = Content::Evicted(topic);
-        self.traces.insert(last, Item { last, before: floor.number, at, user: None, content });
+        let item = Item { last, before: floor.number, at, user: None, highest, content };
+        self.traces.insert(last, item);
     }
 }

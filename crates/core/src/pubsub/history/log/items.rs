@@ -6,6 +6,7 @@ use waxwing_base::types::{Namespace, Time, Topic};
 
 use crate::pubsub::Batch;
 use crate::pubsub::history::position::Start;
+use crate::pubsub::history::stamp::Stamp;
 
 /// One entry of a log.
 #[derive(Debug, Clone)]
@@ -19,6 +20,8 @@ pub struct Item {
     pub at: Time,
     /// The user who published the messages, if a token named one.
     pub user: Option<Arc<str>>,
+    /// For the last item of a topic with `latest`: `TopicItems::highest`.
+    pub highest: Stamp,
     pub content: Content,
 }
 
@@ -75,6 +78,18 @@ pub struct TopicItems {
     pub floor: u64,
     /// Further messages follow the last batch.
     pub more: bool,
+    /// The highest stamp of the topic that the log knows. The message may be deleted, or in another
+    /// log.
+    pub highest: Stamp,
+}
+
+/// The topics with `latest` in a part of a log.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct LatestStamps {
+    /// Each with `TopicItems::highest`.
+    pub topics: Vec<(Topic, Stamp)>,
+    /// The part ends with this number.
+    pub upto: u64,
 }
 
 /// Current values of a log.

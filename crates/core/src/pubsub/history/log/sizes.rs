@@ -2,7 +2,8 @@
 //!
 //! Topics are sorted by size classes, four for each power of two. A topic moves when it has grown
 //! or shrunk by about a quarter, so most appends move none. The first topic of the highest class
-//! loses messages first. No other topic is more than one and a half times as large.
+//! loses messages first. No other topic is more than one and a half times as large. Topics whose
+//! latest value is superseded have a class above all others.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -11,6 +12,9 @@ use waxwing_base::types::{Namespace, Topic};
 
 use super::LogLimits;
 use super::topic::TopicLog;
+
+/// The class of superseded topics.
+const SUPERSEDED: u8 = u8::MAX;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Size {
@@ -39,6 +43,7 @@ impl SizeEntry {
 pub(super) struct Sizes {
     limits: LogLimits,
     all: Group,
+    superseded_bytes: u64,
     namespaces: HashMap<Namespace, Group, RandomState>,
     /// Namespaces that may exceed their limit.
     crowded: BTreeSet<Namespace>,
@@ -54,7 +59,7 @@ struct Group {
 impl Sizes {
     pub(super) fn new(limits: LogLimits) -> Self {
         let (all, namespaces) = (Group::default(), HashMap::default());
-        Self { limits, all, namespaces, crowded: BTreeSet::new() }
+        Self { limits, all, superseded_bytes: 0, namespaces, crowded: BTreeSet::new() }
     }
 
     pub(super) fn limits(&self) -> LogLimits {
@@ -79,12 +84,23 @@ impl Sizes {
         self.all.size
     }
 
+    pub(super) fn superseded_bytes(&self) -> u64 {
+        self.superseded_bytes
+    }
+
+    /// One of the superseded topics.
+    pub(super) fn superseded(&self) -> Option<Topic> {
+        self.all.largest().filter(|_| self.superseded_bytes > 0)
+    }
+
     /// Notes the new size of a topic. Call this after each change.
     pub(super) fn update(&mut self, topic: &Topic, log: &mut TopicLog) {
+        let class = if log.is_superseded() { SUPERSEDED } else { class_of(log.size.bytes) };
         let (listed, size) = (&mut log.listed, log.size);
         let before = std::mem::replace(&mut listed.size, size);
-        let class = class_of(size.bytes);
-        let stays = class == listed.class || (class > 0 && class + 1 == listed.class);
+        self.superseded_bytes += if class == SUPERSEDED { size.bytes } else { 0 };
+        self.superseded_bytes -= if listed.class == SUPERSEDED { before.bytes } else { 0 };
+        let stays = class == listed.class || (class > 0 && class == listed.class.saturating_sub(1));
         let from = (listed.class, listed.id);
         if !stays {
             listed.class = class;
@@ -123,6 +139,11 @@ impl Sizes {
         None
     }
 
+    /// The namespaces that have messages.
+    pub(super) fn namespaces(&self) -> impl Iterator<Item = &Namespace> {
+        self.namespaces.keys()
+    }
+
     /// The topics of a namespace.
     pub(super) fn topics_of(&self, namespace: &Namespace) -> Vec<Topic> {
         let group = self.namespaces.get(namespace);
@@ -142,5 +163,5 @@ fn class_of(bytes: u64) -> u8 {
     let Some(power) = bytes.checked_ilog2() else { return 0 };
     // The two digits behind the first one.
     let quarter = (bytes << 2 >> power) & 3;
-    u8::try_from(1 + 4 * u64::from(power) + quarter).unwrap_or(u8::MAX - 1)
+    u8::try_from(1 + 4 * u64::from(power) + quarter).unwrap_or(SUPERSEDED - 2)
 }

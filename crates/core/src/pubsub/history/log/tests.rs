@@ -13,21 +13,21 @@ use waxwing_base::types::{
 use self::model::{EPOCH_MS, Model, Op, op};
 use super::{Content, Deletion, Log, LogLimits};
 use crate::pubsub::batch::Head;
-use crate::pubsub::history::rules::{HistoryRules, Keep};
-use crate::pubsub::history::{Position, Since};
+use crate::pubsub::history::rules::{HistoryRules, Keep, NamespaceHistory, PatternHistory};
+use crate::pubsub::history::{Position, Since, Stamp};
 use crate::pubsub::{Batch, MessagesBuilder, Origin};
 
-pub(in crate::pubsub::history) fn origin(incarnation: u64) -> Arc<Origin> {
+pub(in crate::pubsub) fn origin(incarnation: u64) -> Arc<Origin> {
     Arc::new(Origin::new(&NodeName::parse("a").unwrap(), Incarnation(incarnation)))
 }
 
-pub(in crate::pubsub::history) fn topic(namespace: &str, name: &str) -> Topic {
+pub(in crate::pubsub) fn topic(namespace: &str, name: &str) -> Topic {
     let hasher = TopicHasher::new(&ClusterName::parse("test").unwrap());
     hasher.topic(&Namespace::parse(namespace).unwrap(), name, 100).unwrap()
 }
 
 /// A batch of equal messages.
-pub(in crate::pubsub::history) fn batch(
+pub(in crate::pubsub) fn batch(
     origin: &Arc<Origin>,
     topic: &Topic,
     (first, count): (u64, u32),
@@ -42,7 +42,29 @@ pub(in crate::pubsub::history) fn batch(
     Batch::local(head, builder.finish(), origin.clone()).with_history(origin.start())
 }
 
-pub(in crate::pubsub::history) fn numbers(batches: &[Arc<Batch>]) -> Vec<u64> {
+/// Rules that give all topics of the default namespace these settings.
+pub(in crate::pubsub) fn rules_for_all(keep: Keep) -> HistoryRules {
+    let (glob, latest) = (b"*".as_slice().into(), Some(keep.latest));
+    let all = PatternHistory { glob, history: Some(Some(keep)), latest };
+    let history = Arc::new(NamespaceHistory([all].into()));
+    HistoryRules::new([("default".into(), history)].into(), Vec::new())
+}
+
+pub(in crate::pubsub) const LATEST: Keep = Keep { latest: true, ..Keep::DEFAULT };
+
+/// A log with one value of 1,000 bytes for each of these topics. All have this stamp.
+pub(in crate::pubsub) fn log_of_values(incarnation: u64, topics: &[Topic], stamp: u64) -> Log {
+    let origin = origin(incarnation);
+    let mut log = Log::new(origin.start());
+    for (number, topic) in (1..).zip(topics) {
+        let batch = batch(&origin, topic, (number, 1), 0, 1_000);
+        let batch = batch.with_stamped_history(origin.start(), Some(Stamp(stamp)));
+        log.append(&batch, None, LATEST, Time::ZERO);
+    }
+    log
+}
+
+pub(in crate::pubsub) fn numbers(batches: &[Arc<Batch>]) -> Vec<u64> {
     batches.iter().flat_map(|batch| batch.head().first..=batch.last()).collect()
 }
 
@@ -115,6 +137,64 @@ fn latest_message_stays() {
     }
     let later = log.read(&topic, &Since::Time(u64::MAX), usize::MAX);
     assert!(later.batches.is_empty(), "any time is valid");
+}
+
+#[test]
+fn superseded_value_goes_first_and_grows_old() {
+    let topics = ["kept", "superseded", "also superseded"].map(|name| topic("default", name));
+    let mut log = log_of_values(7, &topics, 10);
+    for (topic, stamp) in topics.iter().zip([10, 11, 11]) {
+        log.supersede(topic, Stamp(stamp));
+    }
+    let mut copy = Log::new(log.start());
+    copy.extend(log.after(0, usize::MAX), &rules_for_all(LATEST));
+    for log in [&mut log, &mut copy] {
+        let messages = |log: &Log| topics.each_ref().map(|topic| read(log, topic).0.len());
+        let bytes = log.report().bytes - 1;
+        log.set_limits(LogLimits { bytes, namespace_bytes: bytes });
+        log.expire(Time::ZERO);
+        assert_eq!(messages(log), [1, 0, 1]);
+        log.expire(Time::ZERO + LATEST.age);
+        assert_eq!((messages(log), log.superseded_bytes()), ([1, 0, 0], 0));
+    }
+}
+
+/// An older version has copied the batch, and has dropped its stamp.
+#[test]
+fn value_without_stamp_does_not_supersede_itself() {
+    let (mut log, topic) = filled(LATEST, 1);
+    for (ahead_ms, is_superseded) in [(30_000, false), (90_000, true)] {
+        log.supersede(&topic, Stamp::at(EPOCH_MS + ahead_ms));
+        assert_eq!(log.superseded_bytes() > 0, is_superseded, "{ahead_ms}");
+    }
+}
+
+#[test]
+fn deleted_value_is_still_announced() {
+    let topics = ["deleted", "kept", "unconfirmed"].map(|name| topic("default", name));
+    let mut log = log_of_values(7, &topics, 10);
+    let (namespace, topic) = (Namespace::default(), Some(topics[0].clone()));
+    let deletion = Arc::new(Deletion { namespace, topic, message: None, user: None });
+    assert_eq!(log.delete(4, &deletion, Time::ZERO), 1);
+    let stamps = log.latest_after(0, 2);
+    let expected: Vec<_> = topics[..2].iter().map(|topic| (topic.clone(), Stamp(10))).collect();
+    assert_eq!((stamps.topics, stamps.upto), (expected, 2));
+}
+
+#[test]
+fn kept_messages_follow_a_changed_rule() {
+    let long = Keep { age: Keep::MAX.age, ..Keep::DEFAULT };
+    for (keep, expected) in [
+        (Some(long), (vec![1, 2, 3], 0)),
+        (Some(Keep { messages: 1, ..long }), (vec![3], 2)),
+        (Some(Keep { age: Duration::from_secs(10), ..long }), (vec![2, 3], 1)),
+        (None, (vec![], 3)),
+    ] {
+        let (mut log, topic) = filled(long, 3);
+        log.set_keep(&topic, keep);
+        log.expire(Time::from_millis(11_000));
+        assert_eq!(read(&log, &topic), expected, "{keep:?}");
+    }
 }
 
 #[test]

@@ -1,14 +1,15 @@
 //! The messages of one topic in a log.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use waxwing_base::types::Time;
+use waxwing_base::types::{Time, Topic};
 
 use super::sizes::{Size, SizeEntry};
 use super::{Content, Item};
 use crate::pubsub::Batch;
 use crate::pubsub::history::rules::Keep;
+use crate::pubsub::history::stamp::Stamp;
 
 /// Up to where messages of a topic may be missing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -34,6 +35,8 @@ pub(super) struct TopicLog {
     pub(super) batches: VecDeque<LoggedBatch>,
     pub(super) floor: Floor,
     pub(super) keep: Keep,
+    /// See `TopicItems::highest`.
+    pub(super) highest: Stamp,
     pub(super) size: Size,
     pub(super) listed: SizeEntry,
     /// When to look for old messages.
@@ -52,9 +55,9 @@ impl LoggedBatch {
 
 impl TopicLog {
     /// `id` differs between all topics of a log.
-    pub(super) fn new(id: u64, floor: Floor, keep: Keep) -> Self {
+    pub(super) fn new(id: u64, floor: Floor, keep: Keep, highest: Stamp) -> Self {
         let (batches, size, listed) = (VecDeque::new(), Size::default(), SizeEntry::new(id));
-        Self { batches, floor, keep, size, listed, due: Time::from_micros(u64::MAX) }
+        Self { batches, floor, keep, highest, size, listed, due: Time::from_micros(u64::MAX) }
     }
 
     /// Number of the last message. The floor if there is none.
@@ -64,7 +67,19 @@ impl TopicLog {
 
     pub(super) fn push(&mut self, logged: LoggedBatch) {
         self.add(&logged);
+        self.highest = self.highest.max(logged.batch.stamp());
         self.batches.push_back(logged);
+    }
+
+    /// Whether the topic has `latest`, and its value is a later message than those here.
+    pub(super) fn is_superseded(&self) -> bool {
+        let is_earlier = |newest: &LoggedBatch| newest.batch.precedes(self.highest);
+        self.keep.latest && self.batches.back().is_some_and(is_earlier)
+    }
+
+    /// `highest`, for a topic with `latest`.
+    pub(super) fn latest_stamp(&self) -> Option<Stamp> {
+        self.keep.latest.then_some(self.highest)
     }
 
     /// Evicts the oldest batch.
@@ -99,6 +114,15 @@ impl TopicLog {
     /// When the oldest batch is too old.
     pub(super) fn ends(&self) -> Option<Time> {
         self.batches.front().map(|oldest| oldest.at + self.keep.age)
+    }
+
+    /// Moves the topic forward in `due` if its oldest batch is too old before its turn.
+    pub(super) fn schedule(&mut self, topic: &Topic, due: &mut BTreeMap<(Time, u64), Topic>) {
+        if let Some(ends) = self.ends().filter(|ends| *ends < self.due) {
+            due.remove(&(self.due, self.listed.id));
+            self.due = ends;
+            due.insert((ends, self.listed.id), topic.clone());
+        }
     }
 
     /// Index of the first batch with a higher number.
@@ -144,7 +168,8 @@ impl TopicLog {
         let LoggedBatch { batch, at, user, .. } = &self.batches[index];
         // Encoded forms would stay in the log, so each copy gets a batch of its own.
         let content = Content::Batch(Arc::new(batch.without_forms()));
-        Some(Item { last, before, at: *at, user: user.clone(), content })
+        let highest = self.latest_stamp().filter(|_| last == self.last()).unwrap_or_default();
+        Some(Item { last, before, at: *at, user: user.clone(), highest, content })
     }
 
     fn index_of(&self, last: u64) -> Option<usize> {

@@ -6,8 +6,8 @@ use proptest::prelude::*;
 use waxwing_base::types::{Time, Topic};
 
 use super::*;
-use crate::pubsub::history::log::Log;
-use crate::pubsub::history::log::tests::{batch, numbers, origin, topic};
+use crate::pubsub::history::log::tests::{batch, log_of_values, numbers, origin, topic};
+use crate::pubsub::history::log::{Deletion, Log};
 use crate::pubsub::history::rules::Keep;
 
 const KEEPS_ALL: u32 = 1_000;
@@ -372,4 +372,36 @@ fn loss_is_reported_once() {
         let (seen, missed) = read(&[&model], Since::Position(missed.position), None);
         assert_eq!((seen, missed.loss), (Vec::new(), None));
     }
+}
+
+/// Reads from copies of starts that positions no longer have. Returns the stamps of the messages.
+fn stamps_of_copies(logs: &[&Log], since: Since) -> Vec<u64> {
+    let mut answers = Answers::default();
+    for log in logs {
+        let items = log.read(&topic("default", "price"), &since, usize::MAX);
+        let (start, generation, upto) = (log.start(), Some(1), log.upto());
+        answers.parts.push(LogPart {
+            start,
+            generation,
+            upto,
+            items,
+            is_newer: false,
+            is_old: false,
+        });
+    }
+    let missed = merge(answers, &ReadRange { since, upto: Some(Position::default()), most: 9 });
+    missed.batches.iter().map(|batch| batch.stamp().0).collect()
+}
+
+#[test]
+fn highest_stamp_is_the_value_even_if_deleted() {
+    let price = [topic("default", "price")];
+    let (mut later, earlier) = (log_of_values(1, &price, 20), log_of_values(2, &price, 10));
+    assert_eq!(stamps_of_copies(&[&later, &earlier], Since::Last(2)), [10, 20]);
+    assert_eq!(stamps_of_copies(&[&later, &earlier], Since::Latest), [20]);
+    let namespace = price[0].namespace().clone();
+    let deletion = Deletion { namespace, topic: None, message: None, user: None };
+    later.delete(2, &Arc::new(deletion), Time::ZERO);
+    assert_eq!(stamps_of_copies(&[&later, &earlier], Since::Last(1)), [10]);
+    assert_eq!(stamps_of_copies(&[&later, &earlier], Since::Latest), [0; 0]);
 }

@@ -4,11 +4,12 @@
 //! complete.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
 use proptest::prelude::*;
 
 use super::*;
-use crate::pubsub::history::log::tests::{origin, topic};
+use crate::pubsub::history::log::tests::{origin, rules_for_all, topic};
 
 const TOPICS: usize = 3;
 const NODES: usize = 2;
@@ -347,4 +348,17 @@ fn node_that_has_just_started_is_not_over() {
     let unread = progress.unread_ends(&[name]);
     let unread: Vec<_> = unread.iter().map(|end| (end.start, end.is_live)).collect();
     assert_eq!(unread, [(old, false)]);
+}
+
+#[test]
+fn position_omits_start_by_age_of_its_topic() {
+    let mut progress = Progress::default();
+    progress.learn(origin(1).start(), &"b".into(), 5, Time::ZERO);
+    let age = Duration::from_secs(10);
+    let rules = Arc::new(rules_for_all(Keep { age, ..Keep::DEFAULT }));
+    let (short, other) = (topic("default", "room:1"), topic("other", "room:1"));
+    for (ago, expected) in [(OMITTED_AFTER + age, [1, 1]), (OMITTED_AFTER + 2 * age, [0, 1])] {
+        progress.set_ages(rules.clone(), Time::ZERO + ago);
+        assert_eq!([&short, &other].map(|topic| progress.position(topic).iter().len()), expected);
+    }
 }

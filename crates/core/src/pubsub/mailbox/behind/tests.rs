@@ -220,7 +220,7 @@ impl Model {
         let is_whole = missing.len() <= most;
         let batches: Vec<_> = missing.into_iter().take(most).collect();
         batches.iter().for_each(|batch| reached.advance(batch.start().unwrap(), batch.last()));
-        let fill = Fill { batches, reached: (!is_whole).then_some(reached), gap: None };
+        let fill = Fill { batches, reached: (!is_whole).then_some(reached), ..Fill::default() };
         let is_new = self.mailbox.fill(&topic(at), &hole, fill);
         self.note(is_new);
     }
@@ -376,4 +376,33 @@ fn discarded_join_delivers_nothing() {
     mailbox.take_entries(usize::MAX, &mut |entry| taken.push(entry));
     assert!(matches!(&taken[..], [Entry::Batch(batch)] if Arc::ptr_eq(batch, &other)), "{taken:?}");
     assert_eq!(mailbox.report().bytes, 0);
+}
+
+/// The client has message 5 of a member that this node does not hear.
+#[test]
+fn position_never_falls_while_members_are_silent() {
+    let position = |of_silent, own| {
+        let mut position = Position::default();
+        position.set(origin(0).start(), of_silent);
+        position.set(origin(1).start(), own);
+        position
+    };
+    let mailbox = Mailbox::new(1, SessionId([1; 16]), 10_000);
+    let publish = |number| {
+        let batch = batch(0, 1, number, 10);
+        batch.set_position(position(3, number));
+        mailbox.push_kept(&Arc::new(batch), NOW);
+    };
+    let join = Some(mailbox.begin_join(&topic(0), position(5, 0)));
+    let hole = mailbox.begin_fill(&topic(0), position(3, 0), join).unwrap();
+    publish(1);
+    mailbox.fill(&topic(0), &hole, Fill { at_least: Some(position(5, 0)), ..Fill::default() });
+    publish(2);
+    let mut positions = Vec::new();
+    mailbox.take_entries(usize::MAX, &mut |entry| {
+        if let Entry::Batch(batch) = entry {
+            positions.extend(batch.position().cloned());
+        }
+    });
+    assert_eq!(positions, [position(5, 1), position(5, 2)]);
 }

@@ -1,0 +1,69 @@
+//! Stamps order the messages of different nodes. They come from a hybrid logical clock.
+//!
+//! Invariant: a message has a higher stamp than all stamps that its node had taken or observed
+//! before, and than the node's wall clock.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use waxwing_base::injected_bugs::{self, InjectedBug};
+
+/// Bits that count the messages of one millisecond. More messages use those of the next one.
+const COUNTER_BITS: u32 = 16;
+
+/// The place of a message among the messages of all nodes. The default is lower than all others.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Stamp(pub u64);
+
+impl Stamp {
+    /// The lowest stamp of a time in milliseconds since 1970.
+    pub const fn at(time_ms: u64) -> Self {
+        Self(time_ms.saturating_mul(1 << COUNTER_BITS))
+    }
+
+    /// `None` for the default.
+    pub fn non_zero(self) -> Option<Self> {
+        Some(self).filter(|stamp| stamp.0 > 0)
+    }
+}
+
+/// The hybrid logical clock of a node.
+#[derive(Debug, Default)]
+pub struct StampClock(AtomicU64);
+
+impl StampClock {
+    /// Takes consecutive stamps for `count` messages, and returns the last one.
+    pub fn take(&self, now_ms: u64, count: u32) -> Stamp {
+        let last = |highest: u64| highest.max(Stamp::at(now_ms).0).saturating_add(count.into());
+        let before = self.0.fetch_update(Ordering::AcqRel, Ordering::Acquire, |it| Some(last(it)));
+        Stamp(last(before.unwrap_or_default()))
+    }
+
+    /// Notes a stamp of another node.
+    pub fn observe(&self, stamp: Stamp) {
+        if !injected_bugs::is(InjectedBug::WallClocksDecide) {
+            self.0.fetch_max(stamp.0, Ordering::AcqRel);
+        }
+    }
+
+    /// The highest stamp that this node has taken or observed.
+    pub fn highest(&self) -> Stamp {
+        Stamp(self.0.load(Ordering::Acquire))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Stamp, StampClock};
+
+    #[test]
+    fn stamps_rise_although_clocks_differ_or_step_back() {
+        let (ahead, behind) = (StampClock::default(), StampClock::default());
+        let first = ahead.take(30_000, 3);
+        assert!(behind.take(1_000, 1) < first, "without contact, the wall clocks decide");
+        behind.observe(ahead.highest());
+        let second = behind.take(1_001, 1);
+        let after_step_back = behind.take(0, 1);
+        assert!(first < second && second < after_step_back);
+        assert_eq!(behind.take(40_000, 1), Stamp(Stamp::at(40_000).0 + 1));
+    }
+}
