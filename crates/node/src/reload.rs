@@ -82,6 +82,9 @@ fn take_access(
         }
         return None;
     };
+    for warning in access.quotas().warnings() {
+        log::warn!("{warning}");
+    }
     let (keys, issuers) = (access.keys(), access.issuers());
     match parts.access.set_file(access) {
         Some(ended) => Some(format!(

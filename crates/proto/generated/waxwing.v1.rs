@@ -3511,6 +3511,10 @@ pub struct TopicRule {
     /// The backend that answers for the topics.
     #[prost(message, optional, tag = "6")]
     pub handler: ::core::option::Option<TopicHandler>,
+    /// Events that `history` and `latest` keep, from any publisher. A message without an event has the
+    /// event `message`. Absent in all matching rules: all.
+    #[prost(message, optional, tag = "7")]
+    pub history_events: ::core::option::Option<ClientEvents>,
 }
 /// A backend that nodes call over HTTP. An absent setting stays as it is.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3533,7 +3537,7 @@ pub struct TopicHandler {
     #[prost(string, optional, tag = "5")]
     pub timeout: ::core::option::Option<::prost::alloc::string::String>,
 }
-/// Events that clients may send without the right `publish`.
+/// Names of events, such as those that clients may send without the right `publish`.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ClientEvents {
     /// `*` stands for all events. Empty: none.
@@ -4152,7 +4156,7 @@ pub mod control_client {
         }
         /// Sets or removes the rule of a namespace for one pattern of topics. The response comes when all
         /// live nodes apply the rules, or after 5 s. Fails with FAILED_PRECONDITION and the code
-        /// "old_members" if a node runs an earlier version that has no rules.
+        /// "old_members" if a node runs an earlier version that has no rules, or no `history_events`.
         pub async fn set_topic_rule(
             &mut self,
             request: impl tonic::IntoRequest<super::SetTopicRuleRequest>,
@@ -4490,7 +4494,7 @@ pub mod control_server {
         >;
         /// Sets or removes the rule of a namespace for one pattern of topics. The response comes when all
         /// live nodes apply the rules, or after 5 s. Fails with FAILED_PRECONDITION and the code
-        /// "old_members" if a node runs an earlier version that has no rules.
+        /// "old_members" if a node runs an earlier version that has no rules, or no `history_events`.
         async fn set_topic_rule(
             &self,
             request: tonic::Request<super::SetTopicRuleRequest>,

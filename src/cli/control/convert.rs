@@ -28,6 +28,7 @@ pub(super) fn to_rule(rule: RawTopicRule) -> v1::TopicRule {
         join: rule.join.map(|join| join.as_str().to_owned()),
         client_events: rule.client_events.map(|names| v1::ClientEvents { names }),
         history: rule.history,
+        history_events: rule.history_events.map(|names| v1::ClientEvents { names }),
         latest: rule.latest,
         handler: rule.handler.map(to_handler),
     }
@@ -66,6 +67,7 @@ fn rule_row(rule: v1::TopicRule) -> RawTopicRule {
         join: rule.join.map(|join| JoinRule::parse(&join).unwrap_or(JoinRule::Off)),
         client_events: rule.client_events.map(|events| events.names),
         history: rule.history,
+        history_events: rule.history_events.map(|events| events.names),
         latest: rule.latest,
         handler: rule.handler.map(|handler| RawHandler {
             url: handler.url,

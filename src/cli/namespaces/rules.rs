@@ -12,16 +12,17 @@ use super::super::failure::Usage;
 use super::super::output::{json, print_notice};
 use crate::config::secrets::read_private;
 use crate::rights::JoinRule;
-use crate::rights::cover::covers;
+use crate::rights::cover::{covers, intersects};
+use crate::rights::development::HANDLER_SECRET;
 use crate::rights::handler::{self, RawHandler};
-use crate::rights::topic_rules::{Keep, RawTopicRule};
+use crate::rights::topic_rules::{Keep, KeptClientEvents, RawTopicRule, TopicRules};
 
 #[derive(Debug, Args)]
 #[command(
     after_help = "A rule keeps the settings that you don't give. If several rules match a topic, the strictest --join counts: off, then handler, then token. For every other setting, \
                   only the rule with the longest text before its first wildcard counts. Without a rule, rights decide who joins, clients may send no events, and nothing is kept.\n\n\
                   Examples:\n  waxwing namespace rule default 'room:*' --client-events typing,cursor\n  \
-                  waxwing namespace rule acme 'room:*' --history '100 5m'\n  waxwing namespace rule acme 'room:old*' --join off\n  waxwing namespace rule acme 'room:old*' --remove\n  \
+                  waxwing namespace rule acme 'room:*' --history '100 5m' --history-events chat\n  waxwing namespace rule acme 'room:old*' --join off\n  waxwing namespace rule acme 'room:old*' --remove\n  \
                   waxwing namespace rule acme 'chat:*' --join handler --handler https://app.example.com/waxwing --handler-secret-file chat.secret"
 )]
 pub(super) struct RuleArgs {
@@ -42,13 +43,17 @@ pub(super) struct RuleArgs {
     /// or off.
     #[arg(long, value_name = "LIMITS", value_parser = history)]
     history: Option<String>,
+    /// Events that --history and --latest keep, such as chat,message; or '*' for all, which is the
+    /// default.
+    #[arg(long, value_name = "EVENTS", value_parser = events)]
+    history_events: Option<EventsArg>,
     /// Send the newest message to new subscribers first.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     latest: Option<bool>,
     #[command(flatten)]
     of_handler: HandlerArgs,
     /// Remove the rule for this pattern.
-    #[arg(long, conflicts_with_all = ["join", "client_events", "history", "latest", "HandlerArgs"])]
+    #[arg(long, conflicts_with_all = ["join", "client_events", "history", "history_events", "latest", "HandlerArgs"])]
     remove: bool,
 }
 
@@ -137,6 +142,7 @@ impl RuleArgs {
             }),
             client_events: self.client_events.clone().map(|EventsArg(names)| names),
             history: self.history.clone(),
+            history_events: self.history_events.clone().map(|EventsArg(names)| names),
             latest: self.latest,
             handler: self.of_handler.read()?,
         })
@@ -147,11 +153,17 @@ pub(super) async fn run(args: &RuleArgs, globals: &Globals) -> anyhow::Result<()
     let rule = args.rule()?;
     let nothing = RawTopicRule { pattern: args.pattern.clone(), ..RawTopicRule::default() };
     if !args.remove && rule == nothing {
-        let what = "nothing to set; add --join, --client-events, --history, --latest, --handler or --remove";
+        let what = "nothing to set; add --join, --client-events, --history, --history-events, --latest, --handler or --remove";
         return Err(Usage(what.to_owned()).into());
     }
     let control = Control::connect(globals).await?;
     let (row, not_applied) = control.set_rule(&args.name, rule, args.remove).await?;
+    let has_events = |it: &RawTopicRule| it.pattern == args.pattern && it.history_events.is_some();
+    if args.history_events.is_some() && !row.rules.iter().any(has_events) {
+        anyhow::bail!(
+            "the node runs an earlier version, and has set the rule without --history-events; upgrade all nodes, and repeat the command"
+        );
+    }
     if globals.wants_json() {
         json(&serde_json::json!({ "namespace": row, "not_applied": not_applied }))?;
     } else {
@@ -175,8 +187,34 @@ pub(super) async fn run(args: &RuleArgs, globals: &Globals) -> anyhow::Result<()
         );
         print_notice(globals, &text);
     }
+    for text in kept_client_events(&row.name, &row.rules, &args.pattern) {
+        print_notice(globals, &text);
+    }
     warn_if_not_on_disk(&control, globals).await;
     Ok(())
+}
+
+/// Describes where history keeps the events of clients, in the topics of a changed rule.
+fn kept_client_events(namespace: &str, rules: &[RawTopicRule], changed: &str) -> Vec<String> {
+    // A handler is invalid without its secret, which no response has.
+    let with_secret = |mut rule: RawTopicRule| {
+        rule.handler.iter_mut().for_each(|it| it.secret = Some(HANDLER_SECRET.to_owned()));
+        rule
+    };
+    let rules = TopicRules::new(rules.iter().cloned().map(with_secret).collect());
+    let rules = rules.unwrap_or_default();
+    let mut all = rules.kept_client_events();
+    all.retain(|kept| intersects(kept.pattern.as_bytes(), changed.as_bytes()));
+    let describe = |kept: &KeptClientEvents<'_>| {
+        if kept.is_chosen {
+            return kept.to_string();
+        }
+        format!(
+            "warning: {kept}; name the events to keep: waxwing namespace rule {namespace} '{}' --history-events EVENTS",
+            kept.pattern
+        )
+    };
+    all.iter().map(describe).collect()
 }
 
 /// The patterns with `join = handler` that have topics without a handler.
@@ -196,15 +234,17 @@ fn without_handler(rules: &[RawTopicRule]) -> impl Iterator<Item = &str> {
 /// A rule in one line.
 pub(super) fn describe(rule: &RawTopicRule) -> String {
     let join = rule.join.map(|join| format!("join {}", join.as_str()));
-    let events = rule.client_events.as_ref().map(|names| match &**names {
-        [] => "no client events".to_owned(),
-        names => format!("client events {}", names.join(",")),
-    });
+    let list = |kind: &str, names: &[String]| match names {
+        [] => format!("no {kind} events"),
+        names => format!("{kind} events {}", names.join(",")),
+    };
+    let events = rule.client_events.as_deref().map(|names| list("client", names));
+    let kept = rule.history_events.as_deref().map(|names| list("history", names));
     let history = rule.history.as_ref().map(|history| format!("history {history}"));
     let latest = rule.latest.map(|latest| format!("latest {latest}"));
     let handler = rule.handler.as_ref().and_then(|handler| handler.url.as_ref());
     let handler = handler.map(|url| format!("handler {url}"));
-    let settings = [join, events, history, latest, handler];
+    let settings = [join, events, history, kept, latest, handler];
     let settings: Vec<String> = settings.into_iter().flatten().collect();
     format!("{}: {}", rule.pattern, settings.join(", "))
 }
@@ -213,7 +253,9 @@ pub(super) fn describe(rule: &RawTopicRule) -> String {
 mod tests {
     use clap::Parser as _;
 
-    use super::{JoinRule, RawHandler, RawTopicRule, RuleArgs, describe, without_handler};
+    use super::{
+        JoinRule, RawHandler, RawTopicRule, RuleArgs, describe, kept_client_events, without_handler,
+    };
 
     #[derive(Debug, clap::Parser)]
     struct CommandLine {
@@ -243,6 +285,27 @@ mod tests {
     }
 
     #[test]
+    fn rule_that_keeps_client_events_is_reported() {
+        let base =
+            "x acme room:* --history 100 --client-events chat,typing --handler http://localhost/";
+        let warning = "warning: the history of room:* keeps events that clients send (chat, typing), and they push other messages out; \
+                       name the events to keep: waxwing namespace rule acme 'room:*' --history-events EVENTS";
+        for (more, expected) in [
+            ("", &[warning][..]),
+            (
+                " --history-events chat",
+                &["the history of room:* keeps events that clients send (chat)"],
+            ),
+            (" --history-events message", &[]),
+        ] {
+            let line = CommandLine::try_parse_from(format!("{base}{more}").split(' ')).unwrap();
+            let rules = [line.args.rule().unwrap()];
+            assert_eq!(kept_client_events("acme", &rules, "room:*"), expected, "{more}");
+            assert!(kept_client_events("acme", &rules, "lobby").is_empty());
+        }
+    }
+
+    #[test]
     fn arguments_become_a_rule() {
         let parse = |line: &str| {
             let parsed = CommandLine::try_parse_from(std::iter::once("x").chain(line.split(' ')));
@@ -252,6 +315,7 @@ mod tests {
             ("acme room:* --join off", Ok("room:*: join off")),
             ("acme * --client-events typing,cursor", Ok("*: client events typing,cursor")),
             ("a-* x --join token --client-events none", Ok("x: join token, no client events")),
+            ("acme x --history 9 --history-events a,b", Ok("x: history 9, history events a,b")),
             ("acme x --history 100 --latest", Ok("x: history 100, latest true")),
             (
                 "acme x --join handler --handler http://localhost:8000/waxwing",

@@ -3,6 +3,7 @@
 pub(crate) mod clients;
 mod cluster_keys;
 mod handlers;
+mod history_events;
 mod login_services;
 mod namespaces;
 mod quotas;

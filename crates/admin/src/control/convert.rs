@@ -80,6 +80,7 @@ fn topic_rule(rule: RawTopicRule) -> v1::TopicRule {
         join: rule.join.map(|join| join.as_str().to_owned()),
         client_events: rule.client_events.map(|names| v1::ClientEvents { names }),
         history: rule.history,
+        history_events: rule.history_events.map(|names| v1::ClientEvents { names }),
         latest: rule.latest,
         handler: rule.handler.map(topic_handler),
     }
@@ -108,7 +109,7 @@ fn raw_handler(handler: v1::TopicHandler) -> RawHandler {
 }
 
 pub(super) fn raw_topic_rule(rule: Option<v1::TopicRule>) -> Result<RawTopicRule, Status> {
-    let v1::TopicRule { pattern, join, client_events, history, latest, handler } =
+    let v1::TopicRule { pattern, join, client_events, history, history_events, latest, handler } =
         rule.unwrap_or_default();
     let join = match join.as_deref() {
         None => None,
@@ -121,8 +122,9 @@ pub(super) fn raw_topic_rule(rule: Option<v1::TopicRule>) -> Result<RawTopicRule
         return Err(status(Code::InvalidArgument, "bad_rule", why));
     }
     let client_events = client_events.map(|events| events.names);
+    let history_events = history_events.map(|events| events.names);
     let handler = handler.map(raw_handler);
-    Ok(RawTopicRule { pattern, join, client_events, history, latest, handler })
+    Ok(RawTopicRule { pattern, join, client_events, history, history_events, latest, handler })
 }
 
 pub(super) fn rights_record(raw: Option<v1::Rights>) -> Result<RightsRecord, Status> {
@@ -250,7 +252,16 @@ mod tests {
                 timeout: Some("3s".to_owned()),
                 ..v1::TopicHandler::default()
             });
-            let rule = v1::TopicRule { pattern, join, client_events, history, latest, handler };
+            let history_events = events(&["chat"]);
+            let rule = v1::TopicRule {
+                pattern,
+                join,
+                client_events,
+                history,
+                history_events,
+                latest,
+                handler,
+            };
             assert_eq!(topic_rule(raw_topic_rule(Some(rule.clone())).unwrap()), rule);
         }
         let unknown = v1::TopicRule { join: Some("friends".to_owned()), ..Default::default() };

@@ -37,6 +37,11 @@ pub(super) async fn set_topic_rule(
     let by = author(&request);
     let SetTopicRuleRequest { namespace, rule, remove } = request.into_inner();
     let rule = raw_topic_rule(rule)?;
+    if rule.history_events.is_some() && !remove {
+        deps.control.check_history_events().map_err(|why| {
+            status(Code::FailedPrecondition, "old_members", format!("history_events: {why}"))
+        })?;
+    }
     let is_overridden = deps.broker.authenticator().overrides_namespace(&namespace);
     let revision = change_field(deps, &by, |state| {
         if state.namespace(&namespace).is_none() {

@@ -129,7 +129,7 @@ impl Attachment {
         let PublishOptions { exclude_self, reach, confirm } = options;
         let exclude = exclude_self.then(|| self.session());
         let router = self.shared.router.clone();
-        let history = router.kept(&topic, self.info.auth.subject());
+        let history = router.kept_messages(&topic, &messages, self.info.auth.subject());
         let publish = Publish { topic, messages, exclude, reach, confirm, history };
         Ok(async move { router.enqueue(publish, now).await })
     }

@@ -46,7 +46,8 @@ impl Attachment {
         let (router, info) = (self.shared.router.clone(), self.info.clone());
         Ok(async move {
             // A node that starts receives the topic rules before the caller polls this.
-            publish.history = router.kept(&publish.topic, info.auth.subject());
+            publish.history =
+                router.kept_messages(&publish.topic, &publish.messages, info.auth.subject());
             router.enqueue(publish, now).await
         })
     }
@@ -75,7 +76,7 @@ impl Broker {
             })?;
         self.until_ready().await;
         let router = &self.shared.router;
-        publish.history = router.kept(&publish.topic, auth.subject());
+        publish.history = router.kept_messages(&publish.topic, &publish.messages, auth.subject());
         Ok(router.publish(publish, self.shared.clock.now()).await?)
     }
 
@@ -119,7 +120,7 @@ impl Broker {
         self.shared.client_events.fetch_add(1, Ordering::Relaxed);
         self.until_ready().await;
         let router = &self.shared.router;
-        publish.history = router.kept(&publish.topic, client.subject());
+        publish.history = router.kept_messages(&publish.topic, &publish.messages, client.subject());
         router.publish(publish, self.shared.clock.now()).await?;
         Ok(())
     }

@@ -208,7 +208,7 @@ impl Broker {
         self.until_ready().await;
         let router = &self.shared.router;
         // A node that starts receives the topic rules while this waits.
-        publish.history = router.kept(&publish.topic, auth.subject());
+        publish.history = router.kept_messages(&publish.topic, &publish.messages, auth.subject());
         Ok(router.publish(publish, self.shared.clock.now()).await?)
     }
 

@@ -22,6 +22,7 @@ pub mod rules;
 mod sessions;
 mod source;
 mod subscribe;
+mod unkept;
 mod watch;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

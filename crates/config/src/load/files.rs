@@ -88,7 +88,13 @@ impl Loading {
     pub(super) fn access(&mut self) {
         let Some(path) = self.config.security.access_file.clone() else { return };
         match secrets::read_access(&path) {
-            Ok(Ok(access)) => self.config.security.access = Some(Arc::new(access)),
+            Ok(Ok(access)) => {
+                for what in access.quotas().warnings() {
+                    let origin = Origin::File { path: path.as_path().into(), line: 0 };
+                    self.warnings.push(Fault { origin, key: String::new(), what });
+                }
+                self.config.security.access = Some(Arc::new(access));
+            }
             Ok(Err(errors)) => {
                 for (line, what) in errors {
                     let origin = Origin::File { path: path.as_path().into(), line };

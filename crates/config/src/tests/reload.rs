@@ -68,6 +68,21 @@ fn reload_refuses_an_empty_access_file() {
 }
 
 #[test]
+fn access_file_that_keeps_client_events_warns() {
+    let rule = "[[namespace]]\nname = \"shop\"\n[[namespace.rule]]\npattern = \"room:*\"\n\
+                client_events = [\"typing\"]\nhistory = \"100\"\n";
+    for (more, warns) in [("", true), ("history_events = [\"*\"]\n", false)] {
+        let dir = tempfile::tempdir().expect("a directory");
+        let file = secret_file(dir.path(), &format!("{rule}{more}"), 0o600);
+        let env = vec![("WAXWING_SECURITY_ACCESS_FILE".to_owned(), file.into_os_string())];
+        let warnings = Config::load(Sources { env, ..Sources::default() }).expect("valid").warnings;
+        let expected =
+            "namespace shop: the history of room:* keeps events that clients send (typing)";
+        assert_eq!(warnings.iter().any(|it| it.to_string().contains(expected)), warns, "{more}");
+    }
+}
+
+#[test]
 fn reload_applies_the_certificate_for_browsers() {
     let certificate = || {
         let names = ["localhost".to_owned()];

@@ -23,6 +23,7 @@ const PATTERN: &str = "pattern";
 const JOIN: &str = "join";
 const CLIENT_EVENTS: &str = "client_events";
 const HISTORY: &str = "history";
+const HISTORY_EVENTS: &str = "history_events";
 const LATEST: &str = "latest";
 const HANDLER: &str = "handler";
 
@@ -56,7 +57,8 @@ impl StoredRules {
     /// Sets the given settings of the rule for this pattern, and keeps its others. A new rule comes
     /// last. After an error, do not store the rules.
     pub fn set(&mut self, change: &RawTopicRule) -> Result<(), String> {
-        let RawTopicRule { pattern, join, client_events, history, latest, handler } = change;
+        let RawTopicRule { pattern, join, client_events, history, history_events, latest, handler } =
+            change;
         let at = self.0.iter().position(|rule| is_for(rule, pattern)).unwrap_or_else(|| {
             self.0.push(Map::from_iter([(PATTERN.to_owned(), pattern.as_str().into())]));
             self.0.len() - 1
@@ -70,6 +72,9 @@ impl StoredRules {
         }
         if let Some(history) = history {
             rule.insert(HISTORY.to_owned(), history.as_str().into());
+        }
+        if let Some(events) = history_events {
+            rule.insert(HISTORY_EVENTS.to_owned(), events.as_slice().into());
         }
         if let Some(latest) = latest {
             rule.insert(LATEST.to_owned(), (*latest).into());
@@ -146,6 +151,9 @@ fn rule(stored: &Map<String, Value>) -> RawTopicRule {
             .get(CLIENT_EVENTS)
             .map(|events| events.as_array().into_iter().flatten().filter_map(text).collect()),
         history: stored.get(HISTORY).and_then(text).filter(|text| Keep::parse(text).is_ok()),
+        history_events: stored
+            .get(HISTORY_EVENTS)
+            .and_then(|events| Some(events.as_array()?.iter().filter_map(text).collect())),
         latest: stored.get(LATEST).and_then(Value::as_bool),
         handler: stored.get(HANDLER).map(handler_of).filter(|raw| Handler::new(raw).is_ok()),
     }
@@ -211,6 +219,7 @@ mod tests {
         let mut rules = StoredRules::default();
         let history = Some("100 5m".to_owned());
         let mut rule = RawTopicRule { history, latest: Some(true), ..change("a", None, None) };
+        rule.history_events = Some(vec!["chat".to_owned()]);
         rules.set(&rule).unwrap();
         assert_eq!(rules.rules(), [rule.clone()]);
         rule.history = Some("forever".to_owned());

@@ -19,6 +19,11 @@ use super::super::raft::types::RaftId;
 use super::ControlHandle;
 use crate::membership::{Member, MemberState};
 
+/// Members that announce this format apply `history_events` in topic rules. Its records are those
+/// of format 2, so earlier versions still open them, and ignore the setting. The next format that
+/// changes the records is 4.
+pub(super) const HISTORY_EVENTS_FORMAT: u16 = 3;
+
 /// Why the group cannot store something in a newer format.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FormatError {
@@ -64,6 +69,12 @@ impl ControlHandle {
                 _ => Ok(()),
             }
         })
+    }
+
+    /// Checks that all members apply `history_events` in topic rules.
+    pub fn check_history_events(&self) -> Result<(), FormatError> {
+        let old = self.members_below(HISTORY_EVENTS_FORMAT);
+        if old.is_empty() { Ok(()) } else { Err(FormatError::OldMembers(old)) }
     }
 
     /// Members that do not read this format.

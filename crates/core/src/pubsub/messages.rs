@@ -71,6 +71,14 @@ impl Messages {
         builder.finish()
     }
 
+    /// Consecutive parts with these numbers of messages. They share the buffer.
+    pub(super) fn split(&self, lengths: &[usize]) -> Vec<Self> {
+        let mut spans = self.spans.iter().cloned();
+        let part =
+            |len: &usize| Self::new(self.buffer.clone(), spans.by_ref().take(*len).collect());
+        lengths.iter().map(part).collect()
+    }
+
     pub fn buffer(&self) -> &Bytes {
         &self.buffer
     }

@@ -30,9 +30,11 @@ mod matches;
 mod namespace_topics;
 mod push;
 mod queries;
+mod unkept;
 
 pub use kept::KeptPublish;
 pub use queries::RegistryCounts;
+pub use unkept::KeptEvents;
 
 /// Number of stripes, for `Registry::push_marks`.
 pub const STRIPES: usize = 1024;
@@ -102,6 +104,7 @@ pub struct Registry {
     delivered_each_match: AtomicU64,
     dropped: AtomicU64,
     history: History,
+    event_rules: unkept::EventRules,
 }
 
 impl Default for Registry {
@@ -125,6 +128,7 @@ impl Registry {
             delivered_each_match: AtomicU64::new(0),
             dropped: AtomicU64::new(0),
             history: History::new(start),
+            event_rules: unkept::EventRules::default(),
         }
     }
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Deserializer, de};
 use siphasher::sip::SipHasher24;
 use waxwing_base::sort::sort_by;
-use waxwing_base::types::Namespace;
+use waxwing_base::types::{Namespace, Topic};
 
 use super::bucket::Rate;
 use super::cluster::ClusterQuotas;
@@ -21,6 +21,7 @@ use super::topic_rules::{RawTopicRule, TopicRules};
 use crate::pubsub::history::HistoryRules;
 use crate::pubsub::history::rules::NamespaceHistory;
 use crate::pubsub::pattern::matches;
+use crate::pubsub::registry::KeptEvents;
 
 /// Limits of one namespace. `None` means that only the limits of the node apply. A rate of `None`
 /// is unlimited.
@@ -253,17 +254,40 @@ impl Quotas {
     /// Identifies the topic rules of all namespaces: it is the same on nodes with the same rules.
     /// `None` if there are no rules.
     pub fn rules_digest(&self) -> Option<u64> {
-        let named: BTreeMap<_, _> = self.by_name.iter().collect();
-        let templates = self.templates.iter().map(|entry| (&entry.0, &entry.1));
-        let all = named.into_iter().chain(templates);
-        let with_rules = all.filter_map(|(name, quota)| Some((name, quota.rules.as_ref()?)));
         let (mut hash, mut has_rules) = (SipHasher24::new(), false);
-        for (name, rules) in with_rules {
+        for (name, rules) in self.rules() {
             let rules: Vec<_> = rules.raw().collect();
             hash.write(&serde_json::to_vec(&(name, rules)).unwrap_or_default());
             has_rules = true;
         }
         has_rules.then(|| hash.finish())
+    }
+
+    /// The namespaces with topic rules by name, and then the templates in their order.
+    fn rules(&self) -> impl Iterator<Item = (&str, &TopicRules)> {
+        let named: BTreeMap<_, _> = self.by_name.iter().collect();
+        let templates = self.templates.iter().map(|entry| (&entry.0, &entry.1));
+        let all = named.into_iter().chain(templates);
+        all.filter_map(|(name, quota)| Some((&**name, quota.rules.as_deref()?)))
+    }
+
+    /// The rules for `Registry::set_kept_events`.
+    pub fn kept_events(&self) -> Option<Arc<dyn KeptEvents>> {
+        let mut all = self.rules().flat_map(|(_, rules)| rules.raw());
+        all.any(|raw| raw.history_events.is_some()).then(|| Arc::new(self.clone()) as _)
+    }
+
+    /// Describes the rules of an access file that may keep the events of clients by mistake.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (name, rules) in self.rules() {
+            for kept in rules.kept_client_events().iter().filter(|kept| !kept.is_chosen) {
+                warnings.push(format!(
+                    "namespace {name}: {kept}; name the events to keep: history_events = [\"chat\"], or [\"*\"] for all"
+                ));
+            }
+        }
+        warnings
     }
 
     /// The history settings of all namespaces.
@@ -284,6 +308,12 @@ impl Quotas {
         let takes = |raw: &str| matches(raw.as_bytes(), name.as_bytes());
         let template = || self.templates.iter().find(|(raw, _)| takes(raw));
         self.by_name.get(name).or_else(|| template().map(|(_, quota)| quota))
+    }
+}
+
+impl KeptEvents for Quotas {
+    fn of_topic(&self, topic: &Topic) -> Option<&[String]> {
+        self.of(topic.namespace())?.rules.as_ref()?.history_events(topic.name())
     }
 }
 

@@ -7,13 +7,14 @@
 //! Invariant: without a matching rule, rights alone decide who joins, and clients may send no
 //! events.
 
+use std::fmt;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use waxwing_base::sort::sort_by_key;
 use waxwing_base::types::topic::TOPIC_LEN_CEILING;
 
-use super::cover::intersects;
+use super::cover::{covers, intersects};
 use super::handler::{Handler, RawHandler};
 use super::token::ReadFile;
 pub use crate::pubsub::history::Keep;
@@ -68,6 +69,9 @@ pub struct RawTopicRule {
     /// What nodes keep of each topic, such as `100 5m 1MB`, or `off`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history: Option<String>,
+    /// Names of the events that `history` and `latest` keep, or `*` for all, which is the default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history_events: Option<Vec<String>>,
     /// Subscribers first receive the newest message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latest: Option<bool>,
@@ -87,6 +91,29 @@ pub enum EventRoute<'a> {
     Handler(&'a Arc<Handler>),
     /// The event is refused, because no rule allows it.
     Refused,
+}
+
+/// Events that clients may send to some topics, and that history keeps. Frequent ones, such as
+/// `typing`, push other messages out of the history.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KeptClientEvents<'a> {
+    pub pattern: &'a str,
+    /// Names of events, or `*` for all.
+    pub events: Vec<&'a str>,
+    /// Whether `history_events` selects them. Otherwise, they may be kept by mistake.
+    pub is_chosen: bool,
+}
+
+impl fmt::Display for KeptClientEvents<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the history of {} keeps ", self.pattern)?;
+        if self.events.contains(&"*") {
+            f.write_str("all events that clients send")?;
+        } else {
+            write!(f, "events that clients send ({})", self.events.join(", "))?;
+        }
+        if self.is_chosen { Ok(()) } else { f.write_str(", and they push other messages out") }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -118,7 +145,9 @@ impl RawTopicRule {
             let what = "the pattern is empty or too long; \"*\" matches every topic";
             return Err(format!("rule {:?}: {what}", self.pattern));
         }
-        check_events(self.client_events.as_deref().unwrap_or_default())
+        let mut lists = [&self.client_events, &self.history_events].into_iter().flatten();
+        lists
+            .try_for_each(|events| check_events(events))
             .map_err(|what| format!("rule {:?}: {what}", self.pattern))
     }
 }
@@ -174,6 +203,60 @@ impl TopicRules {
         NamespaceHistory(patterns.collect())
     }
 
+    /// The events that the topic keeps if it has history. `None` for all.
+    pub fn history_events(&self, topic: &[u8]) -> Option<&[String]> {
+        let mut naming = self.raw().filter(|raw| raw.history_events.is_some());
+        let rule = naming.find(|raw| matches(raw.pattern.as_bytes(), topic))?;
+        rule.history_events.as_deref().filter(|names| !has_name(names, "*"))
+    }
+
+    /// Where history keeps events that clients send.
+    pub fn kept_client_events(&self) -> Vec<KeptClientEvents<'_>> {
+        let mut all = Vec::new();
+        let keeping = self.raw().filter(|raw| raw.history.is_some() || raw.latest.is_some());
+        for keeps in keeping {
+            let allowing = self.raw().filter(|raw| raw.client_events.is_some());
+            for kept in allowing.filter_map(|allows| self.kept_by_both(keeps, allows)) {
+                if !all.contains(&kept) {
+                    all.push(kept);
+                }
+            }
+        }
+        all
+    }
+
+    /// The client events that are kept in the topics that match both rules.
+    fn kept_by_both<'a>(
+        &'a self,
+        one: &'a RawTopicRule,
+        other: &'a RawTopicRule,
+    ) -> Option<KeptClientEvents<'a>> {
+        let [first, second] = [one, other].map(|raw| raw.pattern.as_bytes());
+        if !intersects(first, second) {
+            return None;
+        }
+        let applies = |rule: &&TopicRule| {
+            [first, second].iter().any(|glob| covers(rule.raw.pattern.as_bytes(), glob))
+        };
+        let rules: Vec<&TopicRule> = self.0.iter().filter(applies).collect();
+        let latest = rules.iter().find_map(|rule| rule.raw.latest).unwrap_or_default();
+        if !rules.iter().find_map(|rule| rule.history).map_or(latest, |keep| keep.is_some()) {
+            return None;
+        }
+        let allowed = rules.iter().find_map(|rule| rule.raw.client_events.as_deref())?;
+        let chosen = rules.iter().find_map(|rule| rule.raw.history_events.as_deref());
+        let handler = rules.iter().find_map(|rule| rule.handler.as_ref());
+        let names = chosen.filter(|_| has_name(allowed, "*")).unwrap_or(allowed);
+        let is_kept = |event: &&str| {
+            chosen.is_none_or(|chosen| has_name(chosen, event))
+                && handler.is_none_or(|handler| handler.takes(event) != Some(true))
+        };
+        let events: Vec<&str> = names.iter().map(String::as_str).filter(is_kept).collect();
+        let pattern = if covers(first, second) { &other.pattern } else { &one.pattern };
+        let is_chosen = chosen.is_some();
+        (!events.is_empty()).then_some(KeptClientEvents { pattern, events, is_chosen })
+    }
+
     /// Whether a rule closes topics to some clients.
     pub fn close_topics(&self) -> bool {
         self.raw().any(|raw| raw.join.is_some_and(|join| join > JoinRule::Token))
@@ -216,8 +299,7 @@ impl TopicRules {
     /// `client_events` does not allow.
     pub fn event_route(&self, topic: &[u8], event: &str) -> EventRoute<'_> {
         let allowed = self.of(topic).find_map(|raw| raw.client_events.as_ref());
-        let is_allowed =
-            allowed.is_some_and(|names| names.iter().any(|name| name == "*" || name == event));
+        let is_allowed = allowed.is_some_and(|names| has_name(names, event));
         match self.handler(topic) {
             Some(handler) if handler.takes(event).unwrap_or(!is_allowed) => {
                 EventRoute::Handler(handler)
@@ -226,6 +308,11 @@ impl TopicRules {
             _ => EventRoute::Refused,
         }
     }
+}
+
+/// Whether a list of events has this one, or `*`.
+fn has_name(names: &[String], event: &str) -> bool {
+    names.iter().any(|name| name == "*" || name == event)
 }
 
 /// Number of characters before the first wildcard.
@@ -370,12 +457,57 @@ mod tests {
         assert_eq!((patterns[0].history, patterns[1].history), (Some(Some(keep)), Some(None)));
     }
 
+    fn keeping(pattern: &str, events: &[&str]) -> RawTopicRule {
+        let history_events = rule(pattern, None, Some(events)).client_events;
+        RawTopicRule { history_events, ..rule(pattern, None, None) }
+    }
+
+    #[test]
+    fn longest_fixed_beginning_decides_kept_events() {
+        let rules = vec![keeping("room:*", &["chat"]), keeping("room:all*", &["*"])];
+        let rules = TopicRules::new(rules).unwrap();
+        assert_eq!(rules.history_events(b"room:1"), Some(&["chat".to_owned()][..]));
+        assert_eq!(rules.history_events(b"room:all"), None);
+        assert_eq!(rules.history_events(b"lobby"), None);
+    }
+
+    #[test]
+    fn kept_client_events_are_found_across_rules() {
+        let sending = |pattern, events| rule(pattern, None, Some(events));
+        let both = &["chat", "typing"];
+        let latest = RawTopicRule { latest: Some(true), ..rule("room:1", None, None) };
+        for (more, expected) in [
+            (vec![sending("room:*", both)], &["room:* chat,typing false"][..]),
+            (vec![sending("*", &["*"])], &["room:* * false"]),
+            (vec![sending("room:1", both)], &["room:1 chat,typing false"]),
+            (vec![sending("*:1", both)], &["room:* chat,typing false"]),
+            (vec![sending("*", both), keeping("*", &["chat"])], &["room:* chat true"]),
+            (vec![sending("*", &["*"]), keeping("room:*", &["chat"])], &["room:* chat true"]),
+            (vec![sending("*", &["typing"]), keeping("room:*", &["chat"])], &[]),
+            (vec![sending("lobby", both)], &[]),
+            (vec![sending("*", both), sending("room:*", &[])], &[]),
+            (vec![sending("room:1", both), with_history("room:1", "off", None), latest], &[]),
+            (vec![sending("*", both), with_handler("*", "all", Some(&["*"]))], &[]),
+        ] {
+            let rules = [vec![with_history("room:*", "100", None)], more].concat();
+            let rules = TopicRules::new(rules).unwrap();
+            let found = rules.kept_client_events().into_iter();
+            let found: Vec<String> = found
+                .map(|kept| {
+                    format!("{} {} {}", kept.pattern, kept.events.join(","), kept.is_chosen)
+                })
+                .collect();
+            assert_eq!(found, expected, "{rules:?}");
+        }
+    }
+
     #[test]
     fn invalid_rules_are_refused() {
         for (invalid, expected) in [
             (rule("", None, None), "pattern is empty"),
             (rule("a", None, Some(&["phx_join"])), "must not start with phx_"),
             (rule("a", None, Some(&[""])), "1 to 255 bytes"),
+            (keeping("a", &[""]), "1 to 255 bytes"),
             (rule("a", None, Some(&["x"; 257])), "more than 256"),
             (with_history("a", "1 2", None), "rule \"a\": history: \"1 2\" has two parts"),
         ] {

@@ -49,6 +49,18 @@ pub(super) struct Run {
     pub(super) ids: Vec<u64>,
 }
 
+impl Run {
+    /// A run for each of these consecutive parts of the messages.
+    pub(super) fn split(self, parts: Vec<Messages>) -> Vec<Self> {
+        let mut ids = self.ids.into_iter();
+        let run = |messages: Messages| {
+            let ids = ids.by_ref().take(messages.len()).collect();
+            Self { topic: self.topic.clone(), flags: self.flags.clone(), messages, ids }
+        };
+        parts.into_iter().map(run).collect()
+    }
+}
+
 /// The state that stays from read to read.
 #[derive(Debug)]
 pub(super) struct Decoder {

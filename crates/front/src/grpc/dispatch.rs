@@ -162,7 +162,16 @@ async fn process_requests(
             match part {
                 Part::Run(run) => {
                     let now = keep_to_rate(deps, pending, &mut patience, now).await?;
-                    publish(deps, pending, run, now).await?;
+                    if !deps.broker.is_ready() {
+                        pending.wait(deps.broker.until_ready()).await?;
+                    }
+                    match deps.router.split_by_history(&run.topic, &run.messages) {
+                        None => publish(deps, pending, run, now).await?,
+                        Some(parts) => {
+                            let parts = run.split(parts);
+                            Box::pin(publish_all(deps, pending, parts, &mut patience, now)).await?;
+                        }
+                    }
                 }
                 Part::Request { id, request: SessionRequest::Track(verb, request) } => {
                     pending.tracks.push(id, verb, request);
@@ -207,15 +216,27 @@ async fn keep_to_rate(
     Ok(after)
 }
 
+async fn publish_all(
+    deps: &GrpcDeps,
+    pending: &mut Pending,
+    runs: Vec<Run>,
+    patience: &mut Duration,
+    mut now: Time,
+) -> Result<(), StreamEnd> {
+    for run in runs {
+        now = keep_to_rate(deps, pending, patience, now).await?;
+        publish(deps, pending, run, now).await?;
+        pending.room().await?;
+    }
+    Ok(())
+}
+
 async fn publish(
     deps: &GrpcDeps,
     pending: &mut Pending,
     run: Run,
     now: Time,
 ) -> Result<(), StreamEnd> {
-    if !deps.broker.is_ready() {
-        pending.wait(deps.broker.until_ready()).await?;
-    }
     let Run { topic, flags, messages, ids } = run;
     let targets = ReplyTargets { ids, flags };
     let reach = match deps.broker.reach(&targets.flags.only_node) {

@@ -67,6 +67,11 @@ pub(super) trait Backend: std::fmt::Debug + Send + Sync + 'static {
     fn recheck_auth(&self, auth: &AuthContext) -> Result<(), DisconnectReason>;
     /// Fails if the port has its maximum of event streams.
     fn stream_permit(&self) -> Result<StreamPermit, ApiError>;
+    /// Splits messages into the parts that are published together, because history keeps each part
+    /// completely or not at all.
+    fn split(&self, _auth: &AuthContext, _topic: &str, messages: Messages) -> Vec<Messages> {
+        vec![messages]
+    }
     fn publish<'a>(
         &'a self,
         auth: &'a AuthContext,
@@ -196,6 +201,12 @@ impl Backend for NodeBackend {
             return Err(ApiError::new(status, "too_many_connections", message, hint));
         }
         Ok(StreamPermit { _counted: counted })
+    }
+
+    fn split(&self, auth: &AuthContext, topic: &str, messages: Messages) -> Vec<Messages> {
+        let topic = self.router.hasher().topic(auth.namespace(), topic, self.limits().get().topic);
+        let parts = topic.ok().and_then(|topic| self.router.split_by_history(&topic, &messages));
+        parts.unwrap_or_else(|| vec![messages])
     }
 
     fn publish<'a>(

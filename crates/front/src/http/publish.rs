@@ -117,12 +117,16 @@ pub(super) async fn publish_many(
         match run {
             Run::Invalid(error) => results.push(ItemResult::Refused { error: error.body }),
             Run::Valid { topic, messages } => {
-                let count = messages.len();
-                match publish(&backend, &auth, &topic, messages, confirm).await {
-                    Ok(receipt) => results.extend(receipt_rows(receipt).map(ItemResult::Published)),
-                    Err(error) => results.extend(
-                        (0..count).map(|_| ItemResult::Refused { error: error.body.clone() }),
-                    ),
+                for messages in backend.split(&auth, &topic, messages) {
+                    let count = messages.len();
+                    match publish(&backend, &auth, &topic, messages, confirm).await {
+                        Ok(receipt) => {
+                            results.extend(receipt_rows(receipt).map(ItemResult::Published))
+                        }
+                        Err(error) => results.extend(
+                            (0..count).map(|_| ItemResult::Refused { error: error.body.clone() }),
+                        ),
+                    }
                 }
             }
         }

@@ -116,6 +116,17 @@ impl Mailbox {
         (pushed, waker)
     }
 
+    /// Like `push_kept`, for events that the topic's rule does not keep. They are lost without a
+    /// gap if they find no room, or if the mailbox has yet to read earlier messages.
+    pub(in crate::pubsub) fn push_unkept(
+        &self,
+        batch: &Arc<Batch>,
+        now: Time,
+    ) -> (PushOutcome, Option<Waker>) {
+        let mut state = self.state.lock();
+        (state.push_unkept(batch, now), state.waker())
+    }
+
     /// A client returns to the topic with this position, which may be empty. The mailbox gets
     /// nothing of the topic before `begin_fill` with the returned number. Call this before the
     /// subscription begins.
@@ -276,6 +287,27 @@ impl State {
         }
         let is_new = self.fall_behind(batch.topic(), batch.position_before());
         PushOutcome::Behind { is_new }
+    }
+
+    fn push_unkept(&mut self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
+        if self.is_closed() {
+            return PushOutcome::Closed;
+        }
+        let cost = batch.cost();
+        if !self.is_too_much(batch, cost) {
+            match self.behind.as_mut().and_then(|behind| behind.topics.get_mut(batch.topic())) {
+                None => return self.push(|| Entry::Batch(batch.clone()), batch, cost, now),
+                Some(Missing::Filling { later: Some(later), .. }) => {
+                    later.push(batch.clone());
+                    self.bytes += cost;
+                    return PushOutcome::Queued;
+                }
+                Some(Missing::Joining { .. }) => return PushOutcome::Behind { is_new: false },
+                Some(Missing::Since(_) | Missing::Filling { later: None, .. }) => {}
+            }
+        }
+        self.count_dropped(batch.count().into());
+        PushOutcome::Dropped
     }
 
     /// Queues a message that no log has. It was published for one node only, or while the topic's

@@ -162,8 +162,10 @@ impl Registry {
     ) {
         let before = delivery.mailboxes;
         let mut each_match = 0;
-        // Subscribers can be behind on a topic although no log has this batch.
-        if batch.start().is_some() || self.history.is_on() {
+        if self.is_unkept(batch) {
+            each_match = self.push_all_unkept(batch, mailboxes, now, delivery);
+        } else if batch.start().is_some() || self.history.is_on() {
+            // Subscribers can be behind on a topic although no log has this batch.
             each_match = self.push_all_kept(batch, mailboxes, now, delivery);
         } else {
             for mailbox in mailboxes {

@@ -3,6 +3,7 @@
 mod direct;
 mod kept;
 mod matches;
+mod unkept;
 
 use std::collections::BTreeMap;
 
