@@ -114,31 +114,65 @@ async fn silent_node_that_returns_repeats_nothing() {
     run.finish().await;
 }
 
-/// The deletion names no missing node, because the others have forgotten the paused one.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn forgotten_node_brings_no_deleted_message_back() {
-    let options = Options::with_flags(&["--development", "--cluster-forget-after", "2s"]);
-    let cluster = Cluster::start(NODES, options).await;
-    let (deleted, other) = (format!("{PREFIX}deleted"), format!("{PREFIX}other"));
-    for (node, topic) in [(0, &deleted), (1, &other)] {
-        let (topic, text, confirm) = (topic.clone(), "secret".into(), Confirm::Cluster.into());
-        let request = PublishRequest { topic, text, confirm, ..PublishRequest::default() };
+/// Starts nodes that forget each other soon. Each has one confirmed message in a topic of its own.
+async fn forgetful_cluster() -> Cluster {
+    let options = Options::with_flags(&["--development", "--cluster-forget-after", "3s"]);
+    let cluster = Cluster::start(NODES, Options { proxied: true, ..options }).await;
+    for node in 0..NODES {
+        let (topic, confirm) = (format!("{PREFIX}{node}"), Confirm::Cluster.into());
+        let request = PublishRequest { topic, text: "kept".into(), confirm, ..Default::default() };
         let mut client = cluster.client(node, "publisher").await;
         client.publish_request(request).await.expect("the node accepts the message");
     }
     cluster.history_copied(FORM_TIMEOUT).await.expect("all messages are copied");
-    cluster.sigstop(0);
-    let is_deleted = async || {
-        let members = cluster.status(1).await.members().len();
-        let output = cluster.cli(1, &["history", "delete", &deleted, "-o", "json"]).await;
-        let is_done = members < NODES && output.json()["missing"] == serde_json::json!([]);
-        is_done.then_some(()).ok_or_else(|| format!("{members} members, {output:?}"))
+    cluster
+}
+
+async fn until_members(cluster: &Cluster, node: usize, count: usize) {
+    let has_forgotten = async || {
+        let members = cluster.status(node).await.members();
+        (members.len() == count).then_some(()).ok_or_else(|| format!("{members:?}"))
     };
-    cluster.eventually("the deletion names no missing node", TIMEOUT * 2, is_deleted).await;
+    cluster.eventually("the node forgets the others", TIMEOUT * 2, has_forgotten).await;
+}
+
+/// Waits until all nodes are members again. Returns the nodes whose messages are kept.
+async fn kept_after_return(cluster: &Cluster) -> Vec<usize> {
+    cluster.eventually_all_see("all nodes are back", TIMEOUT * 3, &cluster.names()).await;
+    let mut kept = Vec::new();
+    for node in 0..NODES {
+        let output = cluster.cli(0, &["history", &format!("{PREFIX}{node}")]).await;
+        kept.extend(output.stdout.contains("kept").then_some(node));
+    }
+    kept
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn forgotten_node_brings_no_deleted_message_back() {
+    let cluster = forgetful_cluster().await;
+    cluster.sigstop(0);
+    until_members(&cluster, 1, NODES - 1).await;
+    cluster.cli(1, &["history", "delete", &format!("{PREFIX}0")]).await;
     cluster.sigcont(0);
-    cluster.eventually_all_see("the node is back", FORM_TIMEOUT, &cluster.names()).await;
-    for (topic, is_kept) in [(&deleted, false), (&other, true)] {
-        let output = cluster.cli(0, &["history", topic]).await.expect_code(0);
-        assert_eq!(output.stdout.contains("secret"), is_kept, "{output:?}");
+    assert_eq!(kept_after_return(&cluster).await, [1, 2]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_side_against_a_majority_drops_history() {
+    // The number of members on each node's side, and the nodes whose messages remain.
+    let cases: [([usize; NODES], &[usize]); 2] = [([1, 2, 2], &[1, 2]), ([1, 1, 1], &[0, 1, 2])];
+    let run = async |(sides, expected): ([usize; NODES], &[usize])| {
+        let cluster = forgetful_cluster().await;
+        for alone in (0..NODES).filter(|node| sides[*node] == 1) {
+            cluster.mesh().of_node(alone).for_each(|proxy| proxy.cut());
+        }
+        for (node, members) in sides.into_iter().enumerate() {
+            until_members(&cluster, node, members).await;
+        }
+        cluster.mesh().all().for_each(|proxy| proxy.heal());
+        assert_eq!(kept_after_return(&cluster).await, expected, "{sides:?}");
+    };
+    for case in cases {
+        run(case).await;
     }
 }

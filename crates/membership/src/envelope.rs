@@ -86,6 +86,11 @@ pub(super) enum Control {
         boot: u64,
         source: SocketAddr,
     },
+    /// Precedes a refusal if the sender was on the larger side of a long partition. It is separate,
+    /// because an older version could not read a refusal that contains it.
+    Outnumbered {
+        incarnation: u64,
+    },
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,8 +1,11 @@
 //! Decides which side of a long partition counts as the cluster.
 //!
-//! The sides forget each other, and refuse each other's incarnations when they meet again. Only the
-//! nodes of the smaller side count as forgotten by the cluster. Of two equal sides, the one with
-//! the first name is the larger one. A node that was paused has no side, and counts as forgotten.
+//! The sides forget each other, and refuse each other's incarnations when they meet again. A node
+//! then counts as forgotten by the cluster only if the other side had more than half of the
+//! members, or half of them with the first name. A node that was paused has noticed no partition,
+//! and counts as forgotten at any refusal.
+//!
+//! Invariant: after a partition, the nodes of at least one side do not count as forgotten.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -61,9 +64,10 @@ impl Partitions {
         }
     }
 
-    /// Whether the member was on the smaller side of a partition, and this node on the larger one.
-    pub(super) fn has_outnumbered(&self, name: &NodeName) -> bool {
-        self.absent.get(name).is_some_and(|it| it.is_outnumbered == Some(true))
+    /// Whether this node was on the larger side while the member was absent. `None` if the member
+    /// was not absent for long.
+    pub(super) fn has_outnumbered(&self, name: &NodeName) -> Option<bool> {
+        self.absent.get(name)?.is_outnumbered
     }
 }
 
@@ -116,15 +120,15 @@ mod tests {
     #[test]
     fn only_larger_side_of_long_partition_outnumbers() {
         // Each view lasts 20 seconds. The last member of the first view then refuses this node.
-        let cases: [(&[&str], bool); 8] = [
-            (&["abC", "abC", "abC", "ab"], true),
-            (&["aBC", "aBC", "aBC", "aC", "a"], false),
-            (&["aB", "aB", "a"], true),
-            (&["bA", "bA", "b"], false),
-            (&["abC", "ab"], false),
-            (&["abc", "abc"], false),
-            (&["abC", "abC", "ab", "abc"], false),
-            (&["abC", "abc", "abC", "ab"], false),
+        let cases: [(&[&str], Option<bool>); 8] = [
+            (&["abC", "abC", "abC", "ab"], Some(true)),
+            (&["aBC", "aBC", "aBC", "aC", "a"], Some(false)),
+            (&["aB", "aB", "a"], Some(true)),
+            (&["bA", "bA", "b"], Some(false)),
+            (&["abC", "ab"], None),
+            (&["abc", "abc"], None),
+            (&["abC", "abC", "ab", "abc"], None),
+            (&["abC", "abc", "abC", "ab"], None),
         ];
         for (views, expected) in cases {
             let mut partitions = Partitions::default();

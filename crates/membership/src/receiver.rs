@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::envelope::{Answer, Control, Kind, Sender};
+use super::envelope::{Answer, Control, Kind, Refusal, Sender};
 use super::gossip_socket::Opened;
 use super::seal::DATAGRAM_MAX;
 use super::shared::Shared;
@@ -81,7 +81,13 @@ async fn refuse(shared: &Shared, sender: &Sender) {
         })
     };
     if let Some(why) = refusal {
-        let refusal = Control::Refusal { incarnation: sender.incarnation.0, why };
+        let incarnation = sender.incarnation.0;
+        let has_outnumbered = shared.core.lock().partitions.has_outnumbered(&sender.name);
+        if matches!(why, Refusal::Floor(_)) && has_outnumbered == Some(true) {
+            let outnumbered = Control::Outnumbered { incarnation };
+            shared.gossip_socket.send_control(sender.address, &outnumbered).await;
+        }
+        let refusal = Control::Refusal { incarnation, why };
         shared.gossip_socket.send_control(sender.address, &refusal).await;
     }
 }
@@ -103,6 +109,7 @@ async fn handle_control(shared: &Shared, sender: &Sender, control: Control, sour
         }
         Control::ProbeReply { boot, source } => shared.probe_answered(boot, source),
         Control::Refusal { incarnation, why } => shared.refused(&sender.name, incarnation, why),
+        Control::Outnumbered { incarnation } => shared.outnumbered(&sender.name, incarnation),
         Control::Farewell { incarnation } => {
             let replica =
                 Replica { name: sender.name.clone(), incarnation: Incarnation(incarnation) };

@@ -98,6 +98,7 @@ pub fn sample_controls() -> Vec<(&'static str, Vec<u8>)> {
         ("query", Control::Query { nonce: 1 }),
         ("answer", Control::Answer { nonce: 1, answer }),
         ("refusal-name", Control::Refusal { incarnation: 5, why: Refusal::NameInUse(holder) }),
+        ("outnumbered", Control::Outnumbered { incarnation: 5 }),
         ("refusal-floor", Control::Refusal { incarnation: 5, why: Refusal::Floor(9) }),
         ("refusal-full", Control::Refusal { incarnation: 5, why: Refusal::Full { max: 256 } }),
         ("farewell", Control::Farewell { incarnation: 5 }),

@@ -68,7 +68,7 @@ pub(super) struct Core {
     refused: Option<(Refusal, Time)>,
     /// An incarnation of this node that others know, and that is at least as high as its own.
     newer_incarnation: Option<Incarnation>,
-    partitions: Partitions,
+    pub(super) partitions: Partitions,
     pub(super) times_forgotten: u64,
     pub(super) left: bool,
     pub(super) saved: Option<Saved>,
@@ -352,12 +352,21 @@ impl Shared {
         }
         match refusal {
             Refusal::Floor(floor) => {
-                core.times_forgotten += u64::from(!core.partitions.has_outnumbered(by));
+                core.times_forgotten += u64::from(core.partitions.has_outnumbered(by).is_none());
                 core.note_newer_incarnation(Incarnation(floor));
             }
             Refusal::NameInUse(_) | Refusal::Full { .. } => core.refused = Some((refusal, now)),
         }
         self.wake.notify_one();
+    }
+
+    /// A node of the larger side of a partition has forgotten this incarnation.
+    pub(super) fn outnumbered(&self, by: &NodeName, incarnation: u64) {
+        let mut core = self.core.lock();
+        // Both nodes can have a majority if only their own connection was broken.
+        let is_larger = core.partitions.has_outnumbered(by) == Some(true);
+        core.times_forgotten +=
+            u64::from(core.me.replica.incarnation.0 == incarnation && !is_larger);
     }
 
     /// Probes the seeds if this node has known no other member for some time.
