@@ -245,3 +245,23 @@ async fn silent_seeds_close_only_nodes_with_cluster_rules() {
     assert_eq!(nodes[0].control().report().group, None);
     assert_eq!(subscribe(&setup.stranger(), &nodes[0]).await, Ok(()));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn node_of_cluster_without_group_restarts_alone() {
+    let (dir, silent) =
+        (tempfile::tempdir().unwrap(), UdpSocket::bind("127.0.0.1:0").await.unwrap());
+    let seeds = vec![silent.local_addr().unwrap().to_string()];
+    let with_disk = |config: &mut Config| {
+        (config.cluster.seeds, config.node.data_dir) = (seeds.clone(), Some(dir.path().to_owned()));
+    };
+    let mut setup = Setup::new();
+    setup.add("a", with_disk).await;
+    setup.join("b", "a").await;
+    setup.cluster.converged(&["a", "b"]).await;
+    for name in ["a", "b"] {
+        setup.cluster.kill(name).await;
+    }
+    let a = setup.add("a", with_disk).await;
+    setup.cluster.converged(&["a"]).await;
+    assert_eq!(subscribe(&setup.stranger(), &a).await, Ok(()));
+}

@@ -31,14 +31,16 @@ pub(super) struct Observation {
     pub(super) sees_expected: bool,
     /// The node is linked with its peers, or has tried for long enough.
     pub(super) has_tried_to_connect: bool,
-    /// The configuration says that the cluster has other nodes.
+    /// The configuration names other nodes.
     pub(super) expects_others: bool,
+    /// The cluster had no Raft group when this node last saw other members.
+    pub(super) had_no_group: bool,
     pub(super) members: SharedMembers,
 }
 
 /// Why the node may lack rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Doubt {
+pub(super) enum ClosedReason {
     /// This ends within seconds.
     Starting,
     /// The node has no copy, and has found none of the other nodes.
@@ -84,14 +86,26 @@ impl Observation {
     }
 
     /// Why a written state may exist, although no peer has reported one.
-    fn doubt(&self) -> Option<Doubt> {
+    fn closed_reason(&self) -> Option<ClosedReason> {
         let needs_peers = self.copy == OwnCopy::None && self.expects_others;
         // A peer that has just started reports its state a moment later.
         let has_reports = self.members.live_peers().all(|peer| peer.control.is_some());
         if !self.sees_expected || !has_reports || needs_peers && !self.has_tried_to_connect {
-            return Some(Doubt::Starting);
+            return Some(ClosedReason::Starting);
         }
-        (needs_peers && self.members.live_peers().next().is_none()).then_some(Doubt::Alone)
+        let is_alone = self.members.live_peers().next().is_none();
+        (needs_peers && is_alone && !self.had_no_group).then_some(ClosedReason::Alone)
+    }
+
+    /// Whether the cluster has no Raft group. `None` while the node has no reports to tell by.
+    pub(super) fn has_no_group(&self) -> Option<bool> {
+        let mut reports = self.members.iter().filter(|it| !it.me).filter_map(|it| it.control);
+        if self.copy != OwnCopy::None || reports.any(|report| report.group.is_some()) {
+            return Some(false);
+        }
+        let mut peers = self.members.live_peers().peekable();
+        let has_reports = peers.peek().is_some() && peers.all(|peer| peer.control.is_some());
+        (self.sees_expected && has_reports).then_some(true)
     }
 }
 
@@ -107,7 +121,7 @@ impl Knowledge {
     }
 
     /// Returns why the node must be closed, or `None` if it may be open.
-    pub(super) fn update(&mut self, seen: &Observation, now: Time) -> Option<Doubt> {
+    pub(super) fn update(&mut self, seen: &Observation, now: Time) -> Option<ClosedReason> {
         let is_late = |since: &Time| now.since(*since) >= CATCH_UP_MAX;
         let has_written_peer = seen.written_peers().next().is_some();
         let is_written = seen.copy == OwnCopy::Written;
@@ -134,13 +148,13 @@ impl Knowledge {
                 }
             }
             Self::Unknown if has_written_peer => Self::Awaited,
-            Self::Unknown if seen.doubt().is_some() => Self::Unknown,
+            Self::Unknown if seen.closed_reason().is_some() => Self::Unknown,
             Self::Unknown | Self::NoRules(_) => Self::NoRules(seen.members.clone()),
         };
         match self {
-            Self::Unknown => seen.doubt(),
-            Self::Awaited => Some(Doubt::NoCopy),
-            Self::CatchingUp(_) => Some(Doubt::Starting),
+            Self::Unknown => seen.closed_reason(),
+            Self::Awaited => Some(ClosedReason::NoCopy),
+            Self::CatchingUp(_) => Some(ClosedReason::Starting),
             Self::NoRules(_) | Self::FirstChange(_) | Self::Known => None,
         }
     }
@@ -150,7 +164,7 @@ impl Knowledge {
 mod tests {
     use std::sync::Arc;
 
-    use super::{Doubt, Knowledge, Observation, OwnCopy};
+    use super::{ClosedReason, Knowledge, Observation, OwnCopy};
     use crate::membership::{
         Addresses, ControlGroup, Load, Member, MemberState, Members, RaftMembership,
     };
@@ -184,7 +198,7 @@ mod tests {
     }
 
     /// The second, this node's copy, its peers, and the expected answer.
-    type Step = (u64, OwnCopy, &'static str, Option<Doubt>);
+    type Step = (u64, OwnCopy, &'static str, Option<ClosedReason>);
 
     /// The node has tried to connect from second 1 on.
     fn check(story: &str, expects_others: bool, steps: &[Step]) {
@@ -196,19 +210,21 @@ mod tests {
                 sees_expected: true,
                 has_tried_to_connect: *second > 0,
                 expects_others,
+                had_no_group: false,
                 members: Arc::new(Members {
                     by_name: peers.chars().enumerate().map(peer).collect(),
                 }),
             };
-            let doubt = knowledge.update(&seen, Time::from_millis(second * 1_000));
-            assert_eq!(doubt, *expected, "{story}, second {second}");
+            let reason = knowledge.update(&seen, Time::from_millis(second * 1_000));
+            assert_eq!(reason, *expected, "{story}, second {second}");
         }
     }
 
     #[test]
     fn node_opens_only_if_it_lacks_no_rules() {
         use OwnCopy::{Empty, None as No, Written};
-        let [starting, alone, no_copy] = [Doubt::Starting, Doubt::Alone, Doubt::NoCopy].map(Some);
+        let [starting, alone, no_copy] =
+            [ClosedReason::Starting, ClosedReason::Alone, ClosedReason::NoCopy].map(Some);
         let stories: [(&str, &[Step]); 11] = [
             ("no group", &[(0, No, "--", starting), (1, No, "--", None), (9, No, "", None)]),
             ("empty group", &[(1, No, "?", starting), (2, No, "e", None)]),

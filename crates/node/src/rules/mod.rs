@@ -4,6 +4,7 @@
 //! Invariant: the node opens only after the broker has the rules of the state that opened it.
 
 mod knowledge;
+mod no_group;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +16,8 @@ use crate::control::model::State;
 use crate::injected_bugs::{self, InjectedBug};
 use crate::log;
 use crate::rights::cluster::MissingRules;
-use knowledge::{Doubt, Knowledge, Observation, OwnCopy};
+use knowledge::{ClosedReason, Knowledge, Observation, OwnCopy};
+use no_group::NoGroupFile;
 
 /// How often a node that is closed, or about to close, checks again.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
@@ -24,12 +26,14 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 pub(super) struct RulesGuard {
     parts: Arc<Parts>,
     knowledge: Mutex<Knowledge>,
+    no_group: Mutex<NoGroupFile>,
 }
 
 impl RulesGuard {
     /// Closes the node if necessary.
     pub(super) fn new(parts: Arc<Parts>) -> Self {
-        let guard = Self { parts, knowledge: Mutex::default() };
+        let no_group = Mutex::new(NoGroupFile::open(parts.config.node.data_dir.as_deref()));
+        let guard = Self { parts, knowledge: Mutex::default(), no_group };
         guard.check();
         guard
     }
@@ -67,14 +71,18 @@ impl RulesGuard {
             sees_expected: membership.sees_expected(),
             has_tried_to_connect: broker.is_ready(),
             expects_others: self.parts.config.cluster.expect > 1 || membership.has_other_seeds(),
+            had_no_group: self.no_group.lock().exists(),
             members: membership.members(),
         };
-        let doubt = self.knowledge.lock().update(&seen, self.parts.clock.now());
+        if let Some(has_no_group) = seen.has_no_group() {
+            self.no_group.lock().set(has_no_group);
+        }
+        let reason = self.knowledge.lock().update(&seen, self.parts.clock.now());
         let is_ignored = injected_bugs::is(InjectedBug::OpenWithoutRules) && broker.is_ready();
         let authenticator = broker.authenticator();
         let has_own_rules = authenticator.policy().is_some_and(|it| it.lists_namespaces_by_name());
-        let missing = doubt.filter(|_| !is_ignored).map(|doubt| {
-            let (why, hint) = describe(doubt);
+        let missing = reason.filter(|_| !is_ignored).map(|reason| {
+            let (why, hint) = describe(reason);
             MissingRules { why, hint, allows_readiness: has_own_rules && !seen.has_other_rules() }
         });
         let before = authenticator.missing_rules();
@@ -84,24 +92,24 @@ impl RulesGuard {
         broker.set_missing_rules(missing);
         match missing {
             None => log::info!("this node knows the topic rules, and accepts all namespaces"),
-            Some(_) if doubt == Some(Doubt::Starting) => {}
+            Some(_) if reason == Some(ClosedReason::Starting) => {}
             Some(MissingRules { why, .. }) => log::info!("{why}; it refuses clients meanwhile"),
         }
     }
 }
 
 /// The reason, and what an operator can do.
-const fn describe(doubt: Doubt) -> (&'static str, &'static str) {
-    match doubt {
-        Doubt::Starting => (
+const fn describe(reason: ClosedReason) -> (&'static str, &'static str) {
+    match reason {
+        ClosedReason::Starting => (
             "this node is starting, and does not know the topic rules of the cluster yet",
             "wait; this takes a minute at most",
         ),
-        Doubt::Alone => (
+        ClosedReason::Alone => (
             "this node has found no other member, so it can't know the topic rules of the cluster",
             "start the other nodes; for a new cluster with only this node, run: waxwing control init",
         ),
-        Doubt::NoCopy => (
+        ClosedReason::NoCopy => (
             "this node waits for its copy of the Raft state, which has the topic rules of the cluster",
             "start the missing voters, because the copy needs a Raft quorum; if they are lost for good, see \"A node without the rules\" in docs/operations.md",
         ),
