@@ -82,6 +82,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "membership",
             "metrics",
             "presence",
+            "pubsub",
             "replicator",
             "rights",
             "router",

@@ -106,11 +106,12 @@ impl Broker {
     }
 
     /// Publishes a message from the answer of a handler. The rights of the client do not matter.
+    /// The cluster confirms a message that history keeps.
     pub async fn publish_for_handler(
         &self,
         client: &AuthContext,
         ClientEvent { topic, event, payload }: ClientEvent<'_>,
-    ) -> Result<(), BrokerError> {
+    ) -> Result<EnqueuedPublish, BrokerError> {
         let mut messages = MessagesBuilder::default();
         messages.push(payload, event, []);
         let (messages, auth) = (messages.finish(), client.for_backend());
@@ -121,8 +122,10 @@ impl Broker {
         self.until_ready().await;
         let router = &self.shared.router;
         publish.history = router.kept_messages(&publish.topic, &publish.messages, client.subject());
-        router.publish(publish, self.shared.clock.now()).await?;
-        Ok(())
+        if publish.history.is_some() {
+            publish.confirm = Confirm::Cluster;
+        }
+        Ok(router.enqueue(publish, self.shared.clock.now()).await?)
     }
 }
 

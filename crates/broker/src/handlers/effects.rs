@@ -6,9 +6,13 @@
 use std::fmt;
 use std::sync::Arc;
 
+use futures_util::future::join_all;
+
 use super::answer::PublishEffect;
 use super::backend::ChannelGuard;
 use crate::broker::{AuthContext, Broker, BrokerError, ClientEvent};
+use crate::pubsub::web::is_reserved;
+use crate::router::EnqueuedPublish;
 use crate::supervise::{Supervisor, Task};
 
 /// The messages of an answer, with the client and the topic of the call.
@@ -18,6 +22,9 @@ pub(super) struct Publisher {
     pub(super) auth: AuthContext,
     pub(super) topic: Arc<str>,
     pub(super) messages: Vec<PublishEffect>,
+    /// The page has given its event a reserved name. Many handlers publish an event under the name
+    /// that they have received.
+    pub(super) answers_reserved: bool,
     /// Counts the call in `Handlers::open_calls`.
     pub(super) _counted: Arc<()>,
 }
@@ -39,13 +46,20 @@ impl Publisher {
         });
     }
 
-    /// Publishes the messages in their order. Stops at the first error.
+    /// Publishes the messages in their order, and waits for the confirmation of those that history
+    /// keeps. Stops at the first error.
     async fn publish(&self) -> Result<(), BrokerError> {
+        if self.answers_reserved && self.messages.iter().any(|it| is_reserved(&it.event)) {
+            let what = "the page's event has a reserved name; publish it under another one";
+            return Err(BrokerError::Invalid(what.to_owned()));
+        }
+        let mut enqueued = Vec::with_capacity(self.messages.len());
         for PublishEffect { topic, event, payload } in &self.messages {
             let topic = topic.as_deref().unwrap_or(&self.topic);
             let event = ClientEvent { topic, event, payload };
-            self.broker.publish_for_handler(&self.auth, event).await?;
+            enqueued.push(self.broker.publish_for_handler(&self.auth, event).await?);
         }
+        join_all(enqueued.into_iter().map(EnqueuedPublish::confirmed)).await;
         Ok(())
     }
 }

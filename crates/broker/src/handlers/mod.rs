@@ -52,6 +52,7 @@ pub use transport::{Request, RequestError, Transport};
 use crate::broker::{AuthContext, Authenticator, Broker};
 use crate::config::limits::LimitsHandle;
 use crate::membership::MembershipHandle;
+use crate::pubsub::web::is_reserved;
 use crate::replicator::ReplicatorHandle;
 use crate::rights::Handler;
 use crate::router::RouterHandle;
@@ -198,7 +199,8 @@ impl Handlers {
         payload: &[u8],
     ) -> impl Future<Output = Result<Answer, HandlerError>> + Send + use<> {
         let purpose = Purpose::Event { event, payload };
-        let publisher = Some(self.publisher(auth, participant));
+        let answers_reserved = is_reserved(event);
+        let publisher = Some(Publisher { answers_reserved, ..self.publisher(auth, participant) });
         let answered = self.call(handler, participant, epoch, purpose, publisher);
         async move { answered.await.map(|answered| answered.answer) }
     }
@@ -242,6 +244,7 @@ impl Handlers {
             auth: auth.clone(),
             topic: participant.channel.topic.clone(),
             messages: Vec::new(),
+            answers_reserved: false,
             _counted: self.0.open_calls.clone(),
         }
     }

@@ -241,11 +241,12 @@ impl Router {
 
     /// See `RouterHandle::sync`.
     async fn sync(&self) -> u64 {
-        self.sync.begin_or_join(self.request_markers(None)).await
+        self.sync.begin_or_join(self.request_sync(None)).await
     }
 
-    /// With a stamp, the peers observe it and reply at once, without a marker.
-    async fn request_markers(&self, stamp: Option<Stamp>) -> u64 {
+    /// Requests a marker from all linked peers. With a stamp, they observe it and reply at once
+    /// instead.
+    async fn request_sync(&self, stamp: Option<Stamp>) -> u64 {
         let request = self.syncs.issue();
         let mut recipients = Vec::new();
         for peer in self.peers().iter() {

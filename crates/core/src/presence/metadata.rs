@@ -8,7 +8,7 @@ use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
 /// The members of a JSON object. Names and values are not decoded: a parser would round numbers,
-/// and refuse a text that ends in half an emoji.
+/// and refuse a text that ends in an unpaired surrogate.
 #[derive(Debug, Default)]
 pub struct RawMembers<'a>(Vec<(&'a RawValue, &'a RawValue)>);
 

@@ -23,6 +23,21 @@ pub const DEFAULT_EVENT: &str = "message";
 /// Event with a channel's position, for places where no message can contain it.
 pub const MARK_EVENT: &str = "mark";
 
+/// Whether clients of Phoenix take the event for the server's own.
+pub fn is_of_channels(event: &str) -> bool {
+    event.starts_with("phx_")
+        || matches!(event, "presence_state" | "presence_diff" | "presence_count" | "gap")
+}
+
+/// Whether pages take the event for one of the node, of their library or of their `EventSource`. No
+/// page may send it to others. Some readers of event streams trim the name.
+pub fn is_reserved(event: &str) -> bool {
+    let event = event.trim();
+    is_of_channels(event)
+        || event.starts_with("chan_reply_")
+        || matches!(event, MARK_EVENT | "token_expired" | "close" | "error" | "open")
+}
+
 /// Length of the longest topic and event in a binary frame.
 pub const BINARY_NAME_LEN_MAX: usize = 255;
 

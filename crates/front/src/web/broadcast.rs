@@ -12,13 +12,13 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::Shared;
-use super::channel::{is_of_channels, is_reserved};
 use super::identity::Credential;
 use super::refusal::Refusal;
 use super::topics::is_backend_of;
 use crate::broker::{AuthContext, ClientEvent};
 use crate::config::Limits;
 use crate::json::Json;
+use crate::pubsub::web::{is_of_channels, is_reserved};
 use crate::request::{BodyError, percent_decode, read_body};
 use crate::router::pace;
 

@@ -21,13 +21,14 @@ use axum::response::Response;
 use futures_util::StreamExt as _;
 
 use super::Shared;
-use super::channel::{is_reserved, reserved_event};
+use super::channel::reserved_event;
 use super::identity::Credential;
 use super::limits::{AddressPermit, client_address};
 use super::listener::Peer;
 use super::presence::is_own_key;
 use super::refusal::Refusal;
 use crate::broker::AuthContext;
+use crate::pubsub::web::is_reserved;
 use crate::request::{FromPage, accepts_events, percent_decode, presence_path};
 use crate::types::SessionId;
 

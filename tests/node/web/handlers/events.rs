@@ -251,3 +251,25 @@ async fn http_requests_cannot_bypass_handler() {
     }
     assert!(handler.calls("event").is_empty() && handler.calls("join").is_empty());
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn handler_receives_but_never_repeats_reserved_event() {
+    let handler = answering(|call| match call["payload"]["as"].as_str() {
+        Some(event) => json!({ "effects": [{ "type": "publish", "event": event, "payload": {} }] }),
+        None => json!({}),
+    });
+    let node = start(|config| handler.use_in(config)).await;
+    let node = node.handle();
+    let mut ann = Browser::connect(&node, &token("ann")).await;
+    join(&mut ann, "1", json!({ "watch": "none" })).await;
+    for (sent, published, is_allowed) in
+        [("close", "closed", true), ("close", "close", false), ("say", "close", true)]
+    {
+        push(&mut ann, "2", sent, json!({ "as": published })).await;
+        if is_allowed {
+            assert_eq!(ann.json().await[3], published);
+        }
+        let reply = ann.json().await;
+        assert_eq!(reply[4]["status"], if is_allowed { "ok" } else { "error" }, "{reply}");
+    }
+}

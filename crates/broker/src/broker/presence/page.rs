@@ -4,8 +4,8 @@
 //! Invariants:
 //!
 //! - No page takes over the session of a page that answers a ping.
-//! - A presence that a page has not tracked ends one linger after the page that has. Further pages
-//!   of the session don't extend this time.
+//! - A presence ends one linger after the last page that tracked it. Further pages of the session
+//!   don't extend this time.
 //! - If a higher epoch refuses or removes a presence of a page, the page's attachment ends. The page
 //!   then joins again, in a new session.
 

@@ -14,7 +14,7 @@ impl Router {
     /// limit. Their later messages then have higher stamps.
     pub(in crate::router) async fn spread_stamp(&self) {
         let request = async {
-            self.request_markers(Some(self.registry.history().stamps.highest())).await;
+            self.request_sync(Some(self.registry.history().stamps.highest())).await;
         };
         let spread = self.history.spreading.begin_or_join(request);
         let _ = tokio::time::timeout(self.limits.get().confirm, spread).await;

@@ -235,6 +235,11 @@ impl Progress {
         node.doubts += 1;
     }
 
+    /// Whether this node has yet to read lost messages from the log of a peer.
+    pub fn is_doubted(&self, node: &str) -> bool {
+        self.nodes.get(node).is_some_and(|node| node.is_doubted && node.start.is_some())
+    }
+
     /// Whether this node has everything that was published before the request `ticket`, on topics
     /// that all live nodes knew it had subscribed to.
     pub fn is_settled(&self, ticket: u64, live: &[Arc<str>]) -> bool {

@@ -91,7 +91,8 @@ impl Registry {
         now: Time,
         delivery: &mut Delivery,
     ) -> u64 {
-        let may_overtake = !batch.is_local() && self.lacks_messages_of(batch.origin());
+        let may_overtake =
+            !batch.is_local() && self.history.progress.lock().is_doubted(batch.origin());
         let mut each_match = 0;
         for mailbox in mailboxes.iter().filter(|mailbox| !is_excluded(batch, mailbox)) {
             if mailbox.wants_each_match() {
@@ -102,12 +103,6 @@ impl Registry {
             }
         }
         each_match
-    }
-
-    /// Whether this node has yet to read lost messages from the log of a peer.
-    fn lacks_messages_of(&self, peer: &Arc<str>) -> bool {
-        let unread = self.history.progress.lock().unread_ends(std::slice::from_ref(peer));
-        unread.iter().any(|end| end.is_live)
     }
 }
 

@@ -201,21 +201,6 @@ pub(super) fn topic_of(wire_name: &str) -> &str {
     wire_name.strip_prefix(REALTIME_PREFIX).unwrap_or(wire_name)
 }
 
-/// Events that clients of Phoenix take for the server's own.
-pub(super) fn is_of_channels(event: &str) -> bool {
-    event.starts_with("phx_")
-        || matches!(event, "presence_state" | "presence_diff" | "presence_count" | "gap")
-}
-
-/// Events that no page can send, because other pages take them for those of the node, of their
-/// library or of their `EventSource`. Some readers of event streams trim the name.
-pub(super) fn is_reserved(event: &str) -> bool {
-    let event = event.trim();
-    is_of_channels(event)
-        || event.starts_with("chan_reply_")
-        || matches!(event, "mark" | "token_expired" | "close" | "error" | "open")
-}
-
 /// The refusal of an event that `is_reserved`.
 pub(super) const fn reserved_event() -> Refusal {
     let message = "pages can't send this event, because it belongs to the protocol; rename it";

@@ -10,8 +10,9 @@
 use bytes::Bytes;
 
 use super::payload::Members;
-use super::{Channel, PublishStep, ReplyTo, Step, Steps, TrackStep, is_reserved, reserved_event};
+use super::{Channel, PublishStep, ReplyTo, Step, Steps, TrackStep, reserved_event};
 use crate::pubsub::WebForm;
+use crate::pubsub::web::is_of_channels;
 use crate::web::identity::Credential;
 use crate::web::phoenix::{ClientMessage, ClientPayload};
 use crate::web::refusal::Refusal;
@@ -112,7 +113,8 @@ fn publish(
     payload: Bytes,
     reply: Option<ReplyTo>,
 ) -> Result<Step, Refusal> {
-    if is_reserved(&event) {
+    // A handler may receive the other reserved events.
+    if is_of_channels(&event) {
         return Err(reserved_event());
     }
     let (topic, echo) = (channel.topic.clone(), channel.echo);

@@ -6,7 +6,7 @@ mod model;
 use bytes::Bytes;
 use serde_json::json;
 
-use super::{Channels, JoinId, Step, is_reserved, topic_of, wire_name};
+use super::{Channels, JoinId, Step, topic_of, wire_name};
 use crate::pubsub::WebForm;
 use crate::web::phoenix::{Version, decode_binary, decode_text};
 use crate::web::refusal::Refusal;
@@ -95,7 +95,6 @@ fn names_on_the_wire_lead_back_to_topics() {
     for form in [WebForm::Phoenix, WebForm::PhoenixV1, WebForm::Realtime, WebForm::Poll] {
         assert_eq!(topic_of(&wire_name(form, "room:1")), "room:1");
     }
-    assert!(is_reserved("phx_close") && is_reserved("presence_diff") && !is_reserved("typing"));
 }
 
 /// References are strings, and each reply repeats the topic, the `join_ref` and the `ref`.

@@ -11,8 +11,10 @@ use crate::broker::{
     UntrackRequest, Verb,
 };
 use crate::pubsub::Mailbox;
+use crate::pubsub::web::is_reserved;
 use crate::rights::AuthError;
 use crate::router::{PublishError, pace};
+use crate::web::channel::reserved_event;
 use crate::web::channel::{PublishStep, ReplyTo, TrackStep};
 use crate::web::identity::{Credential, Identity};
 use crate::web::presence::own_presence;
@@ -51,6 +53,9 @@ impl Client {
     }
 
     fn begin_publish(&mut self, event: &PublishStep) -> Result<(), Refusal> {
+        if is_reserved(&event.event) {
+            return Err(reserved_event());
+        }
         let session = self.session.as_ref().ok_or_else(no_session)?;
         let PublishStep { topic, event: name, payload, echo, reply } = event;
         let now = self.shared.deps.clock.now();
