@@ -17,7 +17,7 @@ Publishers send to every node over HTTP and Redis. Needs `zstd`. The script chec
   it, with a higher token.
 - Data: after each restart, every node has the namespaces, keys and leases of the released data, and
   all namespaces and keys that were confirmed since.
-- Formats: while a node runs OLD, a node with NEW refuses topic rules and names the older nodes.
+- Formats: while a node runs OLD, a node with NEW refuses topic rules that OLD lacks, and names the older nodes.
 - End: all three nodes vote, and no node reports a problem.
 
 Exits with 1 after a violation. Exits with 2 if the cluster did not start with OLD, or if there were
@@ -295,11 +295,16 @@ class Upgrade:
         if not new or not old:
             return
         try:
-            new[0].run("namespace", "rule", "acme", "room:*", "--join", "off")
+            new[0].run("namespace", "rule", "acme", "room:*", *self.unknown_rule())
         except Failed as failed:
             check(f"earlier version: {', '.join(old)}" in str(failed), f"a rule was refused for another reason: {failed}")
         else:
             raise Failed(f"{new[0].name} stored a rule that {', '.join(old)} can't read")
+
+    def unknown_rule(self) -> list[str]:
+        """The options of the first part of a rule that OLD lacks."""
+        has_rules = subprocess.run([self.old, "namespace", "rule", "--help"], capture_output=True, check=False).returncode == 0
+        return ["--history-events", "chat"] if has_rules else ["--join", "off"]
 
     def present(self, node: Node) -> list[str]:
         listed = json.loads(node.get(f"/v1/topics/{ROOM}/presence"))

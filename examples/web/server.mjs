@@ -35,7 +35,7 @@ const server = createServer(async (request, response) => {
     } else if (pathname === "/order" && request.method === "POST") {
       // The page inserts this HTML as it is, so it must not contain text from users.
       const order = `<li>\n  Order <b>${Math.floor(Math.random() * 1000)}</b>\n</li>`;
-      const published = await fetch(`http://${WAXWING}/v1/topics/history:orders/publish`, {
+      const published = await fetch(`http://${WAXWING}/v1/topics/history:orders/publish?confirm=cluster`, {
         method: "POST", headers: { "waxwing-event": "order" }, body: order });
       response.writeHead(published.status).end();
     } else if (file !== pathname) {
