@@ -3,6 +3,7 @@
 use super::place::place;
 use super::{DetectedProblem, codes, problem};
 use crate::inputs::StatusInputs;
+use crate::membership::MemberState;
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     if let Some(missing) = inputs.auth.missing_rules {
@@ -18,13 +19,15 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     }
     for peer in inputs.members.live_peers() {
         let name = peer.name.as_str();
+        // A node that waits for the rules reports that itself.
+        let know_rules = inputs.auth.missing_rules.is_none() && peer.state != MemberState::Joining;
         if peer.control.map_or(1, |control| control.format) < inputs.control.format {
             let message = format!(
                 "{name} runs an earlier version, which can't read the Raft state; it misses changes of namespaces, keys and leases"
             );
             let hint = format!("upgrade {name} to version {}", inputs.node.version);
             all.push(problem(codes::CONTROL_OLD_MEMBER, name, message, hint));
-        } else if peer.rules != inputs.me.rules && inputs.auth.missing_rules.is_none() {
+        } else if peer.rules != inputs.me.rules && know_rules {
             let message = format!("{name} applies other topic rules than this node");
             let me = &inputs.node.name;
             let hint = format!(

@@ -125,6 +125,10 @@ impl Router {
             let missed = match (&hole, &join.since) {
                 (Some(hole), Some(Ok(since))) => {
                     let wanted = hole.wanted(since.clone());
+                    // A new subscriber does not wait for the end of a partition.
+                    let is_hurried = !join.is_return && self.is_cut_off();
+                    let soon = self.clock.now() + self.limits.get().confirm;
+                    let until = if is_hurried { until.min(soon) } else { until };
                     self.read_until(until, &join.topic, &wanted, room).await
                 }
                 (_, Some(Err(loss))) => lost(*loss),

@@ -213,11 +213,12 @@ impl Router {
         self.registry.history().progress.lock().heard_since(since)
     }
 
-    /// Whether at least half of the members are down. Perhaps only the network is.
-    fn is_cut_off(&self) -> bool {
+    /// Whether at least half of the members are down, and some may come back. Perhaps only the
+    /// network is down.
+    pub(super) fn is_cut_off(&self) -> bool {
         let members = self.membership.members();
         let down = members.iter().filter(|member| member.state == MemberState::Down).count();
-        2 * down >= members.iter().count()
+        2 * down >= members.iter().count() && !self.silent_members().is_empty()
     }
 
     /// Members that are down, and may come back with their logs.

@@ -161,6 +161,8 @@ pub struct MissedMessages {
 /// - if the position or the bound has a start without any log that counts, `Loss::UnknownStart`. It
 ///   is `Loss::NoAnswer` if another node may have the log, or if the start is `recent`. Nothing is
 ///   missing if no node knows a copy, because then nothing was confirmed;
+/// - the same holds for a read without a position and a bound, unless the start's messages are older
+///   than the topic keeps them;
 /// - if only other positions have the start, it counts if the client left before its end. Nodes
 ///   that learned of the start after its end are not sure of that. So a client that has a later
 ///   start of the same node gets the messages that are left, but no loss. It has the messages from
@@ -212,7 +214,13 @@ pub fn merge(answers: Answers, wanted: &ReadRange) -> MissedMessages {
     let is_lost = |(start, it): (&Start, &StartInfo)| {
         let mut positions = known.into_iter().flatten();
         let is_known = logs.contains_key(start) || positions.any(|it| it.get(*start).is_some());
-        it.generation > 0 && !is_known && ended_after_client(start) == Some(true)
+        let is_needed = match (wanted.position(), &wanted.upto) {
+            (Some(_), _) => ended_after_client(start) == Some(true),
+            // The bound has all starts that matter.
+            (None, Some(_)) => false,
+            (None, None) => it.ended_ago.is_none_or(|ago| ago < age + OLD_AFTER),
+        };
+        it.generation > 0 && !is_known && is_needed
     };
     if heard.iter().any(is_lost) {
         losses.push(if may_be_elsewhere { Loss::NoAnswer } else { Loss::UnknownStart });

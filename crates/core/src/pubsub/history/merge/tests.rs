@@ -405,3 +405,17 @@ fn highest_stamp_is_the_value_even_if_deleted() {
     assert_eq!(stamps_of_copies(&[&later, &earlier], Since::Last(1)), [10]);
     assert_eq!(stamps_of_copies(&[&later, &earlier], Since::Latest), [0; 0]);
 }
+
+/// The node of the start and its keeper are both gone.
+#[test]
+fn read_without_position_reports_a_lost_log() {
+    let age = Keep::DEFAULT.age;
+    for (ended_ago, loss) in [(age, Some(Loss::UnknownStart)), (age + OLD_AFTER, None)] {
+        for since in [Since::Time(0), Since::Last(5)] {
+            let mut answers = Answers { age, ..Answers::default() };
+            let known = heard(&mut answers, origin(1).start());
+            (known.generation, known.ended_ago) = (1, Some(ended_ago));
+            assert_eq!(merge(answers, &ReadRange { since, upto: None, most: 5 }).loss, loss);
+        }
+    }
+}
