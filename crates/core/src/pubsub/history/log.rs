@@ -200,9 +200,10 @@ impl Log {
                         self.evict_all(batch.topic());
                     }
                     let keep = rules.of(batch.topic()).unwrap_or(KEEP_UNKNOWN);
-                    self.push(LoggedBatch::new(batch.clone(), at, user), Some(before), keep);
-                    if highest > batch.stamp() {
-                        self.supersede(batch.topic(), highest);
+                    let superseded = (highest > batch.stamp()).then(|| batch.topic().clone());
+                    self.push(LoggedBatch::new(batch, at, user), Some(before), keep);
+                    if let Some(topic) = superseded {
+                        self.supersede(&topic, highest);
                     }
                 }
                 Content::Evicted(topic) => {
