@@ -1,19 +1,15 @@
 """A Django project in one file. It shows who has the page open, using a Waxwing cluster."""
 
-import json
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 from random import randrange
 
 from django.conf import settings
 from django.core.management import execute_from_command_line
-from django.http import FileResponse, HttpRequest, HttpResponse, StreamingHttpResponse
+from django.http import FileResponse, HttpRequest, HttpResponse
 from django.urls import path
-from django.views.decorators.csrf import ensure_csrf_cookie
-from django.views.decorators.http import require_POST
+from django.views.static import serve
 
-from waxwing_client import WaxwingError
 from waxwing_client.django import client
 
 settings.configure(
@@ -21,13 +17,10 @@ settings.configure(
     SECRET_KEY="for this example only",
     ROOT_URLCONF=__name__,
     SESSION_ENGINE="django.contrib.sessions.backends.signed_cookies",
-    MIDDLEWARE=[
-        "django.contrib.sessions.middleware.SessionMiddleware",
-        "django.middleware.csrf.CsrfViewMiddleware",
-    ],
-    WAXWING={"NODES": [f"http://127.0.0.1:{port}" for port in (7402, 7412, 7422)]},
+    MIDDLEWARE=["django.contrib.sessions.middleware.SessionMiddleware"],
+    WAXWING={"ISSUER": "development", "SECRET": "waxwing-development-secret-known-to-everybody"},
 )
-TOPIC = "room:1"  # use one topic for each page or document
+FOLDER = Path(__file__).parent
 
 
 def user_of(request: HttpRequest) -> str:
@@ -35,43 +28,22 @@ def user_of(request: HttpRequest) -> str:
     return request.session.setdefault("user", f"guest-{randrange(10_000)}")
 
 
-@ensure_csrf_cookie
 def page(request: HttpRequest) -> FileResponse:
-    """Show the page, and set the cookies that its requests need."""
-    user_of(request)
-    return FileResponse(Path(__file__).with_name("page.html").open("rb"))
+    """Show the page."""
+    return FileResponse((FOLDER / "page.html").open("rb"))
 
 
-@require_POST
-def heartbeat(request: HttpRequest) -> HttpResponse:
-    """List a browser tab until `ttl` is over. The next heartbeat renews it."""
-    tab, status = request.POST.get("tab", ""), request.POST.get("status", "")
-    ttl = 3 if "leaving" in request.POST else 90
-    try:
-        client().present(TOPIC, user_of(request), {"status": status}, id=tab, ttl=ttl)
-    except WaxwingError as error:
-        return HttpResponse(str(error), "text/plain", 503)
-    return HttpResponse(status=204)
+def token(request: HttpRequest) -> HttpResponse:
+    """Return a token that names the user, and the topic that the user may join."""
+    signed = client().token(user_of(request), subscribe="room:1", presence="room:1")
+    return HttpResponse(signed, "text/plain")
 
 
-def events(request: HttpRequest) -> StreamingHttpResponse:
-    """Send the list to a browser, and again after each change."""
-    response = StreamingHttpResponse(lists(), content_type="text/event-stream")
-    response["X-Accel-Buffering"] = "no"  # nginx would hold the events back
-    return response
-
-
-def lists() -> Iterator[str]:
-    """Yield events in the form that page.html reads."""
-    for people in client().watch(TOPIC, repeat=True):
-        keys = [
-            {"key": it.key, "metas": [{"id": tab.id, "meta": tab.meta} for tab in it.presences]}
-            for it in people
-        ]
-        yield f"event: snapshot\ndata: {json.dumps({'keys': keys})}\n\n"
-
-
-urlpatterns = [path("", page), path("heartbeat", heartbeat), path("events", events)]
+urlpatterns = [
+    path("", page),
+    path("waxwing-token", token),
+    path("modules/<path:path>", serve, {"document_root": FOLDER / "node_modules"}),
+]
 
 if __name__ == "__main__":
     execute_from_command_line(sys.argv)

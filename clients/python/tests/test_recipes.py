@@ -14,7 +14,7 @@ from http.cookiejar import CookieJar
 from pathlib import Path
 from typing import IO
 from urllib.parse import urlencode
-from urllib.request import HTTPCookieProcessor, OpenerDirector, build_opener, urlopen
+from urllib.request import HTTPCookieProcessor, OpenerDirector, Request, build_opener, urlopen
 
 import pytest
 from conftest import free_port, wait_for
@@ -75,22 +75,20 @@ def csrf(cookies: CookieJar) -> str:
     return next(cookie.value or "" for cookie in cookies if cookie.name == "csrftoken")
 
 
-def test_first_app_shows_open_pages(cluster: Cluster, tmp_path: Path) -> None:
+def test_first_app_serves_client_and_token(cluster: Cluster, tmp_path: Path) -> None:
+    """The tests of the client for browsers run the page itself."""
     shutil.copytree(REPOSITORY / "examples" / "first-app", tmp_path, dirs_exist_ok=True)
-    program = tmp_path / "manage.py"
-    program.write_text(with_ports(program.read_text(), cluster))
+    (tmp_path / "node_modules").mkdir()
+    (tmp_path / "node_modules" / "client.mjs").touch()
     with django(tmp_path) as address:
-        page, cookies = browser()
+        page, _ = browser()
         assert b"Who is here" in page.open(address).read()
-        with page.open(f"{address}/events", timeout=30) as events:
-            assert next(events) == b"event: snapshot\n"
-            assert next(events) == b'data: {"keys": []}\n'
-            form = {"tab": "1", "status": "busy", "csrfmiddlewaretoken": csrf(cookies)}
-            assert page.open(f"{address}/heartbeat", urlencode(form).encode()).status == 204
-            assert [next(events), next(events)] == [b"\n", b"event: snapshot\n"]
-            [person] = json.loads(next(events).removeprefix(b"data: "))["keys"]
-            assert person["key"].startswith("guest-")
-            assert person["metas"] == [{"id": "1", "meta": {"status": "busy"}}]
+        module = page.open(f"{address}/modules/client.mjs")
+        assert module.headers.get_content_type().endswith("/javascript")
+        signed = page.open(f"{address}/waxwing-token").read().decode()
+    url = with_ports("http://127.0.0.1:7404/v1/topics/room:1/presence", cluster)
+    with urlopen(Request(url, headers={"authorization": f"Bearer {signed}"}), timeout=30) as people:
+        assert json.load(people)["topic"] == "room:1"
 
 
 def blocks(page: str, language: str) -> list[str]:
