@@ -2,7 +2,7 @@
 #![no_main]
 
 #[allow(dead_code, unreachable_pub, reason = "the node uses these items")]
-#[path = "../crates/front/src/resp/frame.rs"]
+#[path = "../crates/resp/src/frame.rs"]
 mod frame;
 
 libfuzzer_sys::fuzz_target!(|input: &[u8]| frame::check::check(input));

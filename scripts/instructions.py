@@ -97,7 +97,6 @@ def build() -> Path:
     levels = {'package."*"': 0, **{f"package.{name}": 3 for name in OPTIMIZED}}
     # Functions can become part of their callers, as in published programs.
     settings = ["opt-level=3", "debug=false", "lto=false", "codegen-units=16"]
-    settings += [f"{name}.codegen-units=16" for name in ('package."*"', "package.waxwing-core")]
     settings += [f"{name}.opt-level={level}" for name, level in levels.items()]
     for setting in settings:
         command += ["--config", f"profile.release.{setting}"]

@@ -4,8 +4,8 @@
 //   scripts/web-clients/status-mock.mjs [PORT]
 //
 // It listens on 127.0.0.1 only, and prints the addresses. It joins the files of the page and sends
-// its policy as crates/front/src/http/page/mod.rs does, and answers like
-// crates/front/src/http/operator.
+// its policy as crates/http/src/page.rs does, and answers like
+// crates/http/src/operator.
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -14,7 +14,7 @@ import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { SCENES, answer, past } from "./status-documents.mjs";
 
-const FOLDER = new URL("../../crates/front/src/http/page/", import.meta.url);
+const FOLDER = new URL("../../crates/http/src/page/", import.meta.url);
 // The scene `key` accepts the first key. The second one may only publish.
 export const KEYS = { observer: "observer", publisher: "publisher" };
 

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waxwing::config::{Config, ListenConfig, Secret};
+use waxwing::history_rules::HistoryRules;
 use waxwing::membership::MemberState;
 use waxwing::node::{Environment, Node, NodeHandle};
-use waxwing::pubsub::history::HistoryRules;
 use waxwing::supervise::Clock;
 use waxwing::telemetry::LogLevel;
 

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::Context as _;
+use waxwing_client::{Client, ClientError, Events, Options};
 
 use super::Globals;
 use super::failure::Hinted;
 use super::unreachable::unreachable;
-use crate::client::{Client, ClientError, Events, Options};
 
 /// The options of a client for this command.
 pub(super) fn options(globals: &Globals, command: &str) -> anyhow::Result<Options> {

@@ -11,16 +11,16 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use serde::Serialize;
+use waxwing_base::types::{ClusterName, NodeName};
+use waxwing_config::secrets::{read_private, read_public};
+use waxwing_runtime::supervise::Clock;
+use waxwing_runtime::tls::certificate::{Certificate, date};
+use waxwing_runtime::tls::issue::{Authority, Issued, LOCAL, Validity, authority};
 
 use super::Globals;
 use super::edit::replace;
 use super::failure::Usage;
 use super::output::{escape, escape_line, json, line, print_notice};
-use crate::config::secrets::{read_private, read_public};
-use crate::supervise::Clock;
-use crate::tls::certificate::{Certificate, date};
-use crate::tls::issue::{Authority, Issued, LOCAL, Validity, authority};
-use crate::types::{ClusterName, NodeName};
 use names::{cluster_name, host, node_name};
 
 #[derive(Debug, Args)]

@@ -10,15 +10,15 @@ use tonic::{Code, Status, Streaming};
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
+use waxwing_base::types::Namespace;
+use waxwing_proto::v1;
+use waxwing_proto::v1::admin_client::AdminClient;
+use waxwing_status::{Answer, Overview, Question, StatusReport};
 
 use super::Globals;
 use super::connect::{Connection, Credentials, connect, connect_any, timed_out};
 use super::convert::{session_row, topic_row};
 use super::failure::Hinted;
-use crate::proto::v1;
-use crate::proto::v1::admin_client::AdminClient;
-use crate::status::{Answer, Overview, Question, StatusReport};
-use crate::types::Namespace;
 
 /// Room for the status of a large cluster with many problems.
 const ANSWER_LEN_MAX: usize = 64 << 20;
@@ -122,7 +122,7 @@ impl Admin {
         let Some(member) = report.members.iter().find(|member| member.name == name) else {
             let names: Vec<&str> =
                 report.members.iter().map(|member| member.name.as_str()).collect();
-            let hint = match crate::config::unknown::closest(name, names.iter().copied()) {
+            let hint = match waxwing_config::unknown::closest(name, names.iter().copied()) {
                 Some(meant) => format!("did you mean {meant}?"),
                 None => format!("it knows {}", names.join(", ")),
             };

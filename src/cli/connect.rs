@@ -5,12 +5,12 @@ use std::time::Duration;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::service::Interceptor;
 use tonic::transport::{Channel, Endpoint};
+use waxwing_client::ClientTls;
+use waxwing_client::connect::channel;
+use waxwing_config::secrets::reason;
 
 use super::Globals;
 use super::unreachable::unreachable;
-use crate::client::ClientTls;
-use crate::client::connect::channel;
-use crate::config::secrets::reason;
 
 /// A channel to the first node that answered.
 #[derive(Debug, Clone)]

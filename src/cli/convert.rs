@@ -1,7 +1,8 @@
 //! Converts answers of the admin service to rows for output.
 
+use waxwing_proto::v1;
+
 use super::codec::{SessionRow, TopicMemberRow, TopicRow};
-use crate::proto::v1;
 
 pub(super) fn topic_row(info: v1::TopicInfo) -> TopicRow {
     TopicRow {

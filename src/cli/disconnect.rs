@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use waxwing_config::value::parse_duration;
+
 use super::Globals;
 use super::control::codec::Control;
 use super::control::warn_if_not_on_disk;
 use super::output::print_notice;
-use crate::config::value::parse_duration;
 
 #[derive(Debug, clap::Args)]
 #[command(

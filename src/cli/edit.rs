@@ -10,8 +10,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
-
-use crate::supervise::Clock;
+use waxwing_runtime::supervise::Clock;
 
 /// How long to wait for the lock. A change takes milliseconds. But every process that can read the
 /// directory can also lock it, for any time.

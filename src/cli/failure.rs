@@ -4,9 +4,9 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use anstyle::{AnsiColor, Style};
+use waxwing_config::Faults;
 
 use super::output::escape;
-use crate::config::Faults;
 
 pub(super) const FAILED: u8 = 1;
 pub(super) const USAGE: u8 = 64;

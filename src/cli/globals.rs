@@ -6,16 +6,15 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::ValueEnum;
+use waxwing_base::pem::ders;
+use waxwing_base::types::Namespace;
+use waxwing_base::types::address::check;
+use waxwing_client::ClientTls;
+use waxwing_config::secrets::{read_private, read_public};
+use waxwing_config::value::parse_duration;
+use waxwing_config::{Secret, address};
 
 use super::output::print_notice;
-use crate::client::ClientTls;
-use crate::client::tls::ders;
-use crate::config::Secret;
-use crate::config::address;
-use crate::config::secrets::{read_private, read_public};
-use crate::config::value::parse_duration;
-use crate::types::Namespace;
-use crate::types::address::check;
 
 const GRPC_PORT: u16 = 7400;
 

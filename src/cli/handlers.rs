@@ -6,17 +6,17 @@ use std::sync::Arc;
 use clap::{Args, Subcommand};
 use serde::de::IgnoredAny;
 use serde_json::Value;
+use waxwing_config::secrets::read_private;
+use waxwing_handlers::{Answer, HttpTransport, Sample, SampleResult};
+use waxwing_rights::Handler;
+use waxwing_rights::handler::{CALLS_MAX, RawHandler, check_url};
+use waxwing_status::HandlersStatus;
 
 use super::Globals;
 use super::codec::Admin;
 use super::failure::{Hinted, Usage};
 use super::members::seconds;
 use super::output::{Mark, Table, age, counted, escape_line, json, line, print_notice, thousands};
-use crate::config::secrets::read_private;
-use crate::handlers::{Answer, HttpTransport, Sample, SampleResult};
-use crate::rights::Handler;
-use crate::rights::handler::{CALLS_MAX, RawHandler, check_url};
-use crate::status::HandlersStatus;
 
 #[derive(Debug, Args)]
 #[command(

@@ -13,15 +13,15 @@ use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use waxwing_base::date::rfc3339_seconds;
-use waxwing_core::convert_rights;
+use waxwing_config::value::parse_duration;
+use waxwing_rights::convert_rights;
+use waxwing_rights::raw::RawRights;
+use waxwing_runtime::supervise::Clock;
 
 use super::Globals;
 use super::failure::Usage;
 use super::output::{Mark, Table, escape, json, line};
 use super::rights::RightsArgs;
-use crate::config::value::parse_duration;
-use crate::rights::raw::RawRights;
-use crate::supervise::Clock;
 pub(super) use file::fault_line;
 
 #[derive(Debug, Args)]

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use waxwing_status::{LinkStatus, StatusReport};
+
 use super::Globals;
 use super::codec::Admin;
 use super::output::{Mark, Table, age, json, line, thousands};
 use super::watch::watch;
-use crate::status::{LinkStatus, StatusReport};
 
 #[derive(Debug, clap::Args)]
 #[command(

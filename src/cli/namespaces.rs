@@ -4,16 +4,16 @@ mod rows;
 mod rules;
 
 use clap::{Args, Subcommand};
+use waxwing_base::types::Namespace;
+use waxwing_config::value::parse_bytes;
+use waxwing_rights::cover::covers;
+use waxwing_rights::rates::{self, RateUnit};
 
 use super::Globals;
 use super::control::codec::{Control, NamespaceRow, QuotaRow};
 use super::control::{confirm, warn_if_not_on_disk};
 use super::failure::Usage;
 use super::output::{counted, json, line, print_notice};
-use crate::config::value::parse_bytes;
-use crate::rights::cover::covers;
-use crate::rights::rates::{self, RateUnit};
-use crate::types::Namespace;
 
 #[derive(Debug, Args)]
 #[command(

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use waxwing_config::{address, level};
+
 use super::Globals;
 use super::codec::Admin;
 use super::globals::duration;
 use super::output::{json, line, print_notice};
-use crate::config::{address, level};
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  waxwing join 10.0.0.5:7401 10.0.0.6:7401")]

@@ -6,15 +6,15 @@ use std::time::Duration;
 use anyhow::Context as _;
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader, Stdin};
+use waxwing_base::types::Time;
+use waxwing_client::{Client, Confirm, Confirmation, Event, Events, Outcome, Publish, Published};
+use waxwing_runtime::supervise::Clock;
 
 use super::attach::{attach, pair, refused};
 use super::failure::Ended;
 use super::output::{counted, escape_line, json, line, print_notice, thousands};
 use super::topics::hint_at_pattern;
 use super::{Globals, Usage, signals};
-use crate::client::{Client, Confirm, Confirmation, Event, Events, Outcome, Publish, Published};
-use crate::supervise::Clock;
-use crate::types::Time;
 
 /// Maximum payload of this command.
 const PAYLOAD_MAX: u64 = 4 << 20;
@@ -343,8 +343,9 @@ fn sentence(published: &Published, confirm: Confirm, took: Duration) -> String {
 
 #[cfg(test)]
 mod tests {
+    use waxwing_client::MemberTrace;
+
     use super::*;
-    use crate::client::MemberTrace;
 
     #[test]
     fn published_line_shows_members_and_times() {

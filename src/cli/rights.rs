@@ -1,8 +1,7 @@
 //! The rights of a key or a token, as options of the commands that create them.
 
 use clap::Args;
-
-use crate::rights::raw::RawRights;
+use waxwing_rights::raw::RawRights;
 
 #[derive(Debug, Args)]
 pub(super) struct RightsArgs {

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand};
 use serde::Serialize;
+use waxwing_config::keys::{KEYS, Key, default_file};
+use waxwing_config::unknown::START_VARIABLES;
+use waxwing_config::{Config, Fault, Host, Loaded, Sources};
 
 use super::Globals;
 use super::output::{escape, json, line, print_notice};
-use crate::config::keys::{KEYS, Key, default_file};
-use crate::config::unknown::START_VARIABLES;
-use crate::config::{Config, Fault, Host, Loaded, Sources};
 
 /// The settings file and the settings that are given as flags.
 #[derive(Debug, Clone, Default)]

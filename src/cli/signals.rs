@@ -8,9 +8,9 @@ use std::sync::LazyLock;
 
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Notify, watch};
+use waxwing_runtime::supervise::{Shutdown, Supervisor, Task};
 
 use super::failure::Ended;
-use crate::supervise::{Shutdown, Supervisor, Task};
 
 /// The last signal. As long as there are receivers, the command ends itself.
 static RECEIVED: LazyLock<watch::Sender<Option<EndSignal>>> = LazyLock::new(watch::Sender::default);

@@ -1,15 +1,14 @@
 //! `waxwing start`: checks all settings, then runs a node.
 
 use anyhow::Context as _;
+use waxwing_config::{Config, Loaded};
+use waxwing_node::{Node, ReloadSignal, Signals, telemetry};
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::descriptors::{Descriptors, raise_file_limit};
 
 use super::dev::open;
 use super::settings::SettingArgs;
 use super::signals::OwnHandlers;
-use crate::config::{Config, Loaded};
-use crate::log;
-use crate::node::{Node, ReloadSignal, Signals};
-use crate::supervise::descriptors::{Descriptors, raise_file_limit};
-use crate::telemetry;
 
 #[derive(Debug, clap::Args)]
 #[command(

@@ -2,12 +2,13 @@
 
 use std::fmt::Write as _;
 
+use waxwing_status::{HistoryStatus, LimitStatus, StatusReport, TaskStatus};
+
 use super::Globals;
 use super::codec::Admin;
 use super::members::{self, or_none, seconds};
 use super::output::{Mark, Table, age, bytes, counted, escape, json, line, thousands};
 use super::watch::watch;
-use crate::status::{HistoryStatus, LimitStatus, StatusReport, TaskStatus};
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  waxwing status -w\n  waxwing status -o json | jq .problems")]
@@ -177,8 +178,9 @@ fn is_near(limit: &LimitStatus) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use waxwing_status::{HistoryStatus, StatusReport};
+
     use super::draw;
-    use crate::status::{HistoryStatus, StatusReport};
 
     #[test]
     fn history_is_shown_if_it_is_on() {

@@ -6,13 +6,14 @@ mod format;
 use std::io::{self, BufWriter, Write};
 use std::time::Duration;
 
+use waxwing_client::{Event, Events, GapReason, TopicResult};
+
 use super::attach::{attach, close, refused};
 use super::failure::Hinted;
 use super::history::{self, READ_TIME_MAX};
 use super::output::{escape, escape_line, print_notice, thousands};
 use super::topics::hint_at_pattern;
 use super::{Globals, Usage, signals};
-use crate::client::{Event, Events, GapReason, TopicResult};
 use format::{Form, event_object, gap_sentence, write};
 
 #[derive(Debug, clap::Args)]

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use clap::{CommandFactory as _, Parser as _};
+use waxwing_config::keys::KEYS;
+use waxwing_runtime::tls::issue::{Validity, authority};
+use waxwing_status::{MemberStatus, StatusReport};
 
 use super::edit::replace;
 use super::output::{Mark, Table, age, bytes, escape, partial_list, thousands};
 use super::{Cli, Command};
-use crate::config::keys::KEYS;
-use crate::status::{MemberStatus, StatusReport};
-use crate::tls::issue::{Validity, authority};
 
 fn parsed(line: &str) -> Result<Cli, clap::Error> {
     Cli::try_parse_from(std::iter::once("waxwing").chain(line.split_whitespace()))

@@ -11,16 +11,16 @@ use std::time::Duration;
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use serde_json::{Map, Value};
+use waxwing_config::secrets::{read_access, read_private};
+use waxwing_config::text::decode;
+use waxwing_node::with_published_keys;
+use waxwing_rights::token::{Audience, Claims, Signer, TOKEN_LEN_MAX, inspect};
+use waxwing_runtime::supervise::Clock;
 
 use super::Globals;
 use super::failure::Usage;
 use super::output::{escape, json, line, print_notice};
 use super::rights::RightsArgs;
-use crate::config::secrets::{read_access, read_private};
-use crate::config::text::decode;
-use crate::node::with_published_keys;
-use crate::rights::token::{Audience, Claims, Signer, TOKEN_LEN_MAX, inspect};
-use crate::supervise::Clock;
 
 #[derive(Debug, Args)]
 #[command(

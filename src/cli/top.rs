@@ -5,6 +5,7 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use waxwing_status::{Figures, NodeRow, Overview};
 
 use super::Globals;
 use super::codec::{Admin, Documents};
@@ -12,7 +13,6 @@ use super::members::{or_none, seconds};
 use super::output::{
     Mark, Table, age, bytes, counted, json, line, print_notice, redraw, thousands, wrap,
 };
-use crate::status::{Figures, NodeRow, Overview};
 
 /// How long to wait before the next attempt to connect.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -223,8 +223,9 @@ fn topics(document: &Overview) -> Table {
 
 #[cfg(test)]
 mod tests {
+    use waxwing_status::{Headline, NodeRow, Overview, ProblemRow, SlowClient, TopicLoad};
+
     use super::{Size, draw, shares};
-    use crate::status::{Headline, NodeRow, Overview, ProblemRow, SlowClient, TopicLoad};
 
     #[test]
     fn short_tables_are_complete_first() {

@@ -107,9 +107,10 @@ pub(super) fn diagnose(tried: &str) -> (&'static str, &'static str) {
 
 #[cfg(test)]
 mod tests {
+    use waxwing_broker::BrokerError;
+    use waxwing_rights::AuthError;
+
     use super::*;
-    use crate::broker::BrokerError;
-    use crate::rights::AuthError;
 
     #[test]
     fn refusal_is_recognised_by_its_code() {

@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
+use waxwing_status::StatusReport;
+
 use super::codec::Admin;
 use super::output::print_notice;
 use super::{Globals, failure};
-use crate::status::StatusReport;
 
 const EVERY: Duration = Duration::from_millis(100);
 /// How long to wait for one answer of a node before the next attempt.
@@ -92,10 +93,10 @@ mod tests {
     use std::net::TcpListener;
 
     use clap::Parser as _;
+    use waxwing_runtime::tls::issue::{Validity, authority};
 
     use super::*;
     use crate::cli::{Cli, Command};
-    use crate::tls::issue::{Validity, authority};
 
     #[tokio::test]
     async fn silent_node_leaves_time_for_next() {

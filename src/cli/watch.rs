@@ -5,11 +5,11 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use serde::Serialize;
+use waxwing_status::StatusReport;
 
 use super::Globals;
 use super::codec::Admin;
 use super::output::{json, line, print_notice, redraw};
-use crate::status::StatusReport;
 
 const EVERY: Duration = Duration::from_secs(1);
 
@@ -69,9 +69,10 @@ async fn fetch(admin: &mut Option<Admin>, globals: &Globals) -> anyhow::Result<S
 
 #[cfg(test)]
 mod tests {
+    use waxwing_status::{MemberStatus, StatusReport};
+
     use super::timeless;
     use crate::cli::members::draw;
-    use crate::status::{MemberStatus, StatusReport};
 
     #[test]
     fn passing_time_is_not_a_change() {

@@ -2,12 +2,13 @@
 
 mod follow;
 
+use waxwing_status::{Answer, Cause, ClientRow, FOLLOW, Question, WhoRow};
+
 use super::Globals;
 use super::codec::Admin;
 use super::failure::Hinted;
 use super::members::{or_none, seconds};
 use super::output::{Mark, Table, age, bytes, escape_line, json, line, thousands};
-use crate::status::{Answer, Cause, ClientRow, FOLLOW, Question, WhoRow};
 use follow::{PrintedState, follow_topic};
 
 /// Topics to show of one client.
@@ -192,8 +193,9 @@ fn ago(age_s: f64) -> String {
 
 #[cfg(test)]
 mod tests {
+    use waxwing_status::{Answer, Cause, ClientRow};
+
     use super::draw;
-    use crate::status::{Answer, Cause, ClientRow};
 
     #[test]
     fn empty_parts_are_left_out() {

@@ -3,32 +3,30 @@
 //! releases in `testdata/frames`.
 //!
 //! A parser returns a summary of what it understood, or `None`. It must not panic for any input.
-//! The checks are next to each parser. The parser for the Redis protocol is in `front::resp`.
+//! The checks are next to each parser. The parser for the Redis protocol is in `waxwing-resp`.
 
 #[cfg(test)]
 mod tests;
-
-use crate::{config, front, handlers, link, membership, replicator, router};
 
 /// Returns a summary of the parsed value. Its text stays the same as long as the meaning does.
 pub type Parser = fn(&[u8]) -> Option<String>;
 
 pub const ALL: &[(&str, Parser)] = &[
-    ("gossip-datagram", membership::rules::datagram),
-    ("gossip-envelope", membership::rules::envelope),
-    ("gossip-control", membership::rules::control),
-    ("gossip-message", membership::rules::message),
-    ("gossip-pieces", membership::rules::pieces),
-    ("link-frame", link::rules::frame),
-    ("router-control", router::rules::control),
-    ("router-item", router::rules::item),
-    ("router-ping", router::rules::ping),
-    ("history-call", router::rules::history_call),
-    ("history-reply", router::rules::history_reply),
-    ("presence-frame", replicator::rules::frame),
-    ("grpc-frames", front::grpc::rules::frames),
-    ("config-file", config::rules::file),
-    ("handler-answer", handlers::rules::answer),
+    ("gossip-datagram", waxwing_membership::fuzz::datagram),
+    ("gossip-envelope", waxwing_membership::fuzz::envelope),
+    ("gossip-control", waxwing_membership::fuzz::control),
+    ("gossip-message", waxwing_membership::fuzz::message),
+    ("gossip-pieces", waxwing_membership::fuzz::pieces),
+    ("link-frame", waxwing_link::fuzz::frame),
+    ("router-control", waxwing_router::fuzz::control),
+    ("router-item", waxwing_router::fuzz::item),
+    ("router-ping", waxwing_router::fuzz::ping),
+    ("history-call", waxwing_router::fuzz::history_call),
+    ("history-reply", waxwing_router::fuzz::history_reply),
+    ("presence-frame", waxwing_replicator::fuzz::frame),
+    ("grpc-frames", waxwing_grpc::fuzz::frames),
+    ("config-file", waxwing_config::fuzz::file),
+    ("handler-answer", waxwing_handlers::fuzz::answer),
 ];
 
 /// Returns the parser with this name, for fuzzing. Panics if there is none.

@@ -4,7 +4,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::{ALL, Parser};
-use crate::{link, membership, router};
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -47,12 +46,12 @@ fn current_frames() -> Vec<(&'static str, &'static str, Vec<u8>)> {
     let mut add = |parser, frames: Vec<(&'static str, Vec<u8>)>| {
         all.extend(frames.into_iter().map(|(name, bytes)| (parser, name, bytes)));
     };
-    add("link-frame", link::rules::sample_frames());
-    add("router-control", router::rules::sample_frames());
-    add("history-call", router::rules::sample_history_calls());
-    add("history-reply", router::rules::sample_history_replies());
-    add("gossip-envelope", membership::rules::sample_envelopes());
-    add("gossip-control", membership::rules::sample_controls());
+    add("link-frame", waxwing_link::fuzz::sample_frames());
+    add("router-control", waxwing_router::fuzz::sample_frames());
+    add("history-call", waxwing_router::fuzz::sample_history_calls());
+    add("history-reply", waxwing_router::fuzz::sample_history_replies());
+    add("gossip-envelope", waxwing_membership::fuzz::sample_envelopes());
+    add("gossip-control", waxwing_membership::fuzz::sample_controls());
     all
 }
 

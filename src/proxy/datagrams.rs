@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::UdpSocket;
+use waxwing_base::types::Time;
 
 use super::faults::TargetFaults;
 use super::rng::{Odds, Rng};
 use super::{FaultTarget, Shared, add};
-use crate::types::Time;
 
 /// Maximum number of queued datagrams. Further ones are dropped and counted.
 pub(super) const WAITING_MAX: usize = 4_096;

@@ -12,10 +12,10 @@ use std::time::Duration;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::{Supervisor, Task};
 
 use super::{Shared, stream};
-use crate::log;
-use crate::supervise::{Supervisor, Task};
 
 /// How often to check whether the target accepts connections again.
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);

@@ -11,9 +11,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::mpsc;
+use waxwing_base::types::Time;
 
 use super::{FaultTarget, Shared, add};
-use crate::types::Time;
 
 /// Maximum number of queued bytes in one direction of a connection. At the limit, the proxy stops
 /// reading.

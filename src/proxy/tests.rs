@@ -8,9 +8,9 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::task::AbortHandle;
+use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor, Task};
 
 use super::{FaultTarget, Proxy, ProxyHandle, datagrams, stream};
-use crate::supervise::{Clock, Shutdown, Supervisor, Task};
 
 /// Time limit for all conditions, which is sufficient on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(20);

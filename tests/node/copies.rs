@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use waxwing::config::Config;
+use waxwing::history_rules::HistoryRules;
+use waxwing::history_rules::Keep;
 use waxwing::node::NodeHandle;
-use waxwing::pubsub::history::{Deletion, HistoryRules, Keep, Since};
+use waxwing::pubsub::history::{Deletion, Since};
 use waxwing::router::{DeletionResult, HistoryPage};
 use waxwing::types::{Namespace, Topic};
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use tonic::{Code, Request, Status};
 use waxwing_base::types::Namespace;
-use waxwing_broker::broker::{BrokerError, View};
-use waxwing_front::grpc::convert::{self, status};
-use waxwing_front::grpc::{GrpcDeps, RequestContext};
+use waxwing_broker::{BrokerError, View};
+use waxwing_grpc::convert::{self, status};
+use waxwing_grpc::{GrpcDeps, RequestContext};
 use waxwing_proto::v1::admin_server::Admin;
 use waxwing_proto::v1::{
     DescribeSessionRequest, DescribeTopicRequest, DrainEvent, DrainRequest, JoinRequest,
@@ -19,7 +19,7 @@ use waxwing_proto::v1::{
     WhyRequest, WhyResponse,
 };
 
-use crate::methods::{ResponseStream, methods};
+use crate::{Reply, ResponseStream};
 
 #[derive(Debug, Clone)]
 pub(super) struct AdminService {
@@ -55,24 +55,75 @@ impl AdminService {
     }
 }
 
+#[tonic::async_trait]
 impl Admin for AdminService {
     type DrainStream = ResponseStream<DrainEvent>;
     type WatchClusterStream = ResponseStream<WatchClusterResponse>;
 
-    methods! {
-        AdminService;
-        calls::status(StatusRequest) -> StatusResponse;
-        calls::members(MembersRequest) -> MembersResponse;
-        calls::join(JoinRequest) -> JoinResponse;
-        calls::drain(DrainRequest) -> ResponseStream<DrainEvent>;
-        calls::leave(LeaveRequest) -> LeaveResponse;
-        calls::list_sessions(ListSessionsRequest) -> ListSessionsResponse;
-        calls::describe_session(DescribeSessionRequest) -> SessionInfo;
-        calls::kill_session(KillSessionRequest) -> KillSessionResponse;
-        calls::list_topics(ListTopicsRequest) -> ListTopicsResponse;
-        calls::describe_topic(DescribeTopicRequest) -> TopicInfo;
-        calls::set_log_level(SetLogLevelRequest) -> SetLogLevelResponse;
-        calls::watch_cluster(WatchClusterRequest) -> ResponseStream<WatchClusterResponse>;
-        calls::why(WhyRequest) -> WhyResponse;
+    async fn status(&self, request: Request<StatusRequest>) -> Reply<StatusResponse> {
+        calls::status(self, request).await
+    }
+
+    async fn members(&self, request: Request<MembersRequest>) -> Reply<MembersResponse> {
+        calls::members(self, request).await
+    }
+
+    async fn join(&self, request: Request<JoinRequest>) -> Reply<JoinResponse> {
+        calls::join(self, request).await
+    }
+
+    async fn drain(&self, request: Request<DrainRequest>) -> Reply<ResponseStream<DrainEvent>> {
+        calls::drain(self, request).await
+    }
+
+    async fn leave(&self, request: Request<LeaveRequest>) -> Reply<LeaveResponse> {
+        calls::leave(self, request).await
+    }
+
+    async fn list_sessions(
+        &self,
+        request: Request<ListSessionsRequest>,
+    ) -> Reply<ListSessionsResponse> {
+        calls::list_sessions(self, request).await
+    }
+
+    async fn describe_session(
+        &self,
+        request: Request<DescribeSessionRequest>,
+    ) -> Reply<SessionInfo> {
+        calls::describe_session(self, request).await
+    }
+
+    async fn kill_session(
+        &self,
+        request: Request<KillSessionRequest>,
+    ) -> Reply<KillSessionResponse> {
+        calls::kill_session(self, request).await
+    }
+
+    async fn list_topics(&self, request: Request<ListTopicsRequest>) -> Reply<ListTopicsResponse> {
+        calls::list_topics(self, request).await
+    }
+
+    async fn describe_topic(&self, request: Request<DescribeTopicRequest>) -> Reply<TopicInfo> {
+        calls::describe_topic(self, request).await
+    }
+
+    async fn set_log_level(
+        &self,
+        request: Request<SetLogLevelRequest>,
+    ) -> Reply<SetLogLevelResponse> {
+        calls::set_log_level(self, request).await
+    }
+
+    async fn watch_cluster(
+        &self,
+        request: Request<WatchClusterRequest>,
+    ) -> Reply<ResponseStream<WatchClusterResponse>> {
+        calls::watch_cluster(self, request).await
+    }
+
+    async fn why(&self, request: Request<WhyRequest>) -> Reply<WhyResponse> {
+        calls::why(self, request).await
     }
 }

@@ -1,17 +1,16 @@
 //! The gRPC services `Admin` and `Control`, and reflection. Operators, the command line and clients
 //! that need leases use them.
-//!
-//! The services handle no messages. So this is a crate of its own, which the release profile does
-//! not optimize.
 
 mod admin;
 mod control;
-mod methods;
 
+use std::pin::Pin;
 use std::sync::Arc;
 
+use futures_util::Stream;
 use tonic::service::Routes;
-use waxwing_front::grpc::{
+use tonic::{Response, Status};
+use waxwing_grpc::{
     GrpcDeps, OperatorServices, UNAUTHENTICATED_BYTES_MAX, authenticated, without_key,
 };
 use waxwing_proto::v1::admin_server::AdminServer;
@@ -20,7 +19,10 @@ use waxwing_proto::v1::control_server::ControlServer;
 use admin::AdminService;
 use control::ControlService;
 
-/// The services, for [`waxwing_front::grpc::GrpcFront`].
+type Reply<T> = Result<Response<T>, Status>;
+type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+
+/// The services, for [`waxwing_grpc::GrpcFront`].
 pub const SERVICES: OperatorServices = OperatorServices { add_admin, add_control, add_reflection };
 
 fn add_admin(routes: Routes, deps: &Arc<GrpcDeps>) -> Routes {

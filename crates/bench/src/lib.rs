@@ -1,8 +1,4 @@
-//! What `waxwing bench` does for each message. This is a crate of its own, because the release
-//! profile does not optimize the command line.
-//!
-//! Invariant: futures that loop over messages are boxed. The crate that first polls a future compiles
-//! it.
+//! The publishers and receivers of `waxwing bench`, which count and time each message.
 
 mod ledger;
 mod meter;

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use futures_util::future::BoxFuture;
 use hdrhistogram::Histogram;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
@@ -89,23 +88,21 @@ impl Meter {
     }
 
     /// Receives until `stop`, or until the connection breaks.
-    pub fn receive(
+    pub async fn receive(
         mut self,
         mut subscriber: RawSubscriber,
         stop: CancellationToken,
-    ) -> BoxFuture<'static, Received> {
-        Box::pin(async move {
-            let receive_all = async {
-                loop {
-                    if let Err(why) = subscriber.next(&mut self).await {
-                        return why;
-                    }
-                    tokio::task::consume_budget().await;
+    ) -> Received {
+        let receive_all = async {
+            loop {
+                if let Err(why) = subscriber.next(&mut self).await {
+                    return why;
                 }
-            };
-            let broke = stop.run_until_cancelled(receive_all).await;
-            Received { ledger: self.ledger, latency: self.latency, broke }
-        })
+                tokio::task::consume_budget().await;
+            }
+        };
+        let broke = stop.run_until_cancelled(receive_all).await;
+        Received { ledger: self.ledger, latency: self.latency, broke }
     }
 }
 

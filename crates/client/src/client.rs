@@ -131,7 +131,7 @@ impl Client {
             started,
             options.inbox_bytes,
         );
-        spawn_driver(driver);
+        spawn(driver.run());
         let client = Self { commands, publish_queue, connection_info, dial_options };
         start.await.unwrap_or(Err(ClientError::Closed))?;
         Ok((client, Events { event_queue }))
@@ -314,13 +314,6 @@ impl Client {
             Err(_) => false,
         }
     }
-}
-
-/// Spawns the driver outside any `async fn`, so that the compiler generates its code once, in this
-/// crate.
-#[inline(never)]
-fn spawn_driver(driver: Driver) {
-    spawn(driver.run());
 }
 
 fn collect<T: Into<String>>(names: impl IntoIterator<Item = T>) -> Vec<String> {

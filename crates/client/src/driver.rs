@@ -1,9 +1,6 @@
 //! The client's task. It owns the streams of all attachments and carries out the session's
 //! decisions.
 
-mod attachment;
-mod delivery;
-
 use std::collections::HashMap;
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -15,12 +12,12 @@ use http::HeaderMap;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Sleep;
+use tonic::transport::Channel;
 use waxwing_base::clock::Clock;
 use waxwing_base::grpc::messages;
 use waxwing_base::types::TokenBytes;
 
-use super::codec::{self, ServerEvent};
-use super::connect;
+use super::codec::ServerEvent;
 use super::dedup::Deduplicator;
 use super::event_queue::EventQueue;
 use super::message::{ClientError, Event, Gap, GapReason, TopicResult};
@@ -29,8 +26,13 @@ use super::session::{
     AttachmentId, CallId, Input, Output, PresenceAnswers, PresenceRequest, Session,
     SubscriptionRequest, TopicPosition,
 };
+use super::{codec, connect};
 use crate::ClientTls;
-use attachment::{Attachment, HeldEvent, Stream};
+use crate::connect::{reason, status_reason};
+use crate::reader::Reader;
+use crate::request_queue::RequestQueue;
+use crate::scan::Batch;
+use crate::session::CONNECT_MAX;
 
 /// A call of the application.
 #[derive(Debug)]
@@ -375,5 +377,139 @@ impl Driver {
 
     fn find(&mut self, id: AttachmentId) -> Option<&mut Attachment> {
         self.attachments.iter_mut().find(|attachment| attachment.id == id)
+    }
+}
+
+type PendingOpen<T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send>>;
+
+struct Attachment {
+    id: AttachmentId,
+    stream: Stream,
+    request_queue: RequestQueue,
+    /// Whether messages go to the application. Otherwise they are held.
+    delivers: bool,
+    held: Vec<HeldEvent>,
+    held_bytes: usize,
+}
+
+enum Stream {
+    Connecting(PendingOpen<Channel>),
+    /// Connected, without a stream. The hello opens the stream.
+    Connected(Channel),
+    Opening(PendingOpen<Reader>),
+    Reading(Reader),
+    Ended,
+}
+
+enum HeldEvent {
+    Batch(Batch),
+    Event(Event),
+    Positions(Vec<TopicPosition>),
+    /// The topic's next event starts a snapshot.
+    Watching(String),
+}
+
+impl Attachment {
+    fn new(id: AttachmentId, address: String, tls: Option<ClientTls>) -> Self {
+        let connecting = async move {
+            let endpoint =
+                connect::endpoint(&address, CONNECT_MAX).map_err(|err| err.to_string())?;
+            connect::channel(&endpoint, tls.as_ref()).await.map_err(|err| reason(&err))
+        };
+        Self {
+            id,
+            stream: Stream::Connecting(Box::pin(connecting)),
+            request_queue: RequestQueue::new(),
+            delivers: false,
+            held: Vec::new(),
+            held_bytes: 0,
+        }
+    }
+
+    /// Opens the stream if the attachment is connected. The queued hello is its first message.
+    fn open(&mut self, metadata: HeaderMap, publish_queue: Arc<PublishQueue>) {
+        if let Stream::Connected(_) = self.stream
+            && let Stream::Connected(channel) = std::mem::replace(&mut self.stream, Stream::Ended)
+        {
+            let source = self.request_queue.source(self.id, publish_queue);
+            self.stream = Stream::Opening(Box::pin(async move {
+                let opened = connect::open(channel, &metadata, source).await;
+                opened.map_err(|status| status_reason(&status))
+            }));
+        }
+    }
+
+    fn poll(&mut self, cx: &mut Context<'_>, paused: bool) -> Poll<Signal> {
+        let failed = match &mut self.stream {
+            Stream::Connecting(connecting) => match connecting.as_mut().poll(cx) {
+                Poll::Pending => return Poll::Pending,
+                Poll::Ready(Ok(channel)) => {
+                    self.stream = Stream::Connected(channel);
+                    return Poll::Ready(Signal::Connected(self.id));
+                }
+                Poll::Ready(Err(reason)) => Err(reason),
+            },
+            Stream::Opening(opening) => match opening.as_mut().poll(cx) {
+                Poll::Pending => return Poll::Pending,
+                Poll::Ready(Ok(reader)) => {
+                    self.stream = Stream::Reading(reader);
+                    return self.poll(cx, paused);
+                }
+                Poll::Ready(Err(reason)) => Err(reason),
+            },
+            Stream::Reading(_) if paused => return Poll::Pending,
+            Stream::Reading(reader) => match reader.poll_run(cx) {
+                Poll::Pending => return Poll::Pending,
+                Poll::Ready(Some(Ok(run))) => return Poll::Ready(Signal::Run(self.id, run)),
+                Poll::Ready(Some(Err(status))) => Err(status_reason(&status)),
+                Poll::Ready(None) => Ok(()),
+            },
+            Stream::Connected(_) | Stream::Ended => return Poll::Pending,
+        };
+        self.stream = Stream::Ended;
+        Poll::Ready(Signal::Ended(self.id, failed))
+    }
+}
+
+impl Driver {
+    fn deliver_or_hold(&mut self, id: AttachmentId, event: HeldEvent) {
+        let Some(attachment) = self.attachments.iter_mut().find(|a| a.id == id) else { return };
+        if attachment.delivers {
+            return self.deliver(event);
+        }
+        attachment.held_bytes += match &event {
+            HeldEvent::Batch(batch) => batch.encoded_len(),
+            HeldEvent::Event(Event::Presence(event)) => 256 + event.bytes(),
+            HeldEvent::Positions(positions) => {
+                positions.iter().map(|one| one.topic.len() + one.position.len()).sum()
+            }
+            HeldEvent::Event(_) | HeldEvent::Watching(_) => 256,
+        };
+        attachment.held.push(event);
+        if attachment.held_bytes > self.held_bytes_max {
+            self.decide(Input::HeldFull(id));
+        }
+    }
+
+    fn deliver(&mut self, event: HeldEvent) {
+        match event {
+            HeldEvent::Event(event) => self.event_queue.push(event),
+            HeldEvent::Watching(topic) => self.event_queue.watching(&topic),
+            HeldEvent::Positions(positions) => {
+                for TopicPosition { topic, position, is_new } in positions {
+                    if is_new {
+                        self.dedup.forget(&topic);
+                    }
+                    self.session.set_position(&topic, &position);
+                }
+            }
+            HeldEvent::Batch(mut batch) => {
+                self.dedup.filter(&mut batch);
+                if !batch.is_empty() {
+                    self.session.delivered(&batch);
+                    self.event_queue.push(Event::Messages(batch));
+                }
+            }
+        }
     }
 }

@@ -64,7 +64,5 @@ pub use tls::ClientTls;
 /// Spawns a task on the caller's runtime.
 #[expect(clippy::disallowed_methods, reason = "the supervisor is the node's")]
 fn spawn(task: impl Future<Output = ()> + Send + 'static) {
-    // Tokio compiles the code of each type of task twice, once for each of its schedulers.
-    let task: std::pin::Pin<Box<dyn Future<Output = ()> + Send>> = Box::pin(task);
     drop(tokio::spawn(task));
 }

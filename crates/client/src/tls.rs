@@ -10,13 +10,14 @@ use std::time::Duration;
 use rustls::client::ResolvesClientCert;
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::pki_types::{PrivateKeyDer, ServerName};
 use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, RootCertStore, SignatureScheme};
 use tokio::io::AsyncBufRead as _;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+pub use waxwing_base::pem::ders;
 
 /// How long to wait for the rejection of a client without a certificate.
 const REJECTION_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -110,16 +111,6 @@ async fn is_rejected(stream: &mut TlsStream<TcpStream>) -> bool {
     });
     // A node that does not need the certificate may wait for a request.
     tokio::time::timeout(REJECTION_WAIT_MAX, closed).await.unwrap_or(false)
-}
-
-/// Reads the certificates from text in PEM format. There must be at least one.
-pub fn ders(text: &str) -> Result<Vec<CertificateDer<'static>>, String> {
-    let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
-    match read {
-        Ok(ders) if ders.is_empty() => Err("contains no certificate in PEM format".to_owned()),
-        Ok(ders) => Ok(ders),
-        Err(_) => Err("contains invalid PEM data".to_owned()),
-    }
 }
 
 #[cfg(test)]

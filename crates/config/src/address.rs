@@ -3,8 +3,9 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use waxwing_base::types::address::check;
+
 use super::value::{InvalidValue, quoted};
-use crate::types::address::check;
 
 /// Parses `127.0.0.1:7400`, `[::1]:7400` or `localhost:7400`. Port 0 selects a free port.
 pub(super) fn listen(text: &str) -> Result<SocketAddr, InvalidValue> {

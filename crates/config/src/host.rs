@@ -2,8 +2,9 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
+use waxwing_base::types::NodeName;
+
 use super::Config;
-use crate::types::NodeName;
 
 #[derive(Debug, Clone)]
 pub struct Host {
@@ -42,7 +43,7 @@ fn sanitised(host: &str) -> NodeName {
     let name: String = host
         .trim()
         .chars()
-        .take(crate::types::node::NAME_LEN_MAX)
+        .take(waxwing_base::types::node::NAME_LEN_MAX)
         .map(|c| if valid(c) { c } else { '-' })
         .collect();
     NodeName::parse(&name).unwrap_or_else(|_| Config::fallback_name())

@@ -6,14 +6,13 @@
 pub mod address;
 mod document;
 mod fault;
+pub mod fuzz;
 mod host;
 pub mod keys;
 pub mod level;
 pub mod limits;
 mod load;
 mod reference;
-#[cfg(any(test, fuzzing, feature = "testing"))]
-pub mod rules;
 pub mod secrets;
 mod sources;
 mod table;
@@ -31,18 +30,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use waxwing_base::types;
-use waxwing_core::rights;
-use waxwing_runtime::tls;
-
-use crate::rights::AccessPolicy;
-use crate::tls::Material;
-use crate::types::{ClusterName, NodeName};
 pub use fault::{Fault, Faults, Origin};
 pub use host::Host;
 pub use limits::Limits;
 pub use load::{Loaded, Origins, Reloaded};
 pub use sources::Sources;
+use waxwing_base::types::{ClusterName, NodeName};
+use waxwing_rights::AccessPolicy;
+use waxwing_runtime::tls::Material;
 pub use web::WebConfig;
 
 #[derive(Debug, Clone)]
@@ -112,7 +107,7 @@ impl Config {
 }
 
 /// Takes a name that this program contains.
-fn valid<T>(parsed: Result<T, crate::types::node::BadName>) -> T {
+fn valid<T>(parsed: Result<T, waxwing_base::types::node::BadName>) -> T {
     match parsed {
         Ok(name) => name,
         Err(error) => panic!("{error}"),

@@ -163,8 +163,6 @@ impl LimitsHandle {
         Self(std::sync::Arc::new(parking_lot::RwLock::new(std::sync::Arc::new(limits))))
     }
 
-    // Inline, because publishers call it and the release profile does not optimize this crate.
-    #[inline]
     pub fn get(&self) -> std::sync::Arc<Limits> {
         self.0.read().clone()
     }

@@ -10,6 +10,8 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
+use waxwing_base::types::NodeName;
+
 use super::fault::{Fault, Faults, Origin};
 use super::host::Host;
 use super::keys::{self, KEYS};
@@ -18,7 +20,6 @@ use super::sources::{RUST_LOG, Sources};
 use super::unknown::{self, PREFIX};
 use super::value::{Value, quoted};
 use super::{Config, document, text, validate};
-use crate::types::NodeName;
 pub use reload::Reloaded;
 
 const FILE_LEN_MAX: u64 = 1 << 20;
@@ -54,7 +55,6 @@ impl Config {
 }
 
 /// Loads only this text. Returns whether it is valid.
-#[cfg(any(test, fuzzing, feature = "testing"))]
 pub(super) fn text_is_valid(text: &str) -> bool {
     let mut loading = Loading::new(Config::defaults(Config::fallback_name()));
     loading.text(Path::new("waxwing.toml"), text);

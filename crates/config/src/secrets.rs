@@ -8,9 +8,10 @@ use std::io::Read as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+use waxwing_rights::AccessPolicy;
+
 use super::value::InvalidValue;
 use super::{Secret, text};
-use crate::rights::AccessPolicy;
 
 const SECRET_LEN_MIN: usize = 16;
 const SECRET_LEN_MAX: usize = 1024;

@@ -10,12 +10,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tempfile::TempDir;
+use waxwing_base::types::NodeName;
 
 use super::keys::{self, KEYS, default_file};
 use super::load::load;
 use super::value::{Value, parse_duration, show_duration, show_size};
 use super::{Config, Faults, Host, Loaded, LogFormat, Origin, Sources};
-use crate::types::NodeName;
 
 fn host() -> Host {
     let ipv4 = Some("10.0.0.9".parse().expect("an address"));

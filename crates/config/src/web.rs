@@ -5,8 +5,9 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use waxwing_runtime::tls::WebMaterial;
+
 use super::value::{InvalidValue, quoted};
-use crate::tls::WebMaterial;
 
 /// Settings of the port for browsers and phones.
 #[derive(Debug, Clone, Default)]

@@ -10,9 +10,3 @@ pub mod codec;
 pub mod model;
 pub mod raft;
 pub mod service;
-
-use waxwing_base::{injected_bugs, types};
-use waxwing_core::{pubsub, rights};
-use waxwing_link as link;
-use waxwing_membership as membership;
-use waxwing_runtime::{log, supervise};

@@ -1,13 +1,12 @@
 //! Decodes batches for fronts that answer with single messages.
 
 use prost::Message as _;
-
-use crate::proto::frames::PREFIX_LEN;
-use crate::proto::v1;
-use crate::pubsub::Batch;
+use waxwing_proto::frames::PREFIX_LEN;
+use waxwing_proto::v1;
+use waxwing_pubsub::Batch;
 
 /// Decodes the form that gRPC clients receive. The payloads share its memory.
-pub(super) fn decode_batch(batch: &Batch) -> Option<v1::Batch> {
+pub fn decode_batch(batch: &Batch) -> Option<v1::Batch> {
     let mut frame = batch.grpc().clone();
     let frame = v1::ServerFrame::decode(frame.split_off(PREFIX_LEN.min(frame.len()))).ok()?;
     match frame.events.into_iter().next()?.kind? {

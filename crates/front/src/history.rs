@@ -1,22 +1,22 @@
 //! Pages of history, for all fronts.
 
-use crate::pubsub::Batch;
-use crate::router::HistoryPage;
+use waxwing_pubsub::Batch;
+use waxwing_router::HistoryPage;
 
 /// A page whose messages have the form of a protocol.
 #[derive(Debug)]
-pub(super) struct EncodedPage<T> {
-    pub(super) messages: Vec<T>,
+pub struct EncodedPage<T> {
+    pub messages: Vec<T>,
     /// The position after the last message.
-    pub(super) position: String,
-    pub(super) more: bool,
+    pub position: String,
+    pub more: bool,
     /// Why messages may be missing. `None` if none are.
-    pub(super) reason: Option<&'static str>,
+    pub reason: Option<&'static str>,
 }
 
 /// Encodes as many batches as fit into `bytes_max`, but at least one. `encode` returns the messages
 /// of a batch and their size.
-pub(super) fn encode_page<T>(
+pub fn encode_page<T>(
     page: HistoryPage,
     bytes_max: usize,
     encode: impl Fn(&Batch) -> (Vec<T>, usize),
@@ -43,12 +43,13 @@ pub(super) fn encode_page<T>(
 mod tests {
     use std::sync::Arc;
 
+    use waxwing_base::types::{ClusterName, Incarnation, Namespace, NodeName, TopicHasher};
+    use waxwing_pubsub::batch::Head;
+    use waxwing_pubsub::history::{Loss, Position};
+    use waxwing_pubsub::{Batch, Messages, Origin};
+    use waxwing_router::HistoryPage;
+
     use super::encode_page;
-    use crate::pubsub::batch::Head;
-    use crate::pubsub::history::{Loss, Position};
-    use crate::pubsub::{Batch, Messages, Origin};
-    use crate::router::HistoryPage;
-    use crate::types::{ClusterName, Incarnation, Namespace, NodeName, TopicHasher};
 
     #[test]
     fn full_page_ends_after_a_complete_batch() {

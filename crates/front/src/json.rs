@@ -3,12 +3,11 @@
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-
-use crate::log;
+use waxwing_runtime::log;
 
 /// A JSON response. It ends with a line break, because people read it in a terminal.
 #[derive(Debug)]
-pub(super) struct Json<T>(pub(super) T);
+pub struct Json<T>(pub T);
 
 impl<T: Serialize> IntoResponse for Json<T> {
     fn into_response(self) -> Response {
@@ -17,7 +16,7 @@ impl<T: Serialize> IntoResponse for Json<T> {
 }
 
 /// Like `Json`, for a value that is encoded already.
-pub(super) fn json_response(json: serde_json::Result<Vec<u8>>) -> Response {
+pub fn json_response(json: serde_json::Result<Vec<u8>>) -> Response {
     match json {
         Ok(mut json) => {
             json.push(b'\n');

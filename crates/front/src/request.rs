@@ -11,7 +11,7 @@ use http_body::Body as _;
 use http_body_util::BodyExt as _;
 
 /// The media type of Server-Sent Events.
-pub(super) const EVENT_STREAM: &str = "text/event-stream";
+pub const EVENT_STREAM: &str = "text/event-stream";
 
 /// After a body that is too large, the server reads and discards the rest for this long. A client
 /// that is still writing would otherwise see a reset connection instead of the response.
@@ -20,7 +20,7 @@ const DRAIN_BYTES_MAX: usize = 16 << 20;
 
 /// Why a body can't be used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum BodyError {
+pub enum BodyError {
     TooLarge,
     /// It did not arrive in time.
     Late,
@@ -30,7 +30,7 @@ pub(super) enum BodyError {
 
 /// The part of a name in a path that can't be decoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum BadName {
+pub enum BadName {
     /// A `%` without two hexadecimal digits.
     Percent,
     Utf8,
@@ -38,9 +38,9 @@ pub(super) enum BadName {
 
 /// Extension of a request from a page. Only a token can give its presences the member `info`.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct FromPage;
+pub struct FromPage;
 
-pub(super) async fn read_body(
+pub async fn read_body(
     mut body: Body,
     bytes_max: usize,
     within: Duration,
@@ -80,12 +80,12 @@ async fn discard(body: &mut Body) {
 }
 
 /// Whether the client accepts an event stream.
-pub(super) fn accepts_events(headers: &HeaderMap) -> bool {
+pub fn accepts_events(headers: &HeaderMap) -> bool {
     accepts(headers, EVENT_STREAM)
 }
 
 /// Whether the client is a browser that opens a page. Programs accept anything, and name no HTML.
-pub(super) fn accepts_html(headers: &HeaderMap) -> bool {
+pub fn accepts_html(headers: &HeaderMap) -> bool {
     accepts(headers, "text/html")
 }
 
@@ -98,7 +98,7 @@ fn accepts(headers: &HeaderMap, wanted: &str) -> bool {
 }
 
 /// Decodes a percent-encoded name. `+` stays `+`.
-pub(super) fn percent_decode(text: &str) -> Result<String, BadName> {
+pub fn percent_decode(text: &str) -> Result<String, BadName> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
     while let [first, after @ ..] = rest {
@@ -117,7 +117,7 @@ pub(super) fn percent_decode(text: &str) -> Result<String, BadName> {
 
 /// Topic, key and id of the path of one presence, still encoded. The topic may contain plain
 /// slashes; the key and id must encode them.
-pub(super) fn presence_path(path: &str) -> Option<[&str; 3]> {
+pub fn presence_path(path: &str) -> Option<[&str; 3]> {
     let mut parts = path.strip_prefix("/v1/topics/")?.rsplitn(3, '/');
     let (id, key, rest) = (parts.next()?, parts.next()?, parts.next()?);
     Some([rest.strip_suffix("/presence")?, key, id])

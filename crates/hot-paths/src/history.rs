@@ -4,8 +4,9 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use bytes::Bytes;
-use waxwing_core::pubsub::history::{HistoryRules, Keep, Log, Since};
-use waxwing_core::pubsub::{Batch, Messages};
+use waxwing_base::history_rules::{HistoryRules, Keep};
+use waxwing_pubsub::history::{Log, Since};
+use waxwing_pubsub::{Batch, Messages};
 
 use crate::pubsub::{head, origin};
 use crate::types::Time;

@@ -9,10 +9,9 @@ mod pubsub;
 mod resp;
 
 // The included files import these modules from the root of their crate.
+use types::{ClusterName, Incarnation, Namespace, NodeName, Replica, Topic, TopicHasher};
 use waxwing_base::types;
 use waxwing_proto as proto;
-
-use types::{ClusterName, Incarnation, Namespace, NodeName, Replica, Topic, TopicHasher};
 
 /// Prepares the input of a hot path and returns the function that runs the path once.
 type Prepare = fn() -> Box<dyn FnMut()>;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use waxwing_core::presence::{Answer, Delta, Diff, Owner, Track, Tracker, Untrack};
+use waxwing_presence::{Answer, Delta, Diff, Owner, Track, Tracker, Untrack};
 
 use crate::types::{Replica, SessionId, Time};
 

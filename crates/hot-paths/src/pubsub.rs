@@ -7,12 +7,10 @@ use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
 use smallvec::SmallVec;
-use waxwing_core::pubsub::batch::Head;
-use waxwing_core::pubsub::history::Keep;
-use waxwing_core::pubsub::registry::{KeptPublish, Targets};
-use waxwing_core::pubsub::{
-    Batch, Mailbox, Messages, MessagesBuilder, Origin, Registry, Resp, WebForm,
-};
+use waxwing_base::history_rules::Keep;
+use waxwing_pubsub::batch::Head;
+use waxwing_pubsub::registry::{KeptPublish, Targets};
+use waxwing_pubsub::{Batch, Mailbox, Messages, MessagesBuilder, Origin, Registry, Resp, WebForm};
 
 use crate::types::{SessionId, Time, Topic};
 

@@ -4,7 +4,7 @@ use std::hint::black_box;
 
 #[allow(dead_code, unreachable_pub, unused_imports, reason = "the node uses these items")]
 #[rustfmt::skip]
-#[path = "../../front/src/resp/frame.rs"]
+#[path = "../../resp/src/frame.rs"]
 mod frame;
 
 use frame::{Arguments, FrameLimits, Parsed, last_argument};

@@ -13,6 +13,12 @@ use tonic::body::Body;
 use tonic::server::NamedService;
 use tonic::transport::Server;
 use tower_service::Service;
+use waxwing_base::types::{LinkEpoch, NodeName};
+use waxwing_membership::LinkEvidence;
+use waxwing_proto::frames::FrameBody;
+use waxwing_runtime::metrics::names;
+use waxwing_runtime::net::Listener;
+use waxwing_runtime::supervise::{Shutdown, Task};
 
 use super::calls::CallService;
 use super::deframer::Deframer;
@@ -26,12 +32,6 @@ use super::session::{Input, Output, Session, Up};
 use super::stream::{LinkReader, decode};
 use super::writer::{WriterBody, WriterHandle};
 use super::{Direction, FRAME_LEN_MAX, OPEN_PATH, SERVICE_NAME, Shared, nonce};
-use crate::membership::LinkEvidence;
-use crate::metrics::names;
-use crate::net::Listener;
-use crate::proto::frames::FrameBody;
-use crate::supervise::{Shutdown, Task};
-use crate::types::{LinkEpoch, NodeName};
 
 /// Connections have this much time to end after the node starts to stop.
 const STOP_MAX: std::time::Duration = std::time::Duration::from_secs(2);

@@ -6,11 +6,11 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message;
 use waxwing_base::protobuf::Fields;
+use waxwing_base::types::{ClusterName, Incarnation, NodeName};
+use waxwing_proto::frames::{PREFIX_LEN, message_bytes, put_prefix};
+use waxwing_proto::peer as pb;
 
 use super::frame::{Accepted, Challenge, Frame, Hello, Proof, Refusal, RefusalCode};
-use crate::proto::frames::{PREFIX_LEN, message_bytes, put_prefix};
-use crate::proto::peer as pb;
-use crate::types::{ClusterName, Incarnation, NodeName};
 
 /// Items of at least this length are not copied.
 const CHAIN_LEN_MIN: usize = 16 << 10;
@@ -25,7 +25,7 @@ pub(super) enum BadFrame {
     #[error("unknown kind of frame")]
     NoKind,
     #[error("{0}")]
-    Name(#[from] crate::types::node::BadName),
+    Name(#[from] waxwing_base::types::node::BadName),
     #[error("{field} has an invalid length of {len} bytes")]
     Length { field: &'static str, len: usize },
 }

@@ -9,9 +9,9 @@ use std::task::{Context, Poll, ready};
 use bytes::Bytes;
 use http_body::Body;
 use waxwing_base::grpc::{InvalidPrefix, MessageSplitter};
+use waxwing_runtime::log;
 
 use super::error::LinkError;
-use crate::log;
 
 #[derive(Debug)]
 pub(super) struct Deframer<B> {

@@ -15,6 +15,13 @@ use hyper::client::conn::http2;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use tokio::sync::watch;
+use waxwing_base::types::{Incarnation, NodeName, Time};
+use waxwing_membership::{LinkEvidence, MemberState, SharedMembers};
+use waxwing_proto::frames::FrameBody;
+use waxwing_runtime::log;
+use waxwing_runtime::net::Stream;
+use waxwing_runtime::supervise::backoff::Backoff;
+use waxwing_runtime::supervise::{Shutdown, Supervisor, Task, TaskHandle};
 
 use super::deframer::Deframer;
 use super::error::LinkError;
@@ -24,13 +31,6 @@ use super::session::{Dial, Input, Output, Session, Up};
 use super::stream::{LinkReader, decode};
 use super::writer::{WriterBody, WriterHandle};
 use super::{Direction, FRAME_LEN_MAX, OPEN_PATH, Shared, nonce};
-use crate::log;
-use crate::membership::{LinkEvidence, MemberState, SharedMembers};
-use crate::net::Stream;
-use crate::proto::frames::FrameBody;
-use crate::supervise::backoff::Backoff;
-use crate::supervise::{Shutdown, Supervisor, Task, TaskHandle};
-use crate::types::{Incarnation, NodeName, Time};
 
 /// After a link breaks, the dialer keeps the shortest pause for this long. Messages wait in a
 /// window that may soon expire, and many interruptions are short.

@@ -1,9 +1,8 @@
 //! The interface between links and the membership.
 
 use tokio::sync::watch;
-
-use crate::membership::{LinkEvidence, Member, MembershipHandle, SharedMembers};
-use crate::types::{Incarnation, NodeName};
+use waxwing_base::types::{Incarnation, NodeName};
+use waxwing_membership::{LinkEvidence, Member, MembershipHandle, SharedMembers};
 
 /// Looks up cluster members, and receives evidence about them.
 pub trait PeerDirectory: Send + Sync + 'static {

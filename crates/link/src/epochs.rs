@@ -1,14 +1,15 @@
 //! The acceptor's record of link epochs. It decides which epoch may begin.
 
-use litemap::LiteMap;
+use std::collections::BTreeMap;
+
+use waxwing_base::types::{Incarnation, LinkEpoch, NodeName};
 
 use super::frame::{Refusal, RefusalCode};
-use crate::types::{Incarnation, LinkEpoch, NodeName};
 
 /// The newest epoch of each peer's link to this node. An entry stays while the peer is a member.
 #[derive(Debug, Default)]
 pub(super) struct Epochs {
-    newest: LiteMap<NodeName, LinkEpoch>,
+    newest: BTreeMap<NodeName, LinkEpoch>,
 }
 
 /// Current incarnations according to the membership.

@@ -2,16 +2,16 @@
 //!
 //! A new epoch waits until the older epoch's reader has ended, and continues at its position.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use litemap::LiteMap;
 use parking_lot::Mutex;
+use waxwing_base::types::{LinkEpoch, NodeName};
+use waxwing_runtime::supervise::Shutdown;
 
 use super::epochs::{CurrentIncarnations, Epochs};
 use super::frame::{Accepted, Refusal};
 use super::sequence::Received;
-use crate::supervise::Shutdown;
-use crate::types::{LinkEpoch, NodeName};
 
 /// Clones share the readers.
 #[derive(Debug, Clone, Default)]
@@ -22,9 +22,9 @@ pub(super) struct ReaderFence {
 #[derive(Debug, Default)]
 struct State {
     epochs: Epochs,
-    newest: LiteMap<NodeName, CurrentReader>,
+    newest: BTreeMap<NodeName, CurrentReader>,
     /// Belongs to the two incarnations of the newest epoch.
-    receive_states: LiteMap<NodeName, Arc<Mutex<ReceiveState>>>,
+    receive_states: BTreeMap<NodeName, Arc<Mutex<ReceiveState>>>,
 }
 
 /// What this node has received from a peer, across all epochs of two incarnations.

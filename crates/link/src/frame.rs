@@ -6,8 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use bytes::Bytes;
-
-use crate::types::{ClusterName, Incarnation, NodeName};
+use waxwing_base::types::{ClusterName, Incarnation, NodeName};
 
 pub(super) const NONCE_LEN: usize = 32;
 pub(super) const PROOF_LEN: usize = 32;

@@ -16,12 +16,12 @@ use futures_util::{Stream, stream};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Sleep;
 use tonic::transport::server::Connected;
+use waxwing_base::types::{Incarnation, NodeName};
+use waxwing_runtime::metrics::names;
+use waxwing_runtime::net::{self, AcceptLoop};
+use waxwing_runtime::tls::{CallerName, Tls};
 
 use super::LinkLimits;
-use crate::metrics::names;
-use crate::net::{self, AcceptLoop};
-use crate::tls::{CallerName, Tls};
-use crate::types::{Incarnation, NodeName};
 
 /// Time for the last frame to leave.
 const GOODBYE: Duration = Duration::from_secs(1);

@@ -20,12 +20,11 @@ mod epochs;
 mod error;
 mod fence;
 mod frame;
+pub mod fuzz;
 mod guard;
 mod links;
 mod monitor;
 mod proof;
-#[cfg(any(test, fuzzing, feature = "testing"))]
-pub mod rules;
 mod sequence;
 mod session;
 mod stream;
@@ -43,21 +42,15 @@ use std::task::Context;
 use std::time::Duration;
 
 use bytes::Bytes;
-use waxwing_base::{injected_bugs, types};
-use waxwing_config as config;
-use waxwing_membership as membership;
-use waxwing_proto as proto;
-use waxwing_runtime::{log, metrics, net, supervise, tls};
-
-use crate::config::Secret;
-use crate::config::limits::{HEADERS_CEILING, PAYLOAD_CEILING};
-use crate::tls::Tls;
-use crate::types::{ClusterName, Incarnation, LinkEpoch, NodeName};
 pub use calls::{CallError, CallHandler};
 pub use directory::PeerDirectory;
 pub use frame::{Refusal, RefusalCode};
 pub use links::{HistoryCaller, Links, LinksHandle};
 use links::{Shared, nonce};
+use waxwing_base::types::{ClusterName, Incarnation, LinkEpoch, NodeName};
+use waxwing_config::Secret;
+use waxwing_config::limits::{HEADERS_CEILING, PAYLOAD_CEILING};
+use waxwing_runtime::tls::Tls;
 
 /// Longest frame that an authenticated peer may send. A longer frame ends the link, so sources must
 /// keep payloads and items well below this length.

@@ -1,14 +1,18 @@
 //! All links of this node: one dialer task for each member, and one acceptor for all.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
-use litemap::LiteMap;
 use parking_lot::RwLock;
+use waxwing_base::types::{Incarnation, NodeName};
+use waxwing_config::Secret;
+use waxwing_membership::{MemberState, SharedMembers};
+use waxwing_runtime::net::{Listener, SharedNetwork};
+use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor, Task, TaskHandle};
 
 use super::calls::{CallError, CallHandler, CallKind, Calls};
 use super::error::LinkError;
@@ -21,11 +25,6 @@ use super::windows::Windows;
 use super::{
     LinkConfig, LinkHandler, LinkReport, PeerDirectory, StateHandler, acceptor, calls, dialer,
 };
-use crate::config::Secret;
-use crate::membership::{MemberState, SharedMembers};
-use crate::net::{Listener, SharedNetwork};
-use crate::supervise::{Clock, Shutdown, Supervisor, Task, TaskHandle};
-use crate::types::{Incarnation, NodeName};
 
 /// Interval between checks for expired content.
 const EXPIRE_EVERY: Duration = Duration::from_secs(1);
@@ -136,16 +135,10 @@ impl Links {
     }
 
     /// Dials and accepts until `shutdown`. Returns when all links have ended.
-    pub fn run(self, listener: impl Into<Listener>, shutdown: Shutdown) -> BoxFuture<'static, ()> {
-        self.run_on(listener.into(), shutdown)
-    }
-
-    fn run_on(self, listener: Listener, shutdown: Shutdown) -> BoxFuture<'static, ()> {
-        Box::pin(async move {
-            let accepting = acceptor::serve(self.shared.clone(), listener, shutdown.clone());
-            let dialing = follow_members(self.shared, shutdown);
-            tokio::join!(Box::pin(accepting), dialing);
-        })
+    pub async fn run(self, listener: Listener, shutdown: Shutdown) {
+        let accepting = acceptor::serve(self.shared.clone(), listener, shutdown.clone());
+        let dialing = follow_members(self.shared, shutdown);
+        tokio::join!(Box::pin(accepting), dialing);
     }
 }
 
@@ -200,7 +193,7 @@ impl LinksHandle {
 
 /// Runs one dialer for each member, and ends links whose incarnations are outdated.
 async fn follow_members(shared: Arc<Shared>, shutdown: Shutdown) {
-    let mut dialers = LiteMap::<NodeName, TaskHandle>::new();
+    let mut dialers = BTreeMap::<NodeName, TaskHandle>::new();
     let mut view = shared.directory.watch();
     let mut expiry = shared.clock.ticks(EXPIRE_EVERY);
     loop {
@@ -243,7 +236,7 @@ async fn follow_members(shared: Arc<Shared>, shutdown: Shutdown) {
 fn retain_members(
     shared: &Arc<Shared>,
     members: &SharedMembers,
-    dialers: &mut LiteMap<NodeName, TaskHandle>,
+    dialers: &mut BTreeMap<NodeName, TaskHandle>,
 ) -> Vec<TaskHandle> {
     let gone: Vec<_> = dialers.keys().filter(|peer| !is_peer(members, peer)).cloned().collect();
     let gone = gone.iter().filter_map(|peer| dialers.remove(peer)).collect();

@@ -2,19 +2,19 @@
 //!
 //! Only members have an entry. Unauthenticated callers cannot add one.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use litemap::LiteMap;
 use parking_lot::Mutex;
+use waxwing_base::types::{Incarnation, LinkEpoch, NodeName, Time};
+use waxwing_runtime::log;
+use waxwing_runtime::metrics::names;
 
 use super::error::LinkError;
 use super::windows::{WindowReport, Windows};
 use super::{Direction, LinkInfo, LinkReport, LinkState};
-use crate::log;
-use crate::metrics::names;
-use crate::types::{Incarnation, LinkEpoch, NodeName, Time};
 
 /// An unchanged problem of a link is logged again after this time.
 const LOG_AGAIN: Duration = Duration::from_secs(30);
@@ -30,7 +30,7 @@ const LOG_EVERY: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(super) struct LinkMonitor {
-    peers: Mutex<LiteMap<NodeName, PeerLinks>>,
+    peers: Mutex<BTreeMap<NodeName, PeerLinks>>,
     unauthenticated: Mutex<UnauthenticatedCallers>,
 }
 

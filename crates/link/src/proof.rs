@@ -8,10 +8,10 @@
 use hkdf::Hkdf;
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
+use waxwing_base::types::ClusterName;
+use waxwing_config::Secret;
 
 use super::frame::{Challenge, Hello, Proof, ProofBytes};
-use crate::config::Secret;
-use crate::types::ClusterName;
 
 const SALT: &[u8] = b"waxwing link 1";
 

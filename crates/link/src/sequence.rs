@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-
-use crate::types::Time;
+use waxwing_base::types::Time;
 
 /// The next expected content number, across all links between the same two incarnations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

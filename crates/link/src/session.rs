@@ -11,13 +11,13 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use waxwing_base::types::{ClusterName, Incarnation, LinkEpoch, NodeName};
 
 use super::frame::{
     Accepted, Challenge, Frame, Hello, Nonce, PROOF_LEN, Proof, Refusal, RefusalCode,
 };
 use super::proof::{Keys, Transcript};
 use super::sequence::Received;
-use crate::types::{ClusterName, Incarnation, LinkEpoch, NodeName};
 
 /// Higher positions are invalid, because no node sends so much.
 const POSITION_MAX: u64 = 1 << 62;

@@ -10,6 +10,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use http_body::Body;
 use tokio::time::MissedTickBehavior;
+use waxwing_base::types::Time;
+use waxwing_membership::LinkEvidence;
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::{Shutdown, YieldBudget};
 
 use super::codec;
 use super::deframer::Deframer;
@@ -22,10 +26,6 @@ use super::session::{Input, Output, Session, Up, Violation};
 use super::window::{BadAck, Resumed};
 use super::writer::{WindowWriter, WriterHandle, WriterSources};
 use super::{Direction, LinkInfo, LinkSource, Pace, Pause, ResumeState, Shared};
-use crate::log;
-use crate::membership::LinkEvidence;
-use crate::supervise::{Shutdown, YieldBudget};
-use crate::types::Time;
 
 pub(super) struct LinkReader {
     shared: Arc<Shared>,

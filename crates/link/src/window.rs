@@ -9,10 +9,10 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
+use waxwing_base::types::Time;
 
 use super::ContentItem;
 use super::frame::Accepted;
-use crate::types::Time;
 
 /// Items written within this time share one `Run`, so that a slow peer needs few runs.
 const RUN_SPAN: Duration = Duration::from_millis(1);

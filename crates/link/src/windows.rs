@@ -4,25 +4,25 @@
 //! the window. It takes items from the source and numbers them under one lock, so that an outdated
 //! writer cannot interfere.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use litemap::LiteMap;
 use metrics::Counter;
 use parking_lot::Mutex;
+use waxwing_base::injected_bugs::{self, InjectedBug};
+use waxwing_base::types::{Incarnation, LinkEpoch, NodeName, Time};
+use waxwing_runtime::metrics::names;
 
 use super::codec::Pieces;
 use super::frame::Accepted;
 use super::window::{BadAck, Resumed, Window};
 use super::{ContentItem, LinkLimits, LinkSource};
-use crate::injected_bugs::{self, InjectedBug};
-use crate::metrics::names;
-use crate::types::{Incarnation, LinkEpoch, NodeName, Time};
 
 #[derive(Debug, Default)]
 pub(super) struct Windows {
-    peers: Mutex<LiteMap<NodeName, Arc<PeerWindow>>>,
+    peers: Mutex<BTreeMap<NodeName, Arc<PeerWindow>>>,
 }
 
 /// Lock order: first this window, then the locks of its source.

@@ -20,6 +20,8 @@ use metrics::Counter;
 use parking_lot::Mutex;
 use tokio::time::{Interval, MissedTickBehavior, Sleep};
 use tonic::Status;
+use waxwing_proto::frames::FrameSource;
+use waxwing_runtime::supervise::Clock;
 
 use super::codec::Pieces;
 use super::frame::{Accepted, Frame};
@@ -27,8 +29,6 @@ use super::sequence::AckPacer;
 use super::window::BadAck;
 use super::windows::PeerWindow;
 use super::{ContentItem, LinkLimits, LinkSource, StateSource};
-use crate::proto::frames::FrameSource;
-use crate::supervise::Clock;
 
 /// Limit for queued handshake frames. Each side sends one frame and waits for the answer.
 const HANDSHAKE_FRAMES_MAX: usize = 4;

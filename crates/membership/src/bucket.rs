@@ -8,7 +8,7 @@
 use std::collections::HashMap;
 use std::net::SocketAddr;
 
-use crate::types::Time;
+use waxwing_base::types::Time;
 
 const SOURCES_MAX: usize = 1_024;
 

@@ -1,17 +1,16 @@
 //! Configuration of the membership, and the errors of its start.
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io};
 
+use waxwing_base::types::{ClusterName, Incarnation, NodeName};
 use waxwing_config::{Config, Secret};
 
 use super::member::Addresses;
 use super::record;
-use crate::types::{ClusterName, Incarnation, NodeName};
 
 /// Stores the highest incarnation that this node has used.
 pub trait IncarnationStore: Send + Sync + fmt::Debug {

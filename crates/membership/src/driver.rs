@@ -4,15 +4,16 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use waxwing_base::injected_bugs;
+use waxwing_base::types::Incarnation;
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::Shutdown;
+use waxwing_runtime::supervise::backoff::Backoff;
+
 use super::config::IncarnationStore;
 use super::envelope::Control;
 use super::gossip::{Gossip, GossipTiming};
 use super::shared::{Shared, TickOutcome};
-use crate::injected_bugs;
-use crate::log;
-use crate::supervise::Shutdown;
-use crate::supervise::backoff::Backoff;
-use crate::types::Incarnation;
 
 /// Every known member receives a datagram at this interval, even if it is down.
 const LIVENESS_EVERY: Duration = Duration::from_secs(1);

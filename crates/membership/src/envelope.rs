@@ -3,11 +3,11 @@
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
+use waxwing_base::types::{Incarnation, NodeName};
 
 use super::codec::{self, CodecError};
 use super::rejected::Rejected;
 use super::seal::{DATAGRAM_MAX, OVERHEAD};
-use crate::types::{Incarnation, NodeName};
 
 /// Bytes of a message in one datagram. The longest header fits beside them.
 pub(super) const PIECE_MAX: usize = 1_000;

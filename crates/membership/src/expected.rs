@@ -6,8 +6,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use waxwing_base::types::{NodeName, Time};
+
 use super::member::Members;
-use crate::types::{NodeName, Time};
 
 /// Members that the seeds named are expected for this long.
 const EXPECTED_FOR: Duration = Duration::from_secs(5);
@@ -35,8 +36,9 @@ impl ExpectedMembers {
 
 #[cfg(test)]
 mod tests {
+    use waxwing_base::types::Incarnation;
+
     use super::*;
-    use crate::types::Incarnation;
     use crate::{Addresses, Load, Member, MemberState};
 
     fn members(names: &[&str]) -> Members {

@@ -13,6 +13,7 @@ use chitchat::{
 };
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
+use waxwing_base::types::{Incarnation, NodeName, Replica};
 
 use super::check::{self, Bounds};
 use super::envelope::Kind;
@@ -20,7 +21,6 @@ use super::gossip_socket::GossipSocket;
 use super::record::NodeRecord;
 use super::rejected::Rejected;
 use super::view::{GossipEntry, LocalNode};
-use crate::types::{Incarnation, NodeName, Replica};
 
 /// Limit for messages that wait for chitchat. Further messages are dropped, as the network might
 /// drop them.

@@ -8,6 +8,10 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
+use waxwing_base::types::{Incarnation, NodeName, Time};
+use waxwing_runtime::log;
+use waxwing_runtime::net::Datagrams;
+use waxwing_runtime::supervise::Clock;
 
 use super::bucket::Buckets;
 use super::envelope::{self, Control, Envelope, Kind, Piece, Sender};
@@ -17,10 +21,6 @@ use super::rejected::{Rejected, Rejections};
 use super::replay::Replay;
 use super::seal::{Keyring, NONCE_LEN};
 use super::seeds::OwnAddresses;
-use crate::log;
-use crate::net::Datagrams;
-use crate::supervise::Clock;
-use crate::types::{Incarnation, NodeName, Time};
 
 /// A wrong clock or key remains a problem for this long after the last datagram that showed it.
 const SHOWN_FOR: Duration = Duration::from_secs(60);

@@ -16,6 +16,7 @@ mod driver;
 mod envelope;
 mod expected;
 mod fragment;
+pub mod fuzz;
 mod gossip;
 mod gossip_socket;
 mod isolation;
@@ -28,8 +29,6 @@ mod receiver;
 mod record;
 mod rejected;
 mod replay;
-#[cfg(any(test, fuzzing, feature = "testing"))]
-pub mod rules;
 mod seal;
 mod seeds;
 mod shared;
@@ -40,16 +39,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
 use tokio::sync::watch;
-use waxwing_base::{injected_bugs, types};
+use waxwing_base::types::{Incarnation, NodeName, Replica};
 use waxwing_config::Secret;
-use waxwing_runtime::{log, metrics, net, problem_codes, supervise};
+use waxwing_runtime::log;
 
 use self::envelope::Control;
 use self::seal::Keyring;
 use self::shared::{Reply, Shared};
-use crate::types::{Incarnation, NodeName, Replica};
 pub use config::{IncarnationStore, MembershipConfig, MembershipError};
 pub use member::{
     Addresses, ControlGroup, Load, Member, MemberState, Members, RaftMembership, SharedMembers,
@@ -183,41 +180,39 @@ impl MembershipHandle {
 
     /// Gossips with these seeds at once. Returns when one has answered, with the names of the
     /// members that are then visible.
-    pub fn join(&self, seeds: Vec<String>) -> BoxFuture<'_, anyhow::Result<Vec<NodeName>>> {
-        Box::pin(async move {
-            let shared = &self.shared;
-            let found = shared.resolve(&seeds).await;
-            anyhow::ensure!(
-                !found.is_empty(),
-                "{} has no address other than this node's own",
+    pub async fn join(&self, seeds: Vec<String>) -> anyhow::Result<Vec<NodeName>> {
+        let shared = &self.shared;
+        let found = shared.resolve(&seeds).await;
+        anyhow::ensure!(
+            !found.is_empty(),
+            "{} has no address other than this node's own",
+            seeds.join(", ")
+        );
+        {
+            let mut core = shared.core.lock();
+            anyhow::ensure!(!core.left, "this node has left the cluster");
+            let new = |seed: &String| !core.seeds.contains(seed);
+            let new: Vec<_> = seeds.iter().filter(|seed| new(seed)).cloned().collect();
+            let room = SEEDS_MAX.saturating_sub(core.seeds.len());
+            core.seeds.extend(new.into_iter().take(room));
+        }
+        shared.seek.notify_one();
+        let replies = shared.query(&found, JOIN_WITHIN, 1).await;
+        let Some(reply) = replies.first() else {
+            if let Some(why) = self.isolated() {
+                anyhow::bail!("no answer from {}: {why}", seeds.join(", "));
+            }
+            anyhow::bail!(
+                "no answer from {}; check that the node runs, and has the same cluster.name and cluster.secret",
                 seeds.join(", ")
             );
-            {
-                let mut core = shared.core.lock();
-                anyhow::ensure!(!core.left, "this node has left the cluster");
-                let new = |seed: &String| !core.seeds.contains(seed);
-                let new: Vec<_> = seeds.iter().filter(|seed| new(seed)).cloned().collect();
-                let room = SEEDS_MAX.saturating_sub(core.seeds.len());
-                core.seeds.extend(new.into_iter().take(room));
-            }
-            shared.seek.notify_one();
-            let replies = shared.query(&found, JOIN_WITHIN, 1).await;
-            let Some(reply) = replies.first() else {
-                if let Some(why) = self.isolated() {
-                    anyhow::bail!("no answer from {}: {why}", seeds.join(", "));
-                }
-                anyhow::bail!(
-                    "no answer from {}; check that the node runs, and has the same cluster.name and cluster.secret",
-                    seeds.join(", ")
-                );
-            };
-            if let Some(error) =
-                start::in_use(&replies, shared.gossip_socket.address(), &shared.config.name)
-            {
-                return Err(error.into());
-            }
-            self.see(reply).await
-        })
+        };
+        if let Some(error) =
+            start::in_use(&replies, shared.gossip_socket.address(), &shared.config.name)
+        {
+            return Err(error.into());
+        }
+        self.see(reply).await
     }
 
     /// Waits until the node that answered, and the members that it sees, are members here too.
@@ -244,20 +239,18 @@ impl MembershipHandle {
     }
 
     /// Announces that this node leaves, waits for three gossip rounds, and stops gossip.
-    pub fn leave(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let shared = &self.shared;
-            self.set_state(MemberState::Leaving);
-            tokio::time::sleep(shared.config.gossip_interval * LEAVE_ROUNDS).await;
-            let incarnation = self.me().incarnation.0;
-            // Sent twice, because nothing acknowledges it. A node that misses both messages removes
-            // the leaving member after a short silence.
-            for _ in 0..2 {
-                driver::send_to_all(shared, &Control::Farewell { incarnation }).await;
-            }
-            shared.core.lock().left = true;
-            shared.wake.notify_one();
-        })
+    pub async fn leave(&self) {
+        let shared = &self.shared;
+        self.set_state(MemberState::Leaving);
+        tokio::time::sleep(shared.config.gossip_interval * LEAVE_ROUNDS).await;
+        let incarnation = self.me().incarnation.0;
+        // Sent twice, because nothing acknowledges it. A node that misses both messages removes
+        // the leaving member after a short silence.
+        for _ in 0..2 {
+            driver::send_to_all(shared, &Control::Farewell { incarnation }).await;
+        }
+        shared.core.lock().left = true;
+        shared.wake.notify_one();
     }
 
     /// Why this node considers itself isolated, if it does.

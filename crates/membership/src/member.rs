@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use crate::types::{Incarnation, NodeName, Replica, Time};
+use waxwing_base::types::{Incarnation, NodeName, Replica, Time};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member {

@@ -5,12 +5,12 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use waxwing_base::types::Time;
+use waxwing_runtime::supervise::backoff::Backoff;
+use waxwing_runtime::{log, net};
+
 use super::config::MembershipError;
 use super::seeds::OwnAddresses;
-use crate::log;
-use crate::net;
-use crate::supervise::backoff::Backoff;
-use crate::types::Time;
 
 /// The search for seeds waits for this lookup.
 const LOOK_UP_WITHIN: Duration = Duration::from_secs(2);

@@ -10,8 +10,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use waxwing_base::types::{NodeName, Time};
+
 use super::member::{MemberState, Members};
-use crate::types::{NodeName, Time};
 
 /// For how long a member that is live again may still refuse this node.
 const RETURN_MAX: Duration = Duration::from_secs(10);
@@ -81,10 +82,11 @@ fn is_larger_side(members: &Members) -> bool {
 mod tests {
     use std::time::Duration;
 
+    use waxwing_base::types::{Incarnation, NodeName, Replica, Time};
+
     use super::Partitions;
     use crate::member::{MemberState, Members};
     use crate::record::NodeRecord;
-    use crate::types::{Incarnation, NodeName, Replica, Time};
     use crate::view::LocalNode;
     use crate::{Addresses, Load};
 

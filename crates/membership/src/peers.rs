@@ -5,9 +5,10 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use waxwing_base::types::{NodeName, Time};
+
 use super::envelope::Sender;
 use super::isolation::DatagramHistory;
-use crate::types::{NodeName, Time};
 
 #[derive(Debug)]
 pub(super) struct Peers {
@@ -87,8 +88,9 @@ impl Peers {
 
 #[cfg(test)]
 mod tests {
+    use waxwing_base::types::Incarnation;
+
     use super::*;
-    use crate::types::Incarnation;
 
     fn sender(port: u16, boot: u64) -> Sender {
         Sender {

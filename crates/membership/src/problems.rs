@@ -2,11 +2,12 @@
 
 use std::net::SocketAddr;
 
+use waxwing_base::types::{NodeName, Time};
+use waxwing_runtime::problem_codes::{self as codes, ProblemCode};
+
 use super::envelope::Refusal;
 use super::gossip_socket::Skew;
 use super::view::Conflict;
-use crate::problem_codes::{self as codes, ProblemCode};
-use crate::types::{NodeName, Time};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {

@@ -7,13 +7,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use waxwing_base::types::{Incarnation, Replica};
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::Shutdown;
+
 use super::envelope::{Answer, Control, Kind, Refusal, Sender};
 use super::gossip_socket::Opened;
 use super::seal::DATAGRAM_MAX;
 use super::shared::Shared;
-use crate::log;
-use crate::supervise::Shutdown;
-use crate::types::{Incarnation, Replica};
 
 /// Pause after a socket error, to avoid a busy loop.
 const AFTER_ERROR: Duration = Duration::from_millis(50);

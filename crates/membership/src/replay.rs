@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 
-use crate::types::Time;
+use waxwing_base::types::Time;
 
 const BOOTS_MAX: usize = 2_048;
 const WORDS: usize = 16;

@@ -4,8 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-
-use crate::log;
+use waxwing_runtime::log;
 
 const RESOLVE_WITHIN: Duration = Duration::from_secs(2);
 

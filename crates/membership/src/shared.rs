@@ -9,6 +9,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, watch};
+use waxwing_base::types::{Incarnation, NodeName, Time};
+use waxwing_runtime::log;
+use waxwing_runtime::problem_codes::SEEDS_UNREACHABLE;
+use waxwing_runtime::supervise::Clock;
 
 use super::config::MembershipConfig;
 use super::envelope::{Answer, Control, INCARNATION_MAX, Refusal};
@@ -24,10 +28,6 @@ use super::record::{self, NodeRecord};
 use super::seeds::Lookup;
 use super::view::{GossipEntry, LocalNode, View};
 use super::{Load, own_address, seeds};
-use crate::log;
-use crate::problem_codes::SEEDS_UNREACHABLE;
-use crate::supervise::Clock;
-use crate::types::{Incarnation, NodeName, Time};
 
 /// How long a refusal stays valid. A node that refuses repeats it every second.
 const REFUSED_FOR: Duration = Duration::from_secs(4);

@@ -7,6 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use waxwing_base::types::{Incarnation, NodeName, Replica};
+use waxwing_runtime::log;
+use waxwing_runtime::net::Datagrams;
+use waxwing_runtime::supervise::{Clock, Supervisor, Task};
 
 use super::config::{MembershipConfig, MembershipError};
 use super::driver::{next_incarnation, store_incarnation};
@@ -20,10 +24,6 @@ use super::seeds::OwnAddresses;
 use super::shared::{Core, Reply, Shared};
 use super::view::{LocalNode, Timing, View};
 use super::{MembershipHandle, driver, own_address, receiver};
-use crate::log;
-use crate::net::Datagrams;
-use crate::supervise::{Clock, Supervisor, Task};
-use crate::types::{Incarnation, NodeName, Replica};
 
 const QUERY_WITHIN: Duration = Duration::from_secs(1);
 /// A holder of the name that has just died still counts as alive. A node that restarts at another

@@ -4,11 +4,11 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use tokio::net::UdpSocket;
+use waxwing_base::types::ClusterName;
+use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor};
 
 use super::envelope::{Envelope, Kind, Piece, Sender};
 use super::*;
-use crate::supervise::{Clock, Shutdown, Supervisor};
-use crate::types::ClusterName;
 
 /// Long enough for a busy machine. Successful tests wait much less.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -500,7 +500,7 @@ async fn relay(to: SocketAddr, supervisor: &Supervisor) -> (SocketAddr, watch::R
     let address = socket.local_addr().unwrap();
     let (copy, copies) = watch::channel(Vec::new());
     let shutdown = supervisor.shutdown().clone();
-    supervisor.spawn(crate::supervise::Task::Client("relay".to_owned()), async move {
+    supervisor.spawn(waxwing_runtime::supervise::Task::Client("relay".to_owned()), async move {
         let mut buffer = [0; 2_000];
         while let Some(Ok((len, _))) =
             shutdown.run_until_cancelled(socket.recv_from(&mut buffer)).await

@@ -1,5 +1,4 @@
-//! How the program allocates memory, and returns what it no longer needs. This is a crate of its
-//! own, because the release profile does not optimize the crate `waxwing`.
+//! How the program allocates memory, and returns what it no longer needs.
 
 use std::hint::black_box;
 use std::time::Duration;

@@ -11,16 +11,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-
-use crate::broker::Broker;
-use crate::config::{SecurityConfig, StaleKeys};
-use crate::control::model::AccessChange;
-use crate::control::service::{ChangeCursor, ControlHandle};
-use crate::log;
-use crate::rights::AccessPolicy;
-use crate::rights::jwks::{JwkSet, PublishedKeys, PublishedSet};
-use crate::supervise::{Clock, Shutdown};
-use crate::types::Time;
+use waxwing_base::types::Time;
+use waxwing_broker::Broker;
+use waxwing_config::{SecurityConfig, StaleKeys};
+use waxwing_control::model::AccessChange;
+use waxwing_control::service::{ChangeCursor, ControlHandle};
+use waxwing_rights::AccessPolicy;
+use waxwing_rights::jwks::{JwkSet, PublishedKeys, PublishedSet};
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::{Clock, Shutdown};
 
 /// With `security.stale_keys = "refuse"`, the node accepts cluster keys for this time after it last
 /// had a Raft leader.

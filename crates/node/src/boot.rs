@@ -9,6 +9,25 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use tokio::net::TcpListener;
+use waxwing_broker::{Authenticator, Broker};
+use waxwing_config::Config;
+use waxwing_config::limits::LimitsHandle;
+use waxwing_control::raft::transport::LinkTransport;
+use waxwing_control::service::{self, ClusterView, Control, ControlConfig};
+use waxwing_grpc::{GrpcDeps, GrpcFront};
+use waxwing_handlers::{Handlers, HandlersDeps, HttpTransport};
+use waxwing_http::{HttpDeps, HttpFront, TopicRoutes};
+use waxwing_link::{LinkConfig, LinkLimits, Links};
+use waxwing_membership::{Addresses, IncarnationStore, Membership, MembershipConfig};
+use waxwing_replicator::{Replicator, ReplicatorConfig, SHARDS_SETTING};
+use waxwing_resp::{RespDeps, RespFront};
+use waxwing_rights::development;
+use waxwing_router::{Router, RouterConfig};
+use waxwing_runtime::metrics::Exporter;
+use waxwing_runtime::supervise::{SharedCommands, Shutdown, Supervisor, Task};
+use waxwing_runtime::tls::{Tls, WebTls};
+use waxwing_status::{NodeInputs, Probe, ProbeDeps, StatusDeps, StatusHandle};
+use waxwing_web::{WebDeps, WebFront};
 
 use super::access::{self, AccessUpdater};
 use super::commands::Commands;
@@ -18,26 +37,7 @@ use super::log_level::LogLevels;
 use super::ports::{Bound, Ports};
 use super::rules::RulesGuard;
 use super::{Environment, Node, NodeHandle, Parts, issuer_keys, load, notices, readiness};
-use crate::broker::{self, Authenticator, Broker};
-use crate::config::Config;
-use crate::config::limits::LimitsHandle;
-use crate::control::raft::transport::LinkTransport;
-use crate::control::service::{self, ClusterView, Control, ControlConfig};
-use crate::front::grpc::{GrpcDeps, GrpcFront};
-use crate::front::http::{HttpDeps, HttpFront, TopicRoutes};
-use crate::front::resp::{RespDeps, RespFront};
-use crate::front::web::{WebDeps, WebFront};
-use crate::handlers::{Handlers, HandlersDeps, HttpTransport};
-use crate::link::{self, LinkConfig, LinkLimits, Links};
-use crate::membership::{Addresses, IncarnationStore, Membership, MembershipConfig};
-use crate::metrics::Exporter;
-use crate::replicator::{Replicator, ReplicatorConfig, SHARDS_SETTING};
-use crate::rights::development;
-use crate::router::{Router, RouterConfig};
-use crate::status::{NodeInputs, Probe, ProbeDeps, StatusDeps, StatusHandle};
-use crate::supervise::{SharedCommands, Shutdown, Supervisor, Task};
 use crate::telemetry::LogLevel;
-use crate::tls::{Tls, WebTls};
 
 pub(super) async fn start(
     config: Config,
@@ -94,7 +94,7 @@ pub(super) async fn start(
             cluster: config.cluster.name.clone(),
             name: config.node.name.clone(),
             secrets: config.cluster.secrets.clone(),
-            versions: link::VERSIONS,
+            versions: waxwing_link::VERSIONS,
             settings: BTreeMap::from([(SHARDS_SETTING.0.to_owned(), SHARDS_SETTING.1.to_string())]),
             limits: LinkLimits {
                 handshake: limits.get().handshake,
@@ -346,7 +346,7 @@ fn start_control(parts: &Arc<Parts>, control: &Control) {
     let (broker, of_task) = (parts.broker.clone(), control.handle());
     let shutdown = supervisor.shutdown().clone();
     supervisor.spawn_restarting(Task::ControlReports, move || {
-        broker::report(broker.clone(), of_task.clone(), shutdown.clone())
+        waxwing_broker::report(broker.clone(), of_task.clone(), shutdown.clone())
     });
 }
 

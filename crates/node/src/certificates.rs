@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::config::Config;
+use waxwing_config::Config;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
+use waxwing_base::types::NodeName;
+use waxwing_membership::MembershipHandle;
+use waxwing_runtime::supervise::{DrainStep, NodeCommands};
 
 use super::drain::DrainRun;
 use super::log_level::LogLevels;
-use crate::membership::MembershipHandle;
-use crate::supervise::{DrainStep, NodeCommands};
-use crate::types::NodeName;
 
 #[derive(Debug)]
 pub(super) struct Commands {

@@ -9,9 +9,8 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
-
-use crate::membership::IncarnationStore;
-use crate::types::Incarnation;
+use waxwing_base::types::Incarnation;
+use waxwing_membership::IncarnationStore;
 
 const FILE: &str = "incarnation";
 const FIRST_WORD: &str = "waxwing-incarnation";

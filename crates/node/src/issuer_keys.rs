@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
 use futures_util::future::join_all;
 use http::uri::{Authority, PathAndQuery};
 use http::{Request, StatusCode, Uri, header};
@@ -20,15 +19,15 @@ use hyper_util::rt::TokioIo;
 use rustls::RootCertStore;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+use waxwing_base::types::Time;
+use waxwing_broker::Authenticator;
+use waxwing_config::secrets::reason;
+use waxwing_rights::AccessPolicy;
+use waxwing_rights::jwks::{JWKS_LEN_MAX, JwkSet, PublishedKeys, PublishedSet};
+use waxwing_runtime::supervise::{Clock, Shutdown};
+use waxwing_runtime::tls::outgoing::{connect, system_roots};
 
 use super::access::AccessUpdater;
-use crate::broker::Authenticator;
-use crate::config::secrets::reason;
-use crate::rights::AccessPolicy;
-use crate::rights::jwks::{JWKS_LEN_MAX, JwkSet, PublishedKeys, PublishedSet};
-use crate::supervise::{Clock, Shutdown};
-use crate::tls::outgoing::{connect, system_roots};
-use crate::types::Time;
 
 const REFRESH_EVERY: Duration = Duration::from_secs(600);
 /// The shortest time between two attempts. The second one follows after a failure, and after a token
@@ -117,24 +116,22 @@ pub(super) async fn run(
 }
 
 /// The same policy with the keys that its issuers publish at this moment.
-pub fn with_published_keys(policy: AccessPolicy) -> BoxFuture<'static, AccessPolicy> {
-    Box::pin(async move {
-        let addresses: BTreeSet<Box<str>> = policy.key_addresses().map(Into::into).collect();
-        if addresses.is_empty() {
-            return policy;
-        }
-        let roots = system_roots().await;
-        let roots = &roots;
-        let reads = addresses.into_iter().map(|address| async move {
-            let set = match read(&address, roots).await {
-                Ok(keys) => PublishedSet { keys: Arc::new(keys), failure: None },
-                Err(why) => PublishedSet { failure: Some(why.into()), ..PublishedSet::default() },
-            };
-            (address, set)
-        });
-        let published: PublishedKeys = join_all(reads).await.into_iter().collect();
-        policy.with_published(Arc::new(published))
-    })
+pub async fn with_published_keys(policy: AccessPolicy) -> AccessPolicy {
+    let addresses: BTreeSet<Box<str>> = policy.key_addresses().map(Into::into).collect();
+    if addresses.is_empty() {
+        return policy;
+    }
+    let roots = system_roots().await;
+    let roots = &roots;
+    let reads = addresses.into_iter().map(|address| async move {
+        let set = match read(&address, roots).await {
+            Ok(keys) => PublishedSet { keys: Arc::new(keys), failure: None },
+            Err(why) => PublishedSet { failure: Some(why.into()), ..PublishedSet::default() },
+        };
+        (address, set)
+    });
+    let published: PublishedKeys = join_all(reads).await.into_iter().collect();
+    policy.with_published(Arc::new(published))
 }
 
 async fn read(address: &str, roots: &Arc<RootCertStore>) -> Result<JwkSet, String> {

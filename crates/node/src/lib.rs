@@ -23,37 +23,26 @@ mod signals;
 pub mod telemetry;
 
 use std::fmt;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
-use waxwing_base::{injected_bugs, types};
-use waxwing_broker::{broker, handlers, replicator, router};
-use waxwing_config as config;
-use waxwing_control as control;
-use waxwing_core::rights;
-use waxwing_front as front;
-use waxwing_link as link;
-use waxwing_membership as membership;
-use waxwing_runtime::{log, metrics, net, supervise, tls};
-use waxwing_status as status;
+use waxwing_broker::Broker;
+use waxwing_config::Config;
+use waxwing_config::limits::LimitsHandle;
+use waxwing_control::service::ControlHandle;
+use waxwing_handlers::Handlers;
+use waxwing_link::LinksHandle;
+use waxwing_membership::{Addresses, MembershipHandle};
+use waxwing_replicator::ReplicatorHandle;
+use waxwing_router::RouterHandle;
+use waxwing_runtime::log;
+use waxwing_runtime::net::{Host, SharedNetwork};
+use waxwing_runtime::supervise::{Clock, SharedCommands, Supervisor, Task};
+use waxwing_runtime::tls::{Tls, WebTls};
+use waxwing_status::StatusHandle;
 
-use crate::broker::Broker;
-use crate::config::Config;
-use crate::config::limits::LimitsHandle;
-use crate::control::service::ControlHandle;
-use crate::handlers::Handlers;
-use crate::link::LinksHandle;
-use crate::membership::{Addresses, MembershipHandle};
-use crate::net::{Host, SharedNetwork};
-use crate::replicator::ReplicatorHandle;
-use crate::router::RouterHandle;
-use crate::status::StatusHandle;
-use crate::supervise::{Clock, SharedCommands, Supervisor, Task};
 use crate::telemetry::LogLevel;
-use crate::tls::{Tls, WebTls};
 use access::AccessUpdater;
 use certificates::Certificates;
 use drain::DrainRun;
@@ -131,7 +120,7 @@ impl Node {
         log: LogLevel,
         environment: Environment,
     ) -> anyhow::Result<Self> {
-        boot_boxed(config, log, environment).await
+        Box::pin(boot::start(config, log, environment)).await
     }
 
     pub fn handle(&self) -> NodeHandle {
@@ -155,59 +144,46 @@ impl Node {
 
     /// Runs until the node has drained or left. Returns an error if a second signal or the failure
     /// of a part ended it.
-    pub fn run(self, mut signals: Signals) -> BoxFuture<'static, anyhow::Result<()>> {
-        Box::pin(async move {
-            let parts = self.handle.parts.clone();
-            let mut settings = parts.config.clone();
-            let mut is_stopping = false;
-            let mut certificates = Certificates::of(&settings);
-            let ended = self.handle.ended();
-            tokio::pin!(ended);
-            loop {
-                let signal = tokio::select! {
-                    () = &mut ended => break,
-                    signal = signals.next() => signal,
-                    () = certificates.changed(parts.tls.is_some() || parts.web_tls.is_some()) => {
-                        reload::reload_certificates(&parts, &mut settings, &mut certificates);
-                        continue;
-                    }
-                };
-                match signal {
-                    Signal::Reload => {
-                        // After a failed reload, changed certificates must still be noticed.
-                        if reload::reload(&parts, &self.log, &mut settings) {
-                            certificates = Certificates::of(&settings);
-                        }
-                    }
-                    Signal::Stop if is_stopping => {
-                        anyhow::bail!("a second signal ended the node before it had drained");
-                    }
-                    Signal::Stop => {
-                        is_stopping = true;
-                        log::info!(
-                            "received a signal: the node drains; a second signal ends it at once"
-                        );
-                        self.handle.drain_run.begin_drain(drain::GRACE);
+    pub async fn run(self, mut signals: Signals) -> anyhow::Result<()> {
+        let parts = self.handle.parts.clone();
+        let mut settings = parts.config.clone();
+        let mut is_stopping = false;
+        let mut certificates = Certificates::of(&settings);
+        let ended = self.handle.ended();
+        tokio::pin!(ended);
+        loop {
+            let signal = tokio::select! {
+                () = &mut ended => break,
+                signal = signals.next() => signal,
+                () = certificates.changed(parts.tls.is_some() || parts.web_tls.is_some()) => {
+                    reload::reload_certificates(&parts, &mut settings, &mut certificates);
+                    continue;
+                }
+            };
+            match signal {
+                Signal::Reload => {
+                    // After a failed reload, changed certificates must still be noticed.
+                    if reload::reload(&parts, &self.log, &mut settings) {
+                        certificates = Certificates::of(&settings);
                     }
                 }
+                Signal::Stop if is_stopping => {
+                    anyhow::bail!("a second signal ended the node before it had drained");
+                }
+                Signal::Stop => {
+                    is_stopping = true;
+                    log::info!(
+                        "received a signal: the node drains; a second signal ends it at once"
+                    );
+                    self.handle.drain_run.begin_drain(drain::GRACE);
+                }
             }
-            match parts.supervisor.fatal() {
-                Some(reason) => Err(anyhow::anyhow!("the node stopped: {reason}")),
-                None => Ok(()),
-            }
-        })
+        }
+        match parts.supervisor.fatal() {
+            Some(reason) => Err(anyhow::anyhow!("the node stopped: {reason}")),
+            None => Ok(()),
+        }
     }
-}
-
-/// Starts the node in a boxed future, so that the compiler generates the node's code once, in this
-/// crate. An `async fn` is compiled in each program that awaits it.
-#[inline(never)]
-fn boot_boxed(
-    config: Config,
-    log: LogLevel,
-    environment: Environment,
-) -> Pin<Box<dyn Future<Output = anyhow::Result<Node>> + Send>> {
-    Box::pin(boot::start(config, log, environment))
 }
 
 impl Drop for Node {
@@ -269,24 +245,19 @@ impl NodeHandle {
     }
 
     /// Waits until the node has shut down and its tasks have ended, for `END_TIME_MAX` at most.
-    pub fn ended(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let supervisor = &self.parts.supervisor;
-            supervisor.shutdown().cancelled().await;
-            if tokio::time::timeout(END_TIME_MAX, supervisor.all_ended()).await.is_err() {
-                let tasks: Vec<String> =
-                    supervisor.report().into_iter().map(|row| row.name).collect();
-                log::warn!(tasks = tasks.join(", "), "some tasks did not end in time");
-            }
-        })
+    pub async fn ended(&self) {
+        let supervisor = &self.parts.supervisor;
+        supervisor.shutdown().cancelled().await;
+        if tokio::time::timeout(END_TIME_MAX, supervisor.all_ended()).await.is_err() {
+            let tasks: Vec<String> = supervisor.report().into_iter().map(|row| row.name).collect();
+            log::warn!(tasks = tasks.join(", "), "some tasks did not end in time");
+        }
     }
 
     /// Drains the node without a report of its steps.
-    pub fn drain(&self, grace: Duration) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let (steps, mut read) = mpsc::channel(1);
-            let reading = async { while read.recv().await.is_some() {} };
-            tokio::join!(self.drain_run.drain(grace, steps), reading);
-        })
+    pub async fn drain(&self, grace: Duration) {
+        let (steps, mut read) = mpsc::channel(1);
+        let reading = async { while read.recv().await.is_some() {} };
+        tokio::join!(self.drain_run.drain(grace, steps), reading);
     }
 }

@@ -4,8 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use waxwing_membership::Load;
+
 use super::Parts;
-use crate::membership::Load;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 

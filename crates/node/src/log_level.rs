@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::{Supervisor, Task};
 
-use crate::log;
-use crate::supervise::{Supervisor, Task};
 use crate::telemetry::LogLevel;
 
 /// The longest time for a temporary level.

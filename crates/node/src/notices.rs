@@ -4,9 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use waxwing_config::Config;
+use waxwing_runtime::log;
+
 use super::Parts;
-use crate::config::Config;
-use crate::log;
 
 const INSECURE_INTERVAL: Duration = Duration::from_secs(3_600);
 

@@ -1,14 +1,12 @@
 //! Binds all ports of the node before anything else starts. So a port in use is reported before
 //! other nodes learn of this one. All ports that fail are reported together.
 
-use std::fmt;
-use std::io;
 use std::net::SocketAddr;
+use std::{fmt, io};
 
 use tokio::net::TcpListener;
-
-use crate::config::ListenConfig;
-use crate::net::{self, Datagrams, Listener, Network};
+use waxwing_config::ListenConfig;
+use waxwing_runtime::net::{self, Datagrams, Listener, Network};
 
 /// With port 0, the system chooses a TCP port. This limits the search for one whose UDP port is
 /// free too.
@@ -167,10 +165,10 @@ mod tests {
     use std::net::SocketAddr;
 
     use tokio::net::{TcpListener, UdpSocket};
+    use waxwing_config::ListenConfig;
+    use waxwing_runtime::net::Host;
 
     use super::Ports;
-    use crate::config::ListenConfig;
-    use crate::net::Host;
 
     fn any() -> SocketAddr {
         ([127, 0, 0, 1], 0).into()

@@ -10,12 +10,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use waxwing_base::types::{NodeName, Time};
+use waxwing_membership::{MemberState, Members};
+use waxwing_replicator::MissingState;
+use waxwing_runtime::log;
+
 use super::Parts;
 use super::drain::DrainRun;
-use crate::log;
-use crate::membership::{MemberState, Members};
-use crate::replicator::MissingState;
-use crate::types::{NodeName, Time};
 
 /// How long a node tries to connect to all members before it serves clients anyway.
 const TRYING_TIME_MAX: Duration = Duration::from_secs(5);
@@ -224,9 +225,10 @@ fn names<'a>(names: impl Iterator<Item = &'a NodeName>) -> String {
 mod tests {
     use std::time::Duration;
 
+    use waxwing_base::types::Time;
+    use waxwing_replicator::MissingState;
+
     use super::{JoinProgress, PresenceWait, Verdict};
-    use crate::replicator::MissingState;
-    use crate::types::Time;
 
     fn check(has_seeds: bool, expect: usize, live: usize, connected: bool, ms: u64) -> Verdict {
         let tried = Duration::from_millis(ms);

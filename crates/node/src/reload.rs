@@ -3,13 +3,14 @@
 
 use std::sync::Arc;
 
+use waxwing_config::{Config, Faults, Reloaded, TlsConfig, WebConfig, keys};
+use waxwing_rights::AccessPolicy;
+use waxwing_runtime::log;
+use waxwing_runtime::tls::certificate::date;
+
 use super::Parts;
 use super::certificates::Certificates;
 use super::log_level::LogLevels;
-use crate::config::{Config, Faults, Reloaded, TlsConfig, WebConfig, keys};
-use crate::log;
-use crate::rights::AccessPolicy;
-use crate::tls::certificate::date;
 
 /// `current` holds the active settings. Returns `false` if the new settings have errors.
 pub(super) fn reload(parts: &Parts, log: &LogLevels, current: &mut Config) -> bool {

@@ -11,9 +11,8 @@ use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Registry, reload};
-
-use crate::config::LogFormat;
-use crate::config::level::parse_level;
+use waxwing_config::LogFormat;
+use waxwing_config::level::parse_level;
 
 /// Why the log or its level could not be set. The earlier setting stays.
 #[derive(Debug, thiserror::Error)]

@@ -6,6 +6,3 @@ pub mod net;
 pub mod problem_codes;
 pub mod supervise;
 pub mod tls;
-
-use waxwing_base::types;
-use waxwing_client as client;

@@ -1,56 +1,52 @@
 //! Writes events to the log. These are the macros of `tracing`, with another target.
 //!
-//! The target of an event is its module's path in the crate `waxwing`, such as
-//! `waxwing::link::dialer`. Users filter the log by target, so it does not depend on the crate that
-//! has the module.
+//! The target of an event is its module's path below `waxwing`, such as `waxwing::link::dialer`.
+//!
+//! Invariant: a target stays the same when its module moves to another crate, because users filter
+//! the log by target.
 
 /// The macros of this module need it in every crate.
 #[doc(hidden)]
 pub use tracing;
 
-/// Crates that hold several modules. Each other crate is a module itself.
-const GROUPS: [&str; 2] = ["waxwing_broker", "waxwing_runtime"];
-const PROGRAM: &[u8] = b"waxwing";
+/// The first prefix that a module's path starts with, and what replaces it in the target.
+const PREFIXES: [(&str, &str); 8] = [
+    ("waxwing_runtime", "waxwing"),
+    ("waxwing_grpc", "waxwing::front::grpc"),
+    ("waxwing_http", "waxwing::front::http"),
+    ("waxwing_resp", "waxwing::front::resp"),
+    ("waxwing_webhook", "waxwing::handlers"),
+    ("waxwing_web", "waxwing::front::web"),
+    ("waxwing_", "waxwing::"),
+    ("", ""),
+];
 
 /// Returns the length of the target for a module's path.
 #[doc(hidden)]
 pub const fn target_len(path: &str) -> usize {
-    let (kept, separator) = kept(path.as_bytes());
-    PROGRAM.len() + separator.len() + path.len() - kept
+    let (start, rest) = parts(path);
+    start.len() + rest.len()
 }
 
 /// Returns the target for a module's path.
 #[doc(hidden)]
 pub const fn target<const LEN: usize>(path: &str) -> [u8; LEN] {
-    let len = target_len(path);
-    let path = path.as_bytes();
-    let (kept, separator) = kept(path);
+    let (start, rest) = parts(path);
     let mut target = [0; LEN];
-    let mut at = 0;
-    while at < len {
-        target[at] = if at < PROGRAM.len() {
-            PROGRAM[at]
-        } else if at < PROGRAM.len() + separator.len() {
-            separator[at - PROGRAM.len()]
-        } else {
-            path[kept + at - PROGRAM.len() - separator.len()]
-        };
-        at += 1;
-    }
+    let (first, second) = target.split_at_mut(start.len());
+    first.copy_from_slice(start);
+    second.split_at_mut(rest.len()).0.copy_from_slice(rest);
     target
 }
 
-/// Returns from where a target keeps the path, and what separates that from the program's name.
-const fn kept(path: &[u8]) -> (usize, &'static [u8]) {
+/// Returns the start of the target, and the part of the path that follows it.
+const fn parts(path: &str) -> (&'static [u8], &[u8]) {
     let mut at = 0;
-    while at < GROUPS.len() {
-        if starts_with(path, GROUPS[at].as_bytes()) {
-            return (GROUPS[at].len(), b"");
-        }
+    while !starts_with(path.as_bytes(), PREFIXES[at].0.as_bytes()) {
         at += 1;
     }
-    let is_program = path.len() == PROGRAM.len() || path[PROGRAM.len()] == b':';
-    if is_program { (PROGRAM.len(), b"") } else { (PROGRAM.len() + "_".len(), b"::") }
+    let (prefix, start) = PREFIXES[at];
+    (start.as_bytes(), path.as_bytes().split_at(prefix.len()).1)
 }
 
 const fn starts_with(text: &[u8], start: &[u8]) -> bool {
@@ -117,7 +113,9 @@ mod tests {
         for (path, expected) in [
             ("waxwing::node::boot", "waxwing::node::boot"),
             ("waxwing_link::dialer", "waxwing::link::dialer"),
-            ("waxwing_broker::router::links", "waxwing::router::links"),
+            ("waxwing_router::links", "waxwing::router::links"),
+            ("waxwing_web::poll", "waxwing::front::web::poll"),
+            ("waxwing_webhook::report", "waxwing::handlers::report"),
             ("waxwing_status", "waxwing::status"),
         ] {
             assert_eq!(target(path), expected);

@@ -4,17 +4,16 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::assemble::ms;
-use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
+use waxwing_base::types::{NodeName, SessionId};
+use waxwing_broker::{AuthContext, BrokerError};
+use waxwing_pubsub::MessagesBuilder;
+use waxwing_router::{Confirm, DeliveryScope, MemberTrace};
 
 use super::StatusHandle;
+use super::assemble::ms;
 use super::peers::{Call, Reply};
 use super::why::facts::TopicName;
-use crate::broker::{AuthContext, BrokerError};
-use crate::pubsub::MessagesBuilder;
-use crate::router::{Confirm, DeliveryScope, MemberTrace};
-use crate::types::{NodeName, SessionId};
 
 /// The event of a test message. Clients that handle events by name ignore it.
 pub const TEST_EVENT: &str = "waxwing_test";
@@ -47,38 +46,36 @@ pub struct TestedNode {
 
 impl StatusHandle {
     /// Publishes a message to all subscribers of the topic, with the rights of `auth`.
-    pub fn send_test<'a>(
-        &'a self,
-        auth: &'a AuthContext,
-        topic: &'a str,
-    ) -> BoxFuture<'a, Result<TestResult, BrokerError>> {
-        Box::pin(async move {
-            let deps = &self.shared.deps;
-            let mut messages = MessagesBuilder::default();
-            messages.push(TEST_PAYLOAD.as_bytes(), TEST_EVENT, []);
-            let (messages, reach) = (messages.finish(), DeliveryScope::Cluster);
-            let publish = deps.broker.publish_once(auth, topic, messages, reach, Confirm::Cluster);
-            let published = publish.await?;
-            let followed = self.nodes_that_follow(auth, topic).await;
-            let nodes: Vec<TestedNode> = published
-                .trace
-                .into_iter()
-                .map(|MemberTrace { node, interested, subscriptions, took }| {
-                    let receivers =
-                        subscriptions - u64::from(followed.contains(&node)).min(subscriptions);
-                    TestedNode {
-                        name: node.to_string(),
-                        receivers,
-                        took_ms: took.map(ms),
-                        has_subscribers: receivers > 0 || interested && took.is_none(),
-                    }
-                })
-                .collect();
-            Ok(TestResult {
-                id: deps.router.message_id(published.first),
-                receivers: nodes.iter().map(|node| node.receivers).sum(),
-                nodes,
+    pub async fn send_test(
+        &self,
+        auth: &AuthContext,
+        topic: &str,
+    ) -> Result<TestResult, BrokerError> {
+        let deps = &self.shared.deps;
+        let mut messages = MessagesBuilder::default();
+        messages.push(TEST_PAYLOAD.as_bytes(), TEST_EVENT, []);
+        let (messages, reach) = (messages.finish(), DeliveryScope::Cluster);
+        let publish = deps.broker.publish_once(auth, topic, messages, reach, Confirm::Cluster);
+        let published = publish.await?;
+        let followed = self.nodes_that_follow(auth, topic).await;
+        let nodes: Vec<TestedNode> = published
+            .trace
+            .into_iter()
+            .map(|MemberTrace { node, interested, subscriptions, took }| {
+                let receivers =
+                    subscriptions - u64::from(followed.contains(&node)).min(subscriptions);
+                TestedNode {
+                    name: node.to_string(),
+                    receivers,
+                    took_ms: took.map(ms),
+                    has_subscribers: receivers > 0 || interested && took.is_none(),
+                }
             })
+            .collect();
+        Ok(TestResult {
+            id: deps.router.message_id(published.first),
+            receivers: nodes.iter().map(|node| node.receivers).sum(),
+            nodes,
         })
     }
 
@@ -98,20 +95,18 @@ impl StatusHandle {
     }
 
     /// Ends a session on any node. The client can connect again.
-    pub fn disconnect<'a>(&'a self, session: &'a str) -> BoxFuture<'a, Result<(), BrokerError>> {
-        Box::pin(async move {
-            let unknown = match self.shared.deps.broker.kill(session).await {
-                Err(unknown @ BrokerError::UnknownSession(_)) => unknown,
-                done => return done,
-            };
-            if SessionId::parse(session).is_none() {
-                return Err(unknown);
-            }
-            let call = Call::Disconnect { session: session.to_owned() };
-            let replies = self.call_peers(&call, ANSWER_MAX).await;
-            let mut replies = replies.iter().map(|(_, reply)| reply);
-            let is_done = replies.any(|reply| matches!(reply, Ok(Reply::Disconnected(true))));
-            if is_done { Ok(()) } else { Err(unknown) }
-        })
+    pub async fn disconnect(&self, session: &str) -> Result<(), BrokerError> {
+        let unknown = match self.shared.deps.broker.kill(session).await {
+            Err(unknown @ BrokerError::UnknownSession(_)) => unknown,
+            done => return done,
+        };
+        if SessionId::parse(session).is_none() {
+            return Err(unknown);
+        }
+        let call = Call::Disconnect { session: session.to_owned() };
+        let replies = self.call_peers(&call, ANSWER_MAX).await;
+        let mut replies = replies.iter().map(|(_, reply)| reply);
+        let is_done = replies.any(|reply| matches!(reply, Ok(Reply::Disconnected(true))));
+        if is_done { Ok(()) } else { Err(unknown) }
     }
 }

@@ -3,6 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use waxwing_broker::SessionCounts;
+use waxwing_link::{Direction, LinkState};
+use waxwing_membership::{Member, MemberState};
+use waxwing_pubsub::history::Loss;
+use waxwing_runtime::problem_codes::SEEDS_UNREACHABLE;
+use waxwing_runtime::supervise::{TaskReport, TaskState};
+use waxwing_runtime::tls::certificate::date;
+
 use super::document::{
     AddressesStatus, ClusterStatus, ControlStatus, HistoryStatus, LinkStatus, MemberStatus,
     NodeStatus, PresenceStatus, ProblemStatus, PubsubStatus, SessionsStatus, StatusReport,
@@ -11,13 +19,6 @@ use super::document::{
 use super::inputs::{StatusInputs, link_state};
 use super::problems::rank;
 use super::words::counted;
-use crate::broker::SessionCounts;
-use crate::link::{Direction, LinkState};
-use crate::membership::{Member, MemberState};
-use crate::problem_codes::SEEDS_UNREACHABLE;
-use crate::pubsub::history::Loss;
-use crate::supervise::{TaskReport, TaskState};
-use crate::tls::certificate::date;
 
 pub(super) fn assemble(inputs: &StatusInputs, problems: Vec<ProblemStatus>) -> StatusReport {
     StatusReport {
@@ -167,7 +168,7 @@ fn is_reported(problems: &[String], why: &str) -> bool {
 fn link(inputs: &StatusInputs, member: &Member) -> LinkStatus {
     let [out, inward] = [Direction::Out, Direction::In].map(|way| inputs.link(&member.name, way));
     let unknown = if member.state.is_live() { LinkState::Connecting } else { LinkState::Down };
-    let state = |link: Option<&crate::link::LinkReport>| {
+    let state = |link: Option<&waxwing_link::LinkReport>| {
         match link.map_or(unknown, |link| link.state) {
             // The connection is still open, but the peer sends nothing.
             LinkState::Up if member.state == MemberState::Down => "silent".to_owned(),

@@ -17,16 +17,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use waxwing_base::types::{Namespace, SessionId, Time, Topic};
+use waxwing_broker::{BrokerError, View};
+use waxwing_pubsub::mailbox::{Closed, Entry};
+use waxwing_pubsub::{Copies, GapReason, Mailbox};
+use waxwing_router::{Confirmed, RouterHandle};
+use waxwing_runtime::supervise::{Clock, Shutdown, Task};
 
 use super::StatusHandle;
 use super::why::facts::{MessageRow, TopicName};
 use super::why::messages;
-use crate::broker::{BrokerError, View};
-use crate::pubsub::mailbox::{Closed, Entry};
-use crate::pubsub::{Copies, GapReason, Mailbox};
-use crate::router::{Confirmed, RouterHandle};
-use crate::supervise::{Clock, Shutdown, Task};
-use crate::types::{Namespace, SessionId, Time, Topic};
 
 /// How long a topic is followed.
 pub const FOLLOW: Duration = Duration::from_secs(300);
@@ -258,14 +258,14 @@ async fn take(mailbox: &Mailbox) -> Result<Vec<Entry>, Closed> {
 #[cfg(test)]
 mod tests {
     use tokio::net::UdpSocket;
+    use waxwing_config::Config;
+    use waxwing_config::limits::LimitsHandle;
+    use waxwing_membership::{Addresses, Membership, MembershipConfig};
+    use waxwing_pubsub::MessagesBuilder;
+    use waxwing_router::{Confirm, DeliveryScope, Publish, Router, RouterConfig};
+    use waxwing_runtime::supervise::Supervisor;
 
     use super::*;
-    use crate::config::Config;
-    use crate::config::limits::LimitsHandle;
-    use crate::membership::{Addresses, Membership, MembershipConfig};
-    use crate::pubsub::MessagesBuilder;
-    use crate::router::{Confirm, DeliveryScope, Publish, Router, RouterConfig};
-    use crate::supervise::Supervisor;
 
     async fn start_router(supervisor: &Supervisor, clock: Clock) -> RouterHandle {
         let config = Config::for_test("a");

@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 
 use metrics::{counter, gauge};
+use waxwing_link::Direction;
+use waxwing_membership::MemberState;
+use waxwing_pubsub::GapReason;
+use waxwing_runtime::metrics::names;
 
 use super::document::{HistoryStatus, StatusReport};
 use super::inputs::StatusInputs;
-use crate::link::Direction;
-use crate::membership::MemberState;
-use crate::metrics::names;
-use crate::pubsub::GapReason;
 
 /// Every state has a gauge, even if it is 0, so that alerts work before the first member goes down.
 const STATES: [MemberState; 5] = [

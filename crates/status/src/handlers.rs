@@ -1,14 +1,14 @@
 //! The handlers that this node calls: their part of the report, their gauges and their problems.
 
-use super::assemble::ms;
 use metrics::gauge;
 use serde::{Deserialize, Serialize};
-use waxwing_broker::handlers::HandlerReport;
+use waxwing_handlers::HandlerReport;
+use waxwing_runtime::metrics::names;
+use waxwing_runtime::problem_codes as codes;
 
+use super::assemble::ms;
 use super::inputs::StatusInputs;
 use super::problems::{DetectedProblem, problem};
-use crate::metrics::names;
-use crate::problem_codes as codes;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]

@@ -4,18 +4,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use waxwing_broker::handlers::HandlersReport;
-use waxwing_core::rights::cluster::MissingRules;
-
-use crate::broker::{AuthReport, SessionCounts};
-use crate::config::{Config, Limits};
-use crate::control::service::ControlReport;
-use crate::link::{Direction, LinkReport, LinkState};
-use crate::membership::{Member, MemberState, Problem, SharedMembers};
-use crate::replicator::PresenceReport;
-use crate::router::{HistoryReport, RouterReport};
-use crate::supervise::TaskReport;
-use crate::types::{ClusterName, NodeName, Time};
+use waxwing_base::types::{ClusterName, NodeName, Time};
+use waxwing_broker::{AuthReport, SessionCounts};
+use waxwing_config::{Config, Limits};
+use waxwing_control::service::ControlReport;
+use waxwing_handlers::HandlersReport;
+use waxwing_link::{Direction, LinkReport, LinkState};
+use waxwing_membership::{Member, MemberState, Problem, SharedMembers};
+use waxwing_replicator::PresenceReport;
+use waxwing_rights::cluster::MissingRules;
+use waxwing_router::{HistoryReport, RouterReport};
+use waxwing_runtime::supervise::TaskReport;
 
 /// Inputs that don't change while the node runs.
 #[derive(Debug, Clone)]

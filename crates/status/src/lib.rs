@@ -14,7 +14,6 @@ mod follow;
 mod gauges;
 mod handlers;
 mod inputs;
-mod json;
 mod limits;
 mod overview;
 mod peers;
@@ -29,28 +28,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
-use waxwing_base::types;
-use waxwing_broker::handlers::Handlers;
-use waxwing_broker::{broker, replicator, router};
-use waxwing_config as config;
-use waxwing_control as control;
-use waxwing_core::pubsub;
-use waxwing_link as link;
-use waxwing_membership as membership;
-use waxwing_runtime::{log, metrics, problem_codes, supervise, tls};
-
-use crate::broker::Broker;
-use crate::config::limits::LimitsHandle;
-use crate::control::service::ControlHandle;
-use crate::link::LinksHandle;
-use crate::membership::MembershipHandle;
-use crate::replicator::ReplicatorHandle;
-use crate::router::RouterHandle;
-use crate::supervise::descriptors::Descriptors;
-use crate::supervise::{Clock, Supervisor, TaskState};
-use crate::tls::{Tls, WebTls};
-use crate::types::Time;
 pub use actions::{TEST_EVENT, TestResult, TestedNode};
 pub use document::{
     AddressesStatus, ClusterStatus, ControlStatus, HistoryStatus, LimitStatus, LinkStatus,
@@ -69,9 +46,22 @@ pub use overview::document::{
 };
 use overview::samples::Samples;
 use overview::{Overviews, WatchedNamespaces};
+use parking_lot::Mutex;
 use peers::StatusCallHandler;
 pub use probe::{Probe, ProbeDeps};
 use problems::ProblemLog;
+use waxwing_base::types::Time;
+use waxwing_broker::Broker;
+use waxwing_config::limits::LimitsHandle;
+use waxwing_control::service::ControlHandle;
+use waxwing_handlers::Handlers;
+use waxwing_link::LinksHandle;
+use waxwing_membership::MembershipHandle;
+use waxwing_replicator::ReplicatorHandle;
+use waxwing_router::RouterHandle;
+use waxwing_runtime::supervise::descriptors::Descriptors;
+use waxwing_runtime::supervise::{Clock, Supervisor, TaskState};
+use waxwing_runtime::tls::{Tls, WebTls};
 pub use why::facts::{
     AccessRow, ClientRow, EndedRow, MessageRow, RefusedRow, TopicFacts, TopicName, WhoRow,
 };
@@ -178,20 +168,16 @@ impl StatusHandle {
 
     /// Counts messages as published over HTTP, because the router does not know the front. Call
     /// this before publishing: otherwise a report in between counts them as gRPC's.
-    // Inline, because publishers call these and the release profile does not optimize this crate.
-    #[inline]
     pub fn count_published_by_http(&self, messages: u64) {
         self.shared.published_by_http.fetch_add(messages, Ordering::Relaxed);
     }
 
     /// Counts messages as published over the Redis protocol.
-    #[inline]
     pub fn count_published_by_redis(&self, messages: u64) {
         self.shared.published_by_redis.fetch_add(messages, Ordering::Relaxed);
     }
 
     /// Undoes `count_published_by_http` if the publish was refused.
-    #[inline]
     pub fn uncount_published_by_http(&self, messages: u64) {
         self.shared.published_by_http.fetch_sub(messages, Ordering::Relaxed);
     }
@@ -290,7 +276,7 @@ impl StatusHandle {
 }
 
 fn process() -> ProcessInputs {
-    let process = crate::metrics::ProcessUsage::read();
+    let process = waxwing_runtime::metrics::ProcessUsage::read();
     ProcessInputs {
         cpu: Duration::try_from_secs_f64(process.cpu_seconds.unwrap_or(0.0)).unwrap_or_default(),
         rss_bytes: process.resident_bytes.unwrap_or(0),

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use waxwing_config::Limits;
+
 use super::document::LimitStatus;
 use super::inputs::StatusInputs;
-use crate::config::Limits;
 
 /// Returns one row for each limit. The code destructures `Limits`, so the compiler reports a
 /// missing limit.

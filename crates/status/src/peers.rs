@@ -8,17 +8,16 @@ use std::sync::Weak;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use serde::{Deserialize, Serialize};
+use waxwing_base::types::{Incarnation, Namespace, NodeName};
+use waxwing_broker::BrokerError;
+use waxwing_link::{CallError, CallHandler};
+use waxwing_runtime::log;
 
 use super::overview::summary::NodeSummary;
 use super::why::facts::{ClientQuery, NodeClients, TopicFacts, TopicName};
 use super::{Shared, StatusHandle};
-use crate::broker::BrokerError;
-use crate::link::{CallError, CallHandler};
-use crate::log;
-use crate::types::{Incarnation, Namespace, NodeName};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

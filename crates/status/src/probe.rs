@@ -10,18 +10,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
 use futures_util::future::join_all;
+use waxwing_base::types::{Namespace, NodeName, Topic};
+use waxwing_membership::MembershipHandle;
+use waxwing_pubsub::Messages;
+use waxwing_router::{Confirm, DeliveryScope, Publish, RouterHandle};
+use waxwing_runtime::log;
+use waxwing_runtime::metrics::{Exporter, names};
+use waxwing_runtime::supervise::{Clock, Shutdown};
 
 use super::StatusHandle;
 use super::inputs::ProbeTraffic;
-use crate::log;
-use crate::membership::MembershipHandle;
-use crate::metrics::{Exporter, names};
-use crate::pubsub::Messages;
-use crate::router::{Confirm, DeliveryScope, Publish, RouterHandle};
-use crate::supervise::{Clock, Shutdown};
-use crate::types::{Namespace, NodeName, Topic};
 
 const INTERVAL: Duration = Duration::from_secs(5);
 const NAMESPACE: &str = "_waxwing";
@@ -63,29 +62,27 @@ impl Probe {
     }
 
     /// Sends probes until `shutdown`. The supervisor can run it again after it ended.
-    pub fn run(self, shutdown: Shutdown) -> BoxFuture<'static, ()> {
-        Box::pin(async move {
-            let topic = match self.topic() {
-                Ok(topic) => topic,
-                Err(error) => {
-                    log::error!(error, "no probes are sent: their topic is invalid");
-                    return;
-                }
-            };
-            let mut interval = self.deps.clock.ticks(INTERVAL);
-            loop {
-                tokio::select! {
-                    () = shutdown.cancelled() => return,
-                    _ = interval.tick() => {}
-                }
-                self.deps.exporter.upkeep();
-                self.deps.status.observe();
-                tokio::select! {
-                    () = shutdown.cancelled() => return,
-                    () = self.probe_all(&topic) => {}
-                }
+    pub async fn run(self, shutdown: Shutdown) {
+        let topic = match self.topic() {
+            Ok(topic) => topic,
+            Err(error) => {
+                log::error!(error, "no probes are sent: their topic is invalid");
+                return;
             }
-        })
+        };
+        let mut interval = self.deps.clock.ticks(INTERVAL);
+        loop {
+            tokio::select! {
+                () = shutdown.cancelled() => return,
+                _ = interval.tick() => {}
+            }
+            self.deps.exporter.upkeep();
+            self.deps.status.observe();
+            tokio::select! {
+                () = shutdown.cancelled() => return,
+                () = self.probe_all(&topic) => {}
+            }
+        }
     }
 
     /// Sends one probe to each live peer and waits until all have answered or `limits.confirm` has

@@ -17,10 +17,11 @@ mod shared_state;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use waxwing_base::types::Time;
+use waxwing_runtime::problem_codes::{self as codes, ProblemCode};
+
 use super::document::ProblemStatus;
 use super::inputs::StatusInputs;
-use crate::problem_codes::{self as codes, ProblemCode};
-use crate::types::Time;
 
 pub(super) use members::rank;
 

@@ -7,24 +7,24 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use waxwing_broker::handlers::HandlersReport;
+use waxwing_base::types::{ClusterName, Incarnation, NodeName, Time};
+use waxwing_broker::{AuthReport, SessionCounts};
+use waxwing_config::Limits;
+use waxwing_control::model::GroupId;
+use waxwing_control::raft::GroupReport;
+use waxwing_control::raft::types::RaftMember;
+use waxwing_control::service::{ControlReport, GroupStatus};
+use waxwing_handlers::HandlersReport;
+use waxwing_link::{Direction, LinkReport, LinkState};
+use waxwing_membership::{Addresses, Load, Member, MemberState, Members};
+use waxwing_replicator::PresenceReport;
+use waxwing_router::{HistoryReport, RouterReport};
+use waxwing_runtime::supervise::{TaskReport, TaskState};
 
 use super::assemble::assemble;
 use super::inputs::{NodeInputs, ProbeTraffic, ProcessInputs, StatusInputs};
 use super::problems::{self, ProblemLog};
 use super::{StatusReport, TaskStatus};
-use crate::broker::{AuthReport, SessionCounts};
-use crate::config::Limits;
-use crate::control::model::GroupId;
-use crate::control::raft::GroupReport;
-use crate::control::raft::types::RaftMember;
-use crate::control::service::{ControlReport, GroupStatus};
-use crate::link::{Direction, LinkReport, LinkState};
-use crate::membership::{Addresses, Load, Member, MemberState, Members};
-use crate::replicator::PresenceReport;
-use crate::router::{HistoryReport, RouterReport};
-use crate::supervise::{TaskReport, TaskState};
-use crate::types::{ClusterName, Incarnation, NodeName, Time};
 
 fn name(name: &str) -> NodeName {
     NodeName::parse(name).unwrap()

@@ -12,11 +12,11 @@ use cluster_tests::connector::Nodes;
 use cluster_tests::history::Recorder;
 use cluster_tests::rng::Rng;
 use tonic::transport::Channel;
+use waxwing::history_rules::{HistoryRules, Keep, NamespaceHistory, PatternHistory};
 use waxwing::proto::v1::pub_sub_client::PubSubClient;
 use waxwing::proto::v1::{
     Confirm, DeleteHistoryRequest, Hello, HistoryRequest, PublishRequest, PublishResponse,
 };
-use waxwing::pubsub::history::rules::{HistoryRules, Keep, NamespaceHistory, PatternHistory};
 
 use super::clients::Stage;
 

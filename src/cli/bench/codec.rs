@@ -5,9 +5,8 @@ use std::time::Duration;
 use http::HeaderMap;
 use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
-
-use crate::proto::v1;
-use crate::proto::v1::admin_client::AdminClient;
+use waxwing_proto::v1;
+use waxwing_proto::v1::admin_client::AdminClient;
 
 const TIMEOUT: Duration = Duration::from_secs(2);
 

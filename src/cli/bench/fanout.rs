@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use waxwing_bench::{Finish, STAMP_LEN, Stamp};
+use waxwing_client::Publish;
 
 use super::measure::median;
 use super::receivers::{BenchContext, ReceiverSpec, Receivers};
 use super::report::{Progress, Report};
 use super::{PlaceArgs, run_name};
 use crate::cli::Globals;
-use crate::client::Publish;
 
 /// Time between two rounds, so that they do not affect each other.
 const PAUSE: Duration = Duration::from_millis(50);

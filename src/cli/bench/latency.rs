@@ -6,12 +6,12 @@
 use std::time::Duration;
 
 use waxwing_bench::{Pacer, STAMP_LEN};
+use waxwing_runtime::supervise::Shutdown;
 
 use super::receivers::{BenchContext, ReceiverSpec, Receivers};
 use super::report::{Progress, Report};
 use super::{PlaceArgs, duration, run_name};
 use crate::cli::Globals;
-use crate::supervise::Shutdown;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct LatencyArgs {

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike as _;
+use waxwing_base::types::Time;
+use waxwing_runtime::supervise::Clock;
 
 use crate::cli::output::thousands;
-use crate::supervise::Clock;
-use crate::types::Time;
 
 /// CPU seconds of this process.
 fn own_cpu_s() -> f64 {

@@ -1,8 +1,9 @@
 //! CPU time and memory of the nodes during a benchmark, as the nodes report them.
 
+use waxwing_runtime::supervise::Clock;
+
 use super::codec::Node;
 use super::measure::{CpuCost, CpuReading};
-use crate::supervise::Clock;
 
 #[derive(Debug)]
 pub(super) struct Nodes {

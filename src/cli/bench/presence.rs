@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use hdrhistogram::Histogram;
+use waxwing_base::types::Time;
+use waxwing_client::{Client, Event, Events, Track};
 
 use super::receivers::BenchContext;
 use super::report::{Progress, Report};
 use super::run_name;
 use crate::cli::presence::codec::PresenceReader;
 use crate::cli::{Globals, Usage};
-use crate::client::{Client, Event, Events, Track};
-use crate::types::Time;
 
 /// Presences in one request. The next request is sent before the first one is answered.
 const BATCH_LEN: usize = 5_000;
@@ -37,7 +37,7 @@ pub(super) struct PresenceArgs {
     #[arg(long, value_name = "N", default_value_t = 500)]
     singles: u32,
     /// How long to keep the presences before they are removed.
-    #[arg(long, value_name = "TIME", value_parser = crate::config::value::parse_duration, default_value = "0")]
+    #[arg(long, value_name = "TIME", value_parser = waxwing_config::value::parse_duration, default_value = "0")]
     hold: Duration,
 }
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 use waxwing_bench::{Pace, Publisher, STAMP_LEN, TopicProgress};
+use waxwing_runtime::supervise::{Shutdown, Task};
 
 use super::measure::CpuCost;
 use super::nodes::Nodes;
@@ -17,7 +18,6 @@ use super::receivers::{BenchContext, ReceiverSpec, Receivers, Results};
 use super::report::{Progress, Report};
 use super::{PlaceArgs, duration, run_name};
 use crate::cli::Globals;
-use crate::supervise::{Shutdown, Task};
 
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct PubsubArgs {

@@ -12,16 +12,16 @@ use http::HeaderMap;
 use tokio::sync::mpsc;
 use tonic::transport::Channel;
 use waxwing_bench::{Counters, Finish, Meter, Received, Tally};
+use waxwing_client::connect;
+use waxwing_client::raw_subscriber::RawSubscriber;
+use waxwing_client::{Client, Events, Options};
+use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor, Task};
 
 use super::codec::Node;
 use super::nodes::Nodes;
 use super::report::Progress;
 use crate::cli::Globals;
 use crate::cli::attach::options;
-use crate::client::connect;
-use crate::client::raw_subscriber::RawSubscriber;
-use crate::client::{Client, Events, Options};
-use crate::supervise::{Clock, Shutdown, Supervisor, Task};
 
 /// Maximum number of subscribers that connect at the same time. Otherwise a node would get ten
 /// thousand at once.

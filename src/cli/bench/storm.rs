@@ -9,15 +9,15 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use tokio::sync::{Notify, mpsc};
+use waxwing_base::types::Time;
+use waxwing_client::Track;
+use waxwing_client::raw_watcher::{RawWatcher, WatchSink};
+use waxwing_runtime::supervise::{Clock, Shutdown, Task};
 
 use super::receivers::BenchContext;
 use super::report::Report;
 use super::run_name;
 use crate::cli::Globals;
-use crate::client::Track;
-use crate::client::raw_watcher::{RawWatcher, WatchSink};
-use crate::supervise::{Clock, Shutdown, Task};
-use crate::types::Time;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct StormArgs {

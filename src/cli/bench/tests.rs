@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 
 use clap::Parser;
 use socket2::{Domain, Socket, Type};
+use waxwing_client::testing::Hub;
 
 use super::*;
-use crate::client::testing::Hub;
 
 #[derive(Debug, Parser)]
 struct CommandLine {

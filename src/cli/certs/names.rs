@@ -3,8 +3,7 @@
 use std::net::IpAddr;
 
 use rustls::pki_types::DnsName;
-
-use crate::types::{ClusterName, NodeName};
+use waxwing_base::types::{ClusterName, NodeName};
 
 pub(super) fn node_name(text: &str) -> Result<NodeName, String> {
     match NodeName::parse(text) {
@@ -44,10 +43,10 @@ mod tests {
     use rustls::client::danger::ServerCertVerifier as _;
     use rustls::crypto::ring;
     use rustls::pki_types::{ServerName, UnixTime};
+    use waxwing_base::pem::ders;
+    use waxwing_runtime::tls::issue::{Authority, Validity, authority};
 
     use super::{cluster_name, host, node_name};
-    use crate::client::tls::ders;
-    use crate::tls::issue::{Authority, Validity, authority};
 
     #[test]
     fn tls_clients_accept_hosts_of_certificate() {

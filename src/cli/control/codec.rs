@@ -7,16 +7,16 @@ use serde::Serialize;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel;
 use tonic::{Status, Streaming};
-use waxwing_core::convert_rights;
+use waxwing_proto::v1;
+use waxwing_proto::v1::control_client::ControlClient;
+use waxwing_rights::convert_rights;
+use waxwing_rights::raw::RawRights;
+use waxwing_rights::topic_rules::RawTopicRule;
 
 use crate::cli::Globals;
 use crate::cli::connect::{Credentials, connect, timed_out};
 use crate::cli::control::convert::{key_row, namespace_row, to_quota, to_rule};
 use crate::cli::control::errors::control_error;
-use crate::proto::v1;
-use crate::proto::v1::control_client::ControlClient;
-use crate::rights::raw::RawRights;
-use crate::rights::topic_rules::RawTopicRule;
 
 /// Room for a list of 100,000 keys. Older nodes send lists without pages.
 const ANSWER_LEN_MAX: usize = 128 << 20;

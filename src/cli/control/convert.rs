@@ -1,13 +1,12 @@
 //! Converts namespaces and keys between the generated types and the rows of the command line.
 
-use waxwing_core::convert_rights;
+use waxwing_proto::v1;
+use waxwing_rights::handler::RawHandler;
+use waxwing_rights::raw::RawRights;
+use waxwing_rights::topic_rules::RawTopicRule;
+use waxwing_rights::{JoinRule, convert_rights};
 
 use super::codec::{ClusterKeyRow, NamespaceRow, QuotaRow};
-use crate::proto::v1;
-use crate::rights::JoinRule;
-use crate::rights::handler::RawHandler;
-use crate::rights::raw::RawRights;
-use crate::rights::topic_rules::RawTopicRule;
 
 pub(super) fn to_quota(row: QuotaRow) -> v1::Quota {
     v1::Quota {

@@ -8,6 +8,8 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures_util::future::join_all;
 use nix::sys::signal::Signal;
+use waxwing_base::types::NodeName;
+use waxwing_runtime::supervise::{Clock, Supervisor};
 
 use super::keys::Act;
 use super::logs::Logs;
@@ -16,8 +18,6 @@ use super::probe::{self, Answer};
 use super::process::Process;
 use super::table::Row;
 use crate::proxy::{Proxy, ProxyHandle};
-use crate::supervise::{Clock, Supervisor};
-use crate::types::NodeName;
 
 #[derive(Debug)]
 pub(super) struct Cluster {

@@ -6,7 +6,7 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-use crate::types::NodeName;
+use waxwing_base::types::NodeName;
 
 /// Lines of a log that are shown when its node fails.
 const TAIL_LINES: usize = 5;
@@ -79,8 +79,9 @@ impl Logs {
 mod tests {
     use std::io::Write as _;
 
+    use waxwing_base::types::NodeName;
+
     use super::Logs;
-    use crate::types::NodeName;
 
     #[test]
     fn logs_are_appended_and_removed() {

@@ -4,9 +4,8 @@ use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 
 use anyhow::bail;
-
-use crate::node::bind_reason;
-use crate::types::NodeName;
+use waxwing_base::types::NodeName;
+use waxwing_node::bind_reason;
 
 pub(super) const NODES_MAX: u16 = 16;
 const PORTS_PER_NODE: u16 = 10;

@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-
-use crate::status::StatusReport;
+use waxwing_status::StatusReport;
 
 const TIME_MAX: Duration = Duration::from_millis(500);
 /// Maximum length of an answer. The status of the largest cluster is much shorter.

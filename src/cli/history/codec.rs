@@ -7,13 +7,13 @@ use anyhow::Context as _;
 use bytes::Bytes;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel;
+use waxwing_proto::v1;
+use waxwing_proto::v1::pub_sub_client::PubSubClient;
 
 use super::super::Globals;
 use super::super::codec::status_error;
 use super::super::connect::{Credentials, connect, timed_out};
 use super::READ_TIME_MAX;
-use crate::proto::v1;
-use crate::proto::v1::pub_sub_client::PubSubClient;
 
 /// Room for a page with one message of the maximum size.
 const ANSWER_LEN_MAX: usize = 16 << 20;

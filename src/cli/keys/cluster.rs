@@ -3,13 +3,13 @@
 use std::time::UNIX_EPOCH;
 
 use anyhow::Context as _;
+use waxwing_rights::raw::RawRights;
 
 use super::{CreateArgs, Listed, expiry, print_key};
 use crate::cli::Globals;
 use crate::cli::control::codec::{ClusterKeyRow, Control};
 use crate::cli::control::warn_if_not_on_disk;
 use crate::cli::output::print_notice;
-use crate::rights::raw::RawRights;
 
 /// The variable that sets the access file of a node.
 const VARIABLE: &str = "WAXWING_SECURITY_ACCESS_FILE";

@@ -6,16 +6,16 @@ use std::path::Path;
 use anyhow::Context as _;
 use toml::Value as Toml;
 use waxwing_base::date::rfc3339_seconds;
+use waxwing_config::secrets::read_private_long;
+use waxwing_rights::AccessPolicy;
+use waxwing_rights::access::{InvalidValue, KeyRow};
+use waxwing_rights::key::{self, KeyHash, RANDOM_LEN};
+use waxwing_rights::raw::RawRights;
 
 use super::{CreateArgs, Listed, expiry, print_key};
 use crate::cli::Globals;
 use crate::cli::edit::Editing;
 use crate::cli::output::{escape, print_notice};
-use crate::config::secrets::read_private_long;
-use crate::rights::AccessPolicy;
-use crate::rights::access::{InvalidValue, KeyRow};
-use crate::rights::key::{self, KeyHash, RANDOM_LEN};
-use crate::rights::raw::RawRights;
 
 const FILE_HEADER: &str = "# Keys of clients. Nodes read this file when they start (--access-file) and after SIGHUP. `waxwing key create --file` adds keys.\n";
 

@@ -16,12 +16,12 @@ use nix::sys::signal::{self, Signal};
 use nix::unistd::Pid;
 use tokio::process::Command;
 use tokio::signal::unix::{Signal as Stream, SignalKind, signal};
+use waxwing_base::types::Time;
+use waxwing_runtime::supervise::{BootClock, Clock};
 
 use super::super::failure::Ended;
 use crate::cli::output::escape;
 use crate::cli::signals::OwnHandlers;
-use crate::supervise::{BootClock, Clock};
-use crate::types::Time;
 
 /// Shorter than the time that a lease has left when its command is killed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(25);

@@ -3,10 +3,11 @@
 
 use std::path::Path;
 
+use waxwing_client::{Granted, LeaseOwner};
+use waxwing_config::secrets::read_private;
+
 use crate::cli::Usage;
 use crate::cli::edit::replace;
-use crate::client::{Granted, LeaseOwner};
-use crate::config::secrets::read_private;
 
 pub(super) const NAME: &str = "WAXWING_LEASE_NAME";
 pub(super) const OWNER: &str = "WAXWING_LEASE_OWNER";

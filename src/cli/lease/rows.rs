@@ -4,10 +4,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 use waxwing_base::date::rfc3339_millis;
+use waxwing_client::{LeaseChange, LeaseEntry};
 
 use crate::cli::members::or_none;
 use crate::cli::output::{Mark, Table, age, escape_line};
-use crate::client::{LeaseChange, LeaseEntry};
 
 pub(super) fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)

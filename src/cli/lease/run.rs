@@ -17,6 +17,8 @@ use clap::Args;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use tokio::process::{Child, Command};
+use waxwing_client::{Acquired, HeldLease, LeaseLost, LeaseOwner, Leases};
+use waxwing_runtime::supervise::Clock;
 
 use super::super::failure::{Ended, FAILED};
 use super::group::{Caught, FORWARDED, code_of};
@@ -25,8 +27,6 @@ use super::rows::millis;
 use super::{LeaseParams, busy, duration, lease_error, leases};
 use crate::cli::output::{escape_line, print_notice};
 use crate::cli::{Globals, Usage};
-use crate::client::{Acquired, HeldLease, LeaseLost, LeaseOwner, Leases};
-use crate::supervise::Clock;
 
 /// EX_TEMPFAIL of sysexits.h: try again later.
 const LOST: u8 = 75;
@@ -274,8 +274,9 @@ async fn hold(
 
 #[cfg(test)]
 mod tests {
+    use waxwing_runtime::supervise::BootClock;
+
     use super::*;
-    use crate::supervise::BootClock;
 
     #[tokio::test]
     async fn command_ends_after_the_machine_slept() {

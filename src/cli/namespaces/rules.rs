@@ -4,18 +4,18 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use waxwing_config::secrets::read_private;
+use waxwing_rights::JoinRule;
+use waxwing_rights::cover::{covers, intersects};
+use waxwing_rights::development::HANDLER_SECRET;
+use waxwing_rights::handler::{self, RawHandler};
+use waxwing_rights::topic_rules::{Keep, KeptClientEvents, RawTopicRule, TopicRules};
 
 use super::super::Globals;
 use super::super::control::codec::Control;
 use super::super::control::warn_if_not_on_disk;
 use super::super::failure::Usage;
 use super::super::output::{json, print_notice};
-use crate::config::secrets::read_private;
-use crate::rights::JoinRule;
-use crate::rights::cover::{covers, intersects};
-use crate::rights::development::HANDLER_SECRET;
-use crate::rights::handler::{self, RawHandler};
-use crate::rights::topic_rules::{Keep, KeptClientEvents, RawTopicRule, TopicRules};
 
 #[derive(Debug, Args)]
 #[command(

@@ -5,13 +5,13 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel;
+use waxwing_client::{PresenceCount, PresenceEntry};
+use waxwing_proto::v1;
+use waxwing_proto::v1::presence_client::PresenceClient;
 
 use super::super::Globals;
 use super::super::codec::status_error;
 use super::super::connect::{Credentials, connect, timed_out};
-use crate::client::{PresenceCount, PresenceEntry};
-use crate::proto::v1;
-use crate::proto::v1::presence_client::PresenceClient;
 
 /// Room for 10,000 entries with metadata of the maximum length.
 const ANSWER_LEN_MAX: usize = 256 << 20;

@@ -9,10 +9,10 @@ use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 use waxwing_base::date::rfc3339_millis;
+use waxwing_client::{PresenceCount, PresenceEntry};
 
 use super::codec::Listing;
 use crate::cli::output::{Mark, Table, age, escape_line};
-use crate::client::{PresenceCount, PresenceEntry};
 
 /// Maximum number of characters of metadata in a table.
 const META_CHARS: usize = 60;

@@ -6,9 +6,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 use waxwing_base::date::rfc3339_millis;
+use waxwing_client::{Batch, Event, Gap, GapReason, Message};
 
 use crate::cli::output::{escape_line, thousands};
-use crate::client::{Batch, Event, Gap, GapReason, Message};
 
 /// Output format of messages.
 #[derive(Debug, Clone, Copy)]
@@ -182,7 +182,7 @@ mod tests {
     #[test]
     fn messages_are_written_in_each_format() {
         let batch =
-            crate::client::testing::batch("room:1", "b", "7", "said", ("k", "v"), b"hi\x1b");
+            waxwing_client::testing::batch("room:1", "b", "7", "said", ("k", "v"), b"hi\x1b");
         let (plain, meta) = (false, true);
         for (form, text) in [
             (Form::Raw, "hi\x1b\n"),

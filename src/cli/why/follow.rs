@@ -4,14 +4,14 @@ use std::collections::HashSet;
 use std::time::{Duration, UNIX_EPOCH};
 
 use waxwing_base::date::rfc3339_seconds;
+use waxwing_runtime::supervise::Clock;
+use waxwing_status::{Answer, MessageRow, Question};
 
 use super::explain;
 use crate::cli::Globals;
 use crate::cli::codec::Admin;
 use crate::cli::members::{or_none, seconds};
 use crate::cli::output::{bytes, counted, escape_line, json, line, print_notice, thousands};
-use crate::status::{Answer, MessageRow, Question};
-use crate::supervise::Clock;
 
 /// How often to request new messages.
 const EVERY: Duration = Duration::from_secs(2);
@@ -122,8 +122,9 @@ fn message_line(message: &MessageRow, now_ms: u64) -> String {
 
 #[cfg(test)]
 mod tests {
+    use waxwing_status::{Answer, Cause, MessageRow, TopicFacts};
+
     use super::PrintedState;
-    use crate::status::{Answer, Cause, MessageRow, TopicFacts};
 
     fn message(id: u64) -> MessageRow {
         MessageRow {

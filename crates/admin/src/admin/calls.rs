@@ -7,10 +7,10 @@ use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Response, Status};
 use waxwing_base::types::SessionId;
-use waxwing_broker::broker::{BrokerError, SessionFilter};
+use waxwing_broker::{BrokerError, SessionFilter};
 use waxwing_config::address;
-use waxwing_front::grpc::pages::{self, Page, PageRequest};
-use waxwing_front::grpc::{RequestContext, convert};
+use waxwing_grpc::pages::{self, Page, PageRequest};
+use waxwing_grpc::{RequestContext, convert};
 use waxwing_proto::v1::{
     DescribeSessionRequest, DescribeTopicRequest, DrainEvent, DrainRequest, JoinRequest,
     JoinResponse, KillSessionRequest, KillSessionResponse, LeaveRequest, LeaveResponse,
@@ -23,7 +23,7 @@ use waxwing_runtime::supervise::Task;
 use waxwing_status::{Answer, Question, TopicName};
 
 use super::AdminService;
-use crate::methods::ResponseStream;
+use crate::ResponseStream;
 
 const LIST_LEN: u32 = 100;
 const LIST_LEN_MAX: u32 = 10_000;
@@ -80,9 +80,8 @@ pub(super) async fn drain(
     RequestContext::require_admin(&request)?;
     let DrainRequest { node, grace } = request.into_inner();
     admin.only_me(&node)?;
-    let grace = waxwing_front::grpc::duration(grace)
-        .map_err(|error| convert::status_of(&error))?
-        .unwrap_or(GRACE);
+    let grace =
+        waxwing_grpc::duration(grace).map_err(|error| convert::status_of(&error))?.unwrap_or(GRACE);
     let (steps, events) = mpsc::channel(16);
     let (failed, failure) = mpsc::channel(1);
     let commands = admin.deps.commands.clone();
@@ -206,8 +205,7 @@ pub(super) async fn set_log_level(
 ) -> Result<Response<SetLogLevelResponse>, Status> {
     RequestContext::require_admin(&request)?;
     let SetLogLevelRequest { level, for_time } = request.into_inner();
-    let for_time =
-        waxwing_front::grpc::duration(for_time).map_err(|error| convert::status_of(&error))?;
+    let for_time = waxwing_grpc::duration(for_time).map_err(|error| convert::status_of(&error))?;
     let before = admin
         .deps
         .commands

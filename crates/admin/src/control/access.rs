@@ -8,16 +8,16 @@ use waxwing_control::model::command::NewKey;
 use waxwing_control::model::records::{KeyEntry, NamespaceEntry, QuotaRecord};
 use waxwing_control::model::{Answer, Change, Refusal};
 use waxwing_control::raft::calls::ProposalError;
-use waxwing_core::rights::key::{self, KeyHash, RANDOM_LEN};
-use waxwing_front::grpc::convert::status;
-use waxwing_front::grpc::pages::{Page, PageRequest};
-use waxwing_front::grpc::{GrpcDeps, RequestContext};
+use waxwing_grpc::convert::status;
+use waxwing_grpc::pages::{Page, PageRequest};
+use waxwing_grpc::{GrpcDeps, RequestContext};
 use waxwing_proto::v1::{
     CreateKeyRequest, CreateKeyResponse, CreateNamespaceRequest, DeleteNamespaceRequest,
     DeleteNamespaceResponse, GetNamespaceRequest, ListKeysRequest, ListKeysResponse,
     ListNamespacesRequest, ListNamespacesResponse, NamespaceInfo, RevokeKeyRequest,
     RevokeKeyResponse, UpdateNamespaceRequest,
 };
+use waxwing_rights::key::{self, KeyHash, RANDOM_LEN};
 
 use super::convert::{ends_s, key_info, namespace_info, quota_record, rights_record};
 use super::{ControlService, author, proposal_error, refused};

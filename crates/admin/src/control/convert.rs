@@ -8,15 +8,15 @@ use waxwing_control::model::records::{
     AuditLine, KeyEntry, NamespaceEntry, QuotaRecord, RightsRecord,
 };
 use waxwing_control::service::MemberView;
-use waxwing_core::convert_rights;
-use waxwing_core::rights::bucket::Rate;
-use waxwing_core::rights::handler::RawHandler;
-use waxwing_core::rights::rates::{self, RateUnit};
-use waxwing_core::rights::raw::RawRights;
-use waxwing_core::rights::topic_rules::{Keep, RawTopicRule};
-use waxwing_core::rights::{JoinRule, Quota};
-use waxwing_front::grpc::convert::{status, timestamp};
+use waxwing_grpc::convert::{status, timestamp};
 use waxwing_proto::v1;
+use waxwing_rights::bucket::Rate;
+use waxwing_rights::convert_rights;
+use waxwing_rights::handler::RawHandler;
+use waxwing_rights::rates::{self, RateUnit};
+use waxwing_rights::raw::RawRights;
+use waxwing_rights::topic_rules::{Keep, RawTopicRule};
+use waxwing_rights::{JoinRule, Quota};
 
 /// Missing values mean the same as in the access file: the default for a rate, and no limit for the
 /// others.
@@ -197,8 +197,8 @@ pub(super) fn audit_line(line: &AuditLine) -> v1::AuditLine {
 mod tests {
     use tonic::Code;
     use waxwing_control::model::records::QuotaRecord;
-    use waxwing_core::rights::Quota;
     use waxwing_proto::v1;
+    use waxwing_rights::Quota;
 
     use super::{ends_s, quota, quota_record, raw_topic_rule, rights, rights_record, topic_rule};
 

@@ -10,11 +10,11 @@ use waxwing_control::model::refused_tokens::REFUSED_TOKENS;
 use waxwing_control::model::topic_rules::TOPIC_RULES;
 use waxwing_control::model::{Answer, Change, Refusal, State};
 use waxwing_control::service::FormatError;
-use waxwing_core::rights::TopicRules;
-use waxwing_front::grpc::{GrpcDeps, RequestContext, convert::status};
+use waxwing_grpc::{GrpcDeps, RequestContext, convert::status};
 use waxwing_proto::v1::{
     DisconnectUserRequest, DisconnectUserResponse, SetTopicRuleRequest, SetTopicRuleResponse,
 };
+use waxwing_rights::TopicRules;
 
 use super::access::{ONLY_IN_FILE, info_of, other_answer, unknown_namespace};
 use super::convert::raw_topic_rule;

@@ -9,7 +9,7 @@ use tonic::{Code, Request, Response, Status, Streaming};
 use waxwing_control::codec::FRAME_LEN_MAX;
 use waxwing_control::model::{GroupId, State};
 use waxwing_control::service::BootstrapError;
-use waxwing_front::grpc::{GrpcDeps, RequestContext, convert::status};
+use waxwing_grpc::{GrpcDeps, RequestContext, convert::status};
 use waxwing_proto::v1::{
     BackupControlRequest, BackupPart, ControlStatusRequest, ControlStatusResponse,
     InitControlRequest, InitControlResponse, ListAuditRequest, ListAuditResponse,
@@ -19,7 +19,7 @@ use waxwing_runtime::supervise::Task;
 
 use super::convert::{audit_line, member};
 use super::{ControlService, author};
-use crate::methods::ResponseStream;
+use crate::ResponseStream;
 
 const PART_LEN: usize = 64 << 10;
 const AUDIT_LEN: usize = 100;

@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Request, Response, Status};
-use waxwing_broker::broker::{
+use waxwing_broker::{
     AuthContext, BrokerError, ConnectRequest, LeaseSessionGuard, keep_alive_interval,
 };
 use waxwing_control::model::records::OwnerId;
@@ -24,9 +24,9 @@ use waxwing_control::model::{
 };
 use waxwing_control::raft::calls::ProposalError;
 use waxwing_control::service::ControlHandle;
-use waxwing_front::grpc::convert::{self, status};
-use waxwing_front::grpc::pages::{Page, PageRequest};
-use waxwing_front::grpc::{CALL_MAX, Caller, FRONT, GrpcDeps, RequestContext};
+use waxwing_grpc::convert::{self, status};
+use waxwing_grpc::pages::{Page, PageRequest};
+use waxwing_grpc::{CALL_MAX, Caller, FRONT, GrpcDeps, RequestContext};
 use waxwing_proto::v1::{
     AcquireLeaseRequest, AcquireLeaseResponse, LeaseEvent, LeaseInfo, ListLeasesRequest,
     ListLeasesResponse, ReleaseLeaseRequest, ReleaseLeaseResponse, RenewLeaseRequest,
@@ -35,7 +35,7 @@ use waxwing_proto::v1::{
 use waxwing_runtime::supervise::Task;
 
 use super::ControlService;
-use crate::methods::ResponseStream;
+use crate::ResponseStream;
 use watcher::{LeaseScope, LeaseWatcher, WatcherEncoder};
 
 /// The longest wait for a lease. The rest of the call's time is for the last attempt and the
@@ -229,7 +229,7 @@ fn lease_of(auth: &AuthContext, name: &str) -> Result<LeaseKey, Status> {
 }
 
 fn duration(raw: Option<prost_types::Duration>) -> Result<Option<Duration>, Status> {
-    waxwing_front::grpc::duration(raw).map_err(|error| convert::status_of(&error))
+    waxwing_grpc::duration(raw).map_err(|error| convert::status_of(&error))
 }
 
 fn millis(raw: Option<prost_types::Duration>) -> Result<Option<u64>, Status> {
@@ -373,7 +373,7 @@ fn proposal_error(why: &ProposalError) -> Status {
 #[cfg(test)]
 mod tests {
     use waxwing_base::types::Namespace;
-    use waxwing_broker::broker::AuthContext;
+    use waxwing_broker::AuthContext;
 
     use super::{Holder, OWNER_KEY, ProposalError};
 

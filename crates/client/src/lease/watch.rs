@@ -1,7 +1,6 @@
 //! Watches leases. After a reconnect, the watcher receives only the differences.
 
-use std::collections::BTreeMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -4,11 +4,12 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::sync::Arc;
 
+use waxwing_runtime::tls::{Material, Part, Pems, WebMaterial};
+
 use super::Loading;
 use crate::fault::{Fault, Origin};
 use crate::secrets::{self, reason};
 use crate::text::MARK_BYTES;
-use crate::tls::{Material, Part, Pems, WebMaterial};
 use crate::unknown::{REDIS_PASSWORD_VARIABLE, SECRET_VARIABLE};
 use crate::{Secret, TlsConfig};
 

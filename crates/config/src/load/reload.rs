@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use waxwing_rights::AccessPolicy;
+
 use super::{Loaded, Loading};
 use crate::keys::{self, KEYS};
-use crate::rights::AccessPolicy;
 use crate::{Config, Faults, Limits, Secret, TlsConfig, WebConfig};
 
 /// The settings that a reload applies. All others need a restart.

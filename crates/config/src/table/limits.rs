@@ -48,7 +48,7 @@ pub(super) const KEYS: &[Key] = &[
         "Length of a topic or pattern.",
         "it is refused with `topic_too_long`.",
         |c, v| {
-            v.size(1..=crate::types::topic::TOPIC_LEN_CEILING as u64)
+            v.size(1..=waxwing_base::types::topic::TOPIC_LEN_CEILING as u64)
                 .map(|n| c.limits.topic = to_usize(n))
         },
         |c| size(c.limits.topic),

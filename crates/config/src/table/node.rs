@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use toml::Value as Toml;
+use waxwing_base::types::{ClusterName, NodeName};
 
 use super::{ADDRESSES, DAY, MEMBERS_MAX, duration, number, path, shown_path, text, to_usize};
 use crate::address;
 use crate::keys::Key;
-use crate::types::{ClusterName, NodeName};
 use crate::value::{InvalidValue, Value, quoted};
 
 pub(super) const KEYS: &[Key] = &[

@@ -3,7 +3,8 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
-use crate::rights::key::KeyHash;
+use waxwing_rights::key::KeyHash;
+
 use crate::{Config, Sources};
 
 fn utf16(text: &str) -> Vec<u8> {

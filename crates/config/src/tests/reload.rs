@@ -44,7 +44,7 @@ fn reload_applies_live_settings_and_lists_the_others() {
 #[test]
 fn reload_refuses_an_empty_access_file() {
     let dir = tempfile::tempdir().expect("a directory");
-    let hash = crate::rights::key::KeyHash::of(b"one");
+    let hash = waxwing_rights::key::KeyHash::of(b"one");
     let text = format!("# who\n[[key]]\nid = \"a\"\nhash = \"{hash}\"\nsubscribe = [\"*\"]\n");
     let file = secret_file(dir.path(), &text, 0o600);
     let env = [("WAXWING_SECURITY_ACCESS_FILE".to_owned(), file.clone().into_os_string())];

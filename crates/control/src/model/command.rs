@@ -5,10 +5,10 @@
 //! receives one all the same, it can name the reason, because of `Change::format`.
 
 use serde::{Deserialize, Serialize};
+use waxwing_base::types::SessionId;
 
 use super::fields::FIELDS_FORMAT;
 use super::records::{GroupId, LeaseKey, MemberAt, Owner, OwnerId, QuotaRecord, RightsRecord};
-use crate::types::SessionId;
 
 /// One log entry: all commands that waited when it was written.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -11,11 +11,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use waxwing_base::types::Time;
+
 use super::bounds::ITEMS_MAX;
 use super::command::Due;
 use super::records::{Lease, LeaseKey, LeaseState};
 use super::state::State;
-use crate::types::Time;
 
 /// A proposal may get lost, so it is repeated after this time.
 const RETRY_AFTER: Duration = Duration::from_secs(1);

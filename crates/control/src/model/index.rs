@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use waxwing_base::types::SessionId;
+
 use super::fields::Field;
 use super::records::{KeyEntry, Lease, LeaseKey, Owner};
 use super::state::State;
-use crate::types::SessionId;
 
 /// Data derived from the other fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

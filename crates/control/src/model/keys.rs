@@ -1,12 +1,13 @@
 //! Creates and revokes keys. The state holds only their hashes. A key never changes: create a new
 //! one and revoke the old one.
 
+use waxwing_rights::key::is_id;
+
 use super::bounds::KEYS_MAX;
 use super::command::{Answer, Bound, NewKey, Refusal};
 use super::index::size_of_key;
 use super::records::{KeyEntry, validate_namespace, validate_note};
 use super::state::{AccessChange, ApplyContext, State};
-use crate::rights::key::is_id;
 
 impl State {
     /// Idempotent, because a client repeats the command after a lost answer.

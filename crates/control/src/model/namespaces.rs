@@ -1,11 +1,12 @@
 //! Namespaces and their quotas.
 
+use waxwing_base::glob::matches;
+
 use super::bounds::NAMESPACES_MAX;
 use super::command::{Answer, Bound, Refusal};
 use super::index::{size_of_fields, size_of_namespace};
 use super::records::{LeaseKey, NamespaceEntry, QuotaRecord, validate_template};
 use super::state::{AccessChange, ApplyContext, State};
-use crate::pubsub::pattern::matches;
 
 impl State {
     /// Whether a namespace of this name exists, by its own entry or by a template. Without any

@@ -7,12 +7,12 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use waxwing_base::types::{Namespace, SessionId};
+use waxwing_rights::Quota;
+use waxwing_rights::bucket::Rate;
+use waxwing_rights::raw::RawRights;
 
 use super::bounds::{LEASE_NAME_LEN_MAX, NOTE_LEN_MAX};
-use crate::rights::Quota;
-use crate::rights::bucket::Rate;
-use crate::rights::raw::RawRights;
-use crate::types::{Namespace, SessionId};
 
 /// Identifies a Raft group. It is random and never reused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -277,14 +277,15 @@ pub(super) fn validate_note(note: &str) -> Result<(), String> {
 }
 
 pub(super) fn validate_member(at: &MemberAt) -> Result<(), String> {
-    crate::types::NodeName::parse(&at.name).map(|_| ()).map_err(|error| error.to_string())
+    waxwing_base::types::NodeName::parse(&at.name).map(|_| ()).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
 mod tests {
+    use waxwing_base::types::topic::TOPIC_LEN_CEILING;
+    use waxwing_rights::Action;
+
     use super::{RawRights, RightsRecord};
-    use crate::rights::Action;
-    use crate::types::topic::TOPIC_LEN_CEILING;
 
     #[test]
     fn right_serve_is_stored_in_subscribe() {

@@ -5,9 +5,9 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
+use waxwing_rights::refused::RefusedTokens;
 
 use super::state::State;
-use crate::rights::refused::RefusedTokens;
 
 /// Number of the field. It is part of the format and is never reused.
 pub const REFUSED_TOKENS: u16 = 2;

@@ -9,10 +9,11 @@
 
 use std::collections::BTreeSet;
 
+use waxwing_base::types::SessionId;
+
 use super::command::{SessionReport, SessionStatus};
 use super::records::{LeaseState, MemberAt, Owner};
 use super::state::State;
-use crate::types::SessionId;
 
 /// State of a session in a member's session table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

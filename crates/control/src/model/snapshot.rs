@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use waxwing_base::types::node::NAME_LEN_MAX;
+
 use super::bounds::{
     AUDIT_LINES_MAX, FIELD_LEN_MAX, KEYS_MAX, LEASES_MAX, LEASES_PER_NAMESPACE_MAX, NAMESPACES_MAX,
     NOTE_LEN_MAX, STATE_BYTES_MAX,
@@ -10,7 +12,6 @@ use super::fields::{FIELDS_FORMAT, Fields};
 use super::index::Index;
 use super::state::State;
 use crate::codec::{CodecError, Kind, decode, seal, seal_as, verify};
-use crate::types::node::NAME_LEN_MAX;
 
 /// How much a lease can grow although the state is full. Its session can move to a node with a
 /// longer name, which `apply` does not refuse. On a node with a shorter name, the session can then

@@ -12,13 +12,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound as Edge;
 
 use serde::{Deserialize, Serialize};
+use waxwing_base::types::SessionId;
 
 use super::bounds::{AUDIT_LINES_MAX, BY_LEN_MAX, COMMANDS_MAX, ITEMS_MAX, STATE_BYTES_MAX};
 use super::command::{Answer, Answers, Batch, Bound, Change, Command, Refusal};
 use super::fields::{FieldChange, Fields};
 use super::index::Index;
 use super::records::{AuditLine, GroupId, KeyEntry, Lease, LeaseKey, LeaseState, NamespaceEntry};
-use crate::types::SessionId;
 
 /// Tokens start at the Unix time in seconds times this. So they rise even after a group without
 /// disks has lost everything. They stay below 2^53 for thousands of years.

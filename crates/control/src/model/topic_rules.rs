@@ -10,11 +10,11 @@
 //! - It ignores a handler that it can't use. A topic with `join = handler` is then closed.
 
 use serde_json::{Map, Value};
+use waxwing_rights::Handler;
+use waxwing_rights::handler::RawHandler;
+use waxwing_rights::topic_rules::{JoinRule, Keep, RawTopicRule, TopicRules};
 
 use super::state::State;
-use crate::rights::Handler;
-use crate::rights::handler::RawHandler;
-use crate::rights::topic_rules::{JoinRule, Keep, RawTopicRule, TopicRules};
 
 /// Number of the field. It is part of the format and is never reused.
 pub const TOPIC_RULES: u16 = 1;
@@ -182,9 +182,10 @@ impl State {
 
 #[cfg(test)]
 mod tests {
+    use waxwing_rights::EventRoute;
+    use waxwing_rights::development::HANDLER_SECRET;
+
     use super::{JoinRule, RawHandler, RawTopicRule, StoredRules, TopicRules};
-    use crate::rights::EventRoute;
-    use crate::rights::development::HANDLER_SECRET;
 
     fn change(pattern: &str, join: Option<JoinRule>, events: Option<&[&str]>) -> RawTopicRule {
         let client_events =

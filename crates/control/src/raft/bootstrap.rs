@@ -14,9 +14,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use waxwing_base::types::{NodeName, Time};
+
 use super::types::RaftId;
 use crate::model::GroupId;
-use crate::types::{NodeName, Time};
 
 /// The set of live members must not have changed for this long.
 pub const SETTLED: Duration = Duration::from_secs(1);
@@ -214,12 +215,13 @@ const fn odd(members: usize) -> usize {
 mod tests {
     use std::time::Duration;
 
+    use waxwing_base::types::{NodeName, Time};
+
     use super::{
         BootstrapConfig, Decision, GIVEN_UP, GroupInfo, LiveMember, OwnGroup, SETTLED, WaitReason,
         decide,
     };
     use crate::model::GroupId;
-    use crate::types::{NodeName, Time};
 
     const ALONE: BootstrapConfig = BootstrapConfig { has_seeds: false, expect: 0, init: false };
     const THREE: BootstrapConfig = BootstrapConfig { has_seeds: true, expect: 3, init: false };

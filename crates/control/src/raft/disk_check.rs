@@ -16,14 +16,14 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
+use waxwing_base::types::Time;
+use waxwing_runtime::log;
 
 use super::calls::{Refused, Reply, RpcRequest};
 use super::group::Group;
 use super::network::{Failed, Network};
 use super::store::DurableProgress;
 use super::types::{RaftId, RaftMember};
-use crate::log;
-use crate::types::Time;
 
 /// Shorter than a candidate waits for an answer.
 const ANSWER_MAX: Duration = Duration::from_millis(150);

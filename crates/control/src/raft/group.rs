@@ -11,6 +11,8 @@ use std::time::Duration;
 use openraft::error::{ClientWriteError, InitializeError, RaftError};
 use openraft::{Config, Raft, SnapshotPolicy};
 use parking_lot::Mutex;
+use waxwing_base::types::Time;
+use waxwing_runtime::supervise::Clock;
 
 use super::calls::{Done, ProposalError, Reply, RpcRequest, RpcTransport, SendError};
 use super::group_config::VotersProblem;
@@ -21,8 +23,6 @@ use crate::codec::{Kind, seal_as};
 use crate::model::bounds::COMMANDS_MAX;
 use crate::model::command::format_of;
 use crate::model::{Batch, Command, GroupId};
-use crate::supervise::Clock;
-use crate::types::Time;
 
 const HEARTBEAT_MS: u64 = 100;
 const ELECTION_MS: (u64, u64) = (500, 1_000);

@@ -21,9 +21,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
+use waxwing_base::injected_bugs::{self, InjectedBug};
+use waxwing_base::types::Time;
+
 use super::types::{RaftId, RaftMember};
-use crate::injected_bugs::{self, InjectedBug};
-use crate::types::Time;
 
 const VOTERS_MAX: usize = 5;
 /// Longer than a restart or a short partition. After this time, a ready member takes the vote of a

@@ -6,6 +6,9 @@ use std::time::Duration;
 
 use openraft::raft::AppendEntriesResponse;
 use openraft::storage::Snapshot;
+use waxwing_base::types::Time;
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::{LogLimit, blocking};
 
 use super::calls::{Call, ProposalError, Refused, Reply, RpcRequest, SnapshotPart};
 use super::confirmed::Confirmed;
@@ -13,10 +16,7 @@ use super::group::{Group, Incoming};
 use super::network::Network;
 use super::types::{Ballot, RaftId, TypeConfig};
 use crate::codec::{CodecError, FRAME_LEN_MAX, Kind, open, seal};
-use crate::log;
 use crate::model::{GroupId, State};
-use crate::supervise::{LogLimit, blocking};
-use crate::types::Time;
 
 /// Terms further ahead are invalid: no group has held so many elections.
 const TERMS_AHEAD_MAX: u64 = 1 << 40;

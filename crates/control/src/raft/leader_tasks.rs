@@ -4,16 +4,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use waxwing_base::types::Time;
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::Clock;
+
 use super::group::Group;
 use super::group_config::{MemberHealth, Missing, ObservedMember, next, problem};
 use super::store::ChangeSet;
-use crate::log;
 use crate::model::command::Due;
 use crate::model::deadlines::Deadlines;
 use crate::model::reports::of_members;
 use crate::model::{Change, Command, MemberAt, State};
-use crate::supervise::Clock;
-use crate::types::Time;
 
 /// How often a member that does not lead checks the voters.
 const CHECK_EVERY: Duration = Duration::from_secs(1);

@@ -30,9 +30,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use waxwing_runtime::log;
+
 use super::group::{Group, GroupError, PROPOSE_MAX};
 use super::group_config::{GroupConfig, Step};
-use crate::log;
 use crate::model::State;
 
 /// A learner that lacks more entries than this does not vote yet.

@@ -23,6 +23,8 @@ use openraft::raft::{
 use openraft::storage::Snapshot;
 use openraft::{OptionalSend, RaftMetrics};
 use tokio::sync::watch;
+use waxwing_base::types::Time;
+use waxwing_runtime::supervise::Clock;
 
 use super::calls::{Call, Refused, Reply, RpcRequest, RpcTransport, SendError, SnapshotPart};
 use super::confirmed::{Confirmed, Memory};
@@ -31,8 +33,6 @@ use super::store::DurableProgress;
 use super::types::{Ballot, RaftId, RaftMember, TypeConfig};
 use crate::codec::{CodecError, Kind, open, seal_as};
 use crate::model::GroupId;
-use crate::supervise::Clock;
-use crate::types::Time;
 
 /// Limit for an append or a vote.
 const CALL_MAX: Duration = Duration::from_millis(250);

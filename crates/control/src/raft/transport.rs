@@ -2,11 +2,11 @@
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use waxwing_base::types::NodeName;
+use waxwing_link::{CallError, LinksHandle};
 
 use super::calls::{RpcTransport, SendError};
 use super::types::RaftMember;
-use crate::link::{CallError, LinksHandle};
-use crate::types::NodeName;
 
 /// Finds a member by name, because gossip knows its current address.
 #[derive(Debug)]

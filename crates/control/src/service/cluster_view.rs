@@ -3,6 +3,11 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
+use waxwing_base::types::{NodeName, Time};
+use waxwing_membership::{
+    ControlGroup, Member, MemberState, MembershipHandle, RaftMembership, SharedMembers,
+};
+use waxwing_runtime::supervise::Clock;
 
 use super::super::codec::Kind;
 use super::super::model::{GroupId, MemberAt};
@@ -11,11 +16,6 @@ use super::super::raft::group_config::{MemberHealth, ObservedMember};
 use super::super::raft::leader_tasks::Members;
 use super::super::raft::types::{RaftId, RaftMember};
 use super::formats::HISTORY_EVENTS_FORMAT;
-use crate::membership::{
-    ControlGroup, Member, MemberState, MembershipHandle, RaftMembership, SharedMembers,
-};
-use crate::supervise::Clock;
-use crate::types::{NodeName, Time};
 
 #[derive(Debug)]
 pub struct ClusterView {

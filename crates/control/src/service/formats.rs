@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::future::BoxFuture;
+use waxwing_membership::{Member, MemberState};
 
 use super::super::model::fields::FIELDS_FORMAT;
 use super::super::model::{Answer, Change, Refusal, State};
@@ -17,7 +17,6 @@ use super::super::raft::calls::ProposalError;
 use super::super::raft::group_config::GroupConfig;
 use super::super::raft::types::RaftId;
 use super::ControlHandle;
-use crate::membership::{Member, MemberState};
 
 /// Members that announce this format apply `history_events` in topic rules. Its records are those
 /// of format 2, so earlier versions still open them, and ignore the setting. The next format that
@@ -55,20 +54,18 @@ impl KnownFormats {
 
 impl ControlHandle {
     /// Returns when the group stores fields of namespaces.
-    pub fn use_fields(&self) -> BoxFuture<'_, Result<(), FormatError>> {
-        Box::pin(async move {
-            if self.read(State::format) >= FIELDS_FORMAT {
-                return Ok(());
-            }
-            let old = self.members_below(FIELDS_FORMAT);
-            if !old.is_empty() {
-                return Err(FormatError::OldMembers(old));
-            }
-            match self.change("control", Change::UseFormat(FIELDS_FORMAT)).await? {
-                Answer::Refused(why) => Err(why.into()),
-                _ => Ok(()),
-            }
-        })
+    pub async fn use_fields(&self) -> Result<(), FormatError> {
+        if self.read(State::format) >= FIELDS_FORMAT {
+            return Ok(());
+        }
+        let old = self.members_below(FIELDS_FORMAT);
+        if !old.is_empty() {
+            return Err(FormatError::OldMembers(old));
+        }
+        match self.change("control", Change::UseFormat(FIELDS_FORMAT)).await? {
+            Answer::Refused(why) => Err(why.into()),
+            _ => Ok(()),
+        }
     }
 
     /// Checks that all members apply `history_events` in topic rules.
@@ -120,11 +117,12 @@ fn below(
 mod tests {
     use std::collections::BTreeMap;
 
+    use waxwing_base::types::{Incarnation, NodeName, Time};
+    use waxwing_membership::{Addresses, Load, Member, MemberState, RaftMembership};
+
     use super::{KnownFormats, below};
-    use crate::membership::{Addresses, Load, Member, MemberState, RaftMembership};
     use crate::raft::group_config::GroupConfig;
     use crate::raft::types::RaftMember;
-    use crate::types::{Incarnation, NodeName, Time};
 
     fn member(name: &str, state: MemberState, format: Option<u16>) -> Member {
         let control =

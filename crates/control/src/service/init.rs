@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
+use waxwing_runtime::supervise::blocking;
 
 use super::super::model::{GroupId, State};
 use super::ControlHandle;
-use crate::supervise::blocking;
 
 /// Limit for starting a group. The members must settle, and the other voters must answer.
 const LEADER_WAIT_MAX: Duration = Duration::from_secs(10);
@@ -40,64 +39,51 @@ pub enum BootstrapError {
 
 impl ControlHandle {
     /// Starts a group with the live members. Returns when it has a leader.
-    pub fn init(&self) -> BoxFuture<'_, Result<GroupId, BootstrapError>> {
-        Box::pin(async move {
-            if let Some(group) = self.shared.group() {
-                return Err(BootstrapError::HasGroup(group.id()));
-            }
-            let others = self.shared.cluster_view.live_members();
-            if let Some(group) =
-                others.iter().filter(|member| !member.me).find_map(|member| member.group)
-            {
-                return Err(BootstrapError::OthersHave(group.id));
-            }
-            self.request_init();
-            self.wait_for_leader().await
-        })
+    pub async fn init(&self) -> Result<GroupId, BootstrapError> {
+        if let Some(group) = self.shared.group() {
+            return Err(BootstrapError::HasGroup(group.id()));
+        }
+        let others = self.shared.cluster_view.live_members();
+        if let Some(group) =
+            others.iter().filter(|member| !member.me).find_map(|member| member.group)
+        {
+            return Err(BootstrapError::OthersHave(group.id));
+        }
+        self.request_init();
+        self.wait_for_leader().await
     }
 
     /// Starts a new group from this node's copy of a group that has lost its majority for good.
     /// Changes that this copy lacks are lost, but no fencing token is given twice. The remaining
     /// members of the old group join the new one.
-    pub fn init_from_copy<'a>(
-        &'a self,
-        by: &'a str,
-    ) -> BoxFuture<'a, Result<GroupId, BootstrapError>> {
-        Box::pin(async move {
-            let group = self.shared.group().ok_or(BootstrapError::NoCopy)?;
-            if group.report().quorum {
-                return Err(BootstrapError::HasQuorum(group.id()));
-            }
-            let state = (*group.reader().state()).clone();
-            self.recover(by, state).await
-        })
+    pub async fn init_from_copy(&self, by: &str) -> Result<GroupId, BootstrapError> {
+        let group = self.shared.group().ok_or(BootstrapError::NoCopy)?;
+        if group.report().quorum {
+            return Err(BootstrapError::HasQuorum(group.id()));
+        }
+        let state = (*group.reader().state()).clone();
+        self.recover(by, state).await
     }
 
     /// Starts a group from a backup, if no group here was written to. Leases from the backup expire
     /// unless their holders renew them.
-    pub fn restore<'a>(
-        &'a self,
-        by: &'a str,
-        backup: &'a [u8],
-    ) -> BoxFuture<'a, Result<GroupId, BootstrapError>> {
-        Box::pin(async move {
-            let state = blocking(|| State::from_snapshot(backup))
-                .map_err(|error| BootstrapError::BadBackup(error.to_string()))?;
-            let own = self.shared.group();
-            let own =
-                own.filter(|group| group.reader().read(State::is_written)).map(|group| group.id());
-            let others = self.shared.cluster_view.live_members();
-            let mut others =
-                others.iter().filter_map(|member| member.group).filter(|group| group.written);
-            if let Some(group) = own.or_else(|| others.next().map(|group| group.id)) {
-                return Err(BootstrapError::Written(group));
-            }
-            let old = self.members_below(state.format());
-            if !old.is_empty() {
-                return Err(BootstrapError::OldMembers(old));
-            }
-            self.recover(by, state).await
-        })
+    pub async fn restore(&self, by: &str, backup: &[u8]) -> Result<GroupId, BootstrapError> {
+        let state = blocking(|| State::from_snapshot(backup))
+            .map_err(|error| BootstrapError::BadBackup(error.to_string()))?;
+        let own = self.shared.group();
+        let own =
+            own.filter(|group| group.reader().read(State::is_written)).map(|group| group.id());
+        let others = self.shared.cluster_view.live_members();
+        let mut others =
+            others.iter().filter_map(|member| member.group).filter(|group| group.written);
+        if let Some(group) = own.or_else(|| others.next().map(|group| group.id)) {
+            return Err(BootstrapError::Written(group));
+        }
+        let old = self.members_below(state.format());
+        if !old.is_empty() {
+            return Err(BootstrapError::OldMembers(old));
+        }
+        self.recover(by, state).await
     }
 
     async fn recover(&self, by: &str, state: State) -> Result<GroupId, BootstrapError> {

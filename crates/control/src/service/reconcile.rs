@@ -7,6 +7,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use waxwing_base::types::{NodeName, Time};
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::{LazyTicks, Shutdown};
 
 use super::super::model::{Change, Command, GroupId, State};
 use super::super::raft::Group;
@@ -17,9 +20,6 @@ use super::super::raft::group_config::has_all_members;
 use super::super::raft::leader_tasks::{LeaderTasks, Members as _};
 use super::super::raft::types::{RaftId, RaftMember};
 use super::{GroupStatus, Shared, new_group};
-use crate::log;
-use crate::supervise::{LazyTicks, Shutdown};
-use crate::types::{NodeName, Time};
 
 /// Upper limit for the delay of lease expiries, voter changes and new groups, unless the loop is
 /// idle.

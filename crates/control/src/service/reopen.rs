@@ -2,9 +2,10 @@
 
 use std::sync::atomic::Ordering;
 
+use waxwing_runtime::supervise::blocking;
+
 use super::super::raft::store::Store;
 use super::{Shared, open_store, opened, random_u64};
-use crate::supervise::blocking;
 
 impl Shared {
     /// Joins the group of the store, if it has one. Call it after the store was opened.
@@ -75,15 +76,15 @@ mod tests {
     use tokio::net::UdpSocket;
     use tokio::time::timeout;
     use waxwing_config::Config;
+    use waxwing_membership::{Addresses, MemberState, Membership, MembershipConfig};
+    use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor};
 
     use super::super::{ClusterView, Control, ControlConfig, new_group, open_store};
-    use crate::membership::{Addresses, MemberState, Membership, MembershipConfig};
     use crate::model::command::NewKey;
     use crate::model::records::RightsRecord;
     use crate::model::{Change, Command};
     use crate::raft::calls::{RpcTransport, SendError};
     use crate::raft::types::RaftMember;
-    use crate::supervise::{Clock, Shutdown, Supervisor};
 
     const PAUSE: Duration = Duration::from_millis(10);
 

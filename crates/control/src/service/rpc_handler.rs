@@ -4,12 +4,12 @@ use std::sync::Weak;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use waxwing_base::types::{Incarnation, NodeName};
+use waxwing_link::CallHandler;
+use waxwing_runtime::log;
 
 use super::super::raft::handler::{join_target, refusal};
 use super::Shared;
-use crate::link::CallHandler;
-use crate::log;
-use crate::types::{Incarnation, NodeName};
 
 /// Holds a weak reference. Links keep this handler, and `Shared` keeps the links, so a strong one
 /// would keep the store open.

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::membership::MemberState;
-use crate::rights::Quota;
-use crate::rights::cluster::{ClusterAccess, ClusterKey, ClusterKeys, ClusterQuotas, KeyVersion};
-use crate::rights::key::KeyHash;
+use waxwing_membership::MemberState;
+use waxwing_rights::Quota;
+use waxwing_rights::cluster::{ClusterAccess, ClusterKey, ClusterKeys, ClusterQuotas, KeyVersion};
+use waxwing_rights::key::KeyHash;
 
 use super::super::model::records::{KeyEntry, NamespaceEntry};
 use super::super::model::{AccessChange, LeaseKey, State};
@@ -120,7 +120,7 @@ impl ControlHandle {
         if let Some(group) = self.shared.group() {
             let (group_config, leader) = (group.group_config(), group.report().leader);
             for (id, member) in &group_config.members {
-                let has_id = |member: &&crate::membership::Member| {
+                let has_id = |member: &&waxwing_membership::Member| {
                     member.control.is_some_and(|row| row.id == *id)
                 };
                 let observed = all_members.iter().find(has_id);

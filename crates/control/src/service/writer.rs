@@ -5,13 +5,13 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use tokio::sync::oneshot;
+use waxwing_base::types::Time;
+use waxwing_runtime::supervise::Shutdown;
 
 use super::super::model::bounds::COMMANDS_MAX;
 use super::super::model::{Answer, Command, Refusal};
 use super::super::raft::calls::ProposalError;
 use super::Shared;
-use crate::supervise::Shutdown;
-use crate::types::Time;
 
 /// Pause before the next check for a leader.
 const RETRY_INTERVAL: Duration = Duration::from_millis(25);

@@ -11,9 +11,12 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::sync::watch;
 use tonic::body::Body;
 use tonic::{Code, Status};
+use waxwing_base::types::{NodeName, Time};
+use waxwing_proto::frames::{FrameBody, FrameSource};
+use waxwing_runtime::log;
+use waxwing_runtime::net::Stream;
+use waxwing_runtime::supervise::Task;
 
-use super::super::FRAME_LEN_MAX;
-use super::super::codec;
 use super::super::deframer::Deframer;
 use super::super::dialer::{Connection, Target, connect, refuse, secure};
 use super::super::error::LinkError;
@@ -21,12 +24,8 @@ use super::super::links::{Shared, nonce};
 use super::super::session::{Dial, Input, Output, Session};
 use super::super::stream::decode;
 use super::super::writer::{WriterBody, WriterHandle};
+use super::super::{FRAME_LEN_MAX, codec};
 use super::{CallError, CallKind, GREET_PATH, credentials};
-use crate::log;
-use crate::net::Stream;
-use crate::proto::frames::{FrameBody, FrameSource};
-use crate::supervise::Task;
-use crate::types::{NodeName, Time};
 
 /// After a failed dial, calls fail at once for this long.
 const PAUSE: Duration = Duration::from_millis(100);

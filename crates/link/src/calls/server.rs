@@ -12,6 +12,10 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::server::NamedService;
 use tower_service::Service;
+use waxwing_base::types::{Incarnation, NodeName};
+use waxwing_proto::frames::{FrameBody, FrameSource};
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::{Shutdown, Task};
 
 use super::super::FRAME_LEN_MAX;
 use super::super::acceptor::CloseOnDrop;
@@ -25,10 +29,6 @@ use super::super::session::{Input, Output, Session, Up};
 use super::super::stream::decode;
 use super::super::writer::{WriterBody, WriterHandle};
 use super::{CallKind, GREET_PATH, SERVICE_NAME, credentials};
-use crate::log;
-use crate::proto::frames::{FrameBody, FrameSource};
-use crate::supervise::{Shutdown, Task};
-use crate::types::{Incarnation, NodeName};
 
 #[derive(Clone)]
 pub(crate) struct CallService {

@@ -15,13 +15,13 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
+use waxwing_base::types::{Incarnation, NodeName};
+use waxwing_config::Secret;
 
 use super::nodes::{Node, PATIENCE, Plan, member, name, start};
 use crate::codec;
-use crate::config::Secret;
 use crate::deframer::Deframer;
 use crate::frame::{Challenge, Frame, NONCE_LEN, PROOF_LEN, RefusalCode};
-use crate::types::{Incarnation, NodeName};
 use crate::{CallError, CallHandler};
 
 /// Answers with the caller's name and the payload. A payload that starts with `wait` delays the

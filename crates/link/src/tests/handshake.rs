@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
+use waxwing_base::types::{ClusterName, Incarnation, LinkEpoch, NodeName};
+use waxwing_config::Secret;
+use waxwing_runtime::supervise::Shutdown;
 
-use crate::config::Secret;
 use crate::epochs::{CurrentIncarnations, Epochs};
 use crate::fence::ReaderFence;
 use crate::frame::{Accepted, Frame, NONCE_LEN, RefusalCode};
 use crate::proof::Keys;
 use crate::session::{Credentials, Dial, Input, Output, Session, Violation};
-use crate::supervise::Shutdown;
-use crate::types::{ClusterName, Incarnation, LinkEpoch, NodeName};
 
 fn node(text: &str) -> NodeName {
     NodeName::parse(text).unwrap()

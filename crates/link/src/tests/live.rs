@@ -4,13 +4,13 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use waxwing_base::types::{ClusterName, Incarnation};
+use waxwing_config::Secret;
+use waxwing_membership::{LinkEvidence, Member, MemberState};
 
 use super::nodes::{Node, Plan, connected, eventually, mesh, name, start};
 use super::proxy::Proxy;
 use super::recorder::Event;
-use crate::config::Secret;
-use crate::membership::{LinkEvidence, Member, MemberState};
-use crate::types::{ClusterName, Incarnation};
 use crate::{Direction, LinkState, PeerDirectory};
 
 const IN: Direction = Direction::In;

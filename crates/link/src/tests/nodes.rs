@@ -9,15 +9,15 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
-
-use super::recorder::Recorder;
-use crate::config::Secret;
-use crate::membership::{
+use waxwing_base::types::{ClusterName, Incarnation, NodeName, Time};
+use waxwing_config::Secret;
+use waxwing_membership::{
     Addresses, LinkEvidence, Load, Member, MemberState, Members, SharedMembers,
 };
-use crate::net::Host;
-use crate::supervise::{Clock, Shutdown, Supervisor, Task};
-use crate::types::{ClusterName, Incarnation, NodeName, Time};
+use waxwing_runtime::net::Host;
+use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor, Task};
+
+use super::recorder::Recorder;
 use crate::{
     Direction, LinkConfig, LinkLimits, LinkReport, LinkState, Links, LinksHandle, PeerDirectory,
     VERSIONS,
@@ -158,7 +158,7 @@ impl Plan {
             recorder.clone(),
         );
         let handle = links.handle();
-        supervisor.spawn(Task::LinkAcceptor, links.run(listener, shutdown.clone()));
+        supervisor.spawn(Task::LinkAcceptor, links.run(listener.into(), shutdown.clone()));
         Node { address, directory, recorder, links: handle, supervisor, shutdown }
     }
 }

@@ -6,13 +6,13 @@ use bytes::Bytes;
 use proptest::prelude::{
     Just, Strategy, any, prop, prop_assert, prop_assert_eq, prop_oneof, proptest,
 };
+use waxwing_base::types::Time;
+use waxwing_proto::frames::PREFIX_LEN;
 
 use crate::codec::{self, Pieces};
 use crate::deframer::Deframer;
 use crate::frame::{Accepted, Frame, Refusal, RefusalCode};
-use crate::proto::frames::PREFIX_LEN;
 use crate::sequence::{AckPacer, Received, Silence};
-use crate::types::Time;
 
 /// An item that contains its number.
 fn item(number: u64) -> Bytes {

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
+use waxwing_runtime::supervise::{Supervisor, Task};
 
 use super::nodes::Node;
-use crate::supervise::{Supervisor, Task};
 
 /// The proxy stands in front of a node's peer port.
 pub(super) struct Proxy {

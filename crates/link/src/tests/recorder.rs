@@ -9,9 +9,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
+use waxwing_base::types::{LinkEpoch, NodeName};
 
 use super::nodes::name;
-use crate::types::{LinkEpoch, NodeName};
 use crate::{
     ContentItem, Direction, LinkHandler, LinkInfo, LinkSource, Pace, ResumeState, StateHandler,
     StateSource,

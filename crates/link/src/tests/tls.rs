@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use waxwing_base::types::NodeName;
+use waxwing_runtime::supervise::Clock;
+use waxwing_runtime::tls::issue::{Authority, Issued, Validity, authority};
+use waxwing_runtime::tls::{Material, Pems, Tls};
+
 use super::nodes::{Plan, connected, start};
 use crate::Direction;
-use crate::supervise::Clock;
-use crate::tls::issue::{Authority, Issued, Validity, authority};
-use crate::tls::{Material, Pems, Tls};
-use crate::types::NodeName;
 
 fn valid() -> Validity {
     let unix_s = Clock::new().unix_ms() / 1_000;

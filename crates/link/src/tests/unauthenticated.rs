@@ -8,14 +8,14 @@ use hyper::client::conn::http2;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use waxwing_base::types::ClusterName;
+use waxwing_proto::frames::PREFIX_LEN;
+use waxwing_runtime::supervise::Task;
 
 use super::nodes::{Node, PATIENCE, Plan, connected, eventually, mesh, name, start};
 use super::recorder::Event;
 use crate::codec;
 use crate::frame::{Frame, Hello, NONCE_LEN};
-use crate::proto::frames::PREFIX_LEN;
-use crate::supervise::Task;
-use crate::types::ClusterName;
 use crate::{Direction, OPEN_PATH};
 
 /// Sends `bytes` and reads until the node closes.

@@ -3,11 +3,12 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use waxwing_base::types::{Incarnation, Time};
+
 use super::super::LinkEvidence;
 use super::super::member::MemberState;
 use super::super::record::NodeRecord;
 use super::{GossipEntry, Timing};
-use crate::types::{Incarnation, Time};
 
 /// A member is dead after this silence if its link has ended and its address refuses connections.
 pub(super) const DEAD_EARLY: Duration = Duration::from_millis(800);

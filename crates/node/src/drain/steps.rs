@@ -10,8 +10,8 @@
 
 use std::time::Duration;
 
-use crate::supervise::DrainStep;
-use crate::types::Time;
+use waxwing_base::types::Time;
+use waxwing_runtime::supervise::DrainStep;
 
 /// The part of the grace period that is reserved for acknowledgements. A client that never leaves
 /// must not cost the messages of the others.

@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use crate::membership::{Member, MemberState, SharedMembers};
-use crate::types::Time;
+use waxwing_base::types::Time;
+use waxwing_membership::{Member, MemberState, SharedMembers};
 
 /// How long a node may take to receive changes that its peers already have. The rules differ for
 /// longer without a quorum, or if the nodes have different access files.
@@ -164,11 +164,12 @@ impl Knowledge {
 mod tests {
     use std::sync::Arc;
 
-    use super::{ClosedReason, Knowledge, Observation, OwnCopy};
-    use crate::membership::{
+    use waxwing_base::types::{Incarnation, NodeName, Time};
+    use waxwing_membership::{
         Addresses, ControlGroup, Load, Member, MemberState, Members, RaftMembership,
     };
-    use crate::types::{Incarnation, NodeName, Time};
+
+    use super::{ClosedReason, Knowledge, Observation, OwnCopy};
 
     /// A ready peer that has not reported its state (`?`), has no group (`-`), an `e`mpty state, a
     /// `w`ritten one, or one with `r`ules.

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::log;
+use waxwing_runtime::log;
 
 const FILE: &str = "no-group";
 

@@ -1,8 +1,7 @@
 //! Listeners for connections.
 
-use std::fmt;
-use std::io;
 use std::net::SocketAddr;
+use std::{fmt, io};
 
 use async_trait::async_trait;
 use tokio::net::TcpListener;

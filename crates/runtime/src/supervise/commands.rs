@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
-
-use crate::types::NodeName;
+use waxwing_base::types::NodeName;
 
 pub trait NodeCommands: Send + Sync + 'static {
     /// Sends gossip to these seeds at once. Returns the names of the members that are then known,

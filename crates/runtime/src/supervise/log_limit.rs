@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::types::Time;
+use waxwing_base::types::Time;
 
 /// Allows one log line, and the next one only after a pause.
 #[derive(Debug)]
@@ -29,8 +29,9 @@ impl LogLimit {
 mod tests {
     use std::time::Duration;
 
+    use waxwing_base::types::Time;
+
     use super::LogLimit;
-    use crate::types::Time;
 
     #[test]
     fn burst_is_logged_once() {

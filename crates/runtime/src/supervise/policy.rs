@@ -4,7 +4,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::types::{CompactAddress, NodeName};
+use waxwing_base::types::{CompactAddress, NodeName};
 
 /// A background task of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

@@ -1,7 +1,4 @@
 //! Spawns tasks, catches their panics, restarts them, and reports their state.
-//!
-//! Tasks are boxed, because Tokio compiles the code of each type of task twice, once for each of its
-//! schedulers.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -98,10 +95,8 @@ impl Supervisor {
         task: Task,
         future: impl Future<Output = ()> + Send + 'static,
     ) -> TaskHandle {
-        self.spawn_boxed(task, Box::pin(future))
-    }
-
-    fn spawn_boxed(&self, task: Task, future: BoxFuture<'static, ()>) -> TaskHandle {
+        // Boxed, because each layer of futures around it would hold a copy.
+        let future = Box::pin(future);
         self.launch(&task.clone(), async move |this, row| {
             let panicked = std::panic::AssertUnwindSafe(future).catch_unwind().await.is_err();
             this.ended(&task, panicked);
@@ -189,17 +184,6 @@ impl Supervisor {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        self.spawn_restarting_boxed(
-            task,
-            Box::new(move || Box::pin(make()) as BoxFuture<'static, ()>),
-        )
-    }
-
-    fn spawn_restarting_boxed(
-        &self,
-        task: Task,
-        mut make: Box<dyn FnMut() -> BoxFuture<'static, ()> + Send>,
-    ) -> TaskHandle {
         self.launch(&task.clone(), async move |this, row| {
             let OnExit::Restart { first, most } = task.on_exit() else {
                 panic!("{task} has no rule for a restart");

@@ -7,8 +7,9 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::time::Duration;
 
+use waxwing_base::types::Time;
+
 use super::Clock;
-use crate::types::Time;
 
 /// How long other tasks may wait for this one.
 const BUDGET: Duration = Duration::from_micros(200);

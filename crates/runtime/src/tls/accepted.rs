@@ -1,11 +1,10 @@
 //! A server stream that does its TLS handshake during the first read or write. So a time limit for
 //! the first request also limits the handshake. The bytes of a handshake are limited too.
 
-use std::fmt;
-use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::{fmt, io};
 
 use rustls::ServerConfig;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};

@@ -2,10 +2,9 @@
 
 use std::net::IpAddr;
 
+use waxwing_base::pem::ders;
+use waxwing_base::types::{ClusterName, NodeName};
 use x509_parser::extensions::GeneralName;
-
-use crate::client::tls::ders;
-use crate::types::{ClusterName, NodeName};
 
 /// The parts of a certificate that people and verifiers need.
 #[derive(Debug, Clone, PartialEq, Eq)]

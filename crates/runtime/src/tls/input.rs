@@ -2,10 +2,9 @@
 //! buffer of its thread. An idle connection keeps only the beginning of an incomplete message.
 
 use std::cell::Cell;
-use std::fmt;
-use std::io;
+use std::{fmt, io};
 
-use super::socket::Io;
+use super::client_socket::Io;
 
 /// Size of the read buffer. A larger one was no faster.
 const READ_BYTES: usize = 64 << 10;

@@ -9,9 +9,9 @@ use rcgen::{
     KeyUsagePurpose, SanType,
 };
 use time::OffsetDateTime;
+use waxwing_base::types::{ClusterName, NodeName};
 
 use super::certificate::node_uri;
-use crate::types::{ClusterName, NodeName};
 
 /// A certificate and its private key, both in PEM.
 pub struct Issued {

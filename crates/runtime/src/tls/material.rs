@@ -12,12 +12,12 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use sha2::{Digest as _, Sha256};
+use waxwing_base::pem::ders;
+use waxwing_base::types::{ClusterName, NodeName};
 
 use super::Front;
 use super::certificate::{Certificate, node_uri};
 use super::peer::{self, PeerVerifier};
-use crate::client::tls::ders;
-use crate::types::{ClusterName, NodeName};
 
 /// The ALPN protocol of links, which keeps other protocols off the peer port.
 const PEER_PROTOCOL: &[u8] = b"waxwing.peer.v1";

@@ -6,7 +6,7 @@ use std::io::{self, IoSlice};
 use bytes::Bytes;
 use smallvec::SmallVec;
 
-use super::socket::Io;
+use super::client_socket::Io;
 
 /// Maximum number of runs in one write. More were no faster.
 const SLICES_MAX: usize = 64;

@@ -16,9 +16,9 @@ use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore,
     SignatureScheme,
 };
+use waxwing_base::types::{ClusterName, NodeName};
 
 use super::certificate::Certificate;
-use crate::types::{ClusterName, NodeName};
 
 /// Verifies certificates of any node in the cluster.
 #[derive(Debug, Clone)]

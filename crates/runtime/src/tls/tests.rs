@@ -6,13 +6,13 @@ use std::time::Duration;
 use rcgen::string::Ia5String;
 use rcgen::{CertificateParams, KeyPair, SanType};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex};
+use waxwing_base::types::{ClusterName, NodeName};
+use waxwing_client::ClientTls;
 
 use super::certificate::{Certificate, node_uri};
 use super::issue::{Authority, Issued, Validity, authority};
 use super::{Front, Material, Part, Pems, Tls};
-use crate::client::ClientTls;
 use crate::net::Stream;
-use crate::types::{ClusterName, NodeName};
 
 const DAY_S: i64 = 86_400;
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -67,7 +67,7 @@ fn forged(own: &Issued, calls: &NodeName) -> rustls::ClientConfig {
     let valid_tls = tls("a", &for_node("a"), &AUTHORITIES.authority);
     let mut config = valid_tls.material().peer_dialer(calls).unwrap();
     let provider = rustls::crypto::ring::default_provider();
-    let chain = crate::client::tls::ders(&own.cert).unwrap();
+    let chain = waxwing_base::pem::ders(&own.cert).unwrap();
     let key = rustls::pki_types::pem::PemObject::from_pem_slice(own.key.as_bytes()).unwrap();
     let certified = rustls::sign::CertifiedKey::from_der(chain, key, &provider).unwrap();
     config.client_auth_cert_resolver = Arc::new(rustls::sign::SingleCertAndKey::from(certified));
@@ -119,7 +119,7 @@ fn invalid_certificates_are_errors() {
     for bytes in [&b""[..], b"junk", &[0x30; 4000], &[0x30, 0x84, 0xff, 0xff, 0xff, 0xff]] {
         assert!(Certificate::read(bytes).is_err());
     }
-    let der = crate::client::tls::ders(&AUTHORITIES.authority.cert).unwrap();
+    let der = waxwing_base::pem::ders(&AUTHORITIES.authority.cert).unwrap();
     let longer = [&der[0][..], b"x"].concat();
     assert!(Certificate::read(&longer).is_err());
     for end in 0..der[0].len() {

@@ -10,10 +10,10 @@ use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{PrivateKeyDer, UnixTime};
 use sha2::{Digest as _, Sha256};
+use waxwing_base::pem::ders;
 
 use super::certificate::Certificate;
 use super::material::{InvalidValue, Part};
-use crate::client::tls::ders;
 
 /// A valid certificate and its key, ready for handshakes.
 pub struct WebMaterial {

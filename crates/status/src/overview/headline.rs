@@ -3,11 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use waxwing_broker::View;
+use waxwing_membership::MemberState;
+use waxwing_runtime::problem_codes::{self as codes, ProblemCode, Severity};
+
 use super::document::{Headline, NodeRow, ProblemRow};
 use super::merge::NodeAnswer;
-use crate::broker::View;
-use crate::membership::MemberState;
-use crate::problem_codes::{self as codes, ProblemCode, Severity};
 use crate::words::counted;
 
 /// The maximum number of problems in a document.

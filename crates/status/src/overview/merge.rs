@@ -3,14 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use waxwing_broker::View;
+use waxwing_membership::MemberState;
+
 use super::document::{
     Figures, HandlerRow, HistoryRow, LeasesRow, NodeRow, Overview, SlowClient, TopicLoad,
 };
 use super::headline::{headline, merge_problems};
 use super::past::total;
 use super::summary::{HANDLERS_MAX, NamespaceSummary, NodeSummary, ROWS_MAX, handler_rank};
-use crate::broker::View;
-use crate::membership::MemberState;
 use crate::{MemberStatus, StatusReport};
 
 /// A member, and what it has answered.

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use waxwing_base::types::{Namespace, Time};
+use waxwing_broker::{Broker, ClientFigures, NamespaceWatch, RefusalCounts, View};
 
 use super::document::Figures;
 use super::samples::{Sample, Samples, refused_by_reason};
-use crate::broker::{Broker, ClientFigures, NamespaceWatch, RefusalCounts, View};
-use crate::types::{Namespace, Time};
 
 /// How long a node counts the messages of a namespace after the last request.
 const KEPT: Duration = Duration::from_secs(10);

@@ -7,14 +7,14 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
+use waxwing_base::types::Namespace;
+use waxwing_broker::View;
+use waxwing_runtime::supervise::Task;
 
 use super::document::{Figures, Overview};
 use super::merge::{OverviewInputs, merge};
 use super::past::Past;
 use crate::StatusHandle;
-use crate::broker::View;
-use crate::supervise::Task;
-use crate::types::Namespace;
 
 const EVERY: Duration = Duration::from_secs(1);
 /// How long the task runs without a watcher, so that it survives a reload of the page.

@@ -7,11 +7,12 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use waxwing_base::types::Time;
+use waxwing_broker::{RefusalCounts, RefusalReason};
+use waxwing_pubsub::GapReason;
+use waxwing_pubsub::gap::GapCounts;
+
 use super::document::Figures;
-use crate::broker::{RefusalCounts, RefusalReason};
-use crate::pubsub::GapReason;
-use crate::pubsub::gap::GapCounts;
-use crate::types::Time;
 
 /// How far back the samples go.
 pub(crate) const PAST: Duration = Duration::from_secs(300);
@@ -138,8 +139,9 @@ fn by_reason<const N: usize>(
 mod tests {
     use std::time::Duration;
 
+    use waxwing_base::types::Time;
+
     use super::{PAST, SAMPLES_MAX, Sample, Samples};
-    use crate::types::Time;
 
     fn at(s: u64) -> Time {
         Time::from_millis(s * 1_000)

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use nix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
+use waxwing_base::types::{Namespace, NodeName, Time, Topic};
+use waxwing_broker::{ClientFigures, FoundClient, View};
+use waxwing_link::{Direction, LinkState};
+use waxwing_router::BusyTopic;
 
 use super::document::{Figures, HandlerRow, HistoryRow, LeasesRow, LinkRow, SlowClient, TopicLoad};
 use super::samples::Sample;
-use crate::broker::{ClientFigures, FoundClient, View};
 use crate::inputs::{StatusInputs, link_state};
-use crate::link::{Direction, LinkState};
-use crate::router::BusyTopic;
-use crate::types::{Namespace, NodeName, Time, Topic};
 use crate::{ProblemStatus, StatusHandle, StatusReport};
 
 /// The maximum number of slow clients and of busy topics in a list.

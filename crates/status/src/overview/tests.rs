@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use waxwing_base::types::Namespace;
+use waxwing_broker::View;
+
 use super::document::{
     Figures, HandlerRow, HistoryRow, LeasesRow, NodeRow, Overview, ProblemRow, SlowClient,
     TopicLoad,
@@ -11,8 +14,6 @@ use super::headline::{headline, merge_problems};
 use super::merge::{NodeAnswer, OverviewInputs, merge};
 use super::past::Past;
 use super::summary::{NamespaceSummary, NodeSummary};
-use crate::broker::View;
-use crate::types::Namespace;
 use crate::{MemberStatus, ProblemStatus, StatusReport};
 
 fn member(name: &str, state: &str) -> MemberStatus {

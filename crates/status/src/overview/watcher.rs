@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use waxwing_broker::View;
+use waxwing_runtime::supervise::Shutdown;
+
 use super::rounds::{Round, Rounds, encode};
 use crate::StatusHandle;
-use crate::broker::View;
-use crate::supervise::Shutdown;
 
 /// Receives the rounds that have the namespace of its view.
 #[derive(Debug)]

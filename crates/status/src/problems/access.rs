@@ -1,8 +1,9 @@
 //! Problems with the keys of clients.
 
+use waxwing_broker::UnreadKeys;
+
 use super::place::place;
 use super::{DetectedProblem, codes, problem};
-use crate::broker::UnreadKeys;
 use crate::inputs::StatusInputs;
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {

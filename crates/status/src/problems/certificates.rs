@@ -1,9 +1,10 @@
 //! Problems with certificates that expire.
 
+use waxwing_runtime::tls::certificate::date;
+
 use super::place::place;
 use super::{DetectedProblem, codes, problem};
 use crate::inputs::StatusInputs;
-use crate::tls::certificate::date;
 
 /// A certificate is reported if it expires within this time.
 const EXPIRES_WITHIN_S: i64 = 14 * 86_400;

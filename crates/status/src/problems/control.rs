@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use waxwing_control::raft::VotersProblem;
+use waxwing_control::service::{GroupStatus, WaitReason};
+use waxwing_membership::MemberState;
+
 use super::place::place;
 use super::{DetectedProblem, WAIT, codes, problem};
-use crate::control::raft::VotersProblem;
-use crate::control::service::{GroupStatus, WaitReason};
 use crate::inputs::StatusInputs;
-use crate::membership::MemberState;
 
 /// A node without a Raft group is reported only after this time. Nodes normally create or join a
 /// group sooner.

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use waxwing_membership::MemberState;
+
 use super::{DetectedProblem, NEAR_PERCENT, codes, problem};
 use crate::inputs::StatusInputs;
-use crate::membership::MemberState;
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     let history = &inputs.history;

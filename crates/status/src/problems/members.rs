@@ -1,10 +1,11 @@
 //! Problems with the other members, and with the links to them.
 
+use waxwing_link::{Direction, LinkState};
+use waxwing_membership::{Member, MemberState};
+
 use super::place::place;
 use super::{DetectedProblem, WAIT, codes, problem};
 use crate::inputs::{StatusInputs, link_state};
-use crate::link::{Direction, LinkState};
-use crate::membership::{Member, MemberState};
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     if inputs.live() < inputs.node.expect {

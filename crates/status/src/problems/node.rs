@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use waxwing_membership::MemberState;
+use waxwing_runtime::supervise::TaskState;
+
 use super::place::place;
 use super::{DetectedProblem, WAIT, codes, problem};
 use crate::inputs::StatusInputs;
-use crate::membership::MemberState;
-use crate::supervise::TaskState;
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     let me = place(&inputs.me);

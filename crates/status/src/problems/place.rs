@@ -1,6 +1,6 @@
 //! Names the host and the commands for an operator.
 
-use crate::membership::Member;
+use waxwing_membership::Member;
 
 /// The host of a member, such as `host 10.0.0.7 of node c`.
 pub(super) fn place(member: &Member) -> String {

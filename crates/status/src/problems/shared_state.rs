@@ -1,9 +1,10 @@
 //! Problems with what all members should have: the Raft state, and the topic rules.
 
+use waxwing_membership::MemberState;
+
 use super::place::place;
 use super::{DetectedProblem, codes, problem};
 use crate::inputs::StatusInputs;
-use crate::membership::MemberState;
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     if let Some(missing) = inputs.auth.missing_rules {

@@ -3,20 +3,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use waxwing_broker::handlers::{HandlerFailure, HandlerReport, RequestError};
+use waxwing_base::types::Time;
+use waxwing_broker::{AuthReport, UnreadKeys};
+use waxwing_control::model::GroupId;
+use waxwing_control::raft::{GroupReport, VotersProblem};
+use waxwing_control::service::{GroupStatus, WaitReason};
+use waxwing_handlers::{HandlerFailure, HandlerReport, RequestError};
+use waxwing_link::LinkState;
+use waxwing_membership::{MemberState, Members, Problem};
+use waxwing_router::HistoryReport;
+use waxwing_runtime::problem_codes::{CLOCK_SKEW, ISOLATED, SEEDS_UNREACHABLE};
 
 use super::{codes, healthy, name, report, set_links, set_state};
-use crate::broker::{AuthReport, UnreadKeys};
-use crate::control::model::GroupId;
-use crate::control::raft::{GroupReport, VotersProblem};
-use crate::control::service::{GroupStatus, WaitReason};
 use crate::inputs::{CertificateInputs, StatusInputs};
-use crate::link::LinkState;
-use crate::membership::{MemberState, Members, Problem};
-use crate::problem_codes::{CLOCK_SKEW, ISOLATED, SEEDS_UNREACHABLE};
 use crate::problems::{self, ProblemLog};
-use crate::router::HistoryReport;
-use crate::types::Time;
 
 /// Applies `change` to the inputs of a healthy cluster, and checks the problems, readiness and
 /// convergence. The worst problem comes first.

@@ -4,21 +4,21 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use waxwing_broker::handlers::{HandlerFailure, HandlerReport, RequestError};
-use waxwing_core::rights::cluster::MissingRules;
+use waxwing_broker::{AuthReport, UnreadKeys};
+use waxwing_control::model::GroupId;
+use waxwing_control::raft::{GroupReport, VotersProblem};
+use waxwing_control::service::{GroupStatus, WaitReason};
+use waxwing_handlers::{HandlerFailure, HandlerReport, RequestError};
+use waxwing_link::LinkState;
+use waxwing_membership::{Addresses, MemberState, Members};
+use waxwing_rights::cluster::MissingRules;
+use waxwing_router::HistoryReport;
+use waxwing_runtime::problem_codes::{self as codes, PROBLEM_CODES, ProblemCode};
+use waxwing_runtime::supervise::{TaskReport, TaskState};
 
 use super::{healthy, name, set_links, set_state};
-use crate::broker::{AuthReport, UnreadKeys};
-use crate::control::model::GroupId;
-use crate::control::raft::{GroupReport, VotersProblem};
-use crate::control::service::{GroupStatus, WaitReason};
 use crate::inputs::{CertificateInputs, StatusInputs};
-use crate::link::LinkState;
-use crate::membership::{Addresses, MemberState, Members};
-use crate::problem_codes::{self as codes, PROBLEM_CODES, ProblemCode};
 use crate::problems::{self, DetectedProblem};
-use crate::router::HistoryReport;
-use crate::supervise::{TaskReport, TaskState};
 
 /// The module `membership` reports these, and tests their hints.
 const OF_MEMBERSHIP: [&ProblemCode; 6] = [

@@ -4,6 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use waxwing_base::types::Namespace;
+use waxwing_broker::View;
+use waxwing_membership::MemberState;
+use waxwing_pubsub::history::Since;
+use waxwing_replicator::Query;
 
 use super::facts::{
     ClientQuery, ClientRow, Facts, MessageRow, NodeClients, NodeFacts, RefusedRow, TopicFacts,
@@ -12,12 +17,7 @@ use super::facts::{
 use super::question::{self, About, Kind, Reading};
 use super::{messages, similar};
 use crate::StatusHandle;
-use crate::broker::View;
-use crate::membership::MemberState;
 use crate::peers::{Call, Reply};
-use crate::pubsub::history::Since;
-use crate::replicator::Query;
-use crate::types::Namespace;
 
 /// How long a node may take for each of the two calls.
 const ANSWER_MAX: Duration = Duration::from_secs(2);

@@ -4,9 +4,9 @@ use std::ops::Range;
 
 use waxwing_base::grpc::PREFIX_LEN;
 use waxwing_base::protobuf::Fields;
+use waxwing_pubsub::Batch;
 
 use super::facts::MessageRow;
-use crate::pubsub::Batch;
 use crate::words::short;
 
 /// The last messages of the batch, the latest first, at most `most`. Their ages are 0. There are
@@ -45,10 +45,11 @@ pub(crate) fn rows(batch: &Batch, most: usize) -> Vec<MessageRow> {
 mod tests {
     use std::sync::Arc;
 
+    use waxwing_base::types::{ClusterName, Incarnation, Namespace, NodeName, TopicHasher};
+    use waxwing_pubsub::batch::Head;
+    use waxwing_pubsub::{Batch, MessagesBuilder, Origin};
+
     use super::rows;
-    use crate::pubsub::batch::Head;
-    use crate::pubsub::{Batch, MessagesBuilder, Origin};
-    use crate::types::{ClusterName, Incarnation, Namespace, NodeName, TopicHasher};
 
     fn batch(topic: &[u8]) -> (Batch, Arc<Origin>) {
         let hasher = TopicHasher::new(&ClusterName::parse("test").unwrap());

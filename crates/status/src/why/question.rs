@@ -6,9 +6,10 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
+use waxwing_base::types::SessionId;
+use waxwing_broker::{BrokerError, View, without_secret};
+
 use super::facts::{NodeFacts, TopicName, WhoRow};
-use crate::broker::{BrokerError, View, without_secret};
-use crate::types::SessionId;
 
 /// The maximum length of a word.
 pub(super) const WORD_MAX: usize = 1_024;
@@ -168,12 +169,12 @@ fn clean(word: &str) -> Result<String, BrokerError> {
 
 #[cfg(test)]
 mod tests {
-    use waxwing_core::rights::development;
-    use waxwing_core::rights::key::{RANDOM_LEN, generate};
+    use waxwing_base::types::Namespace;
+    use waxwing_broker::{BrokerError, View};
+    use waxwing_rights::development;
+    use waxwing_rights::key::{RANDOM_LEN, generate};
 
     use super::{About, Kind, Question, Reading, WORD_MAX, choose};
-    use crate::broker::{BrokerError, View};
-    use crate::types::Namespace;
     use crate::why::facts::{ClientRow, NodeClients, NodeFacts, RefusedRow, TopicName, WhoRow};
 
     fn question(about: &str, topic: &str) -> Question {

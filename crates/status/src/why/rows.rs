@@ -1,10 +1,11 @@
 //! Converts clients that the broker has found to rows, which nodes send to each other.
 
-use super::facts::{AccessRow, ClientRow, EndedRow, RefusedRow, WhoRow};
-use crate::broker::{
+use waxwing_base::types::{NodeName, Time};
+use waxwing_broker::{
     ClientName, EndedConnection, FoundClient, RefusalReason, RefusedRequest, TopicAccess,
 };
-use crate::types::{NodeName, Time};
+
+use super::facts::{AccessRow, ClientRow, EndedRow, RefusedRow, WhoRow};
 
 /// The node and the moment of the rows.
 #[derive(Debug, Clone, Copy)]
@@ -106,15 +107,15 @@ fn signed(seconds: u64) -> i64 {
 mod tests {
     use std::time::Duration;
 
-    use waxwing_core::rights::{Claimed, Right};
-
-    use super::Rows;
-    use crate::broker::{
+    use waxwing_base::types::{Namespace, NodeName, Time};
+    use waxwing_broker::{
         BrokerError, ClientName, DisconnectReason, EndedConnection, FoundClient, RefusedRequest,
         RequestKind, TopicAccess,
     };
-    use crate::pubsub::mailbox::MailboxReport;
-    use crate::types::{Namespace, NodeName, Time};
+    use waxwing_pubsub::mailbox::MailboxReport;
+    use waxwing_rights::{Claimed, Right};
+
+    use super::Rows;
 
     const NOW: Time = Time::from_millis(100_000);
 

@@ -32,7 +32,7 @@ pub(super) fn differ_in_prefix(one: &str, other: &str) -> bool {
 }
 
 fn without_prefix(name: &str) -> &str {
-    name.strip_prefix(crate::pubsub::web::REALTIME_PREFIX).unwrap_or(name)
+    name.strip_prefix(waxwing_pubsub::web::REALTIME_PREFIX).unwrap_or(name)
 }
 
 fn plain(name: &str) -> String {

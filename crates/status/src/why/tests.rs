@@ -2,6 +2,8 @@
 
 mod troubles;
 
+use waxwing_broker::RefusalReason;
+
 use super::Answer;
 use super::causes::{Cause, find};
 use super::facts::{
@@ -9,7 +11,6 @@ use super::facts::{
     TopicFacts, TopicName, WhoRow,
 };
 use super::question::{About, Kind};
-use crate::broker::RefusalReason;
 use crate::overview::document::LinkRow;
 
 const TOPIC: &str = "room:7";

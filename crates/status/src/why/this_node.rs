@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use waxwing_base::types::{Namespace, Topic};
+use waxwing_broker::{ClientSearch, SessionFilter, View};
+use waxwing_membership::MemberState;
+
 use super::facts::{ClientQuery, NodeClients, TopicFacts, TopicName};
 use super::rows::Rows;
 use crate::StatusHandle;
-use crate::broker::{ClientSearch, SessionFilter, View};
 use crate::follow::FollowedMessages;
-use crate::membership::MemberState;
 use crate::overview::summary::broken_links;
-use crate::types::{Namespace, Topic};
 
 /// The maximum number of topics in an answer.
 const TOPICS_MAX: usize = 16;

@@ -4,7 +4,7 @@ use std::hash::{BuildHasher, Hash as _, Hasher as _, RandomState};
 use std::time::Duration;
 
 use waxwing_control::model::{Lease, LeaseKey, LeaseState, Owner};
-use waxwing_front::grpc::convert::timestamp;
+use waxwing_grpc::convert::timestamp;
 use waxwing_proto::v1;
 
 pub(super) type Event = v1::LeaseEvent;

@@ -8,12 +8,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 use tonic::{Request, Status};
-use waxwing_broker::broker::{
+use waxwing_broker::{
     AuthContext, BrokerError, DisconnectReason, EventEncoder, EventReceiver, GoAway, Welcome,
 };
 use waxwing_control::model::LeaseKey;
 use waxwing_control::service::{ChangeCursor, ControlHandle};
-use waxwing_front::grpc::{RequestContext, convert};
+use waxwing_grpc::{RequestContext, convert};
 
 use super::codec;
 use super::lease_diff::{LeaseDiff, LeaseUpdate, Step};

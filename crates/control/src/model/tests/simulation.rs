@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use proptest::prelude::{ProptestConfig, any, prop, prop_assert, proptest};
+use waxwing_base::types::Time;
 
 use super::super::command::{SessionReport, SessionStatus};
 use super::super::deadlines::Deadlines;
 use super::super::records::{Lease, LeaseState};
 use super::super::reports::{SessionState, of_members, of_sessions};
 use super::*;
-use crate::types::Time;
 
 const TTL: Duration = Duration::from_secs(10);
 

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use proptest::prelude::{ProptestConfig, any, prop, prop_assert, prop_assert_eq, proptest};
+use waxwing_base::types::Time;
 
 use super::{
     DOWN_MAX, GroupConfig, MemberHealth, Missing, ObservedMember, REPLACE_AFTER, RaftMember, Step,
     VotersProblem, has_all_members, keeps_vote, next, problem,
 };
-use crate::types::Time;
 
 const LATE: Time = Time::from_millis(100_000_000);
 

@@ -14,9 +14,9 @@ use redb::{
     Builder, Database, DatabaseError, ReadTransaction, ReadableDatabase as _, StorageError,
     WriteTransaction,
 };
+use waxwing_base::injected_bugs;
 
 use super::error::{StoreError, StoreIoError};
-use crate::injected_bugs;
 
 /// Cache for pages. In most clusters, the complete file has a few megabytes.
 const CACHE_BYTES: usize = 8 << 20;

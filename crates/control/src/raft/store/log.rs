@@ -16,12 +16,12 @@ use std::sync::Arc;
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
 use openraft::{AnyError, OptionalSend, RaftLogReader, StorageIOError};
 use parking_lot::Mutex;
+use waxwing_runtime::log;
 
 use super::super::types::{Ballot, Position, RaftId, StorageError, TypeConfig};
 use super::disk::Disk;
 use super::error::StoreIoError;
 use super::records::{self, Entry};
-use crate::log;
 
 /// Cheap to clone. Clones share the same log.
 #[derive(Debug, Clone)]

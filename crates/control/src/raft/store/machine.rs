@@ -16,6 +16,8 @@ use openraft::storage::{RaftStateMachine, Snapshot};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, StorageIOError};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::blocking;
 
 use super::super::types::{Membership, Position, RaftId, SnapshotMeta, StorageError, TypeConfig};
 use super::disk::Disk;
@@ -23,9 +25,7 @@ use super::error::StoreIoError;
 use super::log::any;
 use super::recent::{ChangeCursor, Recent};
 use super::records::{self, Entry};
-use crate::log;
 use crate::model::{AccessChange, Answers, LeaseKey, State};
-use crate::supervise::blocking;
 
 /// The state after the last applied entry.
 #[derive(Debug, Clone, Default)]

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use waxwing_base::types::{SessionId, Time};
+
 use super::super::calls::ProposalError;
 use super::super::group_config::MemberHealth;
 use super::nodes::{TestNodes, id_of};
 use crate::model::{Acquire, Answer, Change, LeaseKey, MemberAt, Owner, Refusal};
-use crate::types::{SessionId, Time};
 
 fn lease(name: &str) -> LeaseKey {
     LeaseKey { namespace: "acme".into(), name: name.into() }

@@ -8,31 +8,31 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
+use waxwing_base::types::{ClusterName, Incarnation, NodeName, Time};
 use waxwing_config::Secret;
+use waxwing_link::{
+    CallHandler, LinkConfig, LinkHandler, LinkInfo, LinkLimits, LinkSource, Links, Pace,
+    PeerDirectory, StateHandler, StateSource, VERSIONS,
+};
+use waxwing_membership::{
+    Addresses, LinkEvidence, Load, Member, MemberState, Members, SharedMembers,
+};
 use waxwing_runtime::net::Host;
+use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor, Task};
 
 use super::super::group::Group;
 use super::super::store::{Changed, Store};
 use super::super::transport::LinkTransport;
 use super::super::types::RaftMember;
 use super::nodes::{GROUP, id_of};
-use crate::link::{
-    CallHandler, LinkConfig, LinkHandler, LinkInfo, LinkLimits, LinkSource, Links, Pace,
-    PeerDirectory, StateHandler, StateSource, VERSIONS,
-};
-use crate::membership::{
-    Addresses, LinkEvidence, Load, Member, MemberState, Members, SharedMembers,
-};
 use crate::model::{Change, Command};
-use crate::supervise::{Clock, Shutdown, Supervisor, Task};
-use crate::types::{ClusterName, Incarnation, NodeName, Time};
 
 /// Link handlers that ignore everything but calls.
 struct CallsOnly;
 
 impl LinkSource for CallsOnly {
     fn take_control(&self, _out: &mut Vec<Bytes>, _bytes_max: usize) {}
-    fn take_content(&self, _out: &mut Vec<crate::link::ContentItem>, _bytes_max: usize) {}
+    fn take_content(&self, _out: &mut Vec<waxwing_link::ContentItem>, _bytes_max: usize) {}
     fn ping(&self) -> Bytes {
         Bytes::new()
     }
@@ -165,7 +165,7 @@ async fn group_works_over_links() {
             Arc::new(CallsOnly),
         );
         let handle = links.handle();
-        supervisor.spawn(Task::LinkAcceptor, links.run(listener, shutdown.clone()));
+        supervisor.spawn(Task::LinkAcceptor, links.run(listener.into(), shutdown.clone()));
         let links = handle.clone();
         let cluster = ClusterName::parse("test").unwrap();
         let mut store = Store::in_memory(&cluster, id_of(letter)).unwrap();

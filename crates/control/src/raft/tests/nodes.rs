@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
+use waxwing_base::types::{ClusterName, Time};
+use waxwing_runtime::supervise::Clock;
 
 use super::super::calls::{Done, ProposalError, RpcTransport, SendError};
 use super::super::group::Group;
@@ -15,8 +17,6 @@ use super::super::leader_tasks::{LeaderTasks, Members};
 use super::super::store::{Changed, FILE, Store, StoreError};
 use super::super::types::{RaftId, RaftMember};
 use crate::model::{Change, Command, GroupId};
-use crate::supervise::Clock;
-use crate::types::{ClusterName, Time};
 
 pub(super) const GROUP: GroupId = GroupId([7; 16]);
 

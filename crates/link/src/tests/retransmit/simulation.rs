@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
+use waxwing_base::types::Time;
 
 use super::{Bug, Op};
 use crate::ContentItem;
 use crate::frame::Accepted;
 use crate::sequence::Received;
-use crate::types::Time;
 use crate::window::{Resumed, Window};
 
 const AGE: Duration = Duration::from_secs(30);

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use waxwing_base::types::Time;
+
 use super::{Action, DrainStatus, Steps};
-use crate::types::Time;
 
 const GRACE: Duration = Duration::from_secs(30);
 

@@ -1,7 +1,8 @@
 //! Causes in refused joins: rights, rules, handlers and limits.
 
+use waxwing_base::glob::matches;
+
 use super::{Cause, presence};
-use crate::pubsub::pattern::matches;
 use crate::why::facts::{Facts, RefusedRow};
 use crate::why::similar::is_similar;
 use crate::words::{ago, argument, first_words, quoted, times};

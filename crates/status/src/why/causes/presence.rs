@@ -1,7 +1,8 @@
 //! Causes in what the client itself does: whether it is connected, has joined the topic, and reads.
 
+use waxwing_base::glob::matches;
+
 use super::{Cause, cluster, credentials, joins};
-use crate::pubsub::pattern::matches;
 use crate::why::facts::{ClientRow, Facts};
 use crate::why::similar::{differ_in_prefix, is_similar, is_typo};
 use crate::words::{ago, argument, first_words, number, quoted};

@@ -4,8 +4,7 @@
 use openraft::StorageHelper;
 
 use super::super::disk::Disk;
-use super::super::records;
-use super::super::{Changed, Store, StoreError};
+use super::super::{Changed, Store, StoreError, records};
 use super::faulty::Faulty;
 use super::{Expected, Step, TestMember, cluster, contents_of, position, steps_with_installations};
 

@@ -5,13 +5,13 @@ use std::fs;
 use std::path::Path;
 
 use redb::{Database, TableDefinition};
+use waxwing_base::types::ClusterName;
 
 use super::super::disk::Disk;
 use super::super::{FILE, Store, StoreError};
 use super::faulty::Faulty;
 use super::{Expected, TestMember, cluster, contents_of, steps};
 use crate::model::GroupId;
-use crate::types::ClusterName;
 
 /// Bytes of a file with a complete history, and its expected content. `closed` tells whether the
 /// database was closed.

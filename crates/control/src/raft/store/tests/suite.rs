@@ -2,10 +2,10 @@
 
 use openraft::testing::{StoreBuilder, Suite};
 use tempfile::TempDir;
+use waxwing_base::types::ClusterName;
 
 use super::super::super::types::{StorageError, TypeConfig};
 use super::super::{Changed, FILE, LogStore, Machine, Store};
-use crate::types::ClusterName;
 
 struct OnDisk;
 struct InMemory;

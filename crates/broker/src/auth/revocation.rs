@@ -1,0 +1,178 @@
+//! Ends the clients of revoked and changed keys.
+
+use std::collections::{BTreeSet, HashMap};
+use std::hash::Hash;
+use std::sync::Arc;
+
+use waxwing_base::types::small_set::SmallSet;
+use waxwing_control::model::AccessChange;
+use waxwing_rights::AccessPolicy;
+
+use crate::sessions::decisions::Input;
+use crate::{AuthContext, Broker, DisconnectReason, Table};
+
+/// Clients by the id of their key. Clients with tokens have the id "", which no key has.
+#[derive(Debug)]
+pub(crate) struct ByKey<T>(HashMap<Box<str>, SmallSet<T>>);
+
+impl<T> Default for ByKey<T> {
+    fn default() -> Self {
+        Self(HashMap::new())
+    }
+}
+
+impl<T: Copy + Eq + Hash> ByKey<T> {
+    pub(crate) fn insert(&mut self, auth: &AuthContext, client: T) {
+        let Some(id) = auth.key_id() else { return };
+        match self.0.get_mut(id) {
+            Some(clients) => {
+                clients.insert(client);
+            }
+            None => {
+                let mut clients = SmallSet::default();
+                clients.insert(client);
+                self.0.insert(id.into(), clients);
+            }
+        }
+    }
+
+    pub(crate) fn remove(&mut self, auth: &AuthContext, client: T) {
+        if let Some(id) = auth.key_id()
+            && let Some(clients) = self.0.get_mut(id)
+        {
+            clients.remove(&client);
+            if clients.is_empty() {
+                self.0.remove(id);
+            }
+        }
+    }
+
+    /// The clients with this key.
+    pub(crate) fn of(&self, id: &str) -> impl Iterator<Item = T> {
+        self.0.get(id).into_iter().flat_map(SmallSet::iter).copied()
+    }
+
+    /// The clients that these changes can affect, or all clients if it is unknown what changed.
+    pub(crate) fn affected(&self, changes: Option<&BTreeSet<AccessChange>>) -> Vec<T> {
+        let Some(changes) = changes else {
+            return self.0.values().flat_map(SmallSet::iter).copied().collect();
+        };
+        let clients = changes.iter().filter_map(|change| match change {
+            AccessChange::KeyRevoked(id) => self.0.get(id),
+            // A token needs a defined namespace. A key keeps its own.
+            AccessChange::Namespaces => self.0.get(""),
+        });
+        clients.flat_map(SmallSet::iter).copied().collect()
+    }
+}
+
+impl Broker {
+    /// Replaces the access policy. Ends the sessions of keys that were revoked or changed, and
+    /// everything that these sessions own. Returns how many sessions ended, or `None` if this node
+    /// requires no keys.
+    pub fn set_access(&self, access: &Arc<AccessPolicy>) -> Option<usize> {
+        self.update_access(access, None)
+    }
+
+    /// Like `set_access`, but checks only the clients that `changes` can affect. `None` checks all.
+    pub fn update_access(
+        &self,
+        access: &Arc<AccessPolicy>,
+        changes: Option<&BTreeSet<AccessChange>>,
+    ) -> Option<usize> {
+        let shared = &self.shared;
+        let closing = shared.authenticator.replace_policy(access)?;
+        shared.end_closed_topics(&closing);
+        shared.end_clients_without_rules();
+        shared.router.set_kept_events(access.quotas().kept_events());
+        shared.router.set_history_rules(access.quotas().history_rules());
+        // A client that the old policy accepted is in the table by now. If not, `check_not_revoked`
+        // rejects it when it registers.
+        let (mut attachments, mut sessions, mut http_writers) = {
+            let table = shared.table.lock();
+            let attachments = table.attachments_by_key.affected(changes).into_iter();
+            let sessions = table.clients_by_key.affected(changes).into_iter();
+            (
+                attachments
+                    .filter_map(|id| table.attachments.get(&id).cloned())
+                    .collect::<Vec<_>>(),
+                sessions
+                    .filter_map(|id| Some((id, table.clients.get(&id)?.clone())))
+                    .collect::<Vec<_>>(),
+                table.http_writers.affected(changes),
+            )
+        };
+        attachments.retain(|state| !state.info().auth.is_still_granted_by(access));
+        sessions.retain(|(_, info)| !info.auth.is_still_granted_by(access));
+        http_writers.retain(|(_, auth)| !auth.is_still_granted_by(access));
+        for state in attachments {
+            state.end(DisconnectReason::Revoked);
+        }
+        for (session, info) in &sessions {
+            // Peers receive no report: they apply the change themselves. The session may have
+            // returned with another key meanwhile.
+            let is_same = |table: &Table| {
+                table.clients.get(session).is_some_and(|now| Arc::ptr_eq(now, info))
+            };
+            let _ = shared.decide_if(Input::Kill { session: *session }, is_same);
+        }
+        for (session, auth) in http_writers {
+            let mut table = shared.table.lock();
+            if table.http_writers.auth_of(session) == Some(&auth) {
+                table.http_writers.forget(session);
+                shared.replicator.ended(session);
+            }
+        }
+        // Other nodes wait for this before they report that a change of the rules is applied.
+        shared.membership.set_rules(access.quotas().rules_digest());
+        Some(sessions.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use waxwing_base::types::Namespace;
+    use waxwing_control::model::AccessChange;
+    use waxwing_rights::AccessPolicy;
+    use waxwing_rights::key::{KeyHash, RANDOM_LEN, generate};
+    use waxwing_runtime::supervise::Clock;
+
+    use super::ByKey;
+    use crate::{AuthContext, Authenticator};
+
+    /// The context of a client with its own key, and the change that revokes the key.
+    fn client(random: u8) -> (AuthContext, AccessChange) {
+        let (id, text) = generate(&[random; RANDOM_LEN]);
+        let file = format!("[[key]]\nid = \"{id}\"\nhash = \"{}\"\n", KeyHash::of(text.as_bytes()));
+        let policy = AccessPolicy::parse(&file, &|_, _| Err(String::new())).unwrap();
+        let authenticator = Authenticator::new(Some(policy.into()), Clock::new());
+        let auth = authenticator.authenticate("grpc", Some(text.as_bytes()), None).unwrap();
+        (auth, AccessChange::KeyRevoked(id.into()))
+    }
+
+    #[test]
+    fn revoked_key_affects_only_its_clients() {
+        let [(a, revoked_a), (b, revoked_b), (_, revoked_c)] = [1, 2, 3].map(client);
+        let mut clients = ByKey::default();
+        for (auth, client) in [(&a, 1), (&a, 2), (&b, 3), (&b, 4)] {
+            clients.insert(auth, client);
+        }
+        clients.insert(&AuthContext::anonymous(Namespace::default()), 5);
+        clients.remove(&b, 4);
+        let affected = |changes: &[&AccessChange]| {
+            let changes = changes.iter().copied().cloned().collect();
+            let mut affected = clients.affected(Some(&changes));
+            affected.sort_unstable();
+            affected
+        };
+        assert_eq!(affected(&[&revoked_a, &revoked_c]), [1, 2]);
+        assert_eq!(clients.of(b.key_id().unwrap()).collect::<Vec<_>>(), [3]);
+        assert_eq!(affected(&[&revoked_a, &revoked_b]), [1, 2, 3]);
+        assert!(affected(&[&AccessChange::Namespaces]).is_empty());
+        assert_eq!(clients.affected(None).len(), 3);
+        for (auth, client) in [(&a, 1), (&a, 2), (&b, 3)] {
+            clients.remove(auth, client);
+        }
+        assert!(clients.0.is_empty());
+    }
+}

@@ -1,0 +1,10 @@
+//! What clients request. The broker checks rights and limits, and passes each request to the router
+//! or the replicator.
+
+pub(crate) mod client_events;
+pub(crate) mod history;
+pub(crate) mod name_steps;
+pub(crate) mod presence;
+pub(crate) mod presence_info;
+pub(crate) mod presence_requests;
+pub(crate) mod subscriptions;

@@ -1,0 +1,153 @@
+//! Events that users send to a topic, such as the moves of a cursor.
+//!
+//! Invariants:
+//!
+//! - A user needs the right to subscribe, and a rule of the namespace has to list the event. The
+//!   right to publish is not needed. With it, a user could send events that others take for the
+//!   backend's.
+//! - The broker refuses events that belong to a handler, so no front can publish them to the topic.
+//! - An event has the same limits and the same rate as every publish.
+
+use std::sync::atomic::Ordering;
+
+use waxwing_base::types::{SessionId, Time};
+use waxwing_pubsub::MessagesBuilder;
+use waxwing_router::{Confirm, DeliveryScope, EnqueuedPublish, Publish, PublishError, Published};
+
+use crate::auth::admissions::{self, Admissions};
+use crate::{Attachment, AuthContext, Broker, BrokerError, RequestKind, Shared, check_sizes};
+
+/// An event that a user sends to a topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ClientEvent<'a> {
+    pub topic: &'a str,
+    pub event: &'a str,
+    pub payload: &'a [u8],
+}
+
+impl Attachment {
+    /// Sends an event of this client. With `echo`, the client receives it too, if it has subscribed
+    /// to the topic. The event is in the mailboxes of this node when the future ends.
+    pub fn send_event(
+        &self,
+        event: ClientEvent<'_>,
+        echo: bool,
+        now: Time,
+    ) -> Result<
+        impl Future<Output = Result<EnqueuedPublish, PublishError>> + Send + use<>,
+        BrokerError,
+    > {
+        self.state.check_not_superseded()?;
+        let exclude = (!echo).then(|| self.session());
+        let checked =
+            checked(&self.shared, &self.info.auth, event, exclude, now, self.state.admissions());
+        let mut publish = checked.inspect_err(|error| {
+            self.refuse(RequestKind::Publish, event.topic.as_bytes(), error);
+        })?;
+        let (router, info) = (self.shared.router.clone(), self.info.clone());
+        Ok(async move {
+            // A node that starts receives the topic rules before the caller polls this.
+            publish.history =
+                router.kept_messages(&publish.topic, &publish.messages, info.auth.subject());
+            router.enqueue(publish, now).await
+        })
+    }
+}
+
+impl Broker {
+    /// The number of events that users and handlers have sent. The router counts them as messages,
+    /// too.
+    pub fn client_events(&self) -> u64 {
+        self.shared.client_events.load(Ordering::Relaxed)
+    }
+
+    /// Sends an event of a client without a session, as over HTTP. A backend, which may publish to
+    /// the topic, can also send an event that no rule lists.
+    pub async fn send_event_once(
+        &self,
+        auth: &AuthContext,
+        event: ClientEvent<'_>,
+    ) -> Result<Published, BrokerError> {
+        let now = self.shared.clock.now();
+        let checked = checked(&self.shared, auth, event, None, now, &admissions::NONE);
+        let mut publish = checked
+            .or_else(|refused| self.checked_for_backend(auth, event, refused))
+            .inspect_err(|error| {
+                self.shared.refuse(auth, RequestKind::Publish, event.topic, error);
+            })?;
+        self.until_ready().await;
+        let router = &self.shared.router;
+        publish.history = router.kept_messages(&publish.topic, &publish.messages, auth.subject());
+        Ok(router.publish(publish, self.shared.clock.now()).await?)
+    }
+
+    /// Checks an event that the client may not send as a user.
+    fn checked_for_backend(
+        &self,
+        auth: &AuthContext,
+        ClientEvent { topic, event, payload }: ClientEvent<'_>,
+        refused: BrokerError,
+    ) -> Result<Publish, BrokerError> {
+        if !matches!(
+            refused,
+            BrokerError::EventNotAllowed
+                | BrokerError::TopicOff
+                | BrokerError::HandlerOnly
+                | BrokerError::Forbidden(_)
+        ) {
+            return Err(refused);
+        }
+        let mut messages = MessagesBuilder::default();
+        messages.push(payload, event, []);
+        let (messages, reach) = (messages.finish(), DeliveryScope::Cluster);
+        match self.checked(auth, topic, messages, reach, Confirm::None) {
+            Err(BrokerError::Forbidden(_)) => Err(refused),
+            checked => checked,
+        }
+    }
+
+    /// Publishes a message from the answer of a handler. The rights of the client do not matter.
+    /// The cluster confirms a message that history keeps.
+    pub async fn publish_for_handler(
+        &self,
+        client: &AuthContext,
+        ClientEvent { topic, event, payload }: ClientEvent<'_>,
+    ) -> Result<EnqueuedPublish, BrokerError> {
+        let mut messages = MessagesBuilder::default();
+        messages.push(payload, event, []);
+        let (messages, auth) = (messages.finish(), client.for_backend());
+        let checked = self.checked(&auth, topic, messages, DeliveryScope::Cluster, Confirm::None);
+        let mut publish = checked
+            .inspect_err(|error| self.shared.refuse(&auth, RequestKind::Publish, topic, error))?;
+        self.shared.client_events.fetch_add(1, Ordering::Relaxed);
+        self.until_ready().await;
+        let router = &self.shared.router;
+        publish.history = router.kept_messages(&publish.topic, &publish.messages, client.subject());
+        if publish.history.is_some() {
+            publish.confirm = Confirm::Cluster;
+        }
+        Ok(router.enqueue(publish, self.shared.clock.now()).await?)
+    }
+}
+
+/// Checks the event, and charges the rate of its namespace.
+fn checked(
+    shared: &Shared,
+    auth: &AuthContext,
+    ClientEvent { topic, event, payload }: ClientEvent<'_>,
+    exclude: Option<SessionId>,
+    now: Time,
+    admissions: &Admissions,
+) -> Result<Publish, BrokerError> {
+    let limits = auth.limits(&shared.limits);
+    let topic = shared.router.hasher().topic(auth.namespace(), topic, limits.topic)?;
+    check_sizes(payload.len(), event.len(), &limits)?;
+    let mut messages = MessagesBuilder::default();
+    messages.push(payload, event, []);
+    let messages = messages.finish();
+    auth.may_send_event(&topic, event, &messages, now, admissions)?;
+    // Counted before the router counts it as a message.
+    shared.client_events.fetch_add(1, Ordering::Relaxed);
+    let (reach, confirm) = (DeliveryScope::Cluster, Confirm::None);
+    Ok(Publish { topic, messages, exclude, reach, confirm, history: None })
+}

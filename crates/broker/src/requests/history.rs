@@ -1,0 +1,90 @@
+//! Reads and deletes messages of topics with history, for clients of all fronts.
+
+use waxwing_pubsub::history::{Deletion, Since, position};
+use waxwing_router::{DeletionResult, HistoryPage};
+
+use crate::auth::admissions;
+use crate::{AuthContext, Broker, BrokerError};
+
+/// Number of messages in a page, unless the client requests another one.
+const PAGE: u32 = 100;
+const PAGE_MAX: u32 = 1_000;
+
+/// The messages that a client deletes. An empty text selects all.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct HistoryDeletion<'a> {
+    /// Empty for all topics of the namespace.
+    pub topic: &'a str,
+    /// The id of one message.
+    pub id: &'a str,
+    /// Only messages of this user.
+    pub user: &'a str,
+}
+
+impl Broker {
+    /// Reads messages of a topic, the oldest first. `since` is a position, a time, an age or a
+    /// number of messages; empty for everything. A `limit` of 0 stands for 100 messages.
+    pub async fn read_history(
+        &self,
+        auth: &AuthContext,
+        topic: &str,
+        since: &str,
+        limit: u32,
+    ) -> Result<HistoryPage, BrokerError> {
+        let router = &self.shared.router;
+        let limits = auth.limits(&self.shared.limits);
+        let topic = router.hasher().topic(auth.namespace(), topic, limits.topic)?;
+        auth.may_subscribe(&topic, &admissions::NONE)?;
+        if router.kept(&topic, None).is_none() {
+            return Err(BrokerError::NoHistory);
+        }
+        let since = match since {
+            "" => Since::Last(u32::MAX),
+            since => Since::parse(since, self.shared.clock.unix_ms()).ok_or_else(|| {
+                let what = "since must be a position, a time, an age or a number of messages";
+                BrokerError::Invalid(what.to_owned())
+            })?,
+        };
+        let most = if limit == 0 { PAGE } else { limit.min(PAGE_MAX) };
+        // A node that has just started does not know all logs.
+        self.shared.until_members_known().await;
+        Ok(router.read_history(topic, since, most).await)
+    }
+
+    /// Deletes messages on all nodes. Backends may delete what they may publish. Messages of a user
+    /// need the right to administer, because they can be on any topic.
+    pub async fn delete_history(
+        &self,
+        auth: &AuthContext,
+        HistoryDeletion { topic, id, user }: HistoryDeletion<'_>,
+    ) -> Result<DeletionResult, BrokerError> {
+        let invalid = |what: &str| BrokerError::Invalid(what.to_owned());
+        if topic.is_empty() && user.is_empty() {
+            return Err(invalid("name a topic or a user in the request"));
+        }
+        let limits = auth.limits(&self.shared.limits);
+        let hasher = self.shared.router.hasher();
+        let topic = match topic {
+            "" => None,
+            topic => Some(hasher.topic(auth.namespace(), topic, limits.topic)?),
+        };
+        match &topic {
+            Some(topic) if user.is_empty() => {
+                auth.may_publish_to(topic)?;
+                if auth.subject().is_some() {
+                    auth.may_admin()?;
+                }
+            }
+            _ => auth.may_admin()?,
+        }
+        let message = match id {
+            "" => None,
+            id => Some(position::parse_id(id).ok_or_else(|| {
+                invalid("the message id is invalid: send all of its 26 characters")
+            })?),
+        };
+        let user = Some(user).filter(|user| !user.is_empty()).map(Into::into);
+        let deletion = Deletion { namespace: auth.namespace().clone(), topic, message, user };
+        Ok(self.shared.router.delete_history(deletion).await)
+    }
+}

@@ -1,0 +1,155 @@
+//! Sessions of web pages. A page keeps its secret, but neither its epoch nor its presences, and a
+//! browser copies the secret into other windows.
+//!
+//! Invariants:
+//!
+//! - No page takes over the session of a page that answers a ping.
+//! - A presence ends one linger after the last page that tracked it. Further pages of the session
+//!   don't extend this time.
+//! - If a higher epoch refuses or removes a presence of a page, the page's attachment ends. The page
+//!   then joins again, in a new session.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use waxwing_base::types::{SessionId, Time};
+use waxwing_pubsub::Copies;
+use waxwing_router::{PageProbe, PageState};
+
+use crate::sessions::open::{ConnectRequest, parse_token};
+use crate::sessions::state::{AttachmentState, EventEncoder};
+use crate::sessions::table::Table;
+use crate::{Attachment, Broker, BrokerError, DisconnectReason, Shared};
+
+/// A page that answers no ping within this time has lost its connection.
+const PING_TIME_MAX: Duration = Duration::from_secs(1);
+/// The first pause between two probes. It doubles with each one.
+const PROBE_PAUSE: Duration = Duration::from_millis(8);
+/// How long a page waits for the presences of a node that starts. They show its last epoch.
+const PRESENCES_TIME_MAX: Duration = Duration::from_secs(2);
+/// A page that connects at the end of the linger has this time to track its presences again.
+const JOIN_TIME: Duration = Duration::from_secs(1);
+
+/// The attachment of a page.
+#[derive(Debug)]
+pub(crate) struct Page {
+    /// `None` if the connection has no pings.
+    ping: Option<Bytes>,
+    has_answered: bool,
+    /// When the presences of earlier pages end.
+    forgotten_end: Time,
+}
+
+impl Broker {
+    /// Like `open_with`, for a page that may have had the session before. `ping` is an event that
+    /// the page answers, which the front reports with [`Attachment::note_pong`].
+    ///
+    /// Returns `None` if another page uses the session.
+    pub async fn open_page(
+        &self,
+        request: ConnectRequest,
+        ping: Option<Bytes>,
+        encoder: &'static dyn EventEncoder,
+        copies: Copies,
+    ) -> Result<Option<Attachment>, BrokerError> {
+        let shared = &self.shared;
+        let session = parse_token(&request.token)?.session_id(request.auth.namespace());
+        shared.until_members_known().await;
+        if !shared.membership.is_alone() {
+            let _ =
+                tokio::time::timeout(PRESENCES_TIME_MAX, shared.replicator.until_joined()).await;
+        }
+        let linger_left = match shared.find_page(session).await {
+            PageState::Alive => return Ok(None),
+            PageState::Lingering(left) => left,
+            PageState::Unknown | PageState::Silent => shared.limits.get().linger,
+        };
+        let attachment = self.open_with(request, encoder, copies).await?;
+        let forgotten_end = shared.clock.now() + linger_left.max(JOIN_TIME);
+        let page = Page { ping, has_answered: false, forgotten_end };
+        shared.table.lock().pages.insert(attachment.id(), page);
+        Ok(Some(attachment))
+    }
+}
+
+impl Attachment {
+    /// The page has answered a ping.
+    pub fn note_pong(&self) {
+        if let Some(page) = self.shared.table.lock().pages.get_mut(&self.id()) {
+            page.has_answered = true;
+        }
+    }
+
+    /// The time that the page has to track the presences of earlier pages again. Call
+    /// `untrack_forgotten` after it. `None` if the session is new.
+    pub fn time_to_track(&self) -> Option<Duration> {
+        let end = self.shared.table.lock().pages.get(&self.id())?.forgotten_end;
+        Some(end.since(self.shared.clock.now()))
+    }
+
+    /// Removes the presences that the page has not tracked again since it connected.
+    pub fn untrack_forgotten(&self) {
+        self.shared.replicator.untrack_forgotten(&self.state.owner(), None);
+    }
+}
+
+impl Shared {
+    /// Probes all nodes until the page of this session has answered, or has had the time for it.
+    async fn find_page(&self, session: SessionId) -> PageState {
+        let (began, mut pause) = (self.clock.now(), PROBE_PAUSE);
+        let mut probe = PageProbe { session, pings: true };
+        loop {
+            let state = self.router.probe_page(probe).await.max(self.probe_page(probe));
+            if state != PageState::Silent || self.clock.now().since(began) >= PING_TIME_MAX {
+                return state;
+            }
+            tokio::time::sleep(pause).await;
+            (pause, probe.pings) = (pause * 2, false);
+        }
+    }
+
+    /// What this node knows of the session's page.
+    pub(crate) fn probe_page(&self, probe: PageProbe) -> PageState {
+        let mut table = self.table.lock();
+        if let Some(end) = table.sessions.linger_end(probe.session) {
+            return PageState::Lingering(end.since(self.clock.now()));
+        }
+        let Some((state, page)) = table.page(probe.session) else { return PageState::Unknown };
+        if probe.pings {
+            // The next page may take the session over.
+            self.release_forgotten(&state, page);
+        }
+        let Some(ping) = page.ping.clone() else { return PageState::Unknown };
+        page.has_answered &= !probe.pings;
+        let has_answered = page.has_answered;
+        drop(table);
+        if probe.pings {
+            state.mailbox.push_event(ping);
+        }
+        if has_answered { PageState::Alive } else { PageState::Silent }
+    }
+
+    /// Lets the presences of earlier pages end on time, whatever happens to this attachment.
+    pub(crate) fn release_forgotten(&self, state: &AttachmentState, page: &Page) {
+        let left = page.forgotten_end.since(self.clock.now());
+        self.replicator.untrack_forgotten(&state.owner(), Some(left));
+    }
+
+    /// Ends the attachment of a page if it has this epoch. Other clients keep their epoch, so a
+    /// higher one is really later.
+    pub(crate) fn end_displaced(&self, session: SessionId, epoch: u64) {
+        let state = self.table.lock().page(session).map(|(state, _)| state);
+        if let Some(state) = state.filter(|state| state.owner().epoch == epoch) {
+            state.end(DisconnectReason::Superseded);
+        }
+    }
+}
+
+impl Table {
+    /// The current attachment of the session, if it is that of a page.
+    fn page(&mut self, session: SessionId) -> Option<(Arc<AttachmentState>, &mut Page)> {
+        let id = self.sessions.view(session)?.attachment?;
+        Some((self.attachments.get(&id)?.clone(), self.pages.get_mut(&id)?))
+    }
+}

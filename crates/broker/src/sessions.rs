@@ -1,0 +1,14 @@
+//! Sessions and their attachments. `decisions` decides which attachment of a session is current,
+//! and `table` carries that out.
+
+pub(crate) mod attachment;
+pub(crate) mod close;
+pub(crate) mod decisions;
+pub(crate) mod departures;
+pub(crate) mod disconnect_reason;
+pub(crate) mod endpoints;
+pub(crate) mod open;
+pub(crate) mod reaper;
+pub(crate) mod state;
+pub(crate) mod table;
+pub(crate) mod users;

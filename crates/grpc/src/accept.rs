@@ -1,0 +1,328 @@
+//! Accepts client connections. A connection without a valid request is closed after
+//! `limits.handshake`.
+//!
+//! If clients have all of their file descriptors, a new connection uses a reserved one. It is
+//! served separately, and only health checks and operators get an answer there.
+
+use std::io;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, ready};
+
+use axum::Extension;
+use futures_util::Stream;
+use futures_util::task::AtomicWaker;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::sync::mpsc;
+use tokio::time::Sleep;
+use tokio_util::sync::WaitForCancellationFutureOwned;
+use tonic::Code;
+use tonic::body::Body;
+use tonic::transport::server::Connected;
+use waxwing_config::limits::LimitsHandle;
+use waxwing_runtime::net::{self, AcceptLoop};
+use waxwing_runtime::supervise::Shutdown;
+use waxwing_runtime::supervise::descriptors::{
+    Descriptor, Descriptors, Place, ReservedConnections,
+};
+use waxwing_runtime::tls::{Front, Tls};
+
+use super::convert;
+
+/// The connection that a request arrived on.
+#[derive(Debug, Clone)]
+pub struct Caller {
+    pub address: SocketAddr,
+    auth: Arc<AuthState>,
+}
+
+#[derive(Debug, Default)]
+struct AuthState {
+    is_authenticated: AtomicBool,
+    /// Wakes the reader, which may have reached the limit for unauthenticated clients.
+    reader: AtomicWaker,
+}
+
+impl Caller {
+    /// Ends the limits for unauthenticated clients on this connection.
+    pub(super) fn mark_authenticated(&self) {
+        self.auth.is_authenticated.store(true, Ordering::Release);
+        self.auth.reader.wake();
+    }
+
+    pub(super) fn is_authenticated(&self) -> bool {
+        self.auth.is_authenticated.load(Ordering::Acquire)
+    }
+}
+
+/// A client's connection. It fails if no valid request arrives in time, and when `cut` is
+/// cancelled.
+#[derive(Debug)]
+pub(super) struct Connection {
+    tcp: net::Stream,
+    caller: Caller,
+    /// Set until the client is authenticated.
+    deadline: Option<Pin<Box<Sleep>>>,
+    /// How many more bytes are read before the client is authenticated.
+    unauthenticated_bytes: usize,
+    cut: Pin<Box<WaitForCancellationFutureOwned>>,
+    /// Declared after `tcp`, so that the socket closes before its descriptor is released.
+    _descriptor: Descriptor,
+}
+
+/// Accepts connections of one port.
+struct Acceptor {
+    accept_loop: AcceptLoop,
+    listener: net::Listener,
+    tls: Option<Tls>,
+    limits: LimitsHandle,
+    unauthenticated_bytes: usize,
+    cut: Shutdown,
+    descriptors: Descriptors,
+    reserved: ReservedConnections,
+    /// Receives the connections with reserved descriptors.
+    to_reserved: mpsc::Sender<io::Result<Connection>>,
+}
+
+/// An endless stream of new connections. Those with reserved descriptors go to `to_reserved`
+/// instead.
+pub(super) fn connections(
+    listener: net::Listener,
+    tls: Option<Tls>,
+    limits: LimitsHandle,
+    unauthenticated_bytes: usize,
+    cut: Shutdown,
+    descriptors: Descriptors,
+    to_reserved: mpsc::Sender<io::Result<Connection>>,
+) -> impl Stream<Item = io::Result<Connection>> + Send {
+    let acceptor = Acceptor {
+        accept_loop: AcceptLoop::new("gRPC"),
+        listener,
+        tls,
+        limits,
+        unauthenticated_bytes,
+        cut,
+        reserved: ReservedConnections::new(&descriptors),
+        descriptors,
+        to_reserved,
+    };
+    futures_util::stream::unfold(acceptor, async |mut acceptor| {
+        let connection = acceptor.next().await;
+        Some((Ok(connection), acceptor))
+    })
+}
+
+impl Acceptor {
+    async fn next(&mut self) -> Connection {
+        loop {
+            let permit = |_: &net::Stream, _| Some(self.descriptors.take_place());
+            let accepted = self.accept_loop.next(|| self.listener.accept(), permit).await;
+            let (tcp, address, place) = accepted;
+            match place {
+                Place::Client(descriptor) => {
+                    return self.connection(tcp, address, descriptor, self.cut.clone());
+                }
+                Place::Reserved(descriptor) => {
+                    let cut = self.reserved.add(&self.cut);
+                    let connection = self.connection(tcp, address, descriptor, cut);
+                    // If the channel is full, this closes the connection.
+                    let _ = self.to_reserved.try_send(Ok(connection));
+                }
+            }
+        }
+    }
+
+    fn connection(
+        &self,
+        tcp: net::Stream,
+        address: SocketAddr,
+        descriptor: Descriptor,
+        cut: Shutdown,
+    ) -> Connection {
+        Connection {
+            tcp: match &self.tls {
+                Some(tls) => tls.accept(Front::Grpc, tcp),
+                None => tcp,
+            },
+            caller: Caller { address, auth: Arc::default() },
+            // The TLS handshake also counts against the deadline.
+            deadline: Some(Box::pin(tokio::time::sleep(self.limits.get().handshake))),
+            unauthenticated_bytes: self.unauthenticated_bytes,
+            cut: Box::pin(cut.cancelled_owned()),
+            _descriptor: descriptor,
+        }
+    }
+}
+
+/// Refuses a call on a connection with a reserved descriptor.
+pub(super) async fn refuse(Extension(caller): Extension<Caller>) -> http::Response<Body> {
+    Descriptors::of_process().report_refusal("gRPC", caller.address);
+    let message = "this node has no file descriptors left for clients; use another node";
+    convert::status(Code::Unavailable, "too_many_connections", message).into_http()
+}
+
+impl Connection {
+    fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
+        if self.cut.as_mut().poll(cx).is_ready() {
+            return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the node stops"));
+        }
+        let Some(deadline) = &mut self.deadline else { return Ok(()) };
+        self.caller.auth.reader.register(cx.waker());
+        if self.caller.is_authenticated() {
+            self.deadline = None;
+            return Ok(());
+        }
+        if deadline.as_mut().poll(cx).is_ready() {
+            return Err(io::Error::new(
+                io::ErrorKind::TimedOut,
+                "no request within limits.handshake",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Checks the deadline during writes as well, because a TLS handshake can happen in one.
+    fn checked<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        written: Poll<io::Result<T>>,
+    ) -> Poll<io::Result<T>> {
+        if written.is_pending() && self.deadline.is_some() {
+            self.check(cx)?;
+        }
+        written
+    }
+
+    /// Reads at most `unauthenticated_bytes` in total. The rest stays in the kernel until the
+    /// client is authenticated or its deadline passes.
+    fn poll_read_unauthenticated(
+        &mut self,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let mut room = [0; 4 << 10];
+        let most = room.len().min(self.unauthenticated_bytes).min(buf.remaining());
+        if most == 0 {
+            return Poll::Pending;
+        }
+        let mut part = ReadBuf::new(&mut room[..most]);
+        ready!(Pin::new(&mut self.tcp).poll_read(cx, &mut part))?;
+        self.unauthenticated_bytes -= part.filled().len();
+        buf.put_slice(part.filled());
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncRead for Connection {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        if self.deadline.is_some() {
+            // Check before each read, so that slowly arriving bytes cannot keep the connection
+            // open.
+            self.check(cx)?;
+        }
+        let this = &mut *self;
+        if this.deadline.is_some() && this.unauthenticated_bytes < usize::MAX {
+            return this.poll_read_unauthenticated(cx, buf);
+        }
+        match Pin::new(&mut this.tcp).poll_read(cx, buf) {
+            Poll::Pending => {
+                this.check(cx)?;
+                Poll::Pending
+            }
+            ready @ Poll::Ready(_) => ready,
+        }
+    }
+}
+
+impl AsyncWrite for Connection {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        let written = Pin::new(&mut self.tcp).poll_write(cx, buf);
+        self.checked(cx, written)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bufs: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let written = Pin::new(&mut self.tcp).poll_write_vectored(cx, bufs);
+        self.checked(cx, written)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.tcp.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let written = Pin::new(&mut self.tcp).poll_flush(cx);
+        self.checked(cx, written)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(Pin::new(&mut self.tcp).poll_shutdown(cx))?;
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl Connected for Connection {
+    type ConnectInfo = Caller;
+
+    fn connect_info(&self) -> Caller {
+        self.caller.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use futures_util::StreamExt;
+    use tokio::net::{TcpListener, TcpStream};
+    use tokio::sync::mpsc;
+    use waxwing_config::Limits;
+    use waxwing_config::limits::LimitsHandle;
+    use waxwing_runtime::supervise::Shutdown;
+    use waxwing_runtime::supervise::descriptors::Descriptors;
+
+    use super::connections;
+
+    #[tokio::test]
+    async fn client_over_descriptor_limit_uses_a_reserved_one() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let limits = LimitsHandle::new(Limits::default());
+        let descriptors = Descriptors::new(65);
+        let (to_reserved, mut reserved) = mpsc::channel(1);
+        let mut connections = pin!(connections(
+            listener.into(),
+            None,
+            limits,
+            usize::MAX,
+            Shutdown::new(),
+            descriptors.clone(),
+            to_reserved,
+        ));
+        let _first = TcpStream::connect(address).await.unwrap();
+        let taken = connections.next().await.unwrap().unwrap();
+        assert!(descriptors.take("test", address).is_none());
+
+        let _second = TcpStream::connect(address).await.unwrap();
+        tokio::select! {
+            _ = connections.next() => panic!("a second client was accepted"),
+            second = reserved.recv() => assert!(second.unwrap().is_ok()),
+        }
+        drop(taken);
+        let _third = TcpStream::connect(address).await.unwrap();
+        assert!(connections.next().await.is_some());
+    }
+}

@@ -1,0 +1,364 @@
+//! The gRPC front. One port serves sessions, unary calls, admin, control, health and reflection.
+//! Every limit of HTTP/2 is set here.
+
+mod accept;
+mod codec;
+mod context;
+pub mod convert;
+mod deadline;
+mod decode;
+mod dispatch;
+pub mod fuzz;
+mod health;
+pub mod pages;
+mod pending;
+mod presence;
+mod pubsub;
+mod reading;
+mod session;
+mod subscriptions;
+mod tracks;
+mod writing;
+
+use std::fmt;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+pub use accept::Caller;
+pub use codec::duration;
+pub use context::RequestContext;
+pub use deadline::CALL_MAX;
+use deadline::DeadlineLayer;
+use futures_util::StreamExt as _;
+use health::HealthState;
+use presence::PresenceService;
+use pubsub::PubSubService;
+use session::SessionService;
+use tokio::sync::mpsc;
+use tonic::body::Body;
+use tonic::server::NamedService;
+use tonic::service::interceptor::InterceptedService;
+use tonic::service::{Interceptor, LayerExt as _, Layered, Routes};
+use tonic::transport::Server;
+use tonic::{Code, Status};
+use tonic_health::pb::health_server::HealthServer;
+use tower::layer::util::{Identity, Stack};
+use tower::util::{MapRequestLayer, MapResponse, MapResponseLayer};
+use tower_service::Service;
+use waxwing_broker::{Authenticator, Broker};
+use waxwing_config::Limits;
+use waxwing_config::limits::LimitsHandle;
+use waxwing_control::service::ControlHandle;
+use waxwing_membership::MembershipHandle;
+use waxwing_router::RouterHandle;
+use waxwing_runtime::log;
+use waxwing_runtime::metrics::names;
+use waxwing_runtime::net::Listener;
+use waxwing_runtime::supervise::descriptors::Descriptors;
+use waxwing_runtime::supervise::{Clock, SharedCommands, Shutdown, Supervisor};
+use waxwing_runtime::tls::Tls;
+use waxwing_status::StatusHandle;
+
+/// The front's name in metrics and reports.
+pub const FRONT: &str = "grpc";
+
+/// Flow control. The windows are large enough for a fast, distant client. They also bound the
+/// memory that a malicious one can occupy.
+const STREAM_WINDOW: u32 = 1 << 20;
+const CONNECTION_WINDOW: u32 = 4 << 20;
+const HTTP2_FRAME_MAX: u32 = 1 << 20;
+const HEADERS_MAX: u32 = 16 << 10;
+
+/// Limits on streams that the client resets before the node has processed them (CVE-2023-44487),
+/// and on streams that the node resets because of client errors.
+const PENDING_RESETS_MAX: usize = 20;
+const ERROR_RESETS_MAX: usize = 256;
+
+/// The limit for a call that needs no key, and for what the node reads from a client before it
+/// authenticates.
+pub const UNAUTHENTICATED_BYTES_MAX: usize = 16 << 10;
+
+/// How long clients can read their last messages when the node stops.
+const STOP_GRACE: Duration = Duration::from_secs(1);
+
+/// Limit for connections with reserved file descriptors that wait to be served.
+const RESERVED_BACKLOG: usize = 16;
+
+/// What the front needs from the rest of the node.
+pub struct GrpcDeps {
+    pub broker: Broker,
+    pub router: RouterHandle,
+    pub status: StatusHandle,
+    pub commands: SharedCommands,
+    pub membership: MembershipHandle,
+    pub limits: LimitsHandle,
+    pub supervisor: Supervisor,
+    pub clock: Clock,
+    pub control: ControlHandle,
+    /// `None` to serve without TLS.
+    pub tls: Option<Tls>,
+}
+
+impl fmt::Debug for GrpcDeps {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("GrpcDeps").field("broker", &self.broker).finish_non_exhaustive()
+    }
+}
+
+/// Adds a service to the routes of the port.
+pub type AddService = fn(Routes, &Arc<GrpcDeps>) -> Routes;
+
+/// Adds the services `Admin` and `Control`, and reflection. `waxwing-admin` has them.
+#[derive(Debug, Clone, Copy)]
+pub struct OperatorServices {
+    pub add_admin: AddService,
+    pub add_control: AddService,
+    pub add_reflection: fn(Routes) -> Routes,
+}
+
+#[derive(Debug)]
+pub struct GrpcFront {
+    deps: Arc<GrpcDeps>,
+    operator_services: OperatorServices,
+}
+
+impl GrpcFront {
+    pub fn new(deps: GrpcDeps, operator_services: OperatorServices) -> Self {
+        Self { deps: Arc::new(deps), operator_services }
+    }
+
+    /// Serves until the shutdown. Then ends all attachments, and closes the connections after
+    /// `STOP_GRACE`. A drain closes the port earlier.
+    pub async fn run(self, listener: Listener, shutdown: Shutdown) {
+        let Self { deps, operator_services } = self;
+        let OperatorServices { add_admin, add_control, add_reflection } = operator_services;
+        let health_state = HealthState::new(deps.clone());
+        let health = HealthServer::new(health_state.service());
+        let health = without_key(health.max_decoding_message_size(UNAUTHENTICATED_BYTES_MAX));
+        // On connections with reserved file descriptors, only these services answer.
+        let reserved_routes = add_admin(Routes::new(health.clone()), &deps);
+        let reserved_routes = reserved_routes.into_axum_router().fallback(accept::refuse);
+        let routes = Routes::new(SessionService { deps: deps.clone() })
+            .add_service(PubSubService { deps: deps.clone() })
+            .add_service(PresenceService { deps: deps.clone() });
+        let routes = add_control(add_admin(routes, &deps), &deps);
+        // These services need no key: an orchestrator's probe has none, and the descriptors are
+        // public.
+        let routes = add_reflection(routes.add_service(health)).prepare();
+
+        let cut = Shutdown::new();
+        let _cut_at_the_end = cut.clone().drop_guard();
+        let (to_reserved, mut reserved) = mpsc::channel(RESERVED_BACKLOG);
+        let connections = accept::connections(
+            listener,
+            deps.tls.clone(),
+            deps.limits.clone(),
+            if deps.broker.authenticator().requires_auth() {
+                UNAUTHENTICATED_BYTES_MAX
+            } else {
+                usize::MAX
+            },
+            cut.clone(),
+            Descriptors::of_process(),
+            to_reserved,
+        );
+        let serve_reserved = server(&deps.limits.get()).serve_with_incoming_shutdown(
+            Routes::from(reserved_routes).prepare(),
+            futures_util::stream::poll_fn(move |cx| reserved.poll_recv(cx)),
+            shutdown.clone().cancelled_owned(),
+        );
+        let serve_reserved = async {
+            let _ = Box::pin(serve_reserved).await;
+            // At the shutdown, the clients still have to read their last messages.
+            std::future::pending::<()>().await;
+        };
+        let drain = deps.broker.drain_signals();
+        // The stream continues without the listener. Its end would close the open connections.
+        let connections = connections
+            .take_until(drain.ports_closed.clone().cancelled_owned())
+            .chain(futures_util::stream::pending());
+        let limits = deps.limits.clone();
+        let authenticator = deps.broker.authenticator().clone();
+        let serve = server(&deps.limits.get())
+            .layer(MapRequestLayer::new(move |request| note_request(request, &authenticator)))
+            .layer(MapResponseLayer::new(move |response| {
+                name_limit(response, || {
+                    count_limit("frame");
+                    format!(
+                        "the message is larger than limits.frame, {} bytes; split it, or raise limits.frame",
+                        limits.get().frame
+                    )
+                })
+            }))
+            .serve_with_incoming_shutdown(
+                routes,
+                connections,
+                drain.sessions_ended.clone().cancelled_owned(),
+            );
+        let stop = async {
+            shutdown.cancelled().await;
+            deps.broker.close_all("the node stops");
+            tokio::time::sleep(STOP_GRACE).await;
+        };
+        tokio::select! {
+            served = Box::pin(serve) => {
+                if let Err(error) = served {
+                    log::error!(error = &error as &dyn std::error::Error, "serve gRPC");
+                } else if drain.sessions_ended.is_cancelled() {
+                    shutdown.cancelled().await;
+                }
+            }
+            () = stop => {}
+            () = health_state.update() => {}
+            () = serve_reserved => {}
+        }
+    }
+}
+
+/// A service with the current `limits.frame`, which SIGHUP can change.
+#[derive(Clone)]
+pub struct FrameLimited<F> {
+    limits: LimitsHandle,
+    /// Returns the service with this limit.
+    service: F,
+}
+
+impl<F> fmt::Debug for FrameLimited<F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("FrameLimited").finish_non_exhaustive()
+    }
+}
+
+impl<F: Fn(usize) -> S, S: NamedService> NamedService for FrameLimited<F> {
+    const NAME: &'static str = S::NAME;
+}
+
+impl<F, S> Service<http::Request<Body>> for FrameLimited<F>
+where
+    F: Fn(usize) -> S,
+    S: Service<http::Request<Body>>,
+{
+    type Response = S::Response;
+    type Error = S::Error;
+    type Future = S::Future;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
+        // The generated services are always ready.
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: http::Request<Body>) -> S::Future {
+        (self.service)(self.limits.get().frame).call(request)
+    }
+}
+
+/// The interceptor authenticates the caller. Each method then checks the right that it needs.
+pub fn authenticated<F>(
+    deps: &Arc<GrpcDeps>,
+    service: F,
+) -> InterceptedService<FrameLimited<F>, impl Interceptor + Clone + use<F>> {
+    let limited = FrameLimited { limits: deps.limits.clone(), service };
+    InterceptedService::new(limited, authenticate_requests(deps))
+}
+
+fn authenticate_requests(deps: &Arc<GrpcDeps>) -> impl Interceptor + Clone + use<> {
+    let authenticator = deps.broker.authenticator().clone();
+    move |mut request: tonic::Request<()>| {
+        let context = RequestContext::authenticate(&authenticator, request.metadata().as_ref())?;
+        request.extensions_mut().insert(context);
+        Ok(request)
+    }
+}
+
+/// For a service that needs no key, and has the limit `UNAUTHENTICATED_BYTES_MAX`. Names the limit
+/// in the error for a larger message.
+pub fn without_key<S: NamedService>(service: S) -> Layered<MapResponse<S, NameLimit>, S> {
+    let name: NameLimit = |response| {
+        let max = UNAUTHENTICATED_BYTES_MAX;
+        name_limit(response, || {
+            format!("the message is larger than {max} bytes, the limit of this service")
+        })
+    };
+    MapResponseLayer::new(name).named_layer(service)
+}
+
+type NameLimit = fn(http::Response<Body>) -> http::Response<Body>;
+
+/// Sets every limit, because tonic and h2 disable some of them by default.
+fn server(limits: &Limits) -> Server<Stack<DeadlineLayer, Identity>> {
+    let ping = (limits.idle / 3).max(Duration::from_secs(1));
+    Server::builder()
+        .max_concurrent_streams(limits.streams)
+        .initial_stream_window_size(STREAM_WINDOW)
+        .initial_connection_window_size(CONNECTION_WINDOW)
+        .max_frame_size(HTTP2_FRAME_MAX)
+        .http2_max_header_list_size(HEADERS_MAX)
+        .http2_max_pending_accept_reset_streams(Some(PENDING_RESETS_MAX))
+        .http2_max_local_error_reset_streams(Some(ERROR_RESETS_MAX))
+        .http2_keepalive_interval(Some(ping))
+        .http2_keepalive_timeout(Some(limits.idle.saturating_sub(ping)))
+        .layer(DeadlineLayer)
+}
+
+/// Marks the connection as authenticated after its first valid request. If the node requires keys,
+/// the request must have a valid one.
+fn note_request(
+    request: http::Request<Body>,
+    authenticator: &Authenticator,
+) -> http::Request<Body> {
+    if let Some(caller) = request.extensions().get::<Caller>()
+        && !caller.is_authenticated()
+        && (!authenticator.requires_auth()
+            || convert::is_authenticated(authenticator, request.headers()))
+    {
+        caller.mark_authenticated();
+    }
+    request
+}
+
+/// tonic rejects a message that is too large with `OUT_OF_RANGE`, and does not name the limit. No
+/// other error here has this code.
+fn name_limit(
+    response: http::Response<Body>,
+    message: impl FnOnce() -> String,
+) -> http::Response<Body> {
+    match Status::from_header_map(response.headers()) {
+        Some(refused) if refused.code() == Code::OutOfRange => {
+            convert::status(Code::ResourceExhausted, "frame_too_large", message()).into_http()
+        }
+        _ => response,
+    }
+}
+
+fn count_limit(limit: &'static str) {
+    metrics::counter!(names::LIMIT_REJECTIONS, "limit" => limit).increment(1);
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use http_body_util::Full;
+    use prost::Message as _;
+    use tonic_health::pb::HealthCheckRequest;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn changed_frame_limit_applies_to_next_call() {
+        let limits = LimitsHandle::new(Limits { frame: 4, ..Limits::default() });
+        let health = HealthServer::new(health::HealthService::default());
+        let service = move |frame_max| health.clone().max_decoding_message_size(frame_max);
+        let mut limited = FrameLimited { limits: limits.clone(), service };
+        let message = HealthCheckRequest { service: "unknown".to_owned() }.encode_to_vec();
+        let frame = Bytes::from([&[0, 0, 0, 0, message.len() as u8], &*message].concat());
+        for (frame_max, expected) in [(4, Code::OutOfRange), (100, Code::NotFound)] {
+            limits.set(Limits { frame: frame_max, ..Limits::default() });
+            let request = http::Request::post("/grpc.health.v1.Health/Check");
+            let request = request.body(Body::new(Full::new(frame.clone()))).unwrap();
+            let response = limited.call(request).await.unwrap();
+            let status = Status::from_header_map(response.headers()).unwrap();
+            assert_eq!(status.code(), expected, "{status:?}");
+        }
+    }
+}

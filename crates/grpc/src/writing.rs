@@ -1,0 +1,75 @@
+//! The writing half of a stream. HTTP/2 takes events directly from the mailbox, without a task or a
+//! channel in between.
+
+use std::task::{Context, Poll, ready};
+
+use bytes::Bytes;
+use http::{HeaderValue, Response, header};
+use tokio::sync::oneshot;
+use tonic::Status;
+use tonic::body::Body;
+use waxwing_broker::EventReceiver;
+use waxwing_proto::frames::{FrameBody, FrameSource};
+
+use super::convert;
+
+/// HTTP/2 receives at most this much at once. Then other streams have their turn.
+const WRITE_BYTES_MAX: usize = 256 << 10;
+
+/// Receives the result when the reading half has opened the attachment.
+pub(super) type Opened = oneshot::Sender<Result<EventReceiver, Status>>;
+
+#[derive(Debug)]
+enum Source {
+    /// The attachment is not open yet.
+    Opening(oneshot::Receiver<Result<EventReceiver, Status>>),
+    Open(EventReceiver),
+    Ended,
+}
+
+/// Returns a response that starts at once. It continues when `Opened` has received the result.
+pub(super) fn response() -> (Opened, Response<Body>) {
+    let (opened, opening) = oneshot::channel();
+    let body = FrameBody::response(Source::Opening(opening));
+    let mut response = Response::new(Body::new(body));
+    let grpc = HeaderValue::from_static("application/grpc");
+    response.headers_mut().insert(header::CONTENT_TYPE, grpc);
+    (opened, response)
+}
+
+impl FrameSource for Source {
+    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
+        loop {
+            match self {
+                Self::Opening(opening) => {
+                    let opened = ready!(std::pin::Pin::new(opening).poll(cx));
+                    match opened {
+                        Ok(Ok(receiver)) => *self = Self::Open(receiver),
+                        Ok(Err(status)) => {
+                            *self = Self::Ended;
+                            return Poll::Ready(Some(Err(status)));
+                        }
+                        Err(_) => {
+                            // The task has ended without a result, because it panicked or the node
+                            // stops.
+                            *self = Self::Ended;
+                            let status =
+                                Status::unavailable("the node ended the stream; connect again");
+                            return Poll::Ready(Some(Err(status)));
+                        }
+                    }
+                }
+                Self::Open(receiver) => {
+                    return match ready!(receiver.poll_take(cx, WRITE_BYTES_MAX)) {
+                        Ok(bytes) => Poll::Ready(Some(Ok(bytes))),
+                        Err(reason) => {
+                            *self = Self::Ended;
+                            Poll::Ready(convert::status_of_ending(&reason).map(Err))
+                        }
+                    };
+                }
+                Self::Ended => return Poll::Ready(None),
+            }
+        }
+    }
+}

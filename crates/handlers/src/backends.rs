@@ -1,0 +1,147 @@
+//! The handlers that this node has called in the last minutes, by namespace and address.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use waxwing_base::types::{Namespace, Time};
+use waxwing_runtime::supervise::Task;
+
+use super::backend::{Backend, BackendDeps};
+use super::report::HandlerReport;
+
+/// An entry without calls is removed after this time.
+pub(super) const KEPT_FOR: Duration = Duration::from_secs(600);
+/// A connection without requests is closed after one to two of these intervals.
+const UPKEEP_EVERY: Duration = Duration::from_secs(15);
+
+#[derive(Debug)]
+pub(super) struct Backends {
+    deps: BackendDeps,
+    table: Arc<Mutex<Table>>,
+}
+
+#[derive(Debug, Default)]
+struct Table {
+    by_address: HashMap<(Namespace, Box<str>), Entry>,
+    /// Whether `upkeep` runs. It stops when the table is empty.
+    has_upkeep: bool,
+}
+
+#[derive(Debug)]
+struct Entry {
+    backend: Arc<Backend>,
+    last_call: Time,
+}
+
+impl Backends {
+    pub(super) fn new(deps: BackendDeps) -> Self {
+        Self { deps, table: Arc::default() }
+    }
+
+    /// The backend for this address. Each namespace has its own backend, with its own queue and
+    /// limits, even if several namespaces have the same address.
+    pub(super) fn of(&self, namespace: &Namespace, url: &str) -> Arc<Backend> {
+        let now = self.deps.clock.now();
+        let new = || {
+            let backend = Arc::new(Backend::new(self.deps.clone(), namespace, url));
+            Entry { backend, last_call: now }
+        };
+        let (backend, has_upkeep) = {
+            let mut table = self.table.lock();
+            let key = (namespace.clone(), url.into());
+            let entry = table.by_address.entry(key).or_insert_with(new);
+            entry.last_call = now;
+            let backend = entry.backend.clone();
+            (backend, std::mem::replace(&mut table.has_upkeep, true))
+        };
+        if !has_upkeep {
+            let upkeep = upkeep(self.deps.clone(), self.table.clone());
+            self.deps.supervisor.spawn_unlisted(Task::HandlerCalls, upkeep);
+        }
+        backend
+    }
+
+    /// One row for each entry, sorted by namespace and address.
+    pub(super) fn report(&self) -> Vec<HandlerReport> {
+        let table = self.table.lock();
+        let mut rows: Vec<_> =
+            table.by_address.values().map(|entry| entry.backend.report()).collect();
+        rows.sort_by(|a, b| (a.namespace.as_str(), &a.url).cmp(&(b.namespace.as_str(), &b.url)));
+        rows
+    }
+}
+
+/// Closes unused connections, and removes unused entries.
+async fn upkeep(deps: BackendDeps, table: Arc<Mutex<Table>>) {
+    loop {
+        tokio::select! {
+            () = tokio::time::sleep(UPKEEP_EVERY) => {}
+            () = deps.supervisor.shutdown().cancelled() => return,
+        }
+        deps.transport.close_idle();
+        let now = deps.clock.now();
+        let mut table = table.lock();
+        table.by_address.retain(|_, Entry { backend, last_call }| {
+            now.since(*last_call) < KEPT_FOR || !backend.is_idle()
+        });
+        if table.by_address.is_empty() {
+            table.has_upkeep = false;
+            return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use futures_util::future::BoxFuture;
+    use waxwing_config::limits::LimitsHandle;
+    use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor};
+
+    use super::*;
+    use crate::transport::{Request, RequestError, Transport};
+
+    #[derive(Debug)]
+    struct Unused;
+
+    impl Transport for Unused {
+        fn send(&self, _: Request) -> BoxFuture<'static, Result<Bytes, RequestError>> {
+            unreachable!("nothing is sent")
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn unused_backends_are_removed() {
+        let backends = Backends::new(BackendDeps {
+            transport: Arc::new(Unused),
+            limits: LimitsHandle::default(),
+            supervisor: Supervisor::new(Shutdown::new()),
+            clock: Clock::new(),
+        });
+        let [acme, other] = ["acme", "other"].map(|name| Namespace::parse(name).unwrap());
+        let urls = || -> Vec<_> {
+            let rows = backends.report().into_iter();
+            rows.map(|row| (row.namespace.to_string(), row.url.to_string())).collect()
+        };
+        let row = |namespace: &str, url: &str| (namespace.to_owned(), url.to_owned());
+        let first = backends.of(&other, "http://a");
+        assert!(Arc::ptr_eq(&first, &backends.of(&other, "http://a")));
+        for (namespace, url) in [(&acme, "http://b"), (&acme, "http://a")] {
+            assert!(!Arc::ptr_eq(&first, &backends.of(namespace, url)));
+        }
+        let all = [row("acme", "http://a"), row("acme", "http://b"), row("other", "http://a")];
+        assert_eq!(urls(), all);
+
+        tokio::time::sleep(KEPT_FOR - UPKEEP_EVERY).await;
+        backends.of(&acme, "http://b");
+        tokio::time::sleep(2 * UPKEEP_EVERY).await;
+        assert_eq!(urls(), [row("acme", "http://b")]);
+        tokio::time::sleep(KEPT_FOR).await;
+        assert!(urls().is_empty());
+        assert!(!backends.table.lock().has_upkeep);
+        backends.of(&acme, "http://b");
+        assert!(backends.table.lock().has_upkeep);
+    }
+}

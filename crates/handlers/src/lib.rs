@@ -1,0 +1,250 @@
+//! Calls the handlers of topics. A handler is an address of an application, which decides who joins
+//! a topic, answers events, and receives a `leave` for each client that has left.
+//!
+//! A topic rule names the handler. `front::web` passes the joins and events of its clients to this
+//! module. In the other fronts, clients need the right `serve` for topics with `join = handler`.
+//!
+//! - `call` and `answer` are the JSON that nodes and handlers exchange. `transport` sends it over
+//!   `http`.
+//! - `backend` sends the calls for one handler, with a `queue` and its `health`. `backends` has all
+//!   of them.
+//! - `effects` publishes the messages in answers.
+//! - `stays` sends each `leave`, also for clients of nodes that have died.
+//!
+//! Invariants:
+//!
+//! - A handler may receive a call several times, always with the same id. A node never sends it two
+//!   calls of one channel at the same time.
+//! - If a handler fails, no client is disconnected. New joins and events receive temporary errors.
+//! - Without a handler in any rule, this module has only an idle task.
+
+mod answer;
+mod backend;
+mod backends;
+mod call;
+mod effects;
+pub mod fuzz;
+mod health;
+mod http;
+mod queue;
+mod report;
+mod sample;
+mod stays;
+mod transport;
+
+use std::collections::HashMap;
+use std::fmt;
+use std::sync::Arc;
+
+use serde_json::value::RawValue;
+
+pub use self::http::HttpTransport;
+pub use answer::{Answer, ClientEffect};
+pub use backend::HandlerError;
+pub use call::{Channel, Participant};
+pub use effects::PublishOnDrop;
+pub use report::{HandlerFailure, HandlerReport, HandlersReport};
+pub use sample::{Sample, SampleResult};
+pub use stays::{LastLeaves, Stay};
+pub use transport::{Request, RequestError, Transport};
+
+use backend::{BackendDeps, GuardedAnswer};
+use backends::Backends;
+use call::{Call, Purpose};
+use effects::{JoinMessages, Publisher};
+use stays::{StayEnd, Stays, StaysDeps};
+use waxwing_base::types::{SessionId, Time};
+use waxwing_broker::{AuthContext, Authenticator, Broker};
+use waxwing_config::limits::LimitsHandle;
+use waxwing_membership::MembershipHandle;
+use waxwing_pubsub::web::is_reserved;
+use waxwing_replicator::ReplicatorHandle;
+use waxwing_rights::Handler;
+use waxwing_router::RouterHandle;
+use waxwing_runtime::supervise::{Clock, Supervisor, Task};
+
+#[derive(Debug, Clone)]
+pub struct HandlersDeps {
+    pub transport: Arc<dyn Transport>,
+    /// Knows the topic rules of the port for browsers.
+    pub authenticator: Authenticator,
+    pub broker: Broker,
+    pub router: RouterHandle,
+    pub replicator: ReplicatorHandle,
+    pub membership: MembershipHandle,
+    pub limits: LimitsHandle,
+    pub supervisor: Supervisor,
+    pub clock: Clock,
+}
+
+/// The handlers of a node. Cheap to clone.
+#[derive(Clone)]
+pub struct Handlers(Arc<Shared>);
+
+struct Shared {
+    deps: HandlersDeps,
+    backends: Arc<Backends>,
+    stays: Stays,
+    /// The `Publisher` of each join and event has a clone.
+    open_calls: Arc<()>,
+}
+
+/// The answer to a join that the handler has accepted.
+#[derive(Debug)]
+pub struct Accepted {
+    /// A JSON object for the client.
+    pub response: Box<RawValue>,
+    /// Carry these out after the reply to the join.
+    pub effects: Vec<ClientEffect>,
+    /// Keep this until the client leaves the topic or loses its connection.
+    pub stay: Stay,
+    /// Drop this when the client is subscribed.
+    pub messages: PublishOnDrop,
+}
+
+/// Why a client may not join.
+#[derive(Debug)]
+pub enum NotAccepted {
+    /// The handler has refused the client.
+    Refused {
+        /// A JSON object for the client.
+        response: Box<RawValue>,
+        /// Whether the client joins again by itself.
+        may_retry: bool,
+    },
+    /// The handler has not answered.
+    Failed(HandlerError),
+}
+
+impl fmt::Debug for Handlers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Handlers").field("backends", &self.0.backends).finish_non_exhaustive()
+    }
+}
+
+impl Handlers {
+    /// Starts the task that sends each `leave`. It runs until the node stops.
+    pub fn start(deps: HandlersDeps) -> Self {
+        let backends = Arc::new(Backends::new(BackendDeps {
+            transport: deps.transport.clone(),
+            limits: deps.limits.clone(),
+            supervisor: deps.supervisor.clone(),
+            clock: deps.clock,
+        }));
+        let stays = Stays::new(StaysDeps {
+            authenticator: deps.authenticator.clone(),
+            broker: deps.broker.clone(),
+            router: deps.router.clone(),
+            replicator: deps.replicator.clone(),
+            membership: deps.membership.clone(),
+            limits: deps.limits.clone(),
+            clock: deps.clock,
+            backends: backends.clone(),
+        });
+        let (of_task, shutdown) = (stays.clone(), deps.supervisor.shutdown().clone());
+        deps.supervisor
+            .spawn_restarting(Task::HandlerLeaves, move || of_task.clone().run(shutdown.clone()));
+        Self(Arc::new(Shared { deps, backends, stays, open_calls: Arc::default() }))
+    }
+
+    /// Calls the handler, which decides whether the client may join. `payload` belongs to the
+    /// client's join. Dropping the future has the same effect as a lost connection.
+    pub fn join(
+        &self,
+        auth: &AuthContext,
+        handler: &Arc<Handler>,
+        participant: &Participant,
+        payload: &[u8],
+    ) -> impl Future<Output = Result<Accepted, NotAccepted>> + Send + use<> {
+        let (stay, returns) = self.0.stays.begin(participant);
+        let purpose = Purpose::Join { payload, returns };
+        let answered = self.call(handler, participant, Some(stay.epoch()), purpose, None);
+        let publisher = self.publisher(auth, participant);
+        let supervisor = self.0.deps.supervisor.clone();
+        async move {
+            let GuardedAnswer { answer, guard } = match answered.await {
+                Ok(answered) => answered,
+                Err(failure) => {
+                    stay.end_as(if failure.was_sent() {
+                        StayEnd::Lost
+                    } else {
+                        StayEnd::NotCalled
+                    });
+                    return Err(NotAccepted::Failed(failure));
+                }
+            };
+            let Answer { is_ok, may_retry, response, messages, effects } = answer;
+            if !is_ok {
+                stay.end_as(StayEnd::Refused);
+                return Err(NotAccepted::Refused { response, may_retry });
+            }
+            // If the client is already joining again, the answer to that join has the messages.
+            let messages = if stay.accepted() { messages } else { Vec::new() };
+            let publisher = Publisher { messages, ..publisher };
+            let messages = PublishOnDrop::new(JoinMessages { publisher, guard, supervisor });
+            Ok(Accepted { response, effects, stay, messages })
+        }
+    }
+
+    /// Passes an event to the handler, and publishes the messages of the answer, even if the future
+    /// is dropped meanwhile. `epoch` belongs to the client's stay, if it has one.
+    pub fn event(
+        &self,
+        auth: &AuthContext,
+        handler: &Arc<Handler>,
+        participant: &Participant,
+        epoch: Option<u64>,
+        event: &str,
+        payload: &[u8],
+    ) -> impl Future<Output = Result<Answer, HandlerError>> + Send + use<> {
+        let purpose = Purpose::Event { event, payload };
+        let answers_reserved = is_reserved(event);
+        let publisher = Some(Publisher { answers_reserved, ..self.publisher(auth, participant) });
+        let answered = self.call(handler, participant, epoch, purpose, publisher);
+        async move { answered.await.map(|answered| answered.answer) }
+    }
+
+    pub fn report(&self) -> HandlersReport {
+        HandlersReport {
+            handlers: self.0.backends.report(),
+            leaves_waiting: self.0.stays.leaves_waiting(),
+        }
+    }
+
+    /// Number of joins and events that wait for an answer, or whose messages are not published yet.
+    pub fn open_calls(&self) -> u64 {
+        Arc::strong_count(&self.0.open_calls) as u64 - 1
+    }
+
+    /// The owners of records that end soon, with the time. A node that leaves the cluster hands
+    /// these records over.
+    pub fn lingering(&self) -> HashMap<SessionId, Time> {
+        self.0.stays.lingering()
+    }
+
+    fn call(
+        &self,
+        handler: &Arc<Handler>,
+        participant: &Participant,
+        epoch: Option<u64>,
+        purpose: Purpose<'_>,
+        publisher: Option<Publisher>,
+    ) -> impl Future<Output = Result<GuardedAnswer, HandlerError>> + Send + use<> {
+        let call = Call::new(participant, epoch, purpose, self.0.deps.clock.unix_ms());
+        let channel = participant.channel.clone();
+        let backend = self.0.backends.of(&channel.namespace, handler.url());
+        backend.call(handler, channel, call, publisher)
+    }
+
+    /// A publisher without messages.
+    fn publisher(&self, auth: &AuthContext, participant: &Participant) -> Publisher {
+        Publisher {
+            broker: self.0.deps.broker.clone(),
+            auth: auth.clone(),
+            topic: participant.channel.topic.clone(),
+            messages: Vec::new(),
+            answers_reserved: false,
+            _counted: self.0.open_calls.clone(),
+        }
+    }
+}

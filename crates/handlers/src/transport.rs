@@ -1,0 +1,104 @@
+//! The interface between `backend` and the protocol that sends its requests.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use waxwing_rights::Handler;
+
+/// A request with one or more calls.
+#[derive(Debug, Clone)]
+pub struct Request {
+    /// Has the address, the time limit and the secret for the signature.
+    pub handler: Arc<Handler>,
+    /// Part of the signature. If the handler's rule allows one call in a request, this is its id.
+    pub id: Box<str>,
+    /// Part of the signature: Unix time in seconds.
+    pub at_s: u64,
+    /// One JSON object, or a list of them.
+    pub body: Bytes,
+}
+
+/// Why a request has no valid answer.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum RequestError {
+    /// There is no connection, so the handler has not received the request.
+    #[error("cannot connect: {0}")]
+    Unreachable(String),
+    #[error("no answer within {} s", .0.as_secs())]
+    TimedOut(Duration),
+    #[error("the connection ended before the answer: {0}")]
+    Broken(String),
+    /// The status is not one of 200 to 299.
+    #[error("the answer has the status {0}")]
+    Status(u16),
+    #[error("the answer {0}")]
+    Invalid(String),
+}
+
+impl RequestError {
+    /// Whether other requests are likely to fail, too.
+    pub const fn is_down(&self) -> bool {
+        match self {
+            Self::Unreachable(_) | Self::TimedOut(_) | Self::Broken(_) => true,
+            Self::Status(status) => matches!(status, 502..=504),
+            Self::Invalid(_) => false,
+        }
+    }
+
+    /// A stable name for metrics.
+    pub const fn label(&self) -> &'static str {
+        match self {
+            Self::Unreachable(_) => "unreachable",
+            Self::TimedOut(_) => "timeout",
+            Self::Broken(_) => "broken",
+            Self::Status(_) => "status",
+            Self::Invalid(_) => "invalid",
+        }
+    }
+
+    /// The first thing that an operator can do about it.
+    pub const fn advice(&self) -> &'static str {
+        match self {
+            Self::Unreachable(_) => {
+                "check that the application runs, and that the address has its scheme, host and port"
+            }
+            Self::TimedOut(_) => {
+                "look at the log of the application, which accepts connections but is too slow"
+            }
+            Self::Broken(_) => "look at the log of the application, which closes the connection",
+            Self::Status(300..=399) => {
+                "give the rule the final address, which often begins with https or ends with /, because nodes follow no redirects"
+            }
+            Self::Status(401) => {
+                "give the application the same secret, and check the signature of the body before it is parsed"
+            }
+            Self::Status(403) => {
+                "check whether the application requires a CSRF token, and exempt this path; to refuse a client, answer with the status 200"
+            }
+            Self::Status(404) => {
+                "check the address, because the application does not know this path"
+            }
+            Self::Status(405 | 501) => {
+                "check the address, and let the application accept POST requests there"
+            }
+            Self::Status(500..) => "look at the log of the application, which has failed",
+            Self::Status(_) => {
+                "look at the log of the application, and answer with the status 200, also to refuse a client"
+            }
+            Self::Invalid(_) => {
+                r#"check the address, and answer with JSON, such as {} or {"status": "error", "response": {"reason": "members only"}}"#
+            }
+        }
+    }
+}
+
+pub trait Transport: fmt::Debug + Send + Sync {
+    /// Sends a request, and returns the body of the answer within `Handler::timeout`.
+    fn send(&self, request: Request) -> BoxFuture<'static, Result<Bytes, RequestError>>;
+
+    /// Closes the connections that were not used since the last call of this function.
+    fn close_idle(&self) {}
+}

@@ -1,0 +1,113 @@
+//! Errors as `{"error":{"code","message","hint"}}`, and their status codes.
+
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use serde::Serialize;
+use waxwing_broker::BrokerError;
+use waxwing_front::json::Json;
+use waxwing_router::PublishError;
+
+/// The error code of a request that may have been carried out.
+pub(super) const UNKNOWN_OUTCOME: &str = "unknown";
+
+#[derive(Debug, Clone)]
+pub(super) struct ApiError {
+    pub status: StatusCode,
+    pub body: ErrorBody,
+}
+
+#[derive(Debug, Clone, Serialize, PartialEq, Eq)]
+pub(super) struct ErrorBody {
+    /// Stable identifier for programs.
+    pub code: &'static str,
+    pub message: String,
+    pub hint: String,
+}
+
+impl ApiError {
+    pub(super) fn new(
+        status: StatusCode,
+        code: &'static str,
+        message: impl Into<String>,
+        hint: impl Into<String>,
+    ) -> Self {
+        Self { status, body: ErrorBody { code, message: message.into(), hint: hint.into() } }
+    }
+
+    pub(super) fn bad_request(
+        code: &'static str,
+        message: impl Into<String>,
+        hint: impl Into<String>,
+    ) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, code, message, hint)
+    }
+}
+
+impl IntoResponse for ApiError {
+    fn into_response(self) -> Response {
+        let mut response =
+            (self.status, Json(serde_json::json!({ "error": self.body }))).into_response();
+        let headers = response.headers_mut();
+        // A client that repeats a request with an unknown outcome may publish its messages twice.
+        if matches!(self.status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS)
+            && self.body.code != UNKNOWN_OUTCOME
+        {
+            headers.insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
+        }
+        if self.status == StatusCode::UNAUTHORIZED {
+            headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+        }
+        // The rest of the request was not read, so the connection can't carry another request.
+        if matches!(
+            self.status,
+            StatusCode::REQUEST_TIMEOUT | StatusCode::PAYLOAD_TOO_LARGE | StatusCode::UNAUTHORIZED
+        ) {
+            headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
+        response
+    }
+}
+
+impl From<BrokerError> for ApiError {
+    fn from(error: BrokerError) -> Self {
+        let status = match &error {
+            BrokerError::Topic(_)
+            | BrokerError::Key(_)
+            | BrokerError::BadToken(_)
+            | BrokerError::Invalid(_) => StatusCode::BAD_REQUEST,
+            BrokerError::PayloadTooLarge { .. } | BrokerError::MetadataTooLarge { .. } => {
+                StatusCode::PAYLOAD_TOO_LARGE
+            }
+            BrokerError::HeadersTooLarge { .. } => StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
+            BrokerError::TooManySubscriptions { .. }
+            | BrokerError::TooManyPatterns { .. }
+            | BrokerError::TooManySessions { .. }
+            | BrokerError::TooManyTopics { .. }
+            | BrokerError::TooManyPresences { .. }
+            | BrokerError::NamespaceFull { .. }
+            | BrokerError::TooManyWatches { .. }
+            | BrokerError::Quota { .. }
+            | BrokerError::Rate { .. } => StatusCode::TOO_MANY_REQUESTS,
+            BrokerError::Superseded
+            | BrokerError::NotOwner
+            | BrokerError::OlderRevision { .. }
+            | BrokerError::SessionNotHere(_) => StatusCode::CONFLICT,
+            BrokerError::Auth(_) => StatusCode::UNAUTHORIZED,
+            BrokerError::OtherNamespace
+            | BrokerError::OtherUser
+            | BrokerError::Forbidden(_)
+            | BrokerError::TopicOff
+            | BrokerError::HandlerOnly
+            | BrokerError::NoHandler
+            | BrokerError::EventNotAllowed => StatusCode::FORBIDDEN,
+            BrokerError::NotTracked
+            | BrokerError::NoHistory
+            | BrokerError::Publish(PublishError::UnknownNode(_))
+            | BrokerError::UnknownSession(_) => StatusCode::NOT_FOUND,
+            BrokerError::Publish(PublishError::NotConnected(_))
+            | BrokerError::Draining
+            | BrokerError::RulesUnknown => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        Self::new(status, error.code(), error.to_string(), error.hint())
+    }
+}

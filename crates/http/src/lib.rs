@@ -1,0 +1,139 @@
+//! The HTTP/1.1 front. It serves status, metrics and health checks, and lets clients without gRPC
+//! publish, read history and use presence with JSON.
+//!
+//! - Limits cover everything that a client can make grow: connections, the size and duration of a
+//!   request's head and body, and the time to read a response.
+//! - All responses except the plain-text pages are JSON, including errors.
+//! - The status page (`page`, `operator`) is the only web page that may use the front. The front
+//!   sends no CORS headers, and refuses changes from other pages. So a foreign page can't publish
+//!   through its visitor's machine.
+
+mod backend;
+mod body;
+mod error;
+mod events;
+mod history;
+mod operator;
+mod page;
+mod pages;
+mod presence;
+mod publish;
+mod server;
+mod stall;
+#[cfg(test)]
+mod tests;
+mod topics;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use tokio::net::TcpListener;
+use waxwing_broker::Broker;
+use waxwing_config::limits::LimitsHandle;
+use waxwing_router::RouterHandle;
+use waxwing_runtime::metrics::Exporter;
+use waxwing_runtime::supervise::{Shutdown, Supervisor};
+use waxwing_runtime::tls::Tls;
+use waxwing_status::StatusHandle;
+
+use backend::{Backend, NodeBackend};
+pub use topics::TopicRoutes;
+
+pub(crate) const FRONT: &str = "http";
+
+/// Size limit of a request's path, query and headers together.
+const HEAD_BYTES_MAX: usize = 16 << 10;
+/// Maximum number of headers in one request.
+const HEADERS_MAX: usize = 100;
+/// Maximum number of messages in one `POST /v1/publish`.
+const ITEMS_MAX: usize = 1_000;
+/// Time limit for a publish after the request has arrived. It is long enough for a starting node,
+/// which holds publishes until it is ready.
+const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+/// Time that requests in progress have to finish when the node stops.
+const STOP_WITHIN: Duration = Duration::from_secs(5);
+
+#[derive(Debug)]
+pub struct HttpDeps {
+    pub status: StatusHandle,
+    pub broker: Broker,
+    pub router: RouterHandle,
+    pub limits: LimitsHandle,
+    pub supervisor: Supervisor,
+    pub exporter: Arc<Exporter>,
+    /// `None` for plain HTTP.
+    pub tls: Option<Tls>,
+}
+
+#[derive(Debug)]
+pub struct HttpFront {
+    supervisor: Supervisor,
+    limits: LimitsHandle,
+    tls: Option<Tls>,
+    backend: Arc<dyn Backend>,
+}
+
+impl HttpFront {
+    pub fn new(deps: HttpDeps) -> Self {
+        let HttpDeps { status, broker, router, limits, supervisor, exporter, tls } = deps;
+        let backend = Arc::new(NodeBackend {
+            status,
+            broker,
+            router,
+            limits: limits.clone(),
+            exporter,
+            front: FRONT,
+            streams: Some(Arc::default()),
+        });
+        Self { supervisor, limits, tls, backend }
+    }
+
+    /// Serves until `shutdown`, then waits for requests in progress. The caller binds `listener`,
+    /// so that a port in use makes the node's start fail.
+    pub async fn run(self, listener: TcpListener, shutdown: Shutdown) {
+        let routes = server::Routes {
+            all: routes(self.backend.clone()),
+            reserved: reserved_routes(self.backend.clone()),
+        };
+        let Self { supervisor, limits, tls, .. } = &self;
+        let requires_auth = self.backend.authenticator().requires_auth();
+        server::run(supervisor, limits, requires_auth, tls.as_ref(), routes, listener, shutdown)
+            .await;
+    }
+}
+
+fn routes(backend: Arc<dyn Backend>) -> Router {
+    use axum::routing::{get, post};
+    Router::new()
+        .route("/", get(pages::index))
+        .route("/status", get(pages::status))
+        .route("/metrics", get(pages::metrics))
+        .route("/healthz", get(pages::healthz))
+        .route("/readyz", get(pages::readyz))
+        .route("/v1/publish", post(publish::publish_many))
+        .merge(operator::reading_routes())
+        .merge(operator::changing_routes())
+        .merge(topics::routes())
+        .fallback(pages::not_found)
+        .method_not_allowed_fallback(pages::method_not_allowed)
+        .layer(axum::middleware::from_fn_with_state(backend.clone(), server::guard))
+        .with_state(backend)
+}
+
+/// The paths of connections over a limit. So health checks, operators and Prometheus get answers
+/// even if clients have all connections. The status page works, too.
+fn reserved_routes(backend: Arc<dyn Backend>) -> Router {
+    use axum::routing::get;
+    Router::new()
+        .route("/", get(pages::index))
+        .merge(operator::reserved_routes())
+        .route("/healthz", get(pages::healthz))
+        .route("/readyz", get(pages::readyz))
+        .route("/status", get(pages::status))
+        .route("/metrics", get(pages::metrics))
+        .fallback(server::refuse)
+        .layer(axum::middleware::from_fn_with_state(backend.clone(), server::guard))
+        .layer(axum::middleware::map_response(server::close_connection))
+        .with_state(backend)
+}

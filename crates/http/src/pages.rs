@@ -1,0 +1,143 @@
+//! The index, status, metrics and health pages, and the responses to unknown paths and methods.
+
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::extract::State;
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
+use axum::response::{IntoResponse, Response};
+use waxwing_broker::{AuthContext, bearer};
+use waxwing_front::request::accepts_html;
+use waxwing_runtime::log;
+
+use super::backend::Backend;
+use super::error::ApiError;
+use super::history::history_path;
+use super::page;
+
+type Shared = State<Arc<dyn Backend>>;
+
+const INDEX: &str = "\
+This is a Waxwing node. It serves pub/sub and presence.
+
+GET    /                                        the status page, in a browser
+GET    /status                                  status of this node and its cluster, as JSON
+GET    /status/cluster                          state of all nodes; ?namespace=
+GET    /status/why                              why a client gets no messages; ?about=&topic=&namespace=
+POST   /status/test                             publish a test message; {\"topic\"}
+POST   /status/follow                           record a topic's messages for 5 minutes; {\"namespace\",\"topic\"}
+POST   /status/disconnect                       end a session; {\"session\"}
+GET    /metrics                                 metrics in the Prometheus text format
+GET    /healthz                                 200 if the process runs
+GET    /readyz                                  200 if this node accepts clients, else 503
+POST   /v1/topics/{topic}/publish               publish the body; ?confirm=none|node|cluster
+POST   /v1/publish                              publish [{\"topic\",\"payload\"}, ...]; ?confirm= as above
+GET    /v1/topics/{topic}/presence              list presences; ?key=&limit=&page=
+GET    /v1/topics/{topic}/presence/count        count presences
+PUT    /v1/topics/{topic}/presence/{key}/{id}   add a presence; the body is its metadata; ?ttl=30s
+DELETE /v1/topics/{topic}/presence/{key}/{id}   remove a presence
+GET    /v1/topics/{topic}/history               list kept messages; ?since=&limit=
+DELETE /v1/topics/{topic}/history[/{id}]        delete all kept messages, or one
+DELETE /v1/history?user={user}                  delete the kept messages of a user
+
+- The header Waxwing-Event names the event of a published body. Messages in an array can have
+  \"payload_base64\" instead of \"payload\", and \"event\" and \"headers\".
+- With \"Accept: text/event-stream\", list and count send the current state, then each change.
+  /status/cluster sends the state every second.
+- Repeat the PUT before the TTL ends to keep a presence.
+- ?since= is the \"position\" of an earlier list, a time, an age like 5m, or a number of messages.
+- Keys with the observe right learn from /readyz why a node does not accept clients.
+
+curl -d hello localhost:7402/v1/topics/room:1/publish
+curl -N -H 'Accept: text/event-stream' localhost:7402/v1/topics/room:1/presence
+";
+
+/// Browsers get the status page, and programs a list of all paths.
+pub(super) async fn index(headers: HeaderMap) -> Response {
+    let mut response =
+        if accepts_html(&headers) { page::response() } else { INDEX.into_response() };
+    response.headers_mut().insert(header::VARY, HeaderValue::from_static("accept"));
+    response
+}
+
+pub(super) async fn status(
+    State(backend): Shared,
+    Extension(auth): Extension<AuthContext>,
+) -> Response {
+    if let Err(error) = auth.may_observe() {
+        return ApiError::from(error).into_response();
+    }
+    let report = backend.status();
+    match serde_json::to_vec_pretty(&report) {
+        Ok(mut json) => {
+            json.push(b'\n');
+            ([(header::CONTENT_TYPE, "application/json")], json).into_response()
+        }
+        Err(error) => {
+            log::error!(%error, "can't encode the status as JSON");
+            let message = "the node can't encode its status";
+            let hint = "check the node's log";
+            ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", message, hint)
+                .into_response()
+        }
+    }
+}
+
+pub(super) async fn metrics(
+    State(backend): Shared,
+    Extension(auth): Extension<AuthContext>,
+) -> Result<Response, ApiError> {
+    auth.may_observe()?;
+    let kind = "text/plain; version=0.0.4; charset=utf-8";
+    Ok(([(header::CONTENT_TYPE, kind)], backend.metrics()).into_response())
+}
+
+pub(super) async fn healthz() -> &'static str {
+    "ok\n"
+}
+
+/// Reports whether this node accepts clients. Only clients with the `observe` right get the reason.
+pub(super) async fn readyz(
+    State(backend): Shared,
+    headers: HeaderMap,
+) -> Result<&'static str, ApiError> {
+    backend.ready().map(|()| "ready\n").map_err(|reason| {
+        let credential =
+            headers.get(header::AUTHORIZATION).and_then(|value| bearer(value.as_bytes()));
+        let (reason, hint) = if backend.authenticator().may_observe("http", credential) {
+            (reason, "see: waxwing status")
+        } else {
+            let reason = "this node does not accept clients".to_owned();
+            (reason, "for the reason, use a key with the observe right: waxwing status")
+        };
+        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "not_ready", reason, hint)
+    })
+}
+
+pub(super) async fn not_found() -> ApiError {
+    let message = "this path does not exist";
+    ApiError::new(StatusCode::NOT_FOUND, "not_found", message, "GET / lists all paths")
+}
+
+pub(super) async fn method_not_allowed(method: Method, uri: Uri) -> ApiError {
+    let allowed = match uri.path().strip_prefix("/v1/topics/") {
+        None if uri.path() == "/v1/history" => "DELETE",
+        None => "POST",
+        Some(path) if path.ends_with("/publish") => "POST",
+        Some(path) if path.ends_with("/presence") || path.ends_with("/presence/count") => "GET",
+        Some(path) if path.rsplitn(3, '/').nth(2).is_some_and(|it| it.ends_with("/presence")) => {
+            "PUT and DELETE"
+        }
+        Some(_) => match history_path(uri.path()) {
+            Some((_, None)) => "GET or DELETE",
+            Some((_, Some(_))) => "DELETE",
+            None => return not_found().await,
+        },
+    };
+    let message = match method {
+        Method::GET | Method::HEAD => format!("this path requires {allowed}"),
+        _ => "this path does not support this method".to_owned(),
+    };
+    let hint = "GET / lists all paths and their methods";
+    ApiError::new(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", message, hint)
+}

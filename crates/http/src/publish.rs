@@ -1,0 +1,329 @@
+//! Publishing with `POST`: one payload to the topic in the path, or an array of messages.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::{HeaderMap, Method, StatusCode, Uri, header};
+use axum::response::{IntoResponse, Response};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use prost::encoding::encoded_len_varint;
+use serde::de::{Deserializer, Error as _, SeqAccess, Visitor};
+use serde::{Deserialize, Serialize};
+use waxwing_broker::{AuthContext, BrokerError, check_sizes};
+use waxwing_config::Limits;
+use waxwing_front::json::Json;
+use waxwing_front::request::{self, BadName};
+use waxwing_pubsub::{Messages, MessagesBuilder};
+use waxwing_router::Confirm;
+
+use super::backend::{Backend, Receipt};
+use super::body::{self, Bound};
+use super::error::{ApiError, ErrorBody, UNKNOWN_OUTCOME};
+use super::{ANSWER_WITHIN, ITEMS_MAX, pages};
+
+/// Size limit of a run. A run is sent as one gRPC message to subscribers and as one item over
+/// links, and both have size limits far above this.
+const RUN_BYTES_MAX: usize = 256 << 10;
+
+#[derive(Debug, Clone, Serialize, PartialEq, Eq)]
+struct Published {
+    id: String,
+    members: u32,
+    subscriptions: u64,
+    unknown: u32,
+    copies: u32,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(untagged)]
+enum ItemResult {
+    Published(Published),
+    Refused { error: ErrorBody },
+}
+
+/// Handles `POST /v1/topics/{topic}/publish`.
+pub(super) async fn publish_one(
+    State(backend): State<Arc<dyn Backend>>,
+    Extension(auth): Extension<AuthContext>,
+    method: Method,
+    uri: Uri,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let Some(encoded) =
+        uri.path().strip_prefix("/v1/topics/").and_then(|p| p.strip_suffix("/publish"))
+    else {
+        return Err(pages::method_not_allowed(method, uri).await);
+    };
+    let topic = percent_decode(encoded)?;
+    let confirm = confirm(&uri)?;
+    let event =
+        match headers.get("waxwing-event").map(|value| std::str::from_utf8(value.as_bytes())) {
+            None => "",
+            Some(Ok(event)) => event,
+            Some(Err(_)) => {
+                return Err(ApiError::bad_request(
+                    "bad_event",
+                    "the header Waxwing-Event is not UTF-8",
+                    "encode the event name as UTF-8",
+                ));
+            }
+        };
+    refuse_encoded(&headers)?;
+    let limits = backend.limits().get();
+    let bound = Bound { bytes_max: limits.payload, limit: Some("payload"), within: limits.idle };
+    let payload = body::read(body, bound).await?;
+
+    let messages = if event.is_empty() {
+        Messages::single(payload)
+    } else {
+        let mut builder = MessagesBuilder::default();
+        builder.push(&payload, event, []);
+        builder.finish()
+    };
+    let receipt = publish(&backend, &auth, &topic, messages, confirm).await?;
+    let Some(published) = receipt_rows(receipt).next() else {
+        let message = "the node returned no receipt";
+        return Err(ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", message, ""));
+    };
+    Ok(Json(published).into_response())
+}
+
+/// Handles `POST /v1/publish`. Publishes the messages in their order. The results have the same
+/// order, with an error for each message that failed.
+pub(super) async fn publish_many(
+    State(backend): State<Arc<dyn Backend>>,
+    Extension(auth): Extension<AuthContext>,
+    uri: Uri,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let confirm = confirm(&uri)?;
+    refuse_encoded(&headers)?;
+    body::require_json(&headers)?;
+    let limits = auth.limits(backend.limits());
+    let bound = Bound { bytes_max: limits.frame, limit: Some("frame"), within: limits.idle };
+    let json = body::read(body, bound).await?;
+    let example = "[{\"topic\":\"room:1\",\"payload\":\"hello\"}]";
+    let items: Items = body::parse_json(&json, example)?;
+
+    let mut results = Vec::with_capacity(items.0.len());
+    for run in runs(items.0, &limits) {
+        match run {
+            Run::Invalid(error) => results.push(ItemResult::Refused { error: error.body }),
+            Run::Valid { topic, messages } => {
+                for messages in backend.split(&auth, &topic, messages) {
+                    let count = messages.len();
+                    match publish(&backend, &auth, &topic, messages, confirm).await {
+                        Ok(receipt) => {
+                            results.extend(receipt_rows(receipt).map(ItemResult::Published))
+                        }
+                        Err(error) => results.extend(
+                            (0..count).map(|_| ItemResult::Refused { error: error.body.clone() }),
+                        ),
+                    }
+                }
+            }
+        }
+    }
+    Ok(Json(serde_json::json!({ "results": results })).into_response())
+}
+
+/// Publishes messages to one topic.
+async fn publish(
+    backend: &Arc<dyn Backend>,
+    auth: &AuthContext,
+    topic: &str,
+    messages: Messages,
+    confirm: Confirm,
+) -> Result<Receipt, ApiError> {
+    wait_for_result(backend.publish(auth, topic, messages, confirm)).await
+}
+
+/// Waits for the result of a publish. A timeout does not undo the publish, so that error reports an
+/// unknown result.
+pub(super) async fn wait_for_result<T>(
+    publish: impl Future<Output = Result<T, BrokerError>>,
+) -> Result<T, ApiError> {
+    match tokio::time::timeout(ANSWER_WITHIN, publish).await {
+        Ok(result) => Ok(result?),
+        Err(_) => {
+            let message = format!("no result within {} s", ANSWER_WITHIN.as_secs());
+            let hint =
+                "the messages may have been published; a repeated request can duplicate them";
+            Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, UNKNOWN_OUTCOME, message, hint))
+        }
+    }
+}
+
+fn receipt_rows(receipt: Receipt) -> impl Iterator<Item = Published> {
+    let Receipt { ids, members, subscriptions, unknown, copies } = receipt;
+    ids.into_iter().map(move |id| Published { id, members, subscriptions, unknown, copies })
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Item {
+    topic: String,
+    payload: Option<String>,
+    payload_base64: Option<String>,
+    #[serde(default)]
+    event: String,
+    #[serde(default)]
+    headers: BTreeMap<String, String>,
+}
+
+/// Up to `ITEMS_MAX` items. The limit is checked while parsing.
+#[derive(Debug)]
+struct Items(Vec<Item>);
+
+impl<'de> Deserialize<'de> for Items {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct Bounded;
+        impl<'de> Visitor<'de> for Bounded {
+            type Value = Items;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("an array of messages")
+            }
+
+            fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Items, A::Error> {
+                let mut items = Vec::new();
+                while let Some(item) = seq.next_element()? {
+                    if items.len() == ITEMS_MAX {
+                        let message = format!("more than {ITEMS_MAX} messages in one request");
+                        return Err(A::Error::custom(message));
+                    }
+                    items.push(item);
+                }
+                Ok(Items(items))
+            }
+        }
+        deserializer.deserialize_seq(Bounded)
+    }
+}
+
+/// Consecutive messages that share one result.
+#[derive(Debug)]
+enum Run {
+    /// One message that can't be published.
+    Invalid(ApiError),
+    /// Messages to one topic, published together.
+    Valid { topic: String, messages: Messages },
+}
+
+/// Splits the array into runs, in order. A new run starts when the topic changes, when the run gets
+/// too large and at an invalid message.
+fn runs(items: Vec<Item>, limits: &Limits) -> Vec<Run> {
+    let mut runs = Vec::new();
+    let mut open: Option<(String, MessagesBuilder, usize)> = None;
+    let close = |open: &mut Option<(String, MessagesBuilder, usize)>, runs: &mut Vec<Run>| {
+        if let Some((topic, builder, _)) = open.take() {
+            runs.push(Run::Valid { topic, messages: builder.finish() });
+        }
+    };
+    for item in items {
+        let payload = match payload(&item, limits) {
+            Ok(payload) => payload,
+            Err(error) => {
+                close(&mut open, &mut runs);
+                runs.push(Run::Invalid(error));
+                continue;
+            }
+        };
+        let size = payload.len() + fields_len(&item);
+        let ends =
+            |topic: &String, bytes: usize| *topic != item.topic || bytes + size > RUN_BYTES_MAX;
+        if open.as_ref().is_some_and(|(topic, _, bytes)| ends(topic, *bytes)) {
+            close(&mut open, &mut runs);
+        }
+        let (_, builder, bytes) =
+            open.get_or_insert_with(|| (item.topic, MessagesBuilder::default(), 0));
+        *bytes += size;
+        let headers = item.headers.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        builder.push(&payload, &item.event, headers);
+    }
+    close(&mut open, &mut runs);
+    runs
+}
+
+/// Decodes the payload of an item. It also checks the sizes, so that one message that is too large
+/// does not fail the complete run.
+fn payload(item: &Item, limits: &Limits) -> Result<Vec<u8>, ApiError> {
+    let payload = match (&item.payload, &item.payload_base64) {
+        (Some(text), None) => text.as_bytes().to_vec(),
+        (None, Some(base64)) => STANDARD.decode(base64).map_err(|error| {
+            let message = format!("payload_base64 is not base64: {error}");
+            let hint = "use the standard alphabet, with padding";
+            ApiError::bad_request("bad_base64", message, hint)
+        })?,
+        (None, None) => Vec::new(),
+        (Some(_), Some(_)) => {
+            let message = "a message can't have both payload and payload_base64";
+            return Err(ApiError::bad_request("two_payloads", message, "remove one of them"));
+        }
+    };
+    check_sizes(payload.len(), fields_len(item), limits).inspect_err(BrokerError::count)?;
+    Ok(payload)
+}
+
+/// The encoded size of the event and the headers, which `limits.headers` limits.
+fn fields_len(item: &Item) -> usize {
+    let field = |len: usize| 1 + encoded_len_varint(len as u64) + len;
+    let event = if item.event.is_empty() { 0 } else { field(item.event.len()) };
+    let headers = item.headers.iter();
+    event
+        + headers.map(|(name, value)| field(field(name.len()) + field(value.len()))).sum::<usize>()
+}
+
+pub(super) fn refuse_encoded(headers: &HeaderMap) -> Result<(), ApiError> {
+    match headers.get(header::CONTENT_ENCODING) {
+        Some(encoding) if !encoding.as_bytes().eq_ignore_ascii_case(b"identity") => {
+            let message = "compressed bodies are not supported";
+            Err(ApiError::new(
+                StatusCode::UNSUPPORTED_MEDIA_TYPE,
+                "unsupported_encoding",
+                message,
+                "send the body without Content-Encoding",
+            ))
+        }
+        _ => Ok(()),
+    }
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Query {
+    confirm: Option<String>,
+}
+
+fn confirm(uri: &Uri) -> Result<Confirm, ApiError> {
+    let bad = |message: &str| {
+        ApiError::bad_request("bad_query", message, "?confirm=none, node or cluster")
+    };
+    let query = axum::extract::Query::<Query>::try_from_uri(uri)
+        .map_err(|_| bad("invalid query; it may only have confirm, once"))?;
+    match query.0.confirm.as_deref() {
+        None | Some("none") => Ok(Confirm::None),
+        Some("node") => Ok(Confirm::Node),
+        Some("cluster") => Ok(Confirm::Cluster),
+        Some(_) => Err(bad("confirm must be none, node or cluster")),
+    }
+}
+
+/// Decodes a percent-encoded name in a path.
+pub(super) fn percent_decode(text: &str) -> Result<String, ApiError> {
+    request::percent_decode(text).map_err(|bad| {
+        let message = match bad {
+            BadName::Percent => "a % in the path needs two hexadecimal digits after it",
+            BadName::Utf8 => "a name in the path is not UTF-8",
+        };
+        let hint = "percent-encode names as UTF-8: caf%C3%A9";
+        ApiError::bad_request("bad_topic_encoding", message, hint)
+    })
+}

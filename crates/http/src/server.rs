@@ -1,0 +1,245 @@
+//! Accepted connections, their tasks, and checks that apply to every request.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Router};
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::net::{TcpListener, TcpStream};
+use tokio_util::task::TaskTracker;
+use tower::ServiceExt;
+use waxwing_base::types::Namespace;
+use waxwing_broker::{AuthContext, Authenticator, bearer};
+use waxwing_config::limits::LimitsHandle;
+use waxwing_runtime::log;
+use waxwing_runtime::metrics::names;
+use waxwing_runtime::net::{self, AcceptLoop};
+use waxwing_runtime::supervise::descriptors::{Descriptors, Place, ReservedConnections};
+use waxwing_runtime::supervise::{Shutdown, Supervisor, Task};
+use waxwing_runtime::tls::{Front, Tls};
+
+use super::backend::Backend;
+use super::error::ApiError;
+use super::operator::is_own_page;
+use super::stall::StallGuard;
+use super::{HEAD_BYTES_MAX, HEADERS_MAX, STOP_WITHIN};
+
+/// Size of hyper's read buffer. A request head between `HEAD_BYTES_MAX` and this size gets a JSON
+/// error. A longer one gets hyper's 431 response without a body.
+const BUFFER_BYTES_MAX: usize = 64 << 10;
+
+/// Remote address of a request's connection.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ClientAddress(pub SocketAddr);
+
+pub(super) struct Routes {
+    pub(super) all: Router,
+    /// For connections over a limit.
+    pub(super) reserved: Router,
+}
+
+pub(super) async fn run(
+    supervisor: &Supervisor,
+    limits: &LimitsHandle,
+    requires_auth: bool,
+    tls: Option<&Tls>,
+    routes: Routes,
+    listener: TcpListener,
+    shutdown: Shutdown,
+) {
+    let open = TaskTracker::new();
+    // Without the connections over a limit.
+    let clients = TaskTracker::new();
+    // Unauthenticated clients get the smaller buffer.
+    let buffer = if requires_auth { HEAD_BYTES_MAX } else { BUFFER_BYTES_MAX };
+    let descriptors = Descriptors::of_process();
+    let mut reserved = ReservedConnections::new(&descriptors);
+    let permit = |_: &TcpStream, _| {
+        let is_full = clients.len() >= limits.get().http_connections;
+        Some(if is_full { descriptors.reserved_place() } else { descriptors.take_place() })
+    };
+    let mut accept_loop = AcceptLoop::new("HTTP");
+    loop {
+        let next = accept_loop.next(|| listener.accept(), permit);
+        let Some((stream, from, place)) = shutdown.run_until_cancelled(next).await else {
+            break;
+        };
+        let (routes, shutdown, client, descriptor) = match place {
+            Place::Client(descriptor) => {
+                (routes.all.clone(), shutdown.clone(), Some(clients.token()), descriptor)
+            }
+            Place::Reserved(descriptor) => {
+                (routes.reserved.clone(), reserved.add(&shutdown), None, descriptor)
+            }
+        };
+        let (limits, tls, token) = (limits.clone(), tls.cloned(), open.token());
+        supervisor.spawn(Task::Session(format!("{} {from}", super::FRONT)), async move {
+            let _open = (token, client, descriptor);
+            connection(stream, from, tls.as_ref(), routes, (&limits, buffer), shutdown).await;
+        });
+    }
+    drop(listener);
+    open.close();
+    let _ = tokio::time::timeout(STOP_WITHIN, open.wait()).await;
+}
+
+/// Refuses a request on a connection over a limit.
+pub(super) async fn refuse(
+    State(backend): State<Arc<dyn Backend>>,
+    Extension(ClientAddress(from)): Extension<ClientAddress>,
+) -> ApiError {
+    let descriptors = Descriptors::of_process();
+    let has = if descriptors.are_taken() {
+        descriptors.report_refusal("HTTP", from);
+        "no file descriptors left for clients".to_owned()
+    } else {
+        metrics::counter!(names::LIMIT_REJECTIONS, "limit" => "http_connections").increment(1);
+        format!("its {} HTTP connections", backend.limits().get().http_connections)
+    };
+    let (status, message) = (StatusCode::SERVICE_UNAVAILABLE, format!("this node has {has}"));
+    ApiError::new(status, "too_many_connections", message, "try again, or use another node")
+}
+
+/// Closes the connection after this response.
+pub(super) async fn close_connection(mut response: Response) -> Response {
+    response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+    response
+}
+
+async fn connection(
+    stream: TcpStream,
+    from: SocketAddr,
+    tls: Option<&Tls>,
+    routes: Router,
+    (limits, buffer): (&LimitsHandle, usize),
+    shutdown: Shutdown,
+) {
+    let limits = limits.get();
+    if let Err(error) = stream.set_nodelay(true) {
+        log::debug!(%from, %error, "the client disconnected at once");
+        return;
+    }
+    let stream = net::Stream::from(stream);
+    // The time limit for the first request head includes the TLS handshake.
+    let stream = match tls {
+        Some(tls) => tls.accept(Front::Http, stream),
+        None => stream,
+    };
+    let io = StallGuard::new(TokioIo::new(stream), limits.idle);
+    let service = service_fn(move |mut request: hyper::Request<Incoming>| {
+        request.extensions_mut().insert(ClientAddress(from));
+        routes.clone().oneshot(request.map(Body::new))
+    });
+    let serve = http1::Builder::new()
+        .timer(TokioTimer::new())
+        // hyper also applies this limit between requests, so it closes idle connections.
+        .header_read_timeout(limits.handshake)
+        .max_buf_size(buffer)
+        .max_headers(HEADERS_MAX)
+        .serve_connection(io, service);
+    tokio::pin!(serve);
+    let ended = tokio::select! {
+        ended = serve.as_mut() => ended,
+        () = shutdown.cancelled() => {
+            serve.as_mut().graceful_shutdown();
+            match tokio::time::timeout(STOP_WITHIN, serve).await {
+                Ok(ended) => ended,
+                Err(_) => return,
+            }
+        }
+    };
+    if let Err(error) = ended {
+        log::debug!(%from, %error, "connection failed");
+    }
+}
+
+/// Middleware for all paths: validates the request head, authenticates the client and forbids
+/// caching. While the node drains, it closes the connection after the response.
+pub(super) async fn guard(
+    State(backend): State<Arc<dyn Backend>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let authenticator = backend.authenticator();
+    let validated = validate(&request, authenticator.requires_auth())
+        .and_then(|()| authenticate(authenticator, &request));
+    let mut response = match validated {
+        Ok(auth) => {
+            request.extensions_mut().insert(auth);
+            next.run(request).await
+        }
+        Err(error) => error.into_response(),
+    };
+    let headers = response.headers_mut();
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    if backend.is_draining() {
+        // Behind a load balancer, the client's next connection reaches another node.
+        headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
+    }
+    response
+}
+
+/// Authenticates the client. The index page and the health checks need no key, because
+/// orchestrators have none.
+fn authenticate(authenticator: &Authenticator, request: &Request) -> Result<AuthContext, ApiError> {
+    if let "/" | "/healthz" | "/readyz" = request.uri().path() {
+        return Ok(AuthContext::anonymous(Namespace::default()));
+    }
+    let headers = request.headers();
+    let requested = headers.get("waxwing-namespace").map(|value| {
+        let bad = |message: String| ApiError::bad_request("bad_namespace", message, "");
+        let text = value.to_str().map_err(|_| bad("the namespace is not ASCII".to_owned()))?;
+        Namespace::parse(text).map_err(|error| bad(error.to_string()))
+    });
+    let credential =
+        headers.get(header::AUTHORIZATION).and_then(|credential| bearer(credential.as_bytes()));
+    let authenticate = match request.uri().path() {
+        "/status" | "/status/cluster" | "/status/why" | "/status/follow" | "/status/disconnect"
+        | "/metrics" => Authenticator::authenticate_operator,
+        _ => Authenticator::authenticate,
+    };
+    Ok(authenticate(authenticator, super::FRONT, credential, requested.transpose()?)?)
+}
+
+fn validate(request: &Request, requires_auth: bool) -> Result<(), ApiError> {
+    let uri = request.uri().path_and_query().map_or(0, |uri| uri.as_str().len());
+    if uri > HEAD_BYTES_MAX / 2 {
+        let message = format!("path and query are longer than {} bytes", HEAD_BYTES_MAX / 2);
+        let hint = "POST /v1/publish accepts topics in its body";
+        return Err(ApiError::new(StatusCode::URI_TOO_LONG, "uri_too_long", message, hint));
+    }
+    let lines = request.headers().iter().map(|(name, value)| name.as_str().len() + value.len());
+    if uri + lines.sum::<usize>() > HEAD_BYTES_MAX {
+        let message = format!("the headers are longer than {HEAD_BYTES_MAX} bytes");
+        let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
+        return Err(ApiError::new(status, "headers_too_large", message, ""));
+    }
+    let changes = [Method::POST, Method::PUT, Method::DELETE].contains(request.method());
+    if changes
+        && request.headers().contains_key(header::ORIGIN)
+        && !is_own_page(request.uri().path(), request.headers(), requires_auth)
+    {
+        let (message, hint) = if request.uri().path().starts_with("/status/") {
+            (
+                "of all web pages, only the status page can do this",
+                "open the status page under an IP address or localhost, or let the nodes require keys",
+            )
+        } else {
+            (
+                "requests from web pages can't publish or change presence",
+                "send the request from your server, or to the port for browsers (listen.web)",
+            )
+        };
+        return Err(ApiError::new(StatusCode::FORBIDDEN, "cross_origin", message, hint));
+    }
+    Ok(())
+}

@@ -1,0 +1,89 @@
+//! Long random walks through the steps of `tiny`, and the bugs that they must find.
+
+use super::super::InjectedBug;
+use super::tiny::{Step, Tiny};
+
+/// Linear congruential generator.
+fn random(state: &mut u64) -> usize {
+    *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+    (*state >> 33) as usize
+}
+
+/// Weight of each step. Crashes and passing time are rare, because they would hide everything else.
+fn weight(step: Step) -> usize {
+    match step {
+        Step::Deliver { .. } | Step::Send { .. } | Step::Pull { .. } => 12,
+        Step::PullWhole { .. } | Step::PullDead { .. } => 6,
+        Step::Attach { .. } | Step::Lingers { .. } | Step::Stale { .. } | Step::Moved { .. } => 4,
+        Step::Up { .. } => 2,
+        Step::Down { .. } | Step::Crash { .. } | Step::Forget { .. } | Step::Drain { .. } => 1,
+        Step::Pass => 0,
+    }
+}
+
+fn walk(seed: u64, injected_bug: Option<InjectedBug>) -> Result<(), String> {
+    let mut state = seed;
+    random(&mut state);
+    let mut tiny = Tiny::new(injected_bug);
+    let mut done = Vec::new();
+    // Most walks have no crashes, so that no leave is excused.
+    let has_crashes = seed.is_multiple_of(4);
+    let length = 5 + random(&mut state) % 40;
+    for _ in 0..length {
+        let is_allowed = |step: &Step| {
+            let is_crash =
+                matches!(step, Step::Crash { .. } | Step::Forget { .. } | Step::Drain { .. });
+            weight(*step) > 0
+                && (has_crashes || !is_crash || matches!(step, Step::Drain { .. }) && seed % 4 == 1)
+        };
+        let choices: Vec<Step> = tiny.choices().into_iter().filter(is_allowed).collect();
+        let total: usize = choices.iter().map(|step| weight(*step)).sum();
+        let mut at = random(&mut state) % total;
+        let chosen = choices.into_iter().find(|step| {
+            let here = at < weight(*step);
+            at = at.wrapping_sub(weight(*step));
+            here
+        });
+        let Some(step) = chosen else { break };
+        done.push(step);
+        tiny.step(step).map_err(|error| format!("{error}, after {done:?}"))?;
+    }
+    tiny.agree().map_err(|error| format!("{error}, after {done:?}"))
+}
+
+#[test]
+fn presence_never_leaves_during_walks() {
+    let (from, count) = match std::env::var("SEED") {
+        Ok(seed) => (seed.parse().unwrap(), 1),
+        Err(_) => (0, 1_500),
+    };
+    for seed in from..from + count {
+        if let Err(error) = walk(seed, None) {
+            panic!(
+                "seed {seed}: {error}\nrepeat it with: SEED={seed} cargo test -p waxwing-presence --lib presence_never_leaves"
+            );
+        }
+    }
+}
+
+/// Bugs that walks find, each with a seed that found it. The search starts there, because another
+/// seed may find the bug after a change of the code.
+pub(super) const FOUND: [(InjectedBug, u64); 4] = [
+    (InjectedBug::NoBecause, 5),
+    (InjectedBug::LingerNotCancelled, 1_150),
+    (InjectedBug::ForgottenTaken, 120),
+    (InjectedBug::GapApplied, 1_952),
+];
+
+/// If no walk finds a bug, the walks prove nothing about it.
+#[test]
+fn walks_find_injected_bugs() {
+    for (injected_bug, from) in FOUND {
+        let found = (from..from + 2_000).find_map(|seed| {
+            let error = walk(seed, Some(injected_bug)).err()?;
+            walk(seed, None).is_ok().then_some((seed, error))
+        });
+        let (seed, error) = found.unwrap_or_else(|| panic!("{injected_bug:?} was not found"));
+        println!("{injected_bug:?}: seed {seed}: {}", error.lines().next().unwrap_or_default());
+    }
+}

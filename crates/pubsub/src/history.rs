@@ -1,0 +1,161 @@
+//! History of topics: this node's log, its copies of other logs, and the positions of its
+//! subscribers.
+//!
+//! The glossary in ARCHITECTURE.md explains *start*, *log*, *copy*, *keeper* and *position*. The
+//! message numbers of a start rise over all topics.
+//!
+//! A subscriber that misses messages of a topic is *behind*. It gets no messages of the topic until
+//! it has read the missing ones from the logs. This covers slow subscribers, lost links, ended
+//! nodes and clients that return.
+//!
+//! Lock order: a topic's stripe, then one of the locks here, which are never held together, then a
+//! mailbox. The number of a message is taken under the lock of `own`, so the log has everything
+//! below the counter.
+//!
+//! A topic without history costs a publish one relaxed load (`is_on`).
+
+pub mod acks;
+pub mod copies;
+pub mod log;
+pub mod merge;
+pub mod position;
+pub mod progress;
+mod rule_log;
+pub mod stamp;
+
+use std::collections::HashSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
+
+use parking_lot::{Mutex, RwLock};
+use tokio::sync::Notify;
+use waxwing_base::history_rules::{HistoryRules, Keep};
+use waxwing_base::types::Topic;
+
+use super::Mailbox;
+pub use acks::{Acks, SecondCopy};
+pub use copies::Copies;
+pub use log::{Deletion, Log, LogLimits};
+pub use merge::{Answers, LogPart, Loss, MissedMessages, ReadRange, StartInfo, merge};
+pub use position::{Position, Since, Start};
+pub use progress::Progress;
+pub use rule_log::RuleLog;
+pub use stamp::{Stamp, StampClock};
+
+/// The history of one node. The registry owns it.
+#[derive(Debug)]
+pub struct History {
+    /// Whether any topic has history, here or on another node.
+    is_on: AtomicBool,
+    start: Start,
+    pub stamps: StampClock,
+    pub rules: RwLock<RuleLog>,
+    pub own: Mutex<Log>,
+    pub progress: Mutex<Progress>,
+    pub copies: Mutex<Copies>,
+    pub acks: Acks,
+    pub catch_up: CatchUpQueue,
+}
+
+impl History {
+    pub fn new(start: Start) -> Self {
+        Self {
+            is_on: AtomicBool::new(false),
+            start,
+            stamps: StampClock::default(),
+            rules: RwLock::default(),
+            own: Mutex::new(Log::new(start)),
+            progress: Mutex::default(),
+            copies: Mutex::default(),
+            acks: Acks::default(),
+            catch_up: CatchUpQueue::default(),
+        }
+    }
+
+    /// This node's start.
+    pub fn start(&self) -> Start {
+        self.start
+    }
+
+    pub fn is_on(&self) -> bool {
+        self.is_on.load(Ordering::Relaxed)
+    }
+
+    /// Call this when the rules have a topic with history, and when another node mentions one.
+    /// History stays on until the process ends.
+    pub fn turn_on(&self) {
+        if !self.is_on() {
+            self.is_on.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// What is kept of the topic. `None` if it has no history.
+    pub fn keep(&self, topic: &Topic) -> Option<Keep> {
+        if !self.is_on() {
+            return None;
+        }
+        self.rules.read().now().of(topic)
+    }
+
+    /// Lets the messages in all logs follow changed rules. A topic whose rule is gone loses its
+    /// messages. Returns whether a topic with messages has begun to keep its latest one.
+    pub fn apply_rules(&self, former: &HistoryRules, rules: &HistoryRules) -> bool {
+        let mut topics = HashSet::new();
+        self.each_log(|log| topics.extend(log.topics(|name| rules.differs_from(former, name))));
+        let is_latest = |keep: Option<Keep>| keep.is_some_and(|keep| keep.latest);
+        let mut has_new_latest = false;
+        for topic in &topics {
+            let (before, keep) = (former.of(topic), rules.of(topic));
+            if keep != before {
+                self.each_log(|log| log.set_keep(topic, keep));
+                has_new_latest |= is_latest(keep) && !is_latest(before);
+            }
+        }
+        has_new_latest
+    }
+
+    /// The topic has, or had, a confirmed message with this stamp. Earlier messages are no longer
+    /// its latest value.
+    pub fn supersede(&self, topic: &Topic, stamp: Stamp) {
+        self.stamps.observe(stamp);
+        self.each_log(|log| log.supersede(topic, stamp));
+    }
+
+    /// Evicts all messages of this node's log, and drops its copies.
+    pub fn clear(&self) {
+        self.own.lock().clear();
+        self.copies.lock().clear();
+    }
+
+    fn each_log(&self, mut visit: impl FnMut(&mut Log)) {
+        visit(&mut self.own.lock());
+        self.copies.lock().logs().for_each(visit);
+    }
+}
+
+/// Mailboxes that fell behind, for the task that reads what they miss.
+#[derive(Debug, Default)]
+pub struct CatchUpQueue {
+    mailboxes: Mutex<Vec<Weak<Mailbox>>>,
+    added: Notify,
+}
+
+impl CatchUpQueue {
+    /// A mailbox is added once, until `Mailbox::take_behind` finds nothing more.
+    pub(super) fn add(&self, mailbox: &Arc<Mailbox>) {
+        self.mailboxes.lock().push(Arc::downgrade(mailbox));
+        self.added.notify_one();
+    }
+
+    /// Waits for mailboxes. Only one task may call this.
+    pub async fn next(&self) -> Vec<Arc<Mailbox>> {
+        loop {
+            let waiting = std::mem::take(&mut *self.mailboxes.lock());
+            let open: Vec<_> = waiting.iter().filter_map(Weak::upgrade).collect();
+            if !open.is_empty() {
+                return open;
+            }
+            self.added.notified().await;
+        }
+    }
+}

@@ -1,0 +1,425 @@
+//! This node's copies of other logs.
+//!
+//! The node of a start names one other node as its keeper, and copies its log there. Each new copy
+//! has a higher generation than the ones before. The copy with the highest generation *counts*. All
+//! live nodes know this generation before the node confirms messages with the copy. So a node that
+//! requests the generations from all others finds the copy that counts.
+//!
+//! - **A copy that begins again** does not replace a complete one before it counts.
+//! - **When a start has ended**, its copies are closed: they take no more items of their
+//!   generation. So their nodes can send them to others. If the start's node was only silent, it
+//!   begins a new generation.
+//!
+//! Invariant: a copy with a generation has everything that its start confirmed with this generation
+//! and with all earlier ones.
+
+mod cursor;
+mod known;
+mod plan;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use waxwing_base::injected_bugs::{self, InjectedBug};
+use waxwing_base::types::{Time, Topic};
+
+pub use self::cursor::Cursor;
+pub use self::known::End;
+pub(super) use self::known::OLD_AFTER;
+use self::known::{KnownStart, LogCopy};
+pub use self::plan::{Action, CopyPlan, Step};
+use waxwing_base::history_rules::HistoryRules;
+
+use super::log::{Deletion, Items, Log, LogLimits, LogReport, NewerTopics};
+use super::merge::LogPart;
+use super::position::{Since, Start};
+
+/// New positions omit a start after the age of their topic and this time.
+pub const OMITTED_AFTER: Duration = Duration::from_secs(90);
+/// Limit for old copies. They only have messages of topics with `latest`. Above the limit, the
+/// empty ones are dropped, and then the oldest ones.
+const OLD_MAX: usize = 256;
+/// Number of superseded batches that one call of `expire` evicts at most.
+const EVICTIONS_MAX: usize = 1_000;
+/// How much later another node may receive a deletion. Until then, it can still send copies with
+/// the deleted messages.
+const DELETION_DELAY_MAX: Duration = Duration::from_secs(10);
+/// Limit for deletions that are remembered for this time.
+const DELETIONS_MAX: usize = 256;
+
+#[derive(Debug, Default)]
+pub struct Copies {
+    starts: BTreeMap<Start, KnownStart>,
+    /// The latest end of a start that `starts` no longer has.
+    forgotten: Option<End>,
+    /// The latest deletions, the oldest first. Copies from other holders may lack them.
+    deleted: VecDeque<(Time, Deletion)>,
+    /// For all copies together.
+    limits: Option<LogLimits>,
+}
+
+/// The copy of a start that counts.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CountingCopy {
+    pub generation: u64,
+    /// The node that has the copy.
+    pub keeper: Arc<str>,
+    /// The node of the start.
+    pub node: Arc<str>,
+}
+
+/// The node that sends items for a copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sender {
+    /// The node of the start.
+    Origin,
+    /// Another node with a copy, because the start has ended.
+    Holder,
+}
+
+/// Consecutive items for a copy.
+#[derive(Debug, Clone, Default)]
+pub struct Part {
+    /// They continue the copy behind this number. 0 begins it again.
+    pub after: u64,
+    pub items: Items,
+    /// From the node of the start: the generation of the copy that it makes. From another holder:
+    /// the generation of its own copy, which this copy then has too. Only its last part has it.
+    pub generation: Option<u64>,
+    /// From another holder: when the start ended.
+    pub ended_at: Option<Time>,
+}
+
+/// Why a node does not take items for its copy. The sender then requests the state of the copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum AppendError {
+    #[error("the items don't follow the copy")]
+    Hole,
+    #[error("the copy is closed, or a later one has begun")]
+    Closed,
+}
+
+/// The end of a start's log, as one node knows it.
+#[derive(Debug, Clone, Default)]
+pub struct Tail {
+    /// The highest generation that this node knows. 0: none.
+    pub heard: u64,
+    /// Of this node's copy. `None` without one, and for the node's own log.
+    pub generation: Option<u64>,
+    pub topics: NewerTopics,
+}
+
+/// A copy that counts, on this node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HeldCopy {
+    pub start: Start,
+    pub node: Arc<str>,
+    pub generation: u64,
+    /// The start has ended, so this node can send the copy to others.
+    pub is_closed: bool,
+}
+
+impl Copies {
+    /// Up to which number this node has a copy of the start's log.
+    pub fn upto(&self, start: Start) -> Option<u64> {
+        self.starts.get(&start)?.copy.as_ref().map(LogCopy::upto)
+    }
+
+    /// Continues a copy, or begins it. Returns up to which number the copy is complete.
+    pub fn append(
+        &mut self,
+        start: Start,
+        node: &Arc<str>,
+        sender: Sender,
+        part: Part,
+        rules: &HistoryRules,
+    ) -> Result<u64, AppendError> {
+        let Part { after, items, generation, ended_at } = part;
+        if after > 0 && self.upto(start).is_none_or(|upto| upto < after) {
+            return Err(AppendError::Hole);
+        }
+        let ended_at = ended_at.filter(|_| !injected_bugs::is(InjectedBug::EndOfStartForgotten));
+        let new = || KnownStart { inherited_end: ended_at, ..KnownStart::new(node) };
+        let known = self.starts.entry(start).or_insert_with(new);
+        let copy = known.copy.get_or_insert_with(|| LogCopy::new(start));
+        let given = generation.unwrap_or_default();
+        match sender {
+            Sender::Origin if given > copy.building => {
+                copy.building = given;
+                copy.is_closed = false;
+            }
+            Sender::Origin if given < copy.building || copy.is_closed => {
+                return Err(AppendError::Closed);
+            }
+            Sender::Holder if generation.is_some() && copy.generation >= generation => {
+                return Ok(copy.upto());
+            }
+            Sender::Origin | Sender::Holder => {}
+        }
+        // The copy of an empty log is still at its beginning.
+        if after == 0 && copy.upto() > 0 {
+            match sender {
+                // What was confirmed with this generation must stay.
+                Sender::Origin if copy.generation == generation => return Err(AppendError::Closed),
+                // All holders have the same log, so the new items continue this copy too. The node
+                // of the start may still be sending it.
+                Sender::Holder if copy.generation.is_some() || copy.building > 0 => {}
+                Sender::Origin | Sender::Holder => copy.begin_again(),
+            }
+        }
+        copy.idle_since = None;
+        copy.growing().extend(items, rules);
+        let upto = copy.upto();
+        if sender == Sender::Holder && generation.is_some() {
+            let is_missing = |at: &Time| known.lived.is_none_or(|lived| *at > lived);
+            for (_, deletion) in self.deleted.iter().filter(|(at, _)| is_missing(at)) {
+                copy.growing().carry_out(deletion);
+            }
+            copy.count(given);
+            known.heard = known.heard.max(given);
+        }
+        if after == 0 {
+            self.share_limits();
+        }
+        Ok(upto)
+    }
+
+    /// The copy of this generation counts from here on. Earlier copies of the start are dropped.
+    /// Returns false if the copy should be here, but is not.
+    #[must_use]
+    pub fn set_counting(&mut self, start: Start, counting: &CountingCopy, is_here: bool) -> bool {
+        let known = self.starts.entry(start).or_insert_with(|| KnownStart::new(&counting.node));
+        let generation = counting.generation;
+        if generation < known.heard {
+            return true;
+        }
+        match &mut known.copy {
+            Some(copy) if copy.generation == Some(generation) => {}
+            Some(copy) if is_here && copy.building == generation => copy.count(generation),
+            _ if is_here => return false,
+            Some(copy) if copy.generation.is_some() => known.copy = None,
+            // An incomplete copy may have a later generation.
+            Some(_) | None => {}
+        }
+        (known.heard, known.inherited_end) = (generation, None);
+        true
+    }
+
+    /// Deletes messages from copies of starts that have ended. Other copies follow the log of their
+    /// start. Returns how many messages each copy has lost.
+    pub fn delete(&mut self, deletion: &Deletion, now: Time) -> Vec<(Start, u64)> {
+        let has_ended = |(start, _): (Start, u64)| {
+            self.starts.get(&start).is_none_or(|known| known.ended.is_some())
+        };
+        if deletion.message.is_none_or(has_ended) {
+            self.deleted.push_back((now, deletion.clone()));
+        }
+        self.forget_deletions(now);
+        let mut counts = Vec::new();
+        for (start, known) in &mut self.starts {
+            if known.ended.is_none() {
+                known.lived = Some(now);
+            } else if let Some(copy) = &mut known.copy {
+                let deleted = copy.logs().map(|log| log.carry_out(deletion)).max();
+                if let Some(deleted) = deleted.filter(|deleted| *deleted > 0) {
+                    copy.deletions += 1;
+                    counts.push((*start, deleted));
+                }
+            }
+        }
+        counts
+    }
+
+    /// Drops all copies.
+    pub(super) fn clear(&mut self) {
+        self.starts.values_mut().for_each(|known| known.copy = None);
+    }
+
+    /// The logs of all copies.
+    pub(super) fn logs(&mut self) -> impl Iterator<Item = &mut Log> {
+        self.starts.values_mut().filter_map(|known| known.copy.as_mut()).flat_map(LogCopy::logs)
+    }
+
+    fn forget_deletions(&mut self, now: Time) {
+        while self.deleted.len() > DELETIONS_MAX
+            || self.deleted.front().is_some_and(|(at, _)| now.since(*at) >= DELETION_DELAY_MAX)
+        {
+            self.deleted.pop_front();
+        }
+    }
+
+    /// The copies share these limits.
+    pub fn set_limits(&mut self, limits: LogLimits) {
+        self.limits = Some(limits);
+    }
+
+    /// Each copy may use what the others leave, and at least an equal share. Superseded messages
+    /// leave their room to others, and `evict_superseded` frees it.
+    fn share_limits(&mut self) {
+        let Some(limits) = self.limits else { return };
+        let copies = self.starts.values().filter_map(|known| known.copy.as_ref());
+        let (count, total) =
+            copies.fold((0, 0), |(n, sum), copy| (n + 1, sum + copy.needed_bytes()));
+        for copy in self.starts.values_mut().filter_map(|known| known.copy.as_mut()) {
+            let left = limits.bytes.saturating_sub(total - copy.needed_bytes());
+            copy.set_limits(LogLimits { bytes: left.max(limits.bytes / count), ..limits });
+        }
+    }
+
+    /// Evicts superseded messages while the copies exceed their limit together. Returns whether
+    /// more have to follow.
+    fn evict_superseded(&mut self) -> bool {
+        let limit = self.limits.map_or(u64::MAX, |limits| limits.bytes);
+        let (mut excess, mut evicted) = (self.report().1.bytes.saturating_sub(limit), 0);
+        for log in self.logs() {
+            while excess > 0
+                && evicted < EVICTIONS_MAX
+                && let Some(bytes) = log.evict_superseded()
+            {
+                (excess, evicted) = (excess.saturating_sub(bytes), evicted + 1);
+            }
+        }
+        evicted == EVICTIONS_MAX
+    }
+
+    /// For a node that reads the end of a start.
+    pub fn tail(&self, start: Start, after: u64, most: usize) -> Tail {
+        let Some(known) = self.starts.get(&start) else { return Tail::default() };
+        let copy = known.copy.as_ref().filter(|copy| copy.generation.is_some());
+        Tail {
+            heard: known.heard,
+            generation: copy.and_then(|copy| copy.generation),
+            topics: copy.map(|copy| copy.log.topics_after(after, most)).unwrap_or_default(),
+        }
+    }
+
+    /// Reads a topic from the copies of these starts.
+    pub fn read(
+        &self,
+        topic: &Topic,
+        since: &Since,
+        bytes_max: usize,
+        ended: &BTreeSet<Start>,
+    ) -> Vec<LogPart> {
+        let mut left = bytes_max;
+        let read = |(start, known): (&Start, &KnownStart)| {
+            let copy = known.copy.as_ref().filter(|_| ended.contains(start))?;
+            let generation = Some(copy.generation?);
+            let items = copy.log.read(topic, since, left);
+            left = items.batches.iter().fold(left, |left, it| left.saturating_sub(it.cost()));
+            let (upto, is_old) = (copy.log.upto(), known.is_old);
+            Some(LogPart { start: *start, generation, upto, items, is_newer: false, is_old })
+        };
+        self.starts.iter().filter_map(read).collect()
+    }
+
+    /// All starts that this node knows, with their nodes and the generations of the copies that
+    /// count. 0: none has counted yet.
+    pub fn heard(&self) -> impl Iterator<Item = (Start, &Arc<str>, u64)> {
+        self.starts.iter().map(|(start, known)| (*start, &known.node, known.heard))
+    }
+
+    /// When this node noticed the end of the start. `None` if it has not ended.
+    pub fn end_of(&self, start: Start) -> Option<End> {
+        self.starts.get(&start)?.ended
+    }
+
+    /// When the start ended, also if that was before this node began. `None` if it has not ended.
+    pub fn ended_at(&self, start: Start) -> Option<Time> {
+        self.starts.get(&start)?.ended_at()
+    }
+
+    /// The nodes of starts that ended at this time or later.
+    pub fn ended_since(&self, time: Time) -> impl Iterator<Item = &Arc<str>> {
+        let ended = move |known: &&KnownStart| known.ended_at().is_some_and(|at| at >= time);
+        self.starts.values().filter(ended).map(|known| &known.node)
+    }
+
+    /// The latest end of a start that this node has forgotten. A client that left earlier may have
+    /// missed messages of that start.
+    pub fn forgotten(&self) -> Option<End> {
+        self.forgotten
+    }
+
+    /// Notes which starts have ended, and closes their copies. `take_number` takes a number of this
+    /// node's own start.
+    pub fn set_ended(
+        &mut self,
+        ended: &BTreeSet<Start>,
+        now: Time,
+        mut take_number: impl FnMut() -> u64,
+    ) {
+        for (start, known) in &mut self.starts {
+            if !ended.contains(start) {
+                known.ended = None;
+                continue;
+            }
+            known.ended.get_or_insert_with(|| End { number: take_number(), at: now });
+            if let Some(copy) = &mut known.copy {
+                copy.is_closed = true;
+            }
+        }
+    }
+
+    /// Evicts old messages, and drops copies that no client can need. `age` is the longest time for
+    /// which topics keep messages. Handles a limited number of messages, and returns whether there
+    /// are more.
+    pub fn expire(&mut self, age: Duration, now: Time) -> bool {
+        self.share_limits();
+        self.forget_deletions(now);
+        let mut more = self.evict_superseded();
+        for copy in self.starts.values_mut() {
+            more |= copy.expire(age, now);
+        }
+        let mut forgotten = self.forgotten;
+        self.starts.retain(|_, known| {
+            let is_needed = !known.is_forgotten(age, now);
+            forgotten = forgotten.max(known.end_to_remember(age, now).filter(|_| !is_needed));
+            is_needed
+        });
+        let old = self.starts.iter().filter(|(_, known)| known.is_old);
+        let old = old.map(|(start, known)| (!known.is_empty(), known.ended_at(), *start));
+        let mut old: Vec<_> = old.collect();
+        old.sort();
+        for (.., start) in &old[..old.len().saturating_sub(OLD_MAX)] {
+            let known = self.starts.remove(start);
+            forgotten = forgotten.max(known.and_then(|known| known.end_to_remember(age, now)));
+        }
+        self.forgotten = forgotten;
+        more
+    }
+
+    /// The copies that count.
+    pub fn held(&self) -> impl Iterator<Item = HeldCopy> {
+        self.starts.iter().filter_map(|(start, known)| {
+            let is_closed = known.counting()?.is_closed;
+            let (node, generation) = (known.node.clone(), known.heard);
+            Some(HeldCopy { start: *start, node, generation, is_closed })
+        })
+    }
+
+    /// The log of a copy that counts, to send it to another node. The number rises when this node
+    /// deletes messages from it. The other node then has to begin again.
+    pub fn log(&self, start: Start) -> Option<(&Log, u64)> {
+        let copy = self.starts.get(&start)?.counting()?;
+        Some((&copy.log, copy.deletions))
+    }
+
+    /// Number of copies, and the sum of their reports.
+    pub fn report(&self) -> (u64, LogReport) {
+        let copies = self.starts.values().filter_map(|known| known.copy.as_ref());
+        copies.fold((0, LogReport::default()), |(count, sum), copy| {
+            let log = copy.log.report();
+            let sum = LogReport {
+                topics: sum.topics + log.topics,
+                messages: sum.messages + log.messages,
+                bytes: sum.bytes + copy.bytes(),
+                oldest: [sum.oldest, log.oldest].into_iter().flatten().min(),
+            };
+            (count + 1, sum)
+        })
+    }
+}

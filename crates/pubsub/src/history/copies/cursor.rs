@@ -1,0 +1,81 @@
+//! The progress of a copy on another node.
+
+use std::time::Duration;
+
+use waxwing_base::types::Time;
+
+use super::Part;
+use crate::history::log::Log;
+
+/// A copy that gets no part for this time may have to start again.
+const INTERRUPTED_MAX: Duration = Duration::from_secs(60);
+
+/// A place in a log, from which the copy on another node continues.
+///
+/// A log forgets topics that have had no messages for a long time, or if there are too many. A copy
+/// that has not passed their last messages does not know whether it has all messages of its older
+/// topics (`Log::extend`). So after a long interruption, the copy starts again. While it grows, it
+/// continues. Otherwise, the copy of a large log could start again forever.
+#[derive(Debug, Clone, Default)]
+pub struct Cursor {
+    /// The other node has everything up to this number.
+    pub upto: u64,
+    /// The last part had everything that the log had.
+    pub has_all: bool,
+    /// When the copy last got a part. `None` if that is unknown.
+    continued: Option<Time>,
+}
+
+impl Cursor {
+    /// For a node that has the log up to this number. 0 for a node without a copy.
+    pub fn at(upto: u64) -> Self {
+        Self { upto, ..Self::default() }
+    }
+
+    /// The next part. It begins the copy again if the log no longer goes back far enough.
+    pub fn part(&mut self, log: &Log, bytes_max: usize, now: Time) -> Part {
+        let is_late = self.continued.is_none_or(|at| now.since(at) >= INTERRUPTED_MAX);
+        if is_late && self.upto < log.floor() {
+            self.upto = 0;
+        }
+        self.continued = Some(now);
+        let items = log.after(self.upto, bytes_max);
+        self.has_all = items.upto >= log.upto();
+        Part { after: self.upto, items, generation: None, ended_at: None }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use waxwing_base::history_rules::Keep;
+    use waxwing_base::types::Time;
+
+    use super::Cursor;
+    use crate::history::log::Log;
+    use crate::history::log::tests::{batch, origin, topic};
+
+    /// The log has forgotten a topic whose last message was later than all others.
+    #[test]
+    fn only_interrupted_copy_starts_again() {
+        let origin = origin(7);
+        let mut log = Log::new(origin.start());
+        for (number, name) in (1..).zip(["a", "b", "c", "d", "forgotten"]) {
+            let keep = Keep { latest: name != "forgotten", ..Keep::DEFAULT };
+            let batch = batch(&origin, &topic("default", name), (number, 1), 0, 10);
+            log.append(&batch, None, keep, Time::ZERO);
+        }
+        let mut now = Time::ZERO + 2 * Keep::MAX.age;
+        while log.expire(now) {}
+        assert_eq!(log.floor(), 5);
+        let mut cursor = Cursor::at(0);
+        let after = [0, 40, 40, 61].map(|seconds| {
+            now = now + Duration::from_secs(seconds);
+            let part = cursor.part(&log, 1, now);
+            cursor.upto = part.items.upto;
+            part.after
+        });
+        assert_eq!(after, [0, 1, 2, 0]);
+    }
+}

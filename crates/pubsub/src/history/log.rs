@@ -1,0 +1,590 @@
+//! The log of one start: the published messages, in the order of their numbers. This node's own log
+//! and its copies of other logs have the same form.
+//!
+//! - **Limits.** The rule of a topic decides how much it keeps. If all topics together exceed the
+//!   limit of their namespace or of the node, the largest topic loses messages first (`sizes`).
+//! - **Completeness.** The log always knows up to which number messages of a topic may be missing.
+//!   If the last messages of a topic are evicted, an item without content stays in their place.
+//!   After a long time, or if there are too many such items, one number counts for all topics
+//!   without an item (`floor`).
+//! - **Copies** find in a topic's next item which messages the log had evicted before. So if the
+//!   last messages are deleted, an item without content takes their place too.
+//! - **Deletions** are items too, so a copy carries them out in their place.
+//! - **Latest values** stay until a later message supersedes them (`latest`).
+//! - **Eviction** has small steps, so that publishes never wait long for the log.
+//!
+//! Invariant: above the floor that `read` returns, no message of the topic is missing, apart from
+//! deleted ones.
+
+mod deletions;
+mod latest;
+mod sizes;
+#[cfg(test)]
+pub(crate) mod tests;
+mod topic;
+
+use std::collections::{BTreeMap, HashSet};
+use std::ops::Bound::{Excluded, Unbounded};
+use std::sync::Arc;
+use std::time::Duration;
+
+use foldhash::fast::RandomState;
+use waxwing_base::history_rules::{HistoryRules, Keep};
+use waxwing_base::types::{Namespace, Time, Topic};
+
+use self::sizes::Sizes;
+use self::topic::{Floor, LoggedBatch, TopicLog};
+use super::position::{Since, Start};
+use super::stamp::Stamp;
+use crate::Batch;
+use crate::split_map::SplitMap;
+
+/// Limits for all topics of a log together, in bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LogLimits {
+    pub bytes: u64,
+    pub namespace_bytes: u64,
+}
+
+impl LogLimits {
+    /// For logs before `Log::set_limits`.
+    const DEFAULT: Self = Self { bytes: 64 << 20, namespace_bytes: 64 << 20 };
+}
+
+/// For topics whose rule this node does not know yet, although another node has kept messages.
+const KEEP_UNKNOWN: Keep = Keep { latest: false, ..Keep::MAX };
+
+/// How long an item without messages stays. This is longer than any rule keeps messages. So a
+/// client that returns in that time learns that it has missed nothing on a quiet topic.
+const TRACE_AGE: Duration = Duration::from_secs(Keep::MAX.age.as_secs() * 3 / 2);
+/// Approximate memory of an item without messages, and of its topic.
+const TRACE_BYTES: u64 = 256;
+/// Items without messages may use this part of the limit.
+const TRACES_SHARE: u64 = 4;
+
+/// Number of batches that one append evicts at most because of the limits for all topics.
+const EVICTIONS_PER_APPEND: usize = 16;
+/// Number of batches and items that one call of `expire` removes at most.
+const EXPIRE_STEPS: usize = 1_000;
+/// Number of items that one call of `topics_after` visits at most.
+const VISITED_MAX: usize = 50_000;
+
+#[derive(Debug)]
+pub struct Log {
+    start: Start,
+    /// Topics with messages.
+    topics: SplitMap<Topic, TopicLog>,
+    /// The topic of each batch, by the number of its last message.
+    batches: BTreeMap<u64, Topic>,
+    /// Deletions, and topics whose messages are all evicted.
+    traces: BTreeMap<u64, Item>,
+    /// Where `traces` has the item of a topic, and up to where its messages may be missing.
+    quiet: SplitMap<Topic, (u64, Floor)>,
+    sizes: Sizes,
+    /// The topics, by the time when to look for old messages, and by their ids.
+    due: BTreeMap<(Time, u64), Topic>,
+    /// For topics without an item.
+    floor: Floor,
+    /// Only in a copy: topics without a later message may have had more messages up to this number.
+    /// The other log evicted them before the copy received them, and left no item.
+    unsure: u64,
+    /// Everything up to this number was appended.
+    upto: u64,
+    /// The time in milliseconds since 1970 at `Time::ZERO`, when the newest batch was published.
+    epoch_ms: u64,
+}
+
+/// The content at a number.
+#[derive(Debug, Clone, Copy)]
+enum Entry<'a> {
+    /// The last message of a batch.
+    Batch(&'a Topic),
+    Trace(&'a Item),
+}
+
+impl Log {
+    pub fn new(start: Start) -> Self {
+        Self {
+            start,
+            topics: SplitMap::default(),
+            batches: BTreeMap::new(),
+            traces: BTreeMap::new(),
+            quiet: SplitMap::default(),
+            sizes: Sizes::new(LogLimits::DEFAULT),
+            due: BTreeMap::new(),
+            floor: Floor::default(),
+            unsure: 0,
+            upto: 0,
+            epoch_ms: u64::MAX,
+        }
+    }
+
+    /// Later appends and `expire` follow these limits.
+    pub fn set_limits(&mut self, limits: LogLimits) {
+        self.sizes.set_limits(limits);
+    }
+
+    pub fn start(&self) -> Start {
+        self.start
+    }
+
+    /// Whether it has no messages.
+    pub fn is_empty(&self) -> bool {
+        self.batches.is_empty()
+    }
+
+    pub fn upto(&self) -> u64 {
+        self.upto
+    }
+
+    /// Topics without an item may have had messages up to this number. If it rises above the end of
+    /// an interrupted copy, the copy has to begin again.
+    pub fn floor(&self) -> u64 {
+        self.floor.number
+    }
+
+    /// Appends a batch that was just published, without its encoded forms. The time does not depend
+    /// on the size of the log.
+    pub fn append(&mut self, batch: &Batch, user: Option<Arc<str>>, keep: Keep, now: Time) {
+        let logged = LoggedBatch::new(Arc::new(batch.without_forms()), now, user);
+        self.push(logged, None, keep);
+    }
+
+    /// Appends a batch. `before` is the number of the topic's previous message in the log that this
+    /// one copies.
+    fn push(&mut self, logged: LoggedBatch, before: Option<u64>, keep: Keep) {
+        let (topic, last, at) = (logged.batch.topic().clone(), logged.last, logged.at);
+        self.upto = last;
+        self.epoch_ms = logged.batch.head().time_ms.saturating_sub(at.as_millis());
+        let log = self.topics.get_or_insert_with(topic.clone(), || {
+            let (trace, known) = self.quiet.remove(&topic).unzip();
+            let trace = trace.and_then(|trace| self.traces.remove(&trace));
+            let highest = trace.map(|trace| trace.highest).unwrap_or_default();
+            let copied = before.map(|number| Floor { number, at });
+            let floor = copied.into_iter().chain(known).max_by_key(|floor| floor.number);
+            TopicLog::new(last, floor.unwrap_or(self.floor), keep, highest)
+        });
+        log.keep = keep;
+        log.push(logged);
+        while log.has_too_much()
+            && let Some(oldest) = log.pop()
+        {
+            self.batches.remove(&oldest.last);
+        }
+        log.schedule(&topic, &mut self.due);
+        self.sizes.update(&topic, log);
+        self.batches.insert(last, topic);
+        for _ in 0..EVICTIONS_PER_APPEND {
+            if !self.make_room() {
+                break;
+            }
+        }
+    }
+
+    /// Appends the next items of the log that this one is a copy of. Items that it has are skipped.
+    pub fn extend(&mut self, items: Items, rules: &HistoryRules) {
+        self.floor.number = self.floor.number.max(items.floor);
+        if items.floor > self.upto {
+            self.unsure = self.unsure.max(items.floor);
+        }
+        for Item { last, before, at, user, highest, content } in items.items {
+            if last <= self.upto {
+                continue;
+            }
+            match content {
+                Content::Batch(batch) => {
+                    if self.topics.get(batch.topic()).is_some_and(|log| log.last() < before) {
+                        // The other log has evicted messages before they came here.
+                        self.evict_all(batch.topic());
+                    }
+                    let keep = rules.of(batch.topic()).unwrap_or(KEEP_UNKNOWN);
+                    let superseded = (highest > batch.stamp()).then(|| batch.topic().clone());
+                    self.push(LoggedBatch::new(batch, at, user), Some(before), keep);
+                    if let Some(topic) = superseded {
+                        self.supersede(&topic, highest);
+                    }
+                }
+                Content::Evicted(topic) => {
+                    self.evict_all(&topic);
+                    self.leave_trace(topic, (last, at), Floor { number: before, at }, highest);
+                }
+                Content::Deletion(deletion) => {
+                    self.delete(last, &deletion, at);
+                }
+            }
+            self.upto = last;
+        }
+        self.upto = self.upto.max(items.upto);
+        if items.floor > 0 && items.floor == self.floor.number {
+            // The next item is later than everything up to the floor.
+            let next = self.entries(items.floor).next();
+            let at = next.and_then(|(last, entry)| self.published(last, entry));
+            self.floor.at = at.unwrap_or(Time::from_micros(u64::MAX));
+        }
+    }
+
+    /// The items after a number, with about `bytes_max` bytes.
+    pub fn after(&self, number: u64, bytes_max: usize) -> Items {
+        let (mut items, mut bytes) = (Vec::<Item>::new(), 0);
+        let mut upto = self.upto.max(number);
+        for (last, entry) in self.entries(number) {
+            let item = match entry {
+                Entry::Batch(topic) => self.topics.get(topic).and_then(|log| log.item(last)),
+                Entry::Trace(item) => Some(item.clone()),
+            };
+            let Some(item) = item else { continue };
+            bytes += match &item.content {
+                Content::Batch(batch) => batch.cost(),
+                Content::Evicted(_) | Content::Deletion(_) => TRACE_BYTES as usize,
+            };
+            if let Some(previous) = items.last().filter(|_| bytes > bytes_max) {
+                upto = previous.last;
+                break;
+            }
+            items.push(item);
+        }
+        Items { items, upto, floor: self.floor.number }
+    }
+
+    /// Messages of a topic, as far as they are newer than `since`. For a number of messages,
+    /// returns the newest ones.
+    pub fn read(&self, topic: &Topic, since: &Since, bytes_max: usize) -> TopicItems {
+        let Floor { number, at } = self.floor_of(topic);
+        let is_older = matches!(since, Since::Time(ms) if at < self.time(*ms));
+        let floor = if is_older { 0 } else { number };
+        let mut items =
+            TopicItems { floor, highest: self.highest_of(topic), ..TopicItems::default() };
+        let Some(log) = self.topics.get(topic) else { return items };
+        let after = match since {
+            Since::Position(position) => position.get(self.start).unwrap_or(0),
+            Since::Time(ms) => log.before_time(self.time(*ms)),
+            Since::Last(messages) => log.before_newest(u64::from(*messages)),
+            Since::Latest => log.before_newest(1),
+        };
+        let mut bytes = 0;
+        for logged in log.batches.range(log.index_after(after)..) {
+            bytes += logged.batch.cost();
+            items.more = bytes > bytes_max && !items.batches.is_empty();
+            if items.more {
+                break;
+            }
+            // Encoded forms would stay in the log, so each reader gets batches of its own.
+            items.batches.push(Arc::new(logged.batch.part(after + 1..logged.last + 1, None)));
+        }
+        items
+    }
+
+    /// Topics with messages after a number, in the order in which the log has them. Returns at most
+    /// `most`. The next answer can have the same topics again.
+    pub fn topics_after(&self, number: u64, most: usize) -> NewerTopics {
+        let (mut topics, mut upto, mut more) = (Vec::new(), number, false);
+        let mut seen = HashSet::with_hasher(RandomState::default());
+        for (visited, (last, entry)) in self.entries(number).enumerate() {
+            let topic = entry.topic().filter(|topic| !seen.contains(topic));
+            more = visited >= VISITED_MAX || (topic.is_some() && topics.len() == most);
+            if more {
+                break;
+            }
+            if let Some(topic) = topic {
+                seen.insert(topic);
+                topics.push((topic.clone(), self.last_of(topic)));
+            }
+            upto = last;
+        }
+        if !more {
+            upto = self.upto.max(number);
+        }
+        NewerTopics { topics, upto, more, floor: self.floor.number }
+    }
+
+    /// Evicts what is too old. Handles a limited number of items, and returns whether there are
+    /// more.
+    pub fn expire(&mut self, now: Time) -> bool {
+        (0..EXPIRE_STEPS).all(|_| self.evict_old(now) || self.forget_trace(now) || self.make_room())
+    }
+
+    /// Takes the same time for all logs.
+    pub fn report(&self) -> LogReport {
+        let total = self.sizes.total();
+        let first = self.batches.first_key_value();
+        let oldest = first.and_then(|(last, topic)| self.published(*last, Entry::Batch(topic)));
+        let topics = self.topics.len() as u64;
+        LogReport { topics, messages: total.messages, bytes: total.bytes, oldest }
+    }
+
+    /// What follows a number, in order.
+    fn entries(&self, number: u64) -> impl Iterator<Item = (u64, Entry<'_>)> {
+        let behind = (Excluded(number), Unbounded);
+        let batches = self.batches.range(behind).map(|(last, topic)| (*last, Entry::Batch(topic)));
+        let traces = self.traces.range(behind).map(|(last, item)| (*last, Entry::Trace(item)));
+        let (mut batches, mut traces) = (batches.peekable(), traces.peekable());
+        std::iter::from_fn(move || {
+            let is_trace = match (batches.peek(), traces.peek()) {
+                (Some((batch, _)), Some((trace, _))) => trace < batch,
+                (batch, _) => batch.is_none(),
+            };
+            if is_trace { traces.next() } else { batches.next() }
+        })
+    }
+
+    fn published(&self, last: u64, entry: Entry<'_>) -> Option<Time> {
+        match entry {
+            Entry::Batch(topic) => self.topics.get(topic)?.published(last),
+            Entry::Trace(item) => Some(item.at),
+        }
+    }
+
+    /// Up to where messages of the topic may be missing.
+    fn floor_of(&self, topic: &Topic) -> Floor {
+        let log = self.topics.get(topic).map(|log| (log.floor, log.last()));
+        let trace = || self.quiet.get(topic).map(|(last, floor)| (*floor, *last));
+        let Some((floor, last)) = log.or_else(trace) else { return self.floor };
+        if last > self.unsure || floor.number >= self.unsure {
+            return floor;
+        }
+        Floor { number: self.unsure, at: self.floor.at }
+    }
+
+    /// Number of the topic's last message, or a higher one if that is unknown.
+    fn last_of(&self, topic: &Topic) -> u64 {
+        let quiet = || self.quiet.get(topic).map_or(self.floor.number, |(last, _)| *last);
+        self.topics.get(topic).map_or_else(quiet, TopicLog::last)
+    }
+
+    /// Converts milliseconds since 1970.
+    fn time(&self, ms: u64) -> Time {
+        Time::from_micros(ms.saturating_sub(self.epoch_ms).saturating_mul(1_000))
+    }
+}
+
+impl<'a> Entry<'a> {
+    fn topic(self) -> Option<&'a Topic> {
+        match self {
+            Self::Batch(topic) => Some(topic),
+            Self::Trace(item) => match &item.content {
+                Content::Evicted(topic) => Some(topic),
+                Content::Batch(_) | Content::Deletion(_) => None,
+            },
+        }
+    }
+}
+
+/// One entry of a log.
+#[derive(Debug, Clone)]
+pub struct Item {
+    /// Number of the last message, or of the deletion.
+    pub last: u64,
+    /// Number of the previous message on the topic, which may be evicted. It can be higher if the
+    /// log no longer knows it exactly. No message of the topic is between this number and the item.
+    /// For `Content::Evicted`: the last evicted message. Those behind it are deleted.
+    pub before: u64,
+    pub at: Time,
+    /// The user who published the messages, if a token named one.
+    pub user: Option<Arc<str>>,
+    /// For the last item of a topic with `latest`: `TopicItems::highest`.
+    pub highest: Stamp,
+    pub content: Content,
+}
+
+#[derive(Debug, Clone)]
+pub enum Content {
+    Batch(Arc<Batch>),
+    /// The last messages of a topic, which are evicted or deleted.
+    Evicted(Topic),
+    Deletion(Arc<Deletion>),
+}
+
+/// Which messages are deleted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Deletion {
+    pub namespace: Namespace,
+    /// `None` means all topics of the namespace.
+    pub topic: Option<Topic>,
+    /// One message. `None` means all.
+    pub message: Option<(Start, u64)>,
+    /// Only messages of this user.
+    pub user: Option<Arc<str>>,
+}
+
+/// Consecutive items, for a copy.
+#[derive(Debug, Clone, Default)]
+pub struct Items {
+    pub items: Vec<Item>,
+    /// With these items, a copy has everything up to this number.
+    pub upto: u64,
+    /// Topics without an item in the copy may have had messages up to this number.
+    pub floor: u64,
+}
+
+/// Topics with messages after a number.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct NewerTopics {
+    /// Each with the number of its last message.
+    pub topics: Vec<(Topic, u64)>,
+    /// The answer covers the log up to this number.
+    pub upto: u64,
+    /// The rest of the log needs another call. Only then are all topics known.
+    pub more: bool,
+    /// Topics that are not listed may have had messages up to this number.
+    pub floor: u64,
+}
+
+/// What a log has of one topic.
+#[derive(Debug, Clone, Default)]
+pub struct TopicItems {
+    /// The oldest first.
+    pub batches: Vec<Arc<Batch>>,
+    /// Messages up to this number may be missing. 0 if the client requests messages since a
+    /// time, and all missing messages are older.
+    pub floor: u64,
+    /// Further messages follow the last batch.
+    pub more: bool,
+    /// The highest stamp of the topic that the log knows. The message may be deleted, or in another
+    /// log.
+    pub highest: Stamp,
+}
+
+/// The topics with `latest` in a part of a log.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct LatestStamps {
+    /// Each with `TopicItems::highest`.
+    pub topics: Vec<(Topic, Stamp)>,
+    /// The part ends with this number.
+    pub upto: u64,
+}
+
+/// Current values of a log.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct LogReport {
+    pub topics: u64,
+    pub messages: u64,
+    pub bytes: u64,
+    /// When the oldest kept message was published.
+    pub oldest: Option<Time>,
+}
+
+impl Log {
+    /// The topics with messages, of the selected namespaces.
+    pub fn topics(&self, is_selected: impl Fn(&Namespace) -> bool) -> Vec<Topic> {
+        let namespaces = self.sizes.namespaces().filter(|namespace| is_selected(namespace));
+        namespaces.flat_map(|namespace| self.sizes.topics_of(namespace)).collect()
+    }
+
+    /// Changes what a topic keeps. `None` evicts all its messages.
+    pub fn set_keep(&mut self, topic: &Topic, keep: Option<Keep>) {
+        let Some(keep) = keep else { return self.evict_all(topic) };
+        let Some(log) = self.topics.get_mut(topic) else { return };
+        log.keep = keep;
+        while log.has_too_much()
+            && let Some(oldest) = log.pop()
+        {
+            self.batches.remove(&oldest.last);
+        }
+        self.sizes.update(topic, log);
+        self.schedule(topic);
+    }
+
+    /// Evicts all messages. They supersede no message of another log afterwards.
+    pub fn clear(&mut self) {
+        for topic in self.topics(|_| true) {
+            if let Some(log) = self.topics.get_mut(&topic) {
+                log.highest = Stamp::default();
+            }
+            self.evict_all(&topic);
+        }
+    }
+
+    /// Lets `evict_old` find the topic when its oldest batch is too old.
+    fn schedule(&mut self, topic: &Topic) {
+        if let Some(log) = self.topics.get_mut(topic) {
+            log.schedule(topic, &mut self.due);
+        }
+    }
+
+    /// Evicts the oldest batch of the largest topic if the topics exceed a limit together.
+    fn make_room(&mut self) -> bool {
+        let Some(topic) = self.sizes.largest_above_limit() else { return false };
+        self.evict(&topic);
+        true
+    }
+
+    /// Evicts a batch that is too old.
+    fn evict_old(&mut self, now: Time) -> bool {
+        let Some((&(due, id), topic)) = self.due.first_key_value() else { return false };
+        if due > now {
+            return false;
+        }
+        let topic = topic.clone();
+        let Some(log) = self.topics.get_mut(&topic) else { return false };
+        let ends = log.ends().unwrap_or(now);
+        let is_latest = log.keep.latest && log.batches.len() == 1 && !log.is_superseded();
+        if ends <= now && !is_latest {
+            self.evict(&topic);
+            return true;
+        }
+        self.due.remove(&(due, id));
+        log.due = if ends > now { ends } else { now + log.keep.age };
+        self.due.insert((log.due, id), topic);
+        true
+    }
+
+    /// Removes the oldest item without messages, if it is very old or if there are too many.
+    fn forget_trace(&mut self, now: Time) -> bool {
+        let bytes = self.traces.len() as u64 * TRACE_BYTES;
+        let are_too_many = bytes > self.sizes.limits().bytes / TRACES_SHARE;
+        let Some(first) = self.traces.first_entry() else { return false };
+        if !are_too_many && now.since(first.get().at) < TRACE_AGE {
+            return false;
+        }
+        let Item { last, at, content, .. } = first.remove();
+        if let Content::Evicted(topic) = content {
+            self.quiet.remove(&topic);
+        }
+        if last > self.floor.number {
+            self.floor = Floor { number: last, at };
+        }
+        true
+    }
+
+    /// Evicts the oldest batch of a topic.
+    fn evict(&mut self, topic: &Topic) {
+        let Some(log) = self.topics.get_mut(topic) else { return };
+        if let Some(oldest) = log.pop() {
+            self.batches.remove(&oldest.last);
+        }
+        self.sizes.update(topic, log);
+        if log.batches.is_empty() {
+            let Floor { number, at } = log.floor;
+            self.retire(topic, (number, at));
+        }
+    }
+
+    fn evict_all(&mut self, topic: &Topic) {
+        while self.topics.get(topic).is_some() {
+            self.evict(topic);
+        }
+    }
+
+    /// Replaces a topic without messages by an item in the place of the last one, which was evicted
+    /// or deleted. A copy may have passed the floor, but not that place, and then learns the floor
+    /// from this item. For a topic with `latest`, the item keeps earlier values from being read.
+    fn retire(&mut self, topic: &Topic, last: (u64, Time)) {
+        let Some(log) = self.topics.remove(topic) else { return };
+        self.due.remove(&(log.due, log.listed.id));
+        if (log.floor.number > 0 || log.keep.latest) && last.0 > self.floor.number {
+            let highest = log.latest_stamp().unwrap_or_default();
+            self.leave_trace(topic.clone(), last, log.floor, highest);
+        }
+    }
+
+    /// The topic has no messages up to `last`, which was published at `at`. Those up to the floor
+    /// are evicted, and the others are deleted.
+    fn leave_trace(&mut self, topic: Topic, (last, at): (u64, Time), floor: Floor, highest: Stamp) {
+        if let Some((former, _)) = self.quiet.insert(topic.clone(), (last, floor)) {
+            self.traces.remove(&former);
+        }
+        let content = Content::Evicted(topic);
+        let item = Item { last, before: floor.number, at, user: None, highest, content };
+        self.traces.insert(last, item);
+    }
+}

@@ -1,0 +1,110 @@
+//! Deletes messages from a log. The deletion of a user's messages visits all topics of a namespace.
+//! So it has steps, and publishes get the log in between.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use waxwing_base::types::{Time, Topic};
+
+use super::topic::LoggedBatch;
+use super::{Content, Deletion, Item, Log, Stamp};
+
+impl Deletion {
+    fn concerns(&self, logged: &LoggedBatch) -> bool {
+        match self.message {
+            Some((_, number)) if number < logged.batch.head().first => false,
+            _ => self.user.is_none() || self.user == logged.user,
+        }
+    }
+
+    /// The messages of a batch that remain.
+    fn remaining(&self, logged: &LoggedBatch) -> [Range<u64>; 2] {
+        let (first, end) = (logged.batch.head().first, logged.last + 1);
+        match self.message {
+            Some((_, number)) => [first..number, number + 1..end],
+            None => [first..first, end..end],
+        }
+    }
+}
+
+impl Log {
+    /// Deletes messages, and appends the deletion under this number. Returns how many messages were
+    /// deleted. Appends nothing if the log has the number already.
+    pub fn delete(&mut self, number: u64, deletion: &Arc<Deletion>, now: Time) -> u64 {
+        let topics = self.begin_deletion(number, deletion.clone(), now);
+        topics.iter().map(|topic| self.delete_from(topic, deletion, number)).sum()
+    }
+
+    /// The first step of `delete`. `delete_from` must follow for each of the returned topics.
+    pub fn begin_deletion(
+        &mut self,
+        number: u64,
+        deletion: Arc<Deletion>,
+        now: Time,
+    ) -> Vec<Topic> {
+        let topics = self.topics_of(&deletion);
+        if number > self.upto {
+            self.upto = number;
+            let content = Content::Deletion(deletion);
+            let highest = Stamp::default();
+            let item = Item { last: number, before: 0, at: now, user: None, highest, content };
+            self.traces.insert(number, item);
+        }
+        topics
+    }
+
+    /// Deletes messages without an item for copies. Returns how many. Nothing is missing
+    /// afterwards: the messages around them follow each other.
+    pub(in crate::history) fn carry_out(&mut self, deletion: &Deletion) -> u64 {
+        let topics = self.topics_of(deletion);
+        topics.iter().map(|topic| self.delete_from(topic, deletion, u64::MAX)).sum()
+    }
+
+    /// The topics that can have messages for the deletion.
+    fn topics_of(&self, deletion: &Deletion) -> Vec<Topic> {
+        match &deletion.topic {
+            _ if deletion.message.is_some_and(|(start, _)| start != self.start) => Vec::new(),
+            Some(topic) => vec![topic.clone()],
+            None => self.sizes.topics_of(&deletion.namespace),
+        }
+    }
+
+    /// Deletes messages of one topic. `number` is that of the deletion, so later messages stay.
+    /// Returns how many messages were deleted.
+    pub fn delete_from(&mut self, topic: &Topic, deletion: &Deletion, number: u64) -> u64 {
+        let Some(log) = self.topics.get_mut(topic) else { return 0 };
+        let Some(newest) = log.batches.back() else { return 0 };
+        let last = (newest.last, newest.at);
+        let before = log.size.messages;
+        let concerned = match deletion.message {
+            Some((_, number)) => {
+                let at = log.index_after(number.saturating_sub(1));
+                at..log.batches.len().min(at + 1)
+            }
+            None => 0..log.index_after(number),
+        };
+        let mut later = log.batches.split_off(concerned.end);
+        for logged in log.batches.split_off(concerned.start) {
+            if !deletion.concerns(&logged) {
+                log.batches.push_back(logged);
+                continue;
+            }
+            log.subtract(&logged);
+            self.batches.remove(&logged.last);
+            for numbers in deletion.remaining(&logged).into_iter().filter(|it| !it.is_empty()) {
+                let batch = Arc::new(logged.batch.part(numbers, None));
+                self.batches.insert(batch.last(), topic.clone());
+                log.push(LoggedBatch::new(batch, logged.at, logged.user.clone()));
+            }
+        }
+        log.batches.append(&mut later);
+        let deleted = before - log.size.messages;
+        self.sizes.update(topic, log);
+        if log.batches.is_empty() {
+            self.retire(topic, last);
+        } else {
+            self.schedule(topic);
+        }
+        deleted
+    }
+}

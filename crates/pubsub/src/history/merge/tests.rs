@@ -1,0 +1,421 @@
+//! Random starts, copies and positions, against a model that knows every message.
+
+use std::collections::BTreeSet;
+
+use proptest::prelude::*;
+use waxwing_base::history_rules::Keep;
+use waxwing_base::types::{Time, Topic};
+
+use super::*;
+use crate::history::log::tests::{batch, log_of_values, numbers, origin, topic};
+use crate::history::log::{Deletion, Log};
+
+const KEEPS_ALL: u32 = 1_000;
+
+/// Who has the log of a start.
+#[derive(Debug, Clone, Copy)]
+enum Holder {
+    Node,
+    /// The node lives, but doesn't answer.
+    SilentNode,
+    /// The node is gone. The copy that counts ends here.
+    Copy(u8),
+    /// The node is gone, and it had no copy.
+    Missing,
+    /// The copy that counts is gone too, and an earlier one is left.
+    EarlierCopy(u8),
+}
+
+/// Places in the log are given in 255ths.
+#[derive(Debug, Clone)]
+struct Case {
+    /// Each with the numbers of other topics before it, its messages, and the time since the one
+    /// before.
+    batches: Vec<(u64, u32, u64)>,
+    keeps: u32,
+    holder: Holder,
+    has: Option<u8>,
+    upto: u8,
+}
+
+fn case() -> impl Strategy<Value = Case> {
+    let holder = prop_oneof![
+        6 => Just(Holder::Node),
+        1 => Just(Holder::SilentNode),
+        4 => any::<u8>().prop_map(Holder::Copy),
+        1 => Just(Holder::Missing),
+        1 => any::<u8>().prop_map(Holder::EarlierCopy),
+    ];
+    let batches = prop::collection::vec((0_u64..3, 1_u32..4, 0_u64..4), 0..10);
+    let keeps = prop_oneof![3 => Just(KEEPS_ALL), 1 => 1_u32..8];
+    (batches, keeps, holder, prop::option::of(any::<u8>()), any::<u8>())
+        .prop_map(|(batches, keeps, holder, has, upto)| Case { batches, keeps, holder, has, upto })
+}
+
+/// One start of a node.
+struct StartModel {
+    start: Start,
+    topic: Topic,
+    case: Case,
+    batches: Vec<Batch>,
+    last: u64,
+}
+
+impl StartModel {
+    fn new(case: Case, incarnation: u64) -> Self {
+        let (origin, topic) = (origin(incarnation), topic("default", "room:1"));
+        let (mut batches, mut last, mut time_ms) = (Vec::new(), 0, 0);
+        for &(skipped, count, pause_ms) in &case.batches {
+            time_ms += pause_ms;
+            batches.push(batch(&origin, &topic, (last + skipped + 1, count), time_ms, 10));
+            last += skipped + u64::from(count);
+        }
+        Self { start: origin.start(), topic, case, batches, last }
+    }
+
+    fn place(&self, part: u8) -> u64 {
+        self.last * u64::from(part) / 255
+    }
+
+    /// What the client has, and what it needs at most.
+    fn wanted(&self) -> (u64, u64) {
+        (self.case.has.map_or(0, |part| self.place(part)), self.place(self.case.upto))
+    }
+
+    fn answer(&self, since: &Since, bytes_max: usize, answers: &mut Answers) {
+        let mut add = |upto: u64, generation| {
+            let mut log = Log::new(self.start);
+            for batch in self.batches.iter().filter(|batch| batch.last() <= upto) {
+                let keep = Keep { messages: self.case.keeps, ..Keep::DEFAULT };
+                log.append(batch, None, keep, Time::from_millis(batch.head().time_ms));
+            }
+            let items = log.read(&self.topic, since, bytes_max);
+            let (start, is_newer, is_old) = (self.start, false, false);
+            answers.parts.push(LogPart { start, generation, upto, items, is_newer, is_old });
+        };
+        match self.case.holder {
+            Holder::Node => add(self.last, None),
+            Holder::SilentNode => answers.is_incomplete = true,
+            Holder::Copy(part) => {
+                add(self.place(part / 2), Some(1));
+                add(self.place(part), Some(2));
+                heard(answers, self.start).generation = 2;
+            }
+            Holder::Missing => {}
+            Holder::EarlierCopy(part) => {
+                add(self.place(part), Some(1));
+                heard(answers, self.start).generation = 2;
+            }
+        }
+    }
+
+    /// The confirmed messages that the client needs.
+    fn needed(&self) -> BTreeSet<u64> {
+        let confirmed = match self.case.holder {
+            Holder::Copy(part) => self.place(part),
+            Holder::Missing => 0,
+            Holder::Node | Holder::SilentNode | Holder::EarlierCopy(_) => self.last,
+        };
+        let (has, upto) = self.wanted();
+        let batches = self.batches.iter().filter(|batch| batch.last() <= confirmed);
+        let numbers = batches.flat_map(|batch| batch.head().first..=batch.last());
+        numbers.filter(|number| *number > has && *number <= upto).collect()
+    }
+
+    /// Whether a log that counts can answer.
+    fn is_known(&self, is_incomplete: bool) -> bool {
+        let (has, upto) = self.wanted();
+        has >= upto
+            || match self.case.holder {
+                Holder::Node | Holder::Copy(_) => true,
+                // The silent node may know a copy.
+                Holder::Missing => !is_incomplete,
+                Holder::SilentNode | Holder::EarlierCopy(_) => false,
+            }
+    }
+}
+
+/// Each start has a node of its own.
+fn heard(answers: &mut Answers, start: Start) -> &mut StartInfo {
+    let new = || StartInfo { node: start.to_string().into(), ..StartInfo::default() };
+    Arc::make_mut(&mut answers.heard).entry(start).or_insert_with(new)
+}
+
+fn position(numbers: impl IntoIterator<Item = (Start, u64)>) -> Position {
+    let mut position = Position::default();
+    numbers.into_iter().for_each(|(start, number)| position.set(start, number));
+    position
+}
+
+proptest! {
+    /// A client loses its connection repeatedly, and continues from its position. It gets each
+    /// confirmed message once, in the order of the times. Or it learns why some are missing.
+    #[test]
+    fn every_confirmed_message_comes_once(
+        cases in prop::collection::vec(case(), 1..4),
+        most in prop_oneof![1_u32..6, Just(u32::MAX)],
+        bytes_max in prop_oneof![Just(1_usize), Just(usize::MAX)],
+        loses_connection in any::<bool>(),
+    ) {
+        let models: Vec<_> = (1..).zip(cases).map(|(it, case)| StartModel::new(case, it)).collect();
+        let has = models.iter().filter_map(|it| Some((it.start, it.place(it.case.has?))));
+        let upto = position(models.iter().map(|it| (it.start, it.wanted().1)));
+        let mut wanted =
+            ReadRange { since: Since::Position(position(has)), upto: Some(upto.clone()), most };
+        let (mut found, mut losses) = (Vec::new(), Vec::new());
+        loop {
+            let mut answers = Answers::default();
+            models.iter().for_each(|it| it.answer(&wanted.since, bytes_max, &mut answers));
+            let MissedMessages { mut batches, mut position, more, loss } = merge(answers, &wanted);
+            losses.extend(loss);
+            let is_lost = loses_connection && batches.len() > 1;
+            if is_lost {
+                batches.truncate(batches.len() / 2);
+                position = batches.last().unwrap().position().unwrap().clone();
+            }
+            found.extend(batches);
+            if !more && !is_lost {
+                prop_assert!(upto.iter().all(|(start, number)| position.get(start) >= Some(number)));
+                break;
+            }
+            prop_assert!(wanted.since != Since::Position(position.clone()), "no progress");
+            wanted.since = Since::Position(position);
+        }
+        prop_assert!(found.is_sorted_by_key(|batch| batch.head().time_ms));
+        for model in &models {
+            let (has, upto) = model.wanted();
+            let of_start = found.iter().filter(|batch| batch.start() == Some(model.start));
+            let found = numbers(&of_start.cloned().collect::<Vec<_>>());
+            prop_assert!(found.is_sorted_by(|one, next| one < next), "{:?}", found);
+            prop_assert!(found.iter().all(|number| *number > has && *number <= upto));
+            let is_whole = model.needed().iter().all(|number| found.contains(number));
+            prop_assert!(is_whole || !losses.is_empty(), "{:?} {:?}", model.needed(), found);
+        }
+        if models.iter().all(|it| it.case.keeps == KEEPS_ALL) {
+            let is_silent = |it: &StartModel| matches!(it.case.holder, Holder::SilentNode);
+            let is_incomplete = models.iter().any(is_silent);
+            let are_known = models.iter().all(|it| it.is_known(is_incomplete));
+            prop_assert_eq!(losses.is_empty(), are_known, "{:?}", losses);
+        }
+    }
+}
+
+/// A start with three messages of one batch each, at these times.
+fn model(incarnation: u64, times_ms: [u64; 3]) -> StartModel {
+    let [first, second, third] = times_ms;
+    let batches = vec![(0, 1, first), (0, 1, second - first), (0, 1, third - second)];
+    let case = Case { batches, keeps: KEEPS_ALL, holder: Holder::Node, has: None, upto: 255 };
+    StartModel::new(case, incarnation)
+}
+
+fn read(
+    models: &[&StartModel],
+    since: Since,
+    old: Option<Start>,
+) -> (Vec<(u64, u64)>, MissedMessages) {
+    let mut answers = Answers::default();
+    models.iter().for_each(|it| it.answer(&since, usize::MAX, &mut answers));
+    answers.parts.iter_mut().for_each(|part| part.is_old = Some(part.start) == old);
+    let upto = models.iter().filter(|it| Some(it.start) != old).map(|it| (it.start, it.last));
+    let upto = Some(position(upto));
+    let missed = merge(answers, &ReadRange { since, upto, most: u32::MAX });
+    let seen = missed.batches.iter().map(|it| (it.head().time_ms, it.last())).collect();
+    (seen, missed)
+}
+
+#[test]
+fn newest_messages_of_all_starts_are_selected() {
+    let models = [&model(1, [10, 20, 50]), &model(2, [30, 40, 60])];
+    let (seen, missed) = read(&models, Since::Last(4), None);
+    assert_eq!(seen, [(30, 1), (40, 2), (50, 3), (60, 3)]);
+    assert_eq!(missed.loss, None);
+    let (start, other) = (models[0].start, models[1].start);
+    let first = missed.batches[0].position().unwrap();
+    assert_eq!((first.get(start), first.get(other)), (Some(2), Some(1)));
+    assert_eq!(missed.position, position([(start, 3), (other, 3)]));
+    let (seen, missed) = read(&models, Since::Time(45), None);
+    assert_eq!((seen, missed.loss), (vec![(50, 3), (60, 3)], None));
+}
+
+#[test]
+fn old_start_matters_only_to_its_positions() {
+    let (old, new) = (model(1, [10, 20, 30]), model(2, [40, 50, 60]));
+    let (start, other) = (old.start, new.start);
+    for (since, expected) in [
+        (Since::Position(position([(other, 2)])), vec![(60, 3)]),
+        (Since::Position(position([(start, 2), (other, 2)])), vec![(30, 3), (60, 3)]),
+        (Since::Last(4), vec![(30, 3), (40, 1), (50, 2), (60, 3)]),
+    ] {
+        let (seen, missed) = read(&[&old, &new], since, Some(start));
+        assert_eq!((seen, missed.loss), (expected, None));
+        assert_eq!(missed.position, position([(other, 3)]), "new positions omit the old start");
+    }
+}
+
+/// A start begins and ends while clients are away. Positions no longer have it.
+#[test]
+fn client_from_before_a_start_needs_its_messages() {
+    let (live, mut ended) = (model(1, [10, 20, 30]), model(2, [40, 50, 60]));
+    let returns = |has, ended: &StartModel| {
+        let since = Since::Position(position([(live.start, has)]));
+        let mut answers = Answers::default();
+        [&live, ended].iter().for_each(|it| it.answer(&since, usize::MAX, &mut answers));
+        answers.parts.iter_mut().for_each(|part| part.is_old = part.start == ended.start);
+        // The live node had published two messages when it noticed the end.
+        let known = heard(&mut answers, ended.start);
+        (known.generation, known.ended) = (2, position([(live.start, 2)]));
+        let upto = Some(position([(live.start, 3)]));
+        let missed = merge(answers, &ReadRange { since, upto, most: u32::MAX });
+        let times: Vec<u64> = missed.batches.iter().map(|it| it.head().time_ms).collect();
+        (times, missed.loss)
+    };
+    ended.case.holder = Holder::Copy(255);
+    assert_eq!(returns(2, &ended), (vec![30], None), "the position is from after the end");
+    assert_eq!(returns(1, &ended), (vec![20, 30, 40, 50, 60], None));
+    ended.case.keeps = 1;
+    assert_eq!(returns(1, &ended), (vec![20, 30, 60], Some(Loss::Evicted)));
+    ended.case.holder = Holder::Missing;
+    assert_eq!(returns(1, &ended), (vec![20, 30], Some(Loss::UnknownStart)));
+}
+
+/// All nodes that noticed the end of the first start have restarted since. The client's topic was
+/// quiet, so its position has none of the present starts of these nodes.
+#[test]
+fn client_with_later_start_has_lost_nothing() {
+    let (mut old, new) = (model(1, [10, 20, 30]), model(2, [40, 50, 60]));
+    (old.case.keeps, old.case.holder) = (1, Holder::Copy(255));
+    let returns = |node_of_new: &str| {
+        let since = Since::Position(position([(new.start, 3)]));
+        let mut answers = Answers::default();
+        [&old, &new].iter().for_each(|it| it.answer(&since, usize::MAX, &mut answers));
+        let known = heard(&mut answers, old.start);
+        (known.node, known.ended) = ("a".into(), position([(origin(9).start(), 5)]));
+        heard(&mut answers, new.start).node = node_of_new.into();
+        let upto = Some(position([(new.start, 3)]));
+        merge(answers, &ReadRange { since, upto, most: u32::MAX }).loss
+    };
+    assert_eq!(returns("a"), None);
+    assert_eq!(returns("b"), Some(Loss::Evicted));
+}
+
+/// All nodes have restarted since the start ended, so none knows when that was. Its last message is
+/// still there, because the topic keeps the latest one.
+#[test]
+fn client_with_later_start_has_old_messages() {
+    let (mut old, new) = (model(1, [10, 20, 30]), model(2, [40, 50, 60]));
+    old.case.holder = Holder::Copy(255);
+    let since = Since::Position(position([(new.start, 3)]));
+    let mut answers = Answers::default();
+    [&old, &new].iter().for_each(|it| it.answer(&since, usize::MAX, &mut answers));
+    let known = heard(&mut answers, old.start);
+    (known.node, known.ended) = ("a".into(), position([(origin(9).start(), 5)]));
+    heard(&mut answers, new.start).node = "a".into();
+    let upto = Some(position([(new.start, 3)]));
+    let wanted = ReadRange { since, upto, most: u32::MAX };
+    let count = |omitted_ms| {
+        let answers = Answers { omitted_ms, ..answers.clone() };
+        merge(answers, &wanted).batches.len()
+    };
+    assert_eq!([0, 25, 1_000].map(count), [3, 1, 0]);
+}
+
+/// The reader has lost the other nodes. They may have the log, so the client can try again.
+#[test]
+fn log_of_a_lost_node_is_not_gone() {
+    let model = model(1, [10, 20, 30]);
+    let loss = |is_cut_off| {
+        let mut answers = Answers { is_cut_off, ..Answers::default() };
+        heard(&mut answers, model.start).generation = 1;
+        let since = Since::Position(position([(model.start, 1)]));
+        let upto = Some(position([(model.start, 3)]));
+        merge(answers, &ReadRange { since, upto, most: u32::MAX }).loss
+    };
+    assert_eq!([true, false].map(loss), [Some(Loss::NoAnswer), Some(Loss::UnknownStart)]);
+}
+
+/// A node was silent for a moment, and others have read the copy of its log. Now it sends a third
+/// message, and has not copied it yet.
+#[test]
+fn copy_of_recent_start_is_not_its_end() {
+    let mut model = model(1, [10, 20, 30]);
+    let start = model.start;
+    let read = |model: &StartModel, upto, is_recent: bool| {
+        let since = Since::Position(position([(start, 1)]));
+        let mut answers = Answers::default();
+        model.answer(&since, usize::MAX, &mut answers);
+        answers.recent = Arc::new(is_recent.then_some(start).into_iter().collect());
+        let upto = Some(position([(start, upto)]));
+        merge(answers, &ReadRange { since, upto, most: u32::MAX }).loss
+    };
+    // Two of the three messages.
+    model.case.holder = Holder::Copy(170);
+    assert_eq!(read(&model, 3, true), Some(Loss::NoAnswer));
+    assert_eq!(read(&model, 3, false), None, "the third message was never confirmed");
+    assert_eq!(read(&model, 2, true), None);
+    model.case.holder = Holder::Missing;
+    assert_eq!(read(&model, 3, true), Some(Loss::NoAnswer));
+    assert_eq!(read(&model, 3, false), None);
+}
+
+#[test]
+fn loss_is_reported_once() {
+    let mut model = model(1, [10, 20, 30]);
+    model.case.keeps = 1;
+    let model = StartModel::new(model.case, 1);
+    let unknown = (origin(9).start(), 5);
+    for (since, loss) in [
+        (position([(model.start, 1)]), Loss::Evicted),
+        (position([(model.start, 3), unknown]), Loss::UnknownStart),
+    ] {
+        let (_, missed) = read(&[&model], Since::Position(since), None);
+        assert_eq!(missed.loss, Some(loss));
+        let (seen, missed) = read(&[&model], Since::Position(missed.position), None);
+        assert_eq!((seen, missed.loss), (Vec::new(), None));
+    }
+}
+
+/// Reads from copies of starts that positions no longer have. Returns the stamps of the messages.
+fn stamps_of_copies(logs: &[&Log], since: Since) -> Vec<u64> {
+    let mut answers = Answers::default();
+    for log in logs {
+        let items = log.read(&topic("default", "price"), &since, usize::MAX);
+        let (start, generation, upto) = (log.start(), Some(1), log.upto());
+        answers.parts.push(LogPart {
+            start,
+            generation,
+            upto,
+            items,
+            is_newer: false,
+            is_old: false,
+        });
+    }
+    let missed = merge(answers, &ReadRange { since, upto: Some(Position::default()), most: 9 });
+    missed.batches.iter().map(|batch| batch.stamp().0).collect()
+}
+
+#[test]
+fn highest_stamp_is_the_value_even_if_deleted() {
+    let price = [topic("default", "price")];
+    let (mut later, earlier) = (log_of_values(1, &price, 20), log_of_values(2, &price, 10));
+    assert_eq!(stamps_of_copies(&[&later, &earlier], Since::Last(2)), [10, 20]);
+    assert_eq!(stamps_of_copies(&[&later, &earlier], Since::Latest), [20]);
+    let namespace = price[0].namespace().clone();
+    let deletion = Deletion { namespace, topic: None, message: None, user: None };
+    later.delete(2, &Arc::new(deletion), Time::ZERO);
+    assert_eq!(stamps_of_copies(&[&later, &earlier], Since::Last(1)), [10]);
+    assert_eq!(stamps_of_copies(&[&later, &earlier], Since::Latest), [0; 0]);
+}
+
+/// The node of the start and its keeper are both gone.
+#[test]
+fn read_without_position_reports_a_lost_log() {
+    let age = Keep::DEFAULT.age;
+    for (ended_ago, loss) in [(age, Some(Loss::UnknownStart)), (age + OLD_AFTER, None)] {
+        for since in [Since::Time(0), Since::Last(5)] {
+            let mut answers = Answers { age, ..Answers::default() };
+            let known = heard(&mut answers, origin(1).start());
+            (known.generation, known.ended_ago) = (1, Some(ended_ago));
+            assert_eq!(merge(answers, &ReadRange { since, upto: None, most: 5 }).loss, loss);
+        }
+    }
+}

@@ -1,0 +1,333 @@
+//! Tracks which messages of other nodes' starts have arrived on this node.
+//!
+//! This node has an exact position for every topic, and quiet topics need no messages for it. A
+//! marker follows all messages with lower numbers on the link. Only topics with later messages have
+//! a number of their own.
+//!
+//! A node is *doubted* if some of its messages may never arrive here. A link has lost them, or the
+//! node did not know a new subscription in time. This node then ignores the markers of the doubted
+//! node. The doubt ends when the log of the doubted node has returned the topics that have messages
+//! after the last number that has certainly arrived. The subscribers of these topics read the
+//! messages. The same happens when a node is gone: then the copy of its log answers.
+//!
+//! Invariants:
+//!
+//! - All subscribers of a topic on this node have the messages up to its position, or are behind.
+//!   So a function that changes the position of a topic needs the topic's lock.
+//! - The numbers of a topic never fall.
+//!
+//! This node's own start is not in here, because its counter is its position.
+
+#[cfg(test)]
+mod tests;
+
+use std::cell::LazyCell;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+use foldhash::fast::RandomState;
+use waxwing_base::history_rules::{HistoryRules, Keep};
+use waxwing_base::shrink::shrink_map;
+use waxwing_base::types::{Time, Topic};
+
+use super::copies::OMITTED_AFTER;
+use super::position::{Position, Start};
+
+#[derive(Debug, Default)]
+pub struct Progress {
+    starts: Vec<StartProgress>,
+    nodes: HashMap<Arc<str>, NodeProgress>,
+    /// From the last call of `set_ages`.
+    rules: Arc<HistoryRules>,
+    now: Time,
+}
+
+#[derive(Debug)]
+struct StartProgress {
+    start: Start,
+    node: Arc<str>,
+    /// Everything up to this number has arrived, on all topics.
+    upto: u64,
+    /// The newest number of topics with later messages.
+    recent: HashMap<Topic, u64, RandomState>,
+    /// When this node had read the end of a start that has ended.
+    ended: Option<Time>,
+    /// The start ended long ago, so the positions of all topics omit it. If its node was only
+    /// silent, it may come back, and continues where it was.
+    is_omitted: bool,
+    /// Number of signs of life so far.
+    heard: u64,
+    /// Time of the last one. `None` for a start that had ended before this node began.
+    heard_at: Option<Time>,
+}
+
+#[derive(Debug, Default)]
+struct NodeProgress {
+    /// The newest start. `None` if the node's version has no history.
+    start: Option<Start>,
+    /// The last marker that counted.
+    ticket: u64,
+    is_doubted: bool,
+    /// Number of reasons for doubt so far.
+    doubts: u64,
+}
+
+/// What the messages of a batch mean for the subscribers of its topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Arrival {
+    /// They are the next ones.
+    Next,
+    /// The subscribers have them already, or will read them.
+    Known,
+    /// Earlier messages may be missing. The subscribers have to read. `skip` must follow.
+    AfterDoubt,
+}
+
+/// The end of a start's log, which this node has to read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnreadEnd {
+    pub start: Start,
+    pub node: Arc<str>,
+    /// Whether the start's own node can answer. If not, a copy has to.
+    pub is_live: bool,
+    /// Everything up to this number has arrived. Some topics are further.
+    pub upto: u64,
+    doubts: u64,
+    heard: u64,
+}
+
+impl StartProgress {
+    fn of(&self, topic: &Topic) -> u64 {
+        self.recent.get(topic).map_or(self.upto, |recent| *recent.max(&self.upto))
+    }
+
+    /// The start has not ended, because its node has sent something.
+    fn hear(&mut self, now: Time) {
+        self.ended = None;
+        self.is_omitted = false;
+        self.heard += 1;
+        self.heard_at = Some(now);
+    }
+
+    fn advance(&mut self, upto: u64) {
+        let upto = self.upto.max(upto);
+        self.upto = upto;
+        self.recent.retain(|_, recent| *recent > upto);
+        shrink_map(&mut self.recent);
+    }
+}
+
+impl Progress {
+    /// Notes a batch of another node.
+    pub fn receive(
+        &mut self,
+        start: Start,
+        node: &Arc<str>,
+        topic: &Topic,
+        last: u64,
+        now: Time,
+    ) -> Arrival {
+        let of_node = self.nodes.get_mut(node);
+        let is_doubted = of_node.is_some_and(|of_node| {
+            // If the node has just started, its marker comes later.
+            of_node.start = of_node.start.max(Some(start));
+            of_node.is_doubted
+        });
+        let start = self.start(start, node);
+        if last <= start.of(topic) {
+            return Arrival::Known;
+        }
+        start.hear(now);
+        if is_doubted {
+            return Arrival::AfterDoubt;
+        }
+        start.recent.insert(topic.clone(), last);
+        Arrival::Next
+    }
+
+    /// Whether the subscribers of the topic have its messages up to this number, or are behind.
+    pub fn has(&self, start: Start, topic: &Topic, number: u64) -> bool {
+        let of_start = self.starts.iter().find(|one| one.start == start);
+        of_start.is_some_and(|start| start.of(topic) >= number)
+    }
+
+    /// The subscribers of the topic have its messages up to this number, or are behind.
+    pub fn skip(&mut self, start: Start, topic: &Topic, upto: u64) {
+        if let Some(start) = self.starts.iter_mut().find(|one| one.start == start) {
+            let number = start.of(topic).max(upto);
+            start.recent.insert(topic.clone(), number);
+        }
+    }
+
+    /// How far the subscribers of the topic have the messages of other nodes. The position omits
+    /// starts that ended much longer ago than the topic keeps messages.
+    pub fn position(&self, topic: &Topic) -> Position {
+        let age = LazyCell::new(|| self.rules.of(topic).unwrap_or(Keep::MAX).age);
+        let is_old = |ended: Time| {
+            let ago = self.now.since(ended);
+            ago > OMITTED_AFTER && ago > *age + OMITTED_AFTER
+        };
+        let mut position = Position::default();
+        for start in self.starts.iter().filter(|start| !start.is_omitted) {
+            if !start.ended.is_some_and(is_old) {
+                position.set(start.start, start.of(topic));
+            }
+        }
+        position
+    }
+
+    /// The starts that the position of any topic may have.
+    pub fn starts(&self) -> impl Iterator<Item = Start> {
+        self.starts.iter().filter(|start| !start.is_omitted).map(|start| start.start)
+    }
+
+    /// Sets the rules and the time by which `position` omits starts. Call this once a second.
+    pub fn set_ages(&mut self, rules: Arc<HistoryRules>, now: Time) {
+        (self.rules, self.now) = (rules, now);
+    }
+
+    /// Everything below the number `next` of this start has arrived. `ticket` is the request that
+    /// the marker answers. Without a start, the node's version has no history.
+    pub fn on_marker(
+        &mut self,
+        node: &Arc<str>,
+        start: Option<Start>,
+        next: u64,
+        ticket: u64,
+        now: Time,
+    ) {
+        let of_node = self.nodes.entry(node.clone()).or_default();
+        // The last messages of an earlier start can still be on their way.
+        of_node.start = start.and(of_node.start.max(start));
+        let counts = start.is_none() || !of_node.is_doubted;
+        if counts {
+            of_node.ticket = of_node.ticket.max(ticket);
+        }
+        if let Some(start) = start {
+            let start = self.start(start, node);
+            start.hear(now);
+            if counts {
+                start.advance(next.saturating_sub(1));
+            }
+        }
+    }
+
+    /// The node of a start has announced which copy of its log counts. Its messages can be
+    /// confirmed from here on. So if the node dies, the end of its log has to be read, even if
+    /// nothing ever arrived.
+    pub fn hear_of(&mut self, start: Start, node: &Arc<str>, now: Time) {
+        let of_node = self.nodes.entry(node.clone()).or_default();
+        of_node.start = of_node.start.max(Some(start));
+        self.start(start, node).hear(now);
+    }
+
+    /// The starts that have sent something since this time. Messages that their copies lack can
+    /// still be confirmed.
+    pub fn heard_since(&self, time: Time) -> BTreeSet<Start> {
+        let is_recent = |start: &&StartProgress| start.heard_at.is_some_and(|at| at >= time);
+        self.starts.iter().filter(is_recent).map(|start| start.start).collect()
+    }
+
+    /// Messages of this node may never arrive.
+    pub fn doubt(&mut self, node: &Arc<str>) {
+        let node = self.nodes.entry(node.clone()).or_default();
+        node.is_doubted = true;
+        node.doubts += 1;
+    }
+
+    /// Whether this node has yet to read lost messages from the log of a peer.
+    pub fn is_doubted(&self, node: &str) -> bool {
+        self.nodes.get(node).is_some_and(|node| node.is_doubted && node.start.is_some())
+    }
+
+    /// Whether this node has everything that was published before the request `ticket`, on topics
+    /// that all live nodes knew it had subscribed to.
+    pub fn is_settled(&self, ticket: u64, live: &[Arc<str>]) -> bool {
+        let is_sure = |node: &Arc<str>| {
+            let node = self.nodes.get(node);
+            node.is_some_and(|it| it.ticket >= ticket && (it.start.is_none() || !it.is_doubted))
+        };
+        live.iter().all(is_sure) && self.unread_ends(live).is_empty()
+    }
+
+    /// Whether the start publishes nothing more, as far as this node knows: its node is not live,
+    /// or has started again. This node may not know the newest start yet.
+    pub fn is_over(&self, start: Start, node: &str, live: &[Arc<str>]) -> bool {
+        let newest = self.nodes.get(node).and_then(|node| node.start);
+        !live.iter().any(|name| **name == *node) || newest > Some(start)
+    }
+
+    pub fn unread_ends(&self, live: &[Arc<str>]) -> Vec<UnreadEnd> {
+        let unread = |start: &StartProgress| {
+            let node = self.nodes.get(&start.node);
+            let is_newest = node.is_none_or(|node| node.start.is_none_or(|it| it == start.start));
+            let is_live = is_newest && live.contains(&start.node);
+            let is_unread =
+                if is_live { node.is_some_and(|it| it.is_doubted) } else { start.ended.is_none() };
+            is_unread.then(|| UnreadEnd {
+                start: start.start,
+                node: start.node.clone(),
+                is_live,
+                upto: start.upto,
+                doubts: node.map_or(0, |node| node.doubts),
+                heard: start.heard,
+            })
+        };
+        self.starts.iter().filter(|start| !start.is_omitted).filter_map(unread).collect()
+    }
+
+    /// The subscribers of all topics with messages up to this number have them, or are behind.
+    pub fn end_is_read(&mut self, end: &UnreadEnd, upto: u64, now: Time) {
+        let start = self.start(end.start, &end.node);
+        start.advance(upto);
+        if end.is_live {
+            // The node itself has answered.
+            start.heard_at = Some(now);
+        }
+        let is_over = !end.is_live && start.heard == end.heard;
+        start.ended = is_over.then_some(now);
+        let node = self.nodes.entry(end.node.clone()).or_default();
+        // A node that comes back may not know of the subscriptions since.
+        if node.start.is_none_or(|newest| newest == end.start) {
+            node.is_doubted = !end.is_live || node.doubts != end.doubts;
+        }
+    }
+
+    /// Adds a start that had ended before this node began. Its messages up to this number were
+    /// published before all subscriptions on this node.
+    pub fn learn(&mut self, start: Start, node: &Arc<str>, upto: u64, ended: Time) {
+        let start = self.start(start, node);
+        start.advance(upto);
+        start.ended.get_or_insert(ended);
+    }
+
+    /// Starts that ended before this time leave all positions.
+    pub fn forget_ended(&mut self, before: Time) {
+        let nodes = &self.nodes;
+        self.starts.retain_mut(|start| {
+            start.is_omitted |= start.ended.is_some_and(|ended| ended < before);
+            let may_return =
+                |node: &NodeProgress| node.start.is_none_or(|newest| newest == start.start);
+            !start.is_omitted || nodes.get(&start.node).is_some_and(may_return)
+        });
+    }
+
+    fn start(&mut self, start: Start, node: &Arc<str>) -> &mut StartProgress {
+        let at = self.starts.iter().position(|one| one.start == start).unwrap_or_else(|| {
+            let (node, recent) = (node.clone(), HashMap::default());
+            let (ended, is_omitted, heard, heard_at) = (None, false, 0, None);
+            self.starts.push(StartProgress {
+                start,
+                node,
+                upto: 0,
+                recent,
+                ended,
+                is_omitted,
+                heard,
+                heard_at,
+            });
+            self.starts.len() - 1
+        });
+        &mut self.starts[at]
+    }
+}

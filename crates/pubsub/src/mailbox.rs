@@ -1,0 +1,538 @@
+//! Bounded outgoing queue of an attachment or a link.
+//!
+//! - A full mailbox drops new messages until it is half empty. Gaps with exact counts take their
+//!   place.
+//! - A push wakes the writer only if the writer sleeps. The mailbox keeps no waker of an awake
+//!   writer.
+//! - Protocols that can't report gaps get their mailbox closed instead: at once above a hard limit,
+//!   and after some time above a soft limit.
+//! - Replies and other encoded messages are never dropped. A session awaits `room` before it causes
+//!   more replies.
+//!
+//! One mutex guards the complete state, so each call is atomic. Tests of call sequences therefore
+//! cover every interleaving.
+
+use std::fmt;
+use std::num::NonZeroUsize;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use parking_lot::Mutex;
+use smallvec::SmallVec;
+use waxwing_base::types::{SessionId, Time};
+
+use super::gap::GapCounts;
+use super::{Batch, Gap, GapReason, PatternRun, Subscriptions};
+use entry::run_of;
+use queue::{Awaited, State, UNLIMITED};
+
+pub use behind::{Fill, Hole};
+pub use entry::{Entry, Marker};
+pub use unanswered::Unanswered;
+
+mod behind;
+mod entry;
+mod fair_queue;
+mod queue;
+mod unanswered;
+
+/// Writes queued entries on the publisher's thread, so that the writer's task need not wake up.
+pub trait DirectWriter: fmt::Debug + Send + Sync {
+    /// Takes and writes the entries that the socket accepts without waiting. Returns false if the
+    /// task must continue.
+    fn write(&self, mailbox: &Mailbox) -> bool;
+}
+
+/// Bounded outgoing queue. The module documentation describes its rules.
+#[derive(Debug)]
+pub struct Mailbox {
+    id: u64,
+    session: SessionId,
+    each_match: bool,
+    has_topics: AtomicBool,
+    direct: OnceLock<Weak<dyn DirectWriter>>,
+    place: AtomicU32,
+    /// What the mailbox subscribes to. Empty for a link.
+    ///
+    /// The broker locks the subscriptions until the router has carried out a change of them. So a
+    /// subscribe and an unsubscribe of the same name never overlap. A request with many names has
+    /// several steps, and the lock is free between them.
+    pub subscriptions: Mutex<Subscriptions>,
+    state: Mutex<State>,
+}
+
+/// Reason why a mailbox accepts no more entries.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Closed {
+    /// The broker closed it: the session moved or was killed, or the node is draining.
+    Reason(String),
+    /// Messages were waiting, and the writer took none for too long.
+    Stalled,
+    /// The mailbox exceeded its limit and discarded its entries.
+    Overflow,
+}
+
+/// How many copies of a message an attachment gets, and what happens if it reads too slowly.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Copies {
+    /// One copy, even if several subscriptions match. Above `limits.mailbox`, the newest messages
+    /// are dropped and a gap takes their place.
+    One,
+    /// One copy for each subscription that matches. The mailbox closes above `hard` bytes, and
+    /// after `soft_for` above `soft` bytes.
+    EachMatch { hard: usize, soft: usize, soft_for: Duration },
+    /// Like `One`, with a limit of its own in bytes. An empty mailbox accepts a larger message.
+    OneWithin(usize),
+}
+
+/// Result of a push.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PushOutcome {
+    Queued,
+    /// Queued. The mailbox is over half full and its writer makes progress, so the publisher should
+    /// slow down.
+    Slow,
+    /// Dropped, and counted for a gap.
+    Dropped,
+    /// Left out, because the mailbox will read it from the logs, or because its client has it.
+    /// `is_new` if no task reads for the mailbox yet.
+    Behind {
+        is_new: bool,
+    },
+    /// Not queued, because the mailbox is closed.
+    Closed,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+pub struct MailboxReport {
+    pub bytes: usize,
+    /// Bytes that were taken and not settled.
+    pub unsettled: usize,
+    pub limit: usize,
+    /// Messages that the writer has taken.
+    pub delivered: u64,
+    pub dropped: u64,
+    pub gaps: GapCounts,
+}
+
+impl Mailbox {
+    /// `id` is unique on this node. `limit` is in bytes.
+    pub fn new(id: u64, session: SessionId, limit: usize) -> Self {
+        Self {
+            id,
+            session,
+            each_match: false,
+            has_topics: AtomicBool::new(false),
+            direct: OnceLock::new(),
+            place: AtomicU32::new(0),
+            subscriptions: Mutex::default(),
+            state: Mutex::new(State::new(limit)),
+        }
+    }
+
+    /// `limit` applies to `Copies::One` only.
+    pub fn with_copies(id: u64, session: SessionId, limit: usize, copies: Copies) -> Self {
+        match copies {
+            Copies::One => Self::new(id, session, limit),
+            Copies::OneWithin(own_limit) => {
+                let mut mailbox = Self::new(id, session, own_limit);
+                mailbox.state.get_mut().accepts_large = true;
+                mailbox
+            }
+            Copies::EachMatch { hard, soft, soft_for } => {
+                let mut mailbox = Self::new(id, session, hard);
+                mailbox.each_match = true;
+                let state = mailbox.state.get_mut();
+                state.soft_limit = NonZeroUsize::new(soft.max(1));
+                let soft_for_ms = soft_for.as_nanos().div_ceil(1_000_000);
+                state.soft_for_ms = u32::try_from(soft_for_ms).unwrap_or(u32::MAX);
+                mailbox
+            }
+        }
+    }
+
+    /// Send queue for the links to a peer. Taken entries count against the limit until they are
+    /// settled. Namespaces take turns, and a namespace that fills the queue loses only its own
+    /// messages.
+    pub fn send_queue(id: u64, limit: usize) -> Self {
+        let mut mailbox = Self::new(id, SessionId([0; 16]), limit);
+        mailbox.state.get_mut().shared = Some(Box::default());
+        mailbox
+    }
+
+    pub fn id(&self) -> u64 {
+        self.id
+    }
+
+    pub fn session(&self) -> SessionId {
+        self.session
+    }
+
+    /// Position in a list of its owner, as `set_place` has set it.
+    pub fn place(&self) -> usize {
+        self.place.load(Ordering::Relaxed) as usize
+    }
+
+    pub fn set_place(&self, place: usize) {
+        let place = u32::try_from(place).expect("fewer than 4 billion mailboxes");
+        self.place.store(place, Ordering::Relaxed);
+    }
+
+    /// Whether the mailbox uses `Copies::EachMatch`.
+    pub fn wants_each_match(&self) -> bool {
+        self.each_match
+    }
+
+    /// Records that the mailbox subscribes to a topic by its name.
+    pub(super) fn note_topic(&self) {
+        self.has_topics.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the mailbox ever subscribed to a topic by its name.
+    pub(super) fn has_topics(&self) -> bool {
+        self.has_topics.load(Ordering::Relaxed)
+    }
+
+    /// Lets publishers write for this mailbox. Call it once, before the first subscription.
+    pub fn set_direct(&self, writer: Weak<dyn DirectWriter>) {
+        let _ = self.direct.set(writer);
+    }
+
+    pub(super) fn is_direct(&self) -> bool {
+        self.direct.get().is_some()
+    }
+
+    /// `now` is used to check whether the writer makes progress.
+    pub fn push(&self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
+        let (pushed, waker) = self.push_asleep(batch, now);
+        wake(waker);
+        pushed
+    }
+
+    /// Like `push`, but doesn't wake the writer. The caller must pass the returned waker to
+    /// `write_or_wake`.
+    pub(super) fn push_asleep(
+        &self,
+        batch: &Arc<Batch>,
+        now: Time,
+    ) -> (PushOutcome, Option<Waker>) {
+        self.push_entry(|| Entry::Batch(batch.clone()), batch, batch.cost(), now)
+    }
+
+    /// Pushes copies for pattern subscriptions. Otherwise like `push_asleep`.
+    pub(super) fn push_match_asleep(
+        &self,
+        run: &Arc<PatternRun>,
+        now: Time,
+    ) -> (PushOutcome, Option<Waker>) {
+        self.push_entry(|| Entry::Match(run.clone()), run.batch(), run.cost(), now)
+    }
+
+    /// Writes the entries of `push_asleep` on this thread, or wakes the writer's task. Call it
+    /// without any lock.
+    pub(super) fn write_or_wake(&self, waker: Waker) {
+        let direct = self.direct.get().and_then(Weak::upgrade);
+        if direct.is_some_and(|direct| direct.write(self)) {
+            let mut state = self.state.lock();
+            if !state.is_closed() && state.next().is_none() {
+                // Everything is written, so the writer's task can continue to sleep.
+                state.rest_between_messages();
+                state.writer.get_or_insert(waker);
+                return;
+            }
+        }
+        waker.wake();
+    }
+
+    /// Records that the writer is awake. The writer checks the mailbox before it sleeps, so pushes
+    /// need not wake it.
+    pub fn note_awake(&self) {
+        self.state.lock().writer = None;
+    }
+
+    fn push_entry(
+        &self,
+        entry: impl FnOnce() -> Entry,
+        batch: &Batch,
+        cost: usize,
+        now: Time,
+    ) -> (PushOutcome, Option<Waker>) {
+        let mut state = self.state.lock();
+        let pushed = state.push(entry, batch, cost, now);
+        let waker = state.waker();
+        let waiters = if state.is_closed() { state.ready_waiters() } else { Vec::new() };
+        drop(state);
+        waiters.into_iter().for_each(Waker::wake);
+        (pushed, waker)
+    }
+
+    /// Appends a gap. Gaps are never dropped. A gap that repeats the last entry is left out.
+    pub fn push_gap(&self, gap: Gap) {
+        let mut state = self.state.lock();
+        state.push_gap(gap);
+        let waker = state.waker();
+        drop(state);
+        wake(waker);
+    }
+
+    /// Counts a gap that is part of an encoded event.
+    pub fn count_gap(&self, reason: GapReason) {
+        self.state.lock().count_gap(reason);
+    }
+
+    /// Appends encoded messages, such as a reply or a GOAWAY. Encoded messages are never dropped.
+    /// Returns false if the mailbox is full. The caller then awaits `room`.
+    pub fn push_event(&self, run: Bytes) -> bool {
+        let mut state = self.state.lock();
+        if !state.is_closed() {
+            state.append(Entry::Event(run));
+        }
+        let has_room = state.has_room();
+        let waker = state.waker();
+        drop(state);
+        wake(waker);
+        has_room
+    }
+
+    /// Marks where the peer's interest of this version takes effect. A marker replaces one that is
+    /// directly before it, so the queue never has many more markers than batches.
+    pub fn push_interest_barrier(&self, version: u64) {
+        let mut state = self.state.lock();
+        state.push_interest_barrier(version);
+        let waker = state.waker();
+        drop(state);
+        wake(waker);
+    }
+
+    /// Appends a marker to a send queue. If the queue is dropping messages, `next` of the marker is
+    /// 0.
+    pub fn push_marker(&self, marker: Marker) {
+        let mut state = self.state.lock();
+        state.push_marker(marker);
+        let waker = state.waker();
+        drop(state);
+        wake(waker);
+    }
+
+    /// Closes the mailbox. Queued entries can still be taken. The first reason is kept.
+    pub fn close(&self, why: Closed) {
+        let mut state = self.state.lock();
+        state.close(why);
+        state.drop_unanswered();
+        let writer = state.writer.take();
+        let waiters = state.ready_waiters();
+        drop(state);
+        wake(writer);
+        waiters.into_iter().for_each(Waker::wake);
+    }
+
+    pub fn is_closed(&self) -> bool {
+        self.state.lock().is_closed()
+    }
+
+    /// Reason why the mailbox is closed, or `None` if it is open.
+    pub fn closed(&self) -> Option<Closed> {
+        self.state.lock().closed().cloned()
+    }
+
+    /// Closes the mailbox if messages have waited for `limit` and the writer took none. A mailbox
+    /// with a soft limit closes if it was above that limit for too long. Also frees the queue of
+    /// an empty mailbox.
+    pub fn close_if_stalled(&self, now: Time, limit: Duration) {
+        let mut state = self.state.lock();
+        state.rest();
+        let bytes = state.bytes;
+        if state.soft_limit.is_some() {
+            if state.is_over_soft_limit(bytes, now) {
+                state.overflow();
+                drop(state);
+                self.close(Closed::Overflow);
+            }
+            return;
+        }
+        // Held messages wait for an answer, not for the client.
+        let waiting = !state.queue.is_empty() && state.credit > 0;
+        let idle = state.progress(now);
+        if !waiting {
+            state.seen_at = now;
+        } else if idle >= limit && !state.is_closed() {
+            drop(state);
+            self.close(Closed::Stalled);
+        }
+    }
+
+    /// Replaces the waiting messages by gaps if the writer took nothing for `age`.
+    pub fn expire(&self, now: Time, age: Duration) {
+        let mut state = self.state.lock();
+        let idle = state.progress(now);
+        if state.is_empty() {
+            state.seen_at = now;
+        } else if idle >= age {
+            state.give_up();
+            state.seen_at = now;
+        }
+        let waker = state.waker();
+        drop(state);
+        wake(waker);
+    }
+
+    pub fn report(&self) -> MailboxReport {
+        let state = self.state.lock();
+        MailboxReport {
+            bytes: state.bytes,
+            unsettled: state.unsettled(),
+            limit: state.limit,
+            delivered: state.delivered,
+            dropped: state.dropped(),
+            gaps: state.gaps(),
+        }
+    }
+}
+
+fn wake(waker: Option<Waker>) {
+    if let Some(waker) = waker {
+        waker.wake();
+    }
+}
+
+impl Mailbox {
+    /// Takes queued entries and joins them to one buffer of about `bytes_max` bytes. Returns `Err`
+    /// if the mailbox is closed and has no more entries.
+    pub fn poll_take(&self, cx: &mut Context<'_>, bytes_max: usize) -> Poll<Result<Bytes, Closed>> {
+        let mut taken = SmallVec::<[Entry; 16]>::new();
+        {
+            let mut state = self.state.lock();
+            if !state.take(bytes_max, true, &mut |entry| taken.push(entry)) {
+                if let Some(closed) = state.closed() {
+                    return Poll::Ready(Err(closed.clone()));
+                }
+                state.sleep(cx);
+                return Poll::Pending;
+            }
+            let waiters = state.ready_waiters();
+            drop(state);
+            waiters.into_iter().for_each(Waker::wake);
+        }
+        // Encode without the lock. The first subscriber encodes a batch, and the others share the
+        // bytes.
+        if taken.len() == 1 {
+            return Poll::Ready(Ok(run_of(&taken[0])));
+        }
+        let runs: SmallVec<[Bytes; 16]> = taken.iter().map(run_of).collect();
+        let mut joined = BytesMut::with_capacity(runs.iter().map(Bytes::len).sum());
+        runs.iter().for_each(|run| joined.extend_from_slice(run));
+        Poll::Ready(Ok(joined.freeze()))
+    }
+
+    /// Passes about `bytes_max` bytes of entries to `take`. Links use it and call `register`
+    /// before.
+    pub fn take_entries(&self, bytes_max: usize, take: &mut dyn FnMut(Entry)) {
+        let mut state = self.state.lock();
+        if state.take(bytes_max, false, take) {
+            let waiters = state.ready_waiters();
+            drop(state);
+            waiters.into_iter().for_each(Waker::wake);
+        }
+    }
+
+    /// Takes a batch if nothing else waits. This is much faster than `take_entries`. `None` doesn't
+    /// mean that the mailbox is empty.
+    #[inline]
+    pub fn take_only_batch(&self) -> Option<Arc<Batch>> {
+        self.state.lock().take_only_batch()
+    }
+
+    /// Frees `cost` bytes of a send queue that were taken and are no longer pinned.
+    pub fn settle(&self, cost: usize) {
+        let mut state = self.state.lock();
+        state.settle(cost);
+        let waker = state.waker();
+        let waiters = state.ready_waiters();
+        drop(state);
+        wake(waker);
+        waiters.into_iter().for_each(Waker::wake);
+    }
+
+    /// Like `poll_take`, but passes the entries to `take`.
+    pub fn poll_entries(
+        &self,
+        cx: &Context<'_>,
+        bytes_max: usize,
+        take: &mut dyn FnMut(Entry),
+    ) -> Poll<Result<(), Closed>> {
+        let mut state = self.state.lock();
+        if !state.take(bytes_max, false, take) {
+            if let Some(closed) = state.closed() {
+                return Poll::Ready(Err(closed.clone()));
+            }
+            state.sleep(cx);
+            return Poll::Pending;
+        }
+        let waiters = state.ready_waiters();
+        drop(state);
+        waiters.into_iter().for_each(Waker::wake);
+        Poll::Ready(Ok(()))
+    }
+
+    /// Stores the waker for the next push. Taking entries removes it.
+    pub fn register(&self, cx: &Context<'_>) {
+        self.state.lock().sleep(cx);
+    }
+
+    /// Number of calls that took entries. `None` if the writer can take another entry now, or if
+    /// the mailbox is closed.
+    pub fn takes_if_idle(&self) -> Option<u32> {
+        self.state.lock().takes_if_idle()
+    }
+
+    /// Whether the session may cause one more reply.
+    pub fn has_room(&self) -> bool {
+        self.state.lock().has_room()
+    }
+
+    /// Waits until the mailbox has room or is closed. A session awaits this before it reads more
+    /// requests, so that replies can't accumulate.
+    pub async fn room(&self) {
+        self.wait(Awaited::Room).await;
+    }
+
+    /// Waits until the mailbox is at most half full or closed. With a soft limit, half of the soft
+    /// limit counts.
+    pub async fn half_empty(&self) {
+        self.wait(Awaited::HalfEmpty).await;
+    }
+
+    async fn wait(&self, awaited: Awaited) {
+        std::future::poll_fn(|cx| match self.state.lock().wait(awaited, cx) {
+            true => Poll::Ready(()),
+            false => Poll::Pending,
+        })
+        .await;
+    }
+
+    /// For writers that can't take entries at the moment. Only closing the mailbox wakes them.
+    pub fn poll_closed(&self, cx: &Context<'_>) -> Poll<Closed> {
+        let mut state = self.state.lock();
+        if !state.wait(Awaited::End, cx) {
+            return Poll::Pending;
+        }
+        state.closed().cloned().map_or(Poll::Pending, Poll::Ready)
+    }
+
+    /// Allows the writer to take `messages` more messages. Without any call, their number is
+    /// unlimited.
+    pub fn add_credit(&self, messages: u32) {
+        let mut state = self.state.lock();
+        let before = if state.credit == UNLIMITED { 0 } else { state.credit };
+        state.credit = before.saturating_add(i64::from(messages));
+        let waker = state.waker();
+        drop(state);
+        wake(waker);
+    }
+}
+
+#[cfg(test)]
+mod tests;

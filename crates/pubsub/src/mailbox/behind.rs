@@ -1,0 +1,392 @@
+//! Topics with history of which a mailbox misses messages.
+//!
+//! A mailbox is *behind* on such a topic if it has no room for a message, or if messages were lost
+//! on their way to this node. It then gets no messages of the topic, and no gap either. Later it
+//! *catches up*:
+//!
+//! 1. `begin_fill` returns what is missing. The registry calls it under the topic's lock, so it
+//!    knows which messages arrive from here on. These wait.
+//! 2. The missing messages are read from the logs.
+//! 3. `fill` appends them, and those that waited.
+//!
+//! If the later messages find no room, or if more are missing than fit, the mailbox is behind again
+//! from where it is.
+//!
+//! The mailbox of a client that returns is behind from the beginning, and catches up from the
+//! client's position.
+//!
+//! A client that returns can also be *ahead*. If a node falls silent, some of its last messages may
+//! have reached only the client's former node. This node and the copy of the log lack them. If the
+//! silent node comes back, they arrive here, and the mailbox leaves them out (`ahead`).
+//!
+//! Invariant: a mailbox gets each message of the topic once, in the order of its start, in spite of
+//! all events between the steps. Messages that fill a hole may come after later ones of other
+//! topics.
+
+mod ahead;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::task::Waker;
+
+use foldhash::fast::RandomState;
+use parking_lot::MutexGuard;
+use waxwing_base::types::{Time, Topic};
+
+use self::ahead::Ahead;
+use super::queue::State;
+use super::{Entry, Mailbox, PushOutcome, wake};
+use crate::history::Position;
+use crate::{Batch, Gap, GapReason};
+
+/// The topics that a mailbox is behind on.
+#[derive(Debug, Default)]
+pub(super) struct Behind {
+    topics: HashMap<Topic, Missing, RandomState>,
+    /// The topics in which the client is ahead of this node.
+    ahead: HashMap<Topic, Ahead, RandomState>,
+    /// Whether a task knows of the mailbox and will read for it.
+    is_listed: bool,
+    /// Number of calls of `begin_join` and `begin_fill`.
+    begun: u64,
+}
+
+#[derive(Debug)]
+enum Missing {
+    /// The client has everything up to this position, and gets nothing for now.
+    Since(Position),
+    /// A client that returns, until its subscription is confirmed.
+    Joining {
+        /// Identifies the join.
+        number: u64,
+        /// What the client has.
+        has: Position,
+    },
+    /// Missing messages are being read.
+    Filling {
+        hole: Hole,
+        /// Later messages. `None` if they found no room.
+        later: Option<Vec<Arc<Batch>>>,
+    },
+}
+
+/// Messages of a topic that a mailbox misses.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Hole {
+    /// The client has everything up to this position. `None` for a client that returns.
+    pub after: Option<Position>,
+    /// Everything behind this position arrives by itself.
+    pub upto: Position,
+    number: u64,
+}
+
+/// What was read for a hole.
+#[derive(Debug, Clone, Default)]
+pub struct Fill {
+    pub batches: Vec<Arc<Batch>>,
+    /// The position after these messages, if more are missing. `None` if they fill the hole.
+    pub reached: Option<Position>,
+    /// For messages that no node has any more.
+    pub gap: Option<Gap>,
+    /// The client's position at the end of the hole, if this node does not hear all members. The
+    /// positions of later messages are then never lower.
+    pub at_least: Option<Position>,
+}
+
+impl Mailbox {
+    /// Like `push_asleep`, for a topic that can have history and that the mailbox subscribes to by
+    /// name.
+    pub(crate) fn push_kept(&self, batch: &Arc<Batch>, now: Time) -> (PushOutcome, Option<Waker>) {
+        if self.each_match {
+            return self.push_asleep(batch, now);
+        }
+        if batch.start().is_some() && batch.position().is_none() {
+            return (PushOutcome::Behind { is_new: false }, None);
+        }
+        let mut state = self.state.lock();
+        let pushed = state.push_kept(batch, now);
+        let waker = state.waker();
+        if matches!(pushed, PushOutcome::Behind { .. }) {
+            wake_after_change(state);
+        }
+        (pushed, waker)
+    }
+
+    /// Like `push_kept`, for events that the topic's rule does not keep. They are lost without a
+    /// gap if they find no room, or if the mailbox has yet to read earlier messages.
+    pub(crate) fn push_unkept(
+        &self,
+        batch: &Arc<Batch>,
+        now: Time,
+    ) -> (PushOutcome, Option<Waker>) {
+        let mut state = self.state.lock();
+        (state.push_unkept(batch, now), state.waker())
+    }
+
+    /// A client returns to the topic with this position, which may be empty. The mailbox gets
+    /// nothing of the topic before `begin_fill` with the returned number. Call this before the
+    /// subscription begins.
+    pub fn begin_join(&self, topic: &Topic, has: Position) -> u64 {
+        let mut state = self.state.lock();
+        if state.is_closed() {
+            return 0;
+        }
+        let behind = state.behind.get_or_insert_default();
+        behind.begun += 1;
+        let number = behind.begun;
+        behind.topics.insert(topic.clone(), Missing::Joining { number, has });
+        number
+    }
+
+    /// Messages after this position may be missing. Returns true if no task reads for the mailbox
+    /// yet.
+    pub(crate) fn fall_behind(&self, topic: &Topic, position: Position) -> bool {
+        let mut state = self.state.lock();
+        let is_new = !state.is_closed() && state.fall_behind(topic, position);
+        wake_after_change(state);
+        is_new
+    }
+
+    /// The topics that this mailbox is behind on, apart from joins and those that are being read.
+    /// If there are none, the mailbox is listed again when it next falls behind.
+    pub fn take_behind(&self) -> Vec<Topic> {
+        let mut state = self.state.lock();
+        let Some(behind) = &mut state.behind else { return Vec::new() };
+        let waiting = behind.topics.iter().filter(|(_, one)| matches!(one, Missing::Since(_)));
+        let topics: Vec<Topic> = waiting.map(|(topic, _)| topic.clone()).collect();
+        behind.is_listed = !topics.is_empty();
+        if behind.topics.is_empty() {
+            // Frees the memory.
+            behind.topics = HashMap::default();
+        }
+        topics
+    }
+
+    /// From here on, messages of the topic wait for `fill`. `upto` is what the mailbox would have
+    /// if nothing were missing. `join` is the result of `begin_join`, and `None` for a subscriber
+    /// that fell behind. Returns `None` if nothing is missing, if a task is reading it, or if the
+    /// client has unsubscribed since.
+    pub(crate) fn begin_fill(
+        &self,
+        topic: &Topic,
+        mut upto: Position,
+        join: Option<u64>,
+    ) -> Option<Hole> {
+        let mut state = self.state.lock();
+        let Behind { topics, ahead, begun, .. } = &mut **state.behind.as_mut()?;
+        let missing = topics.get_mut(topic)?;
+        let has = match missing {
+            Missing::Since(position) if join.is_none() => std::mem::take(position),
+            Missing::Joining { number, has } if join == Some(*number) => std::mem::take(has),
+            Missing::Since(_) | Missing::Joining { .. } | Missing::Filling { .. } => return None,
+        };
+        let beyond = has.beyond(&upto);
+        upto.raise(&beyond);
+        if beyond.is_empty() {
+            ahead.remove(topic);
+        } else {
+            ahead.insert(topic.clone(), Ahead::new(beyond));
+        }
+        *begun += 1;
+        let hole = Hole { after: join.is_none().then_some(has), upto, number: *begun };
+        *missing = Missing::Filling { hole: hole.clone(), later: Some(Vec::new()) };
+        Some(hole)
+    }
+
+    /// Appends what was read for the hole, and the messages that waited for it. Returns true if the
+    /// mailbox is behind again and no task reads for it yet. Does nothing if the subscription has
+    /// ended.
+    pub fn fill(&self, topic: &Topic, hole: &Hole, fill: Fill) -> bool {
+        let mut state = self.state.lock();
+        let is_new = !state.is_closed() && state.fill(topic, hole, fill);
+        wake_after_change(state);
+        is_new
+    }
+
+    /// The subscription to the topic has ended.
+    pub(crate) fn forget_behind(&self, topic: &Topic) {
+        let mut state = self.state.lock();
+        let missing = state.behind.as_mut().and_then(|behind| {
+            behind.ahead.remove(topic);
+            behind.topics.remove(topic)
+        });
+        if let Some(Missing::Filling { later, .. }) = missing {
+            state.bytes -= cost_of(later.as_deref());
+        }
+        wake_after_change(state);
+    }
+}
+
+/// Wakes the writer if there is an entry for it, and the tasks that wait for room. Later messages
+/// that leave the mailbox make room, although the writer has not taken them.
+fn wake_after_change(mut state: MutexGuard<'_, State>) {
+    let (waker, waiters) = (state.waker(), state.ready_waiters());
+    drop(state);
+    wake(waker);
+    waiters.into_iter().for_each(Waker::wake);
+}
+
+impl Behind {
+    /// The part of a batch or mark that is new to the client.
+    fn new_part(&mut self, batch: &Arc<Batch>) -> Option<Arc<Batch>> {
+        let topic = batch.topic();
+        let Some(ahead) = self.ahead.get_mut(topic) else { return Some(batch.clone()) };
+        let part = ahead.new_part(batch);
+        if ahead.is_empty() {
+            self.ahead.remove(topic);
+        }
+        part
+    }
+}
+
+impl State {
+    fn push_kept(&mut self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
+        if self.is_closed() {
+            return PushOutcome::Closed;
+        }
+        if batch.start().is_none() {
+            return self.push_without_log(batch, now);
+        }
+        match self.behind.as_mut().filter(|behind| !behind.ahead.is_empty()) {
+            None => self.push_logged(batch, now),
+            Some(behind) => match behind.new_part(batch) {
+                Some(part) => self.push_logged(&part, now),
+                None => PushOutcome::Behind { is_new: false },
+            },
+        }
+    }
+
+    fn push_logged(&mut self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
+        let (cost, skipped) = (batch.cost(), PushOutcome::Behind { is_new: false });
+        let has_room = self.pinned() + cost <= self.limit;
+        // A later mark replaces one that is left out.
+        let (is_mark, is_crowded) = (batch.count() == 0, self.pinned() > self.half());
+        let missing = self.behind.as_mut().and_then(|behind| behind.topics.get_mut(batch.topic()));
+        if is_mark && (is_crowded || missing.is_some()) {
+            return skipped;
+        }
+        if let Some(missing) = missing {
+            let Missing::Filling { later, .. } = missing else { return skipped };
+            if let Some(later) = later.as_mut().filter(|_| has_room) {
+                later.push(batch.clone());
+                self.bytes += cost;
+                return PushOutcome::Queued;
+            }
+            self.bytes -= cost_of(later.take().as_deref());
+            return skipped;
+        }
+        if !self.is_too_much(batch, cost) {
+            return self.push(|| Entry::Batch(batch.clone()), batch, cost, now);
+        }
+        if is_mark {
+            return skipped;
+        }
+        let is_new = self.fall_behind(batch.topic(), batch.position_before());
+        PushOutcome::Behind { is_new }
+    }
+
+    fn push_unkept(&mut self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
+        if self.is_closed() {
+            return PushOutcome::Closed;
+        }
+        let cost = batch.cost();
+        if !self.is_too_much(batch, cost) {
+            match self.behind.as_mut().and_then(|behind| behind.topics.get_mut(batch.topic())) {
+                None => return self.push(|| Entry::Batch(batch.clone()), batch, cost, now),
+                Some(Missing::Filling { later: Some(later), .. }) => {
+                    later.push(batch.clone());
+                    self.bytes += cost;
+                    return PushOutcome::Queued;
+                }
+                Some(Missing::Joining { .. }) => return PushOutcome::Behind { is_new: false },
+                Some(Missing::Since(_) | Missing::Filling { later: None, .. }) => {}
+            }
+        }
+        self.count_dropped(batch.count().into());
+        PushOutcome::Dropped
+    }
+
+    /// Queues a message that no log has. It was published for one node only, or while the topic's
+    /// rule changed. If the mailbox is behind on the topic, a gap replaces the message. Otherwise,
+    /// the client would receive earlier messages after it, and drop them as duplicates.
+    fn push_without_log(&mut self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
+        let is_behind = |behind: &Behind| behind.topics.contains_key(batch.topic());
+        if !self.behind.as_deref().is_some_and(is_behind) {
+            return self.push(|| Entry::Batch(batch.clone()), batch, batch.cost(), now);
+        }
+        let missing = u64::from(batch.count());
+        self.count_dropped(missing);
+        self.push_gap(Gap {
+            topics: vec![batch.topic().clone()],
+            origin: Some(batch.origin().clone()),
+            missing: Some(missing),
+            reason: GapReason::SlowSubscriber,
+            certain: true,
+        });
+        PushOutcome::Dropped
+    }
+
+    /// Returns true if no task reads for the mailbox yet.
+    fn fall_behind(&mut self, topic: &Topic, mut position: Position) -> bool {
+        let behind = self.behind.get_or_insert_default();
+        match behind.topics.get_mut(topic) {
+            // The task that reads continues after the hole.
+            Some(Missing::Filling { later, .. }) => {
+                self.bytes -= cost_of(later.take().as_deref());
+                false
+            }
+            Some(Missing::Since(_) | Missing::Joining { .. }) => false,
+            None => {
+                if let Some(ahead) = behind.ahead.get(topic) {
+                    ahead.raise(&mut position);
+                }
+                behind.topics.insert(topic.clone(), Missing::Since(position));
+                !std::mem::replace(&mut behind.is_listed, true)
+            }
+        }
+    }
+
+    fn fill(&mut self, topic: &Topic, filled: &Hole, fill: Fill) -> bool {
+        let Some(behind) = &mut self.behind else { return false };
+        let is_same = |missing: &Missing| match missing {
+            Missing::Filling { hole, .. } => hole.number == filled.number,
+            Missing::Since(_) | Missing::Joining { .. } => false,
+        };
+        if !behind.topics.get(topic).is_some_and(is_same) {
+            return false;
+        }
+        let mut later = match behind.topics.remove(topic) {
+            Some(Missing::Filling { later, .. }) => later,
+            _ => None,
+        };
+        self.bytes -= cost_of(later.as_deref());
+        if let Some(position) = fill.at_least {
+            let ahead = behind.ahead.entry(topic.clone()).or_default();
+            ahead.show(position, &filled.upto);
+            let raised =
+                |later: Vec<_>| later.iter().filter_map(|it| behind.new_part(it)).collect();
+            later = later.map(raised);
+        }
+        if let Some(gap) = fill.gap {
+            self.push_gap(gap);
+        }
+        for batch in fill.batches {
+            self.append(Entry::Batch(batch));
+        }
+        match (fill.reached, later) {
+            (Some(reached), _) => self.fall_behind(topic, reached),
+            (None, None) => self.fall_behind(topic, filled.upto.clone()),
+            (None, Some(later)) => {
+                later.into_iter().for_each(|batch| self.append(Entry::Batch(batch)));
+                false
+            }
+        }
+    }
+}
+
+fn cost_of(batches: Option<&[Arc<Batch>]>) -> usize {
+    batches.into_iter().flatten().map(|batch| batch.cost()).sum()
+}
+
+#[cfg(test)]
+mod tests;

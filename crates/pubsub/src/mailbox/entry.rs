@@ -1,0 +1,81 @@
+//! Entries of a mailbox.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::history::Start;
+use crate::{Batch, Gap, PatternRun, encode};
+
+pub(super) const GAP_COST: usize = 256;
+const BARRIER_COST: usize = 128;
+/// Memory that a reply needs besides its bytes. Many small replies would otherwise exceed the
+/// limit.
+pub(super) const EVENT_OVERHEAD: usize = 128;
+
+/// Entry of the queue.
+#[derive(Debug, Clone)]
+pub enum Entry {
+    Batch(Arc<Batch>),
+    /// Copies for subscriptions of which at least one is a pattern. Only mailboxes with
+    /// `Copies::EachMatch` have it.
+    Match(Arc<PatternRun>),
+    Gap(Gap),
+    /// One or more complete messages in the wire format of the front.
+    Event(Bytes),
+    /// Marks where the peer's interest of this version takes effect. Only send queues have it.
+    InterestBarrier(u64),
+    /// Shows a peer that all entries so far have arrived. Only send queues have it.
+    Marker(Marker),
+}
+
+/// A place in a send queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Marker {
+    /// Number of the request that it answers.
+    pub ticket: u64,
+    /// This node's start.
+    pub start: Start,
+    /// The marker follows all messages of topics with history that have lower numbers. 0 if some
+    /// may be missing, and their gap follows.
+    pub next: u64,
+}
+
+impl Marker {
+    pub(super) const fn without_claim(self) -> Self {
+        Self { next: 0, ..self }
+    }
+}
+
+impl Entry {
+    /// Approximate memory that the entry pins, in bytes.
+    pub fn cost(&self) -> usize {
+        match self {
+            Self::Batch(batch) => batch.cost(),
+            Self::Match(run) => run.cost(),
+            Self::Gap(_) => GAP_COST,
+            Self::Event(run) => run.len() + EVENT_OVERHEAD,
+            Self::InterestBarrier(_) | Self::Marker(_) => BARRIER_COST,
+        }
+    }
+
+    pub(super) fn batch(&self) -> Option<&Arc<Batch>> {
+        match self {
+            Self::Batch(batch) => Some(batch),
+            Self::Match(run) => Some(run.batch()),
+            Self::Gap(_) | Self::Event(_) | Self::InterestBarrier(_) | Self::Marker(_) => None,
+        }
+    }
+}
+
+/// The gRPC form of an entry.
+pub(super) fn run_of(entry: &Entry) -> Bytes {
+    match entry {
+        Entry::Batch(batch) => batch.grpc().clone(),
+        Entry::Match(run) => run.batch().grpc().clone(),
+        Entry::Gap(gap) => encode::gap(gap),
+        Entry::Event(run) => run.clone(),
+        // Only links have these, and links take entries without encoding them here.
+        Entry::InterestBarrier(_) | Entry::Marker(_) => Bytes::new(),
+    }
+}

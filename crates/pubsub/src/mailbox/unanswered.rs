@@ -1,0 +1,269 @@
+//! Messages that must follow an answer which is not in the queue yet.
+//!
+//! - A subscription can receive messages before the answer to its request. The first of these
+//!   messages waits for the answer. All later messages wait too, because their order is guaranteed
+//!   across topics.
+//! - While a Redis client publishes, all messages wait for the answer (`hold`).
+//!
+//! Replies don't wait. Replies keep their own order and pass the held messages.
+
+use std::collections::{HashMap, VecDeque};
+use std::task::Waker;
+
+use bytes::Bytes;
+use foldhash::fast::RandomState;
+use parking_lot::MutexGuard;
+use waxwing_base::types::{Pattern, Topic};
+
+use super::queue::State;
+use super::{Entry, Mailbox, wake};
+use crate::Gap;
+use crate::pattern::PatternMap;
+
+/// Number of names that are indexed at once. Publishers get the lock of the mailbox in between.
+const NAMES_AT_ONCE: usize = 64;
+
+/// New subscriptions that are answered together.
+#[derive(Debug, Default)]
+pub struct Unanswered {
+    topics: Vec<Topic>,
+    patterns: Vec<Pattern>,
+}
+
+impl Unanswered {
+    pub fn new(topics: Vec<Topic>, patterns: Vec<Pattern>) -> Self {
+        Self { topics, patterns }
+    }
+
+    pub fn join(&mut self, later: Self) {
+        self.topics.extend(later.topics);
+        self.patterns.extend(later.patterns);
+    }
+
+    /// Splits the subscriptions into parts of at most `NAMES_AT_ONCE`.
+    pub(super) fn parts(&self) -> impl Iterator<Item = (&[Topic], &[Pattern])> {
+        let topics = self.topics.chunks(NAMES_AT_ONCE).map(|some| (some, &[][..]));
+        topics.chain(self.patterns.chunks(NAMES_AT_ONCE).map(|some| (&[][..], some)))
+    }
+}
+
+/// Subscriptions whose answers are missing, and the messages that wait for these answers.
+#[derive(Debug, Default)]
+pub(super) struct HeldMessages {
+    /// Number of missing answers for each topic.
+    topics: HashMap<Topic, u32, RandomState>,
+    patterns: PatternMap<u32>,
+    /// Whether all messages wait.
+    all: bool,
+    pub(super) queue: VecDeque<Entry>,
+    /// Number of entries in `queue` that `held_up_to` has checked.
+    checked: usize,
+}
+
+impl HeldMessages {
+    pub(super) fn add(&mut self, topics: &[Topic], patterns: &[Pattern]) {
+        for topic in topics {
+            *self.topics.entry(topic.clone()).or_default() += 1;
+        }
+        for pattern in patterns {
+            match self.patterns.get_mut(pattern) {
+                Some(answers) => *answers += 1,
+                None => {
+                    self.patterns.insert(pattern, 1);
+                }
+            }
+        }
+    }
+
+    pub(super) fn remove(&mut self, topics: &[Topic], patterns: &[Pattern]) {
+        for topic in topics {
+            match self.topics.get_mut(topic) {
+                Some(answers) if *answers > 1 => *answers -= 1,
+                _ => {
+                    self.topics.remove(topic);
+                }
+            }
+        }
+        for pattern in patterns {
+            match self.patterns.get_mut(pattern) {
+                Some(answers) if *answers > 1 => *answers -= 1,
+                _ => {
+                    self.patterns.remove(pattern);
+                }
+            }
+        }
+    }
+
+    fn is_answered(&self) -> bool {
+        self.topics.is_empty() && self.patterns.is_empty()
+    }
+
+    fn covers(&self, topic: &Topic) -> bool {
+        self.topics.contains_key(topic) || self.patterns.matching(topic).next().is_some()
+    }
+
+    fn covers_gap(&self, gap: &Gap) -> bool {
+        if gap.topics.is_empty() {
+            return !self.is_answered();
+        }
+        gap.topics.iter().any(|topic| self.covers(topic))
+    }
+
+    /// Whether the entry must follow an answer that is still missing.
+    fn needs_answer(&self, entry: &Entry) -> bool {
+        match entry {
+            Entry::Gap(gap) => self.covers_gap(gap),
+            _ => entry.batch().is_some_and(|batch| self.covers(batch.topic())),
+        }
+    }
+
+    /// Whether the new entry must wait here.
+    pub(super) fn must_hold(&self, entry: &Entry) -> bool {
+        !matches!(entry, Entry::Event(_))
+            && (self.all || !self.queue.is_empty() || self.needs_answer(entry))
+    }
+
+    /// Whether the gap would be the first entry that waits.
+    pub(super) fn begins_with(&self, gap: &Gap) -> bool {
+        self.queue.is_empty() && (self.all || self.covers_gap(gap))
+    }
+}
+
+impl Mailbox {
+    /// Registers subscriptions that are about to receive messages. The writer gets none of these
+    /// messages before `answer` or `release` is called.
+    pub fn await_answer(&self, request: &Unanswered) {
+        let mut state = self.state.lock();
+        for (topics, patterns) in request.parts() {
+            if state.is_closed() {
+                return;
+            }
+            state.held.get_or_insert_default().add(topics, patterns);
+            MutexGuard::bump(&mut state);
+        }
+    }
+
+    /// Appends the encoded answer after earlier replies and before the first message for these
+    /// subscriptions.
+    pub fn answer(&self, run: Bytes, request: &Unanswered) {
+        let mut state = self.state.lock();
+        if state.is_closed() {
+            return;
+        }
+        state.append(Entry::Event(run));
+        release(state, request);
+    }
+
+    /// Lets all later messages wait until `release`.
+    pub fn hold(&self) {
+        let mut state = self.state.lock();
+        if !state.is_closed() {
+            state.held.get_or_insert_default().all = true;
+        }
+    }
+
+    /// Ends `hold`. Messages for the subscriptions in `answered` no longer wait either.
+    pub fn release(&self, answered: &Unanswered) {
+        let mut state = self.state.lock();
+        if let Some(held) = &mut state.held {
+            (held.all, held.checked) = (false, 0);
+        }
+        release(state, answered);
+    }
+
+    /// Drops the messages that wait for this answer, because it will not be sent. The subscriptions
+    /// must have ended.
+    pub fn discard(&self, request: &Unanswered) {
+        let mut state = self.state.lock();
+        let mut freed = 0;
+        if let Some(held) = &mut state.held {
+            held.checked = 0;
+            held.queue.retain(|entry| {
+                let batch = entry.batch();
+                let is_unanswered = batch.is_some_and(|it| request.topics.contains(it.topic()));
+                freed += if is_unanswered { entry.cost() } else { 0 };
+                !is_unanswered
+            });
+        }
+        state.bytes -= freed;
+        let waiters = state.ready_waiters();
+        release(state, request);
+        waiters.into_iter().for_each(Waker::wake);
+    }
+
+    /// Lets the first `count` held messages follow the replies so far. The others continue to wait.
+    pub fn release_first(&self, count: usize) {
+        let mut state = self.state.lock();
+        state.release_first(count);
+        let waker = state.waker();
+        drop(state);
+        wake(waker);
+    }
+
+    /// Counts the held messages up to the last one from these batches. Returns 0 if none is held.
+    /// This node has published the batches. `published` has the number of each first message, in
+    /// order.
+    pub fn held_up_to(&self, published: &[u64]) -> usize {
+        let mut state = self.state.lock();
+        let Some(held) = &mut state.held else { return 0 };
+        let before = std::mem::replace(&mut held.checked, held.queue.len());
+        let last = held.queue.range(before..).rposition(|entry| {
+            entry.batch().is_some_and(|batch| {
+                batch.is_local() && published.binary_search(&batch.head().first).is_ok()
+            })
+        });
+        last.map_or(0, |last| before + last + 1)
+    }
+}
+
+/// Removes answered subscriptions, and lets their messages pass.
+fn release(mut state: MutexGuard<'_, State>, answered: &Unanswered) {
+    for (topics, patterns) in answered.parts() {
+        if let Some(held) = &mut state.held {
+            held.remove(topics, patterns);
+        }
+        MutexGuard::bump(&mut state);
+    }
+    state.release();
+    let waker = state.waker();
+    drop(state);
+    wake(waker);
+}
+
+impl State {
+    /// Moves entries that no longer wait for an answer to the queue.
+    pub(super) fn release(&mut self) {
+        let Some(held) = self.held.as_mut().filter(|held| !held.all) else { return };
+        while let Some(entry) = held.queue.pop_front() {
+            if held.needs_answer(&entry) {
+                held.queue.push_front(entry);
+                break;
+            }
+            self.queue.push_back(entry);
+        }
+        if held.is_answered() {
+            self.held = None;
+        }
+    }
+
+    /// Moves the first `count` held entries to the queue.
+    fn release_first(&mut self, count: usize) {
+        let Some(held) = &mut self.held else { return };
+        let count = count.min(held.queue.len());
+        self.queue.extend(held.queue.drain(..count));
+        held.checked = held.checked.saturating_sub(count);
+    }
+
+    /// Drops messages whose answers will never be sent. The client doesn't know that it has these
+    /// subscriptions.
+    pub(super) fn drop_unanswered(&mut self) {
+        let Some(mut held) = self.held.take() else { return };
+        for entry in std::mem::take(&mut held.queue) {
+            if entry.batch().is_some() && held.needs_answer(&entry) {
+                self.bytes -= entry.cost();
+            } else {
+                self.queue.push_back(entry);
+            }
+        }
+    }
+}

@@ -1,0 +1,308 @@
+//! Topics with history: publishes that the log keeps, and subscribers that are behind.
+//!
+//! - **Number first, receivers after.** A publish takes its number and appends to the log before it
+//!   reads the interest of the peers. So a peer whose interest is new either gets the message, or
+//!   finds it in the log up to the number of a later `watermark`.
+//! - **Positions.** Under a topic's lock, all subscribers have the messages up to the topic's
+//!   position, apart from subscribers that are behind. During a push in slices, it includes the
+//!   batch that some subscribers still have to get. `position_of` takes that into account.
+//! - **Marks.** A quiet topic sends its position to its subscribers from time to time.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use parking_lot::MutexGuard;
+use smallvec::SmallVec;
+use waxwing_base::history_rules::Keep;
+use waxwing_base::types::{Time, Topic};
+
+use super::push::{Slices, is_excluded, push_send_queues};
+use super::{Delivery, Entry, Registry, SLICE};
+use crate::history::progress::Arrival;
+use crate::history::{Deletion, History, Position, Start};
+use crate::mailbox::{Fill, Hole};
+use crate::{Batch, Mailbox, Origin};
+
+/// A publish to a topic with history.
+#[derive(Debug, Clone)]
+pub struct KeptPublish {
+    pub keep: Keep,
+    /// The user who publishes, if a token names one.
+    pub user: Option<Arc<str>>,
+}
+
+impl Registry {
+    pub fn history(&self) -> &History {
+        &self.history
+    }
+
+    /// Like `publish`, for a topic with history. `choose` selects the send queues of interested
+    /// peers. It is called under the topic's lock, after the message has its number.
+    pub async fn publish_kept(
+        &self,
+        topic: &Topic,
+        count: u32,
+        now: Time,
+        publish: KeptPublish,
+        choose: impl FnOnce() -> SmallVec<[Arc<Mailbox>; 8]> + Send,
+        make: impl FnOnce(u64) -> Batch + Send,
+    ) -> (u64, Delivery) {
+        let turn = {
+            let mut stripe = self.stripe(topic).lock();
+            match stripe.get_mut(topic).filter(|entry| entry.needs_slices()) {
+                None => {
+                    let (batch, mut delivery) = self.keep(count, now, publish, choose, make);
+                    self.deliver_at_once(&batch, &stripe, now, &mut delivery);
+                    drop(stripe);
+                    delivery.write();
+                    return (batch.head().first, delivery);
+                }
+                Some(entry) => entry.turn(),
+            }
+        };
+        let _turn = turn.lock().await;
+        let (batch, served, delivery) = {
+            let mut stripe = self.stripe(topic).lock();
+            let (batch, mut delivery) = self.keep(count, now, publish, choose, make);
+            let Some(entry) = stripe.get_mut(topic).filter(|entry| entry.needs_slices()) else {
+                self.deliver_at_once(&batch, &stripe, now, &mut delivery);
+                drop(stripe);
+                delivery.write();
+                return (batch.head().first, delivery);
+            };
+            self.arrive(&batch, Some(entry), now);
+            let served = self.push_patterns(&batch, &entry.subscribers, now, &mut delivery);
+            entry.begin(&batch);
+            (batch, served, delivery)
+        };
+        let first = batch.head().first;
+        (first, Slices::new(self, &batch, served, now, delivery).push_all().await)
+    }
+
+    /// Numbers and logs the messages, then pushes them to send queues. The caller has the topic's
+    /// lock.
+    fn keep(
+        &self,
+        count: u32,
+        now: Time,
+        KeptPublish { keep, user }: KeptPublish,
+        choose: impl FnOnce() -> SmallVec<[Arc<Mailbox>; 8]>,
+        make: impl FnOnce(u64) -> Batch,
+    ) -> (Arc<Batch>, Delivery) {
+        let batch = {
+            let mut log = self.history.own.lock();
+            let first = self.numbers.fetch_add(count.into(), Ordering::Relaxed);
+            let batch = make(first);
+            let stamp = self.history.stamps.take(batch.head().time_ms, count);
+            let batch = batch.with_stamped_history(self.history.start(), Some(stamp));
+            log.append(&batch, user, keep, now);
+            Arc::new(batch)
+        };
+        let mut delivery = Delivery::default();
+        push_send_queues(&batch, &choose(), now, &mut delivery);
+        (batch, delivery)
+    }
+
+    /// Deletes messages from this node's log. Returns how many.
+    pub fn delete_kept(&self, deletion: Deletion, now: Time) -> u64 {
+        let deletion = Arc::new(deletion);
+        let mut log = self.history.own.lock();
+        let number = self.numbers.fetch_add(1, Ordering::Relaxed);
+        let mut deleted = 0;
+        for topic in log.begin_deletion(number, deletion.clone(), now) {
+            deleted += log.delete_from(&topic, &deletion, number);
+            MutexGuard::bump(&mut log);
+        }
+        deleted
+    }
+
+    /// Notes a batch of a topic with history under the topic's lock. If it is the next one for the
+    /// topic's subscribers, it gets its position. Subscribers by name skip a batch without a
+    /// position: they have its messages, or will read them. Others get it in any case.
+    #[inline]
+    pub(super) fn arrive(&self, batch: &Batch, entry: Option<&Entry>, now: Time) {
+        if let Some(start) = batch.start() {
+            self.arrive_kept(start, batch, entry, now);
+        }
+    }
+
+    fn arrive_kept(&self, start: Start, batch: &Batch, entry: Option<&Entry>, now: Time) {
+        let topic = batch.topic();
+        if start != self.history.start() {
+            self.history.turn_on();
+            self.history.stamps.observe(batch.stamp());
+            let mut progress = self.history.progress.lock();
+            let arrival = progress.receive(start, batch.origin(), topic, batch.last(), now);
+            drop(progress);
+            match arrival {
+                Arrival::Next => {}
+                Arrival::Known => return,
+                Arrival::AfterDoubt => {
+                    return self.read_from_logs(start, topic, entry, batch.last());
+                }
+            }
+        }
+        batch.set_position(self.position_of_topic(topic));
+    }
+
+    /// Completes the position of a topic whose lock the caller has.
+    fn with_own(&self, mut position: Position) -> Position {
+        position.set(self.history.start(), self.next_number() - 1);
+        position
+    }
+
+    /// Number of this node's next message.
+    pub fn next_number(&self) -> u64 {
+        self.numbers.load(Ordering::Relaxed)
+    }
+
+    /// Takes a number without a message. Positions from before and after this call then differ.
+    pub fn take_number(&self) -> u64 {
+        self.numbers.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// Returns a number such that all messages with lower numbers, on topics with history, are in
+    /// the send queues of the peers that had interest. Call it without any lock.
+    pub fn watermark(&self) -> u64 {
+        let next = {
+            let _log = self.history.own.lock();
+            self.next_number()
+        };
+        for stripe in &self.stripes {
+            drop(stripe.lock());
+        }
+        next
+    }
+
+    /// The position of the topic's subscribers. A mailbox that subscribes after this call gets
+    /// everything after it.
+    pub fn position(&self, topic: &Topic) -> Position {
+        let _stripe = self.stripe(topic).lock();
+        self.position_of_topic(topic)
+    }
+
+    fn position_of_topic(&self, topic: &Topic) -> Position {
+        let position = self.history.progress.lock().position(topic);
+        self.with_own(position)
+    }
+
+    /// The position of this subscriber, if it is not behind.
+    fn position_of(&self, entry: &Entry, topic: &Topic, mailbox: &Mailbox) -> Position {
+        let position = self.position_of_topic(topic);
+        match entry.subscribers.batch_in_slices() {
+            Some(batch) if entry.subscribers.awaits_slice(mailbox.id()) => {
+                batch.excluded_from(position)
+            }
+            _ => position,
+        }
+    }
+
+    /// The log of a start has messages of the topic up to this number. If this node may lack some,
+    /// the topic's subscribers fall behind, and read them.
+    pub fn catch_up_to(&self, start: Start, topic: &Topic, last: u64) {
+        let stripe = self.stripe(topic).lock();
+        if !self.history.progress.lock().has(start, topic, last) {
+            self.read_from_logs(start, topic, stripe.get(topic), last);
+        }
+    }
+
+    /// The caller has the topic's lock.
+    fn read_from_logs(&self, start: Start, topic: &Topic, entry: Option<&Entry>, upto: u64) {
+        if let Some(entry) = entry {
+            for mailbox in entry.subscribers.as_slice() {
+                self.fall_behind(entry, mailbox, topic);
+            }
+        }
+        self.history.progress.lock().skip(start, topic, upto);
+    }
+
+    /// Redis clients have no positions, so they never fall behind.
+    fn fall_behind(&self, entry: &Entry, mailbox: &Arc<Mailbox>, topic: &Topic) {
+        if !mailbox.wants_each_match()
+            && mailbox.fall_behind(topic, self.position_of(entry, topic, mailbox))
+        {
+            self.history.catch_up.add(mailbox);
+        }
+    }
+
+    /// Prepares a read for a mailbox that is behind on the topic. Messages that arrive from here on
+    /// wait for `fill`. `join` is the result of `Mailbox::begin_join`, if a client returns. Returns
+    /// `None` if there is nothing to read.
+    pub fn begin_fill(&self, mailbox: &Mailbox, topic: &Topic, join: Option<u64>) -> Option<Hole> {
+        let mut stripe = self.stripe(topic).lock();
+        let entry = stripe.get_mut(topic)?;
+        let hole = mailbox.begin_fill(topic, self.position_of_topic(topic), join)?;
+        if entry.subscribers.batch_in_slices().is_some() {
+            // The hole includes the batch that is being pushed in slices. The mailbox must not get
+            // it again.
+            entry.subscribers.leave_out(mailbox.id());
+        }
+        Some(hole)
+    }
+
+    /// Gives a mailbox what was read after `begin_fill`, apart from messages that its session must
+    /// not get.
+    pub fn fill(&self, mailbox: &Arc<Mailbox>, topic: &Topic, hole: &Hole, mut fill: Fill) {
+        fill.batches.retain(|batch| !is_excluded(batch, mailbox));
+        if mailbox.fill(topic, hole, fill) {
+            self.history.catch_up.add(mailbox);
+        }
+    }
+
+    /// Sends the position of quiet topics to their subscribers, for the topics of these stripes, of
+    /// which there are `STRIPES`. Positions then stay valid although old messages are evicted.
+    pub fn push_marks(&self, stripes: Range<usize>, origin: &Arc<Origin>, now: Time) {
+        let rules = self.history.rules.read().now().clone();
+        if rules.is_empty() {
+            return;
+        }
+        for stripe in self.stripes.iter().skip(stripes.start).take(stripes.len()) {
+            let mut topics: Vec<Topic> = stripe.lock().keys().cloned().collect();
+            topics.retain(|topic| rules.of(topic).is_some());
+            topics.iter().for_each(|topic| self.push_mark(topic, origin, now));
+        }
+    }
+
+    /// Sends a mark to all subscribers that have everything, apart from Redis clients. The topic's
+    /// lock is free after each `SLICE` of them.
+    fn push_mark(&self, topic: &Topic, origin: &Arc<Origin>, now: Time) {
+        let (mut from, mut more) = (0, true);
+        while more {
+            let mut delivery = Delivery::default();
+            {
+                let stripe = self.stripe(topic).lock();
+                // A push in slices carries a newer position to the same subscribers.
+                let entry = stripe.get(topic).filter(|entry| !entry.subscribers.in_slices());
+                let Some(entry) = entry else { return };
+                let all = entry.subscribers.as_slice();
+                let position = self.position_of_topic(topic);
+                let mark = Arc::new(Batch::mark(topic.clone(), origin.clone(), position));
+                let slice = all.iter().skip(from).take(SLICE);
+                for mailbox in slice.filter(|mailbox| !mailbox.wants_each_match()) {
+                    self.record(mailbox.push_kept(&mark, now), &mark, mailbox, &mut delivery);
+                }
+                from += SLICE;
+                more = from < all.len();
+            }
+            delivery.wake();
+        }
+    }
+
+    /// Pushes the batch to subscribers by name. Returns how many of them get one copy for each
+    /// match.
+    pub(super) fn push_all_kept(
+        &self,
+        batch: &Arc<Batch>,
+        mailboxes: &[Arc<Mailbox>],
+        now: Time,
+        delivery: &mut Delivery,
+    ) -> u64 {
+        let mut each_match = 0;
+        for mailbox in mailboxes.iter().filter(|mailbox| !is_excluded(batch, mailbox)) {
+            each_match += u64::from(mailbox.wants_each_match());
+            self.record(mailbox.push_kept(batch, now), batch, mailbox, delivery);
+        }
+        each_match
+    }
+}

@@ -1,0 +1,268 @@
+//! Pushes of one batch. The caller holds the topic's lock, or its turn if the push is split into
+//! slices.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::task::Waker;
+
+use smallvec::SmallVec;
+use waxwing_base::types::{Time, Topic};
+
+use super::helpers::Helpers;
+use super::matches::Matching;
+use super::{Delivery, Registry, SLICE};
+use crate::mailbox::PushOutcome;
+use crate::subscribers::Subscribers;
+use crate::{Batch, Gap, Mailbox};
+
+/// A push in slices that has started. The publisher may be cancelled between two slices, because
+/// its client has disconnected. `drop` then pushes the other slices at once. Otherwise some
+/// subscribers would miss a message without a gap.
+pub(super) struct Slices<'a> {
+    registry: &'a Registry,
+    batch: &'a Arc<Batch>,
+    /// Sorted ids of subscribers that have the batch already.
+    served: Vec<u64>,
+    now: Time,
+    delivery: Delivery,
+    done: bool,
+}
+
+impl<'a> Slices<'a> {
+    /// Call it after `Subscribers::begin`, while holding the topic's turn. `served` is the result
+    /// of `push_patterns`.
+    pub(super) fn new(
+        registry: &'a Registry,
+        batch: &'a Arc<Batch>,
+        served: Vec<u64>,
+        now: Time,
+        delivery: Delivery,
+    ) -> Self {
+        Self { registry, batch, served, now, delivery, done: false }
+    }
+
+    pub(super) async fn push_all(mut self) -> Delivery {
+        let helpers = Helpers::default();
+        while self.push_next() {
+            if let Err(asleep) = helpers.write(std::mem::take(&mut self.delivery.asleep)) {
+                self.delivery.asleep = asleep;
+                self.delivery.write();
+            }
+            tokio::task::yield_now().await;
+        }
+        self.delivery.write();
+        std::mem::take(&mut self.delivery)
+    }
+
+    /// Returns false after the last slice.
+    fn push_next(&mut self) -> bool {
+        let (registry, batch) = (self.registry, self.batch);
+        let mut stripe = registry.stripe(batch.topic()).lock();
+        // A topic stays in its stripe during a push in slices, even without subscribers.
+        let Some(entry) = stripe.get_mut(batch.topic()).filter(|_| !self.done) else {
+            return false;
+        };
+        if let Some(slice) = entry.subscribers.next_slice(SLICE) {
+            registry.push_others(batch, slice, &self.served, self.now, &mut self.delivery);
+            return true;
+        }
+        self.done = true;
+        if entry.subscribers.is_empty() {
+            registry.remove_topic(&mut stripe, batch.topic());
+        }
+        false
+    }
+}
+
+impl Drop for Slices<'_> {
+    fn drop(&mut self) {
+        while self.push_next() {}
+        self.delivery.wake();
+    }
+}
+
+impl Registry {
+    /// Pushes the batch to the subscribers of all matching patterns. Returns the sorted ids of
+    /// subscribers in `direct` that have the batch now. `push_others` leaves them out.
+    pub(super) fn push_patterns(
+        &self,
+        batch: &Arc<Batch>,
+        direct: &Subscribers,
+        now: Time,
+        delivery: &mut Delivery,
+    ) -> Vec<u64> {
+        let patterns = self.patterns.read();
+        if patterns.is_empty() {
+            return Vec::new();
+        }
+        let mut matching: SmallVec<[Matching<'_>; 4]> = patterns.matching(batch.topic()).collect();
+        if matching.is_empty() {
+            return Vec::new();
+        }
+        if batch.topic().is_text() {
+            self.push_single_copies(batch, &matching, direct, now, delivery);
+        }
+        matching.retain(|(_, subscribers)| subscribers.any_each_match());
+        if matching.is_empty() {
+            return Vec::new();
+        }
+        self.push_matches(batch, &matching, direct, now, delivery)
+    }
+
+    /// Pushes the batch to pattern subscribers that get one copy and don't subscribe to the topic
+    /// itself.
+    fn push_single_copies(
+        &self,
+        batch: &Arc<Batch>,
+        matching: &[Matching<'_>],
+        direct: &Subscribers,
+        now: Time,
+        delivery: &mut Delivery,
+    ) {
+        let before = delivery.mailboxes;
+        let mut mailboxes: SmallVec<[&Arc<Mailbox>; 16]> = matching
+            .iter()
+            .flat_map(|(_, subscribers)| subscribers.as_slice())
+            .filter(|one| !one.wants_each_match() && direct.position(one.id()).is_none())
+            .collect();
+        if matching.len() > 1 {
+            mailboxes.sort_unstable_by_key(|mailbox| mailbox.id());
+            mailboxes.dedup_by_key(|mailbox| mailbox.id());
+        }
+        for mailbox in mailboxes {
+            self.push_one(batch, mailbox, now, delivery);
+        }
+        let mailboxes = delivery.mailboxes - before;
+        self.delivered.fetch_add(mailboxes * u64::from(batch.count()), Ordering::Relaxed);
+    }
+
+    /// Pushes the batch to the mailboxes that are not in `served`.
+    pub(super) fn push_others(
+        &self,
+        batch: &Arc<Batch>,
+        mailboxes: &[Arc<Mailbox>],
+        served: &[u64],
+        now: Time,
+        delivery: &mut Delivery,
+    ) {
+        if served.is_empty() {
+            return self.push_all(batch, mailboxes, now, delivery);
+        }
+        for others in mailboxes.split(|mailbox| served.binary_search(&mailbox.id()).is_ok()) {
+            self.push_all(batch, others, now, delivery);
+        }
+    }
+
+    fn push_all(
+        &self,
+        batch: &Arc<Batch>,
+        mailboxes: &[Arc<Mailbox>],
+        now: Time,
+        delivery: &mut Delivery,
+    ) {
+        let before = delivery.mailboxes;
+        let mut each_match = 0;
+        if self.is_unkept(batch) {
+            each_match = self.push_all_unkept(batch, mailboxes, now, delivery);
+        } else if batch.start().is_some() || self.history.is_on() {
+            // Subscribers can be behind on a topic although no log has this batch.
+            each_match = self.push_all_kept(batch, mailboxes, now, delivery);
+        } else {
+            for mailbox in mailboxes {
+                each_match += u64::from(mailbox.wants_each_match());
+                self.push_one(batch, mailbox, now, delivery);
+            }
+        }
+        let mailboxes = delivery.mailboxes - before;
+        let count = u64::from(batch.count());
+        self.delivered.fetch_add(mailboxes * count, Ordering::Relaxed);
+        if each_match > 0 {
+            let messages = mailboxes.min(each_match) * count;
+            self.delivered_each_match.fetch_add(messages, Ordering::Relaxed);
+        }
+    }
+
+    fn push_one(
+        &self,
+        batch: &Arc<Batch>,
+        mailbox: &Arc<Mailbox>,
+        now: Time,
+        delivery: &mut Delivery,
+    ) {
+        if !is_excluded(batch, mailbox) {
+            let pushed = mailbox.push_asleep(batch, now);
+            self.record(pushed, batch, mailbox, delivery);
+        }
+    }
+
+    pub(super) fn record(
+        &self,
+        (pushed, waker): (PushOutcome, Option<Waker>),
+        batch: &Batch,
+        mailbox: &Arc<Mailbox>,
+        delivery: &mut Delivery,
+    ) {
+        match waker {
+            Some(waker) if mailbox.is_direct() => delivery.asleep.push((mailbox.clone(), waker)),
+            Some(waker) => waker.wake(),
+            None => {}
+        }
+        match pushed {
+            PushOutcome::Queued => delivery.mailboxes += 1,
+            PushOutcome::Slow => {
+                delivery.mailboxes += 1;
+                delivery.slow.get_or_insert_with(|| mailbox.clone());
+            }
+            PushOutcome::Dropped => {
+                self.dropped.fetch_add(batch.count().into(), Ordering::Relaxed);
+            }
+            PushOutcome::Behind { is_new: true } => self.history.catch_up.add(mailbox),
+            PushOutcome::Behind { is_new: false } | PushOutcome::Closed => {}
+        }
+    }
+
+    /// Reports a loss to the subscribers of `topic`, in order with the topic's messages. If the
+    /// topic has history, subscribers by name read the messages and get no gap.
+    pub fn push_gap(&self, topic: &Topic, gap: &Gap) {
+        let has_history = self.history.keep(topic).is_some();
+        let stripe = self.stripe(topic).lock();
+        let direct = stripe.get(topic).map(|entry| &entry.subscribers);
+        for mailbox in direct.into_iter().flat_map(Subscribers::as_slice) {
+            if !has_history || mailbox.wants_each_match() {
+                mailbox.push_gap(gap.clone());
+            }
+        }
+        let patterns = self.patterns.read();
+        let matching = patterns.matching(topic).flat_map(|(_, subscribers)| subscribers.as_slice());
+        // Subscribers that can't receive the topic have lost none of its messages.
+        let mut mailboxes: SmallVec<[&Arc<Mailbox>; 16]> = matching
+            .filter(|mailbox| topic.is_text() || mailbox.wants_each_match())
+            .filter(|one| direct.is_none_or(|direct| direct.position(one.id()).is_none()))
+            .collect();
+        // A mailbox lost one copy, however many of its patterns match.
+        mailboxes.sort_unstable_by_key(|mailbox| mailbox.id());
+        mailboxes.dedup_by_key(|mailbox| mailbox.id());
+        for mailbox in mailboxes {
+            mailbox.push_gap(gap.clone());
+        }
+    }
+}
+
+pub(super) fn is_excluded(batch: &Batch, mailbox: &Mailbox) -> bool {
+    batch.head().exclude.is_some_and(|session| session == mailbox.session())
+}
+
+pub(super) fn push_send_queues(
+    batch: &Arc<Batch>,
+    send_queues: &[Arc<Mailbox>],
+    now: Time,
+    delivery: &mut Delivery,
+) {
+    for send_queue in send_queues {
+        let pushed = send_queue.push(batch, now);
+        if pushed == PushOutcome::Slow {
+            delivery.slow.get_or_insert_with(|| send_queue.clone());
+        }
+        delivery.send_queues.push(pushed);
+    }
+}

@@ -1,0 +1,129 @@
+//! Lists and counts the topics and patterns with local subscribers.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use waxwing_base::types::{Namespace, Pattern, Topic};
+
+use super::Registry;
+use super::namespace_topics::PARTS;
+use crate::pattern::{literal_start, matches_topic};
+
+/// Work that `names` does before it yields: bytes of names times bytes of the glob.
+const WORK_MAX: usize = 64 << 10;
+
+/// Number of topics that `names` reads under one lock. Subscribers wait for that lock.
+const NAMES_AT_ONCE: usize = 1_000;
+
+/// Current numbers, and totals since the start.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct RegistryCounts {
+    /// Topics with local subscribers.
+    pub topics: u64,
+    pub subscriptions: u64,
+    /// Different patterns.
+    pub patterns: u64,
+    /// Copies of messages in mailboxes.
+    pub delivered: u64,
+    /// Copies for mailboxes that get one for each match. Included in `delivered`.
+    pub delivered_each_match: u64,
+    pub dropped: u64,
+}
+
+impl Registry {
+    /// Topics of a namespace with local subscribers, in the order of their names. Returns at most
+    /// `limit` topics that start with `prefix` and come after `after`. The cost depends on `limit`,
+    /// not on the number of topics.
+    pub fn topics(
+        &self,
+        namespace: &Namespace,
+        prefix: &[u8],
+        after: &[u8],
+        limit: usize,
+    ) -> Vec<Topic> {
+        self.namespace_topics.list_all(namespace, prefix, after, limit)
+    }
+
+    pub fn subscribers(&self, topic: &Topic) -> u64 {
+        self.stripe(topic).lock().get(topic).map_or(0, |entry| entry.subscribers.len() as u64)
+    }
+
+    /// Appends topics of a namespace with local subscribers to `names`, in no particular order.
+    /// Appended names match `glob` and have at most `bytes_max` bytes together.
+    ///
+    /// The scan reads only topics of this namespace that start as `glob` does, and yields to other
+    /// tasks. If it is cancelled, `names` keeps what it has found.
+    pub async fn names(
+        &self,
+        namespace: &Namespace,
+        glob: Option<&[u8]>,
+        bytes_max: usize,
+        names: &mut Vec<Box<[u8]>>,
+    ) {
+        let prefix = glob.map(literal_start).unwrap_or_default();
+        let (mut bytes, mut work) = (0, 0);
+        for part in 0..PARTS {
+            let mut after: Option<Topic> = None;
+            loop {
+                let last = after.as_ref().map(Topic::name);
+                let topics =
+                    self.namespace_topics.list(namespace, part, &prefix, last, NAMES_AT_ONCE);
+                for topic in &topics {
+                    let name = topic.name();
+                    work += 64 + (name.len() + 1) * glob.map_or(0, <[u8]>::len);
+                    if work > WORK_MAX {
+                        work = 0;
+                        tokio::task::yield_now().await;
+                    }
+                    if glob.is_some_and(|glob| !matches_topic(glob, name)) {
+                        continue;
+                    }
+                    if bytes + name.len() > bytes_max {
+                        return;
+                    }
+                    bytes += name.len();
+                    names.push(name.into());
+                }
+                if topics.len() < NAMES_AT_ONCE {
+                    break;
+                }
+                after = topics.last().cloned();
+            }
+        }
+    }
+
+    /// Patterns of the namespace with local subscribers, in order. Returns at most `limit` patterns
+    /// that come after `after`.
+    pub fn globs(
+        &self,
+        namespace: &Namespace,
+        after: Option<&[u8]>,
+        limit: usize,
+    ) -> Vec<Arc<[u8]>> {
+        self.patterns.read().globs(namespace, after, limit)
+    }
+
+    /// Patterns that match the topic, in order, and the number of local subscribers of each.
+    pub fn patterns_of(&self, topic: &Topic) -> Vec<(Pattern, u64)> {
+        let patterns = self.patterns.read();
+        let matching = patterns.matching(topic);
+        let mut counts: Vec<_> = matching
+            .map(|(pattern, subscribers)| (pattern.clone(), subscribers.len() as u64))
+            .collect();
+        drop(patterns);
+        counts.sort();
+        counts
+    }
+
+    pub fn counts(&self) -> RegistryCounts {
+        let patterns = self.patterns.read().len() as u64;
+        RegistryCounts {
+            topics: self.topics.load(Ordering::Relaxed),
+            subscriptions: self.subscriptions.load(Ordering::Relaxed),
+            patterns,
+            delivered: self.delivered.load(Ordering::Relaxed),
+            delivered_each_match: self.delivered_each_match.load(Ordering::Relaxed),
+            dropped: self.dropped.load(Ordering::Relaxed),
+        }
+    }
+}

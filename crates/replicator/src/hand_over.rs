@@ -1,0 +1,159 @@
+//! Gives this node's presences to a peer before the node leaves, and checks that all peers have its
+//! operations.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+use waxwing_base::types::{NodeName, SessionId, Time};
+use waxwing_membership::MemberState;
+use waxwing_presence::{HandoverEntry, SHARDS};
+
+use super::{Replicator, ReplicatorHandle};
+
+/// Pause after every peer was tried once.
+const AGAIN_AFTER: Duration = Duration::from_millis(20);
+
+/// Handovers that wait for the answer of a peer, by ticket.
+#[derive(Debug, Default)]
+pub(super) struct PendingHandovers(Mutex<HashMap<u64, Handover>>);
+
+#[derive(Debug)]
+struct Handover {
+    peer: NodeName,
+    done: oneshot::Sender<u64>,
+}
+
+impl PendingHandovers {
+    /// Frames to this peer may be lost, so its handovers have failed.
+    pub(super) fn gone(&self, peer: &NodeName) {
+        self.0.lock().retain(|_, handover| handover.peer != *peer);
+    }
+
+    pub(super) fn answered(&self, ticket: u64, peer: &NodeName, entries: u64) {
+        let mut all = self.0.lock();
+        if all.get(&ticket).is_some_and(|handover| handover.peer == *peer)
+            && let Some(handover) = all.remove(&ticket)
+        {
+            // The receiver is gone if the time limit has passed.
+            let _ = handover.done.send(entries);
+        }
+    }
+}
+
+/// The result of handing over this node's presences.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct HandoverResult {
+    /// Presences that were still on this node.
+    pub entries: usize,
+    /// The peer that has confirmed that it owns them.
+    pub to: Option<NodeName>,
+}
+
+impl ReplicatorHandle {
+    /// Gives everything that this node's sessions still hold to a ready peer. Returns after the
+    /// peer's answer, or after `within`. No session may track anything here after this call.
+    /// `lingering` has the sessions without an attachment, and when they end.
+    pub async fn hand_over(
+        &self,
+        lingering: HashMap<SessionId, Time>,
+        within: Duration,
+    ) -> HandoverResult {
+        let replicator = &self.0;
+        let since = replicator.now();
+        let deadline = since + within;
+        let mut handed: Vec<HandoverEntry> = Vec::new();
+        replicator.change_all(|tracker, _, now| {
+            handed.append(&mut tracker.hand_over(&lingering, now));
+        });
+        let entries = handed.len();
+        if entries == 0 {
+            return HandoverResult::default();
+        }
+        let mut tried: Vec<NodeName> = Vec::new();
+        loop {
+            let now = replicator.now();
+            let left = deadline.since(now);
+            match replicator.choose_recipient(&tried) {
+                Some(peer)
+                    if replicator.hand_to(&peer, after(&handed, now.since(since)), left).await =>
+                {
+                    return HandoverResult { entries, to: Some(peer) };
+                }
+                // The peer's link has changed. Try the others first.
+                Some(peer) => tried.push(peer),
+                None if replicator.has_no_recipient() => {
+                    return HandoverResult { entries, to: None };
+                }
+                None => {
+                    tried.clear();
+                    tokio::time::sleep(AGAIN_AFTER).await;
+                }
+            }
+            if replicator.now() >= deadline {
+                return HandoverResult { entries, to: None };
+            }
+        }
+    }
+
+    /// Number of live, linked peers that have not confirmed all of this node's operations. Requests
+    /// their positions, so that the next call knows more.
+    pub fn behind(&self) -> usize {
+        let replicator = &self.0;
+        let own: [u64; SHARDS] = std::array::from_fn(|shard| replicator.shards.own_counter(shard));
+        let view = replicator.members();
+        let mut behind = 0;
+        for peer_state in replicator.peers().iter() {
+            let live = view.get(&peer_state.name).is_some_and(|member| member.state.is_live());
+            let mut state = peer_state.state.lock();
+            if !live || !state.is_up() || state.has == own {
+                continue;
+            }
+            behind += 1;
+            state.versions_request_due = true;
+            drop(state);
+            peer_state.wake();
+        }
+        behind
+    }
+}
+
+/// The same entries some time later.
+fn after(handed: &[HandoverEntry], time: Duration) -> Vec<HandoverEntry> {
+    let later = |one: &HandoverEntry| HandoverEntry {
+        remaining: one.remaining.saturating_sub(time),
+        ..one.clone()
+    };
+    handed.iter().map(later).collect()
+}
+
+impl Replicator {
+    /// Returns the peer with the fewest known presences that is ready, linked and not in `tried`.
+    fn choose_recipient(&self, tried: &[NodeName]) -> Option<NodeName> {
+        let view = self.members();
+        let ready = view.live_peers().filter(|member| {
+            member.state == MemberState::Ready
+                && !tried.contains(&member.name)
+                && self.peer(&member.name).state.lock().is_up()
+        });
+        ready.min_by_key(|member| member.load.presences).map(|member| member.name.clone())
+    }
+
+    /// Whether there is no ready peer, linked or not.
+    fn has_no_recipient(&self) -> bool {
+        !self.members().live_peers().any(|member| member.state == MemberState::Ready)
+    }
+
+    async fn hand_to(&self, peer: &NodeName, handed: Vec<HandoverEntry>, within: Duration) -> bool {
+        let ticket = self.handover_tickets.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+        let (done, answer) = oneshot::channel();
+        self.handovers.0.lock().insert(ticket, Handover { peer: peer.clone(), done });
+        let peer_state = self.peer(peer);
+        peer_state.state.lock().start_handover(ticket, handed);
+        peer_state.wake();
+        let answered = tokio::time::timeout(within, answer).await;
+        self.handovers.0.lock().remove(&ticket);
+        matches!(answered, Ok(Ok(_)))
+    }
+}

@@ -1,0 +1,83 @@
+//! The replicator's task: ticks of watched topics, changes of the membership, and deadlines in the
+//! shards.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use waxwing_presence::SHARDS;
+use waxwing_runtime::supervise::{LazyTicks, Shutdown, Tick};
+
+use super::Replicator;
+use super::watch::Ticker;
+
+/// Deadlines in the shards may be handled this late. Lingers and orphans need no more precision.
+const CHECK_EVERY: Duration = Duration::from_millis(100);
+
+impl Replicator {
+    pub(super) async fn run(self: Arc<Self>, shutdown: Shutdown) {
+        let mut members = self.directory.watch();
+        self.follow_members();
+        let mut ticker = Ticker::new(self.config.diff_interval);
+        let mut checks = LazyTicks::new(self.clock, CHECK_EVERY);
+        let mut has_deadlines = false;
+        loop {
+            let now = self.now();
+            let next = ticker.run(&self.shards, &self.watches, now);
+            let due = async {
+                match next {
+                    // A timer would round this up.
+                    Some(at) if at <= now => tokio::task::yield_now().await,
+                    Some(at) => tokio::time::sleep(at.since(now)).await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                () = shutdown.cancelled() => return,
+                () = self.shards.changed.notified() => {}
+                () = due => {}
+                changed = members.changed() => {
+                    if changed.is_err() {
+                        return;
+                    }
+                    self.follow_members();
+                }
+                check = checks.tick(has_deadlines, &self.shards.new_deadline) => {
+                    if check == Tick::Round {
+                        self.expire_statuses();
+                        self.expire_requests();
+                        self.expire_partial_transfers();
+                    }
+                }
+            }
+            has_deadlines = self.tick_shards().await;
+        }
+    }
+
+    /// Handles what is due in the shards. Each lock covers a bounded amount of work, and other
+    /// tasks run in between. Returns whether a shard has later deadlines.
+    async fn tick_shards(&self) -> bool {
+        let mut has_deadlines = false;
+        for shard in 0..SHARDS {
+            loop {
+                let now = self.now();
+                let due = self.shards.lock(shard).tracker.next_deadline();
+                if due.is_none_or(|due| due > now) {
+                    has_deadlines |= due.is_some();
+                    break;
+                }
+                self.change(shard, |tracker, diff, now| tracker.tick(now, diff));
+                tokio::task::yield_now().await;
+            }
+        }
+        has_deadlines
+    }
+
+    /// Drops requests without an answer. They can be repeated, and do not count as repairs in
+    /// progress.
+    fn expire_requests(&self) {
+        let now = self.now();
+        self.deltas_in_flight
+            .lock()
+            .retain(|_, delta| now.since(delta.at) < super::links::REQUEST_AGAIN);
+    }
+}

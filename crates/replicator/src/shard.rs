@@ -1,0 +1,404 @@
+//! The sixteen shards of presence. Each one has a tracker and the changes that watchers have not
+//! received yet, under one lock.
+//!
+//! Every change of a tracker goes through this module, so that watchers and links miss none.
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use metrics::Counter;
+use parking_lot::{Mutex, MutexGuard, RwLock};
+use waxwing_base::types::{Namespace, NodeName, Replica, Time, Topic};
+use waxwing_presence::{Change, Count, Diff, Report, SHARDS, Tracker, shard_of};
+use waxwing_runtime::metrics::names;
+
+use super::records::RecordChanges;
+use super::update::Orphans;
+use super::watch::pending::{PendingChanges, Step};
+use super::watch::scan::{SnapshotChunk, SnapshotScan};
+
+/// Limit for the remembered times of own operations. They show how long the oldest operation has
+/// waited that a link sends.
+const MARKS_MAX: usize = 256;
+
+#[derive(Debug)]
+pub(super) struct Shards {
+    shards: [Mutex<Shard>; SHARDS],
+    /// The number of this node's last operation in each shard, readable without the lock.
+    own: [AtomicU64; SHARDS],
+    me: RwLock<Replica>,
+    counters: Counters,
+    /// Number of visible presences in each namespace that has any.
+    namespaces: Mutex<HashMap<Namespace, isize>>,
+    /// Notified when a watched topic has changes or a new watcher.
+    pub(super) changed: tokio::sync::Notify,
+    /// Notified when a shard without deadlines gets one.
+    pub(super) new_deadline: tokio::sync::Notify,
+    /// Empty until `ReplicatorHandle::records` is called.
+    pub(super) records: OnceLock<Arc<RecordChanges>>,
+}
+
+#[derive(Debug)]
+pub(super) struct Shard {
+    pub(super) tracker: Tracker,
+    watched: HashMap<Topic, WatchedTopic>,
+    /// Watched topics that had changes or a new watcher since the ticker last ran.
+    to_tick: Vec<Topic>,
+    /// The newest interval of own operations that was encoded. Peers at the same position get the
+    /// same bytes.
+    pub(super) sent: Option<EncodedDelta>,
+    /// Numbers of own operations, with the time when each was reached.
+    marks: VecDeque<(u64, Time)>,
+}
+
+#[derive(Debug, Default)]
+struct WatchedTopic {
+    /// Changes since the last tick.
+    pending: PendingChanges,
+    /// The list is being read for new watchers.
+    scan: Option<SnapshotScan>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct EncodedDelta {
+    pub(super) from: u64,
+    pub(super) to: u64,
+    pub(super) bytes: Bytes,
+}
+
+#[derive(Debug)]
+struct Counters {
+    joins: Counter,
+    leaves: Counter,
+    updates: Counter,
+}
+
+/// A watched topic at one tick.
+#[derive(Debug)]
+pub(super) struct TopicTick {
+    /// Net changes since the last tick.
+    pub(super) step: Step,
+    /// The first chunk of the list after those changes, if it was requested.
+    pub(super) chunk: Option<SnapshotChunk>,
+    pub(super) count: Count,
+    pub(super) version: Arc<str>,
+}
+
+impl Shards {
+    pub(super) fn new(me: &Replica) -> Self {
+        let count = |kind| metrics::counter!(names::PRESENCE_CHANGES, "kind" => kind);
+        Self {
+            shards: std::array::from_fn(|_| {
+                Mutex::new(Shard {
+                    tracker: Tracker::new(me.clone()),
+                    watched: HashMap::new(),
+                    to_tick: Vec::new(),
+                    sent: None,
+                    marks: VecDeque::new(),
+                })
+            }),
+            own: std::array::from_fn(|_| AtomicU64::new(0)),
+            me: RwLock::new(me.clone()),
+            counters: Counters {
+                joins: count("join"),
+                leaves: count("leave"),
+                updates: count("update"),
+            },
+            namespaces: Mutex::default(),
+            changed: tokio::sync::Notify::new(),
+            new_deadline: tokio::sync::Notify::new(),
+            records: OnceLock::new(),
+        }
+    }
+
+    pub(super) fn me(&self) -> Replica {
+        self.me.read().clone()
+    }
+
+    /// Locks a shard for reading.
+    pub(super) fn lock(&self, shard: usize) -> MutexGuard<'_, Shard> {
+        self.shards[shard].lock()
+    }
+
+    pub(super) fn own_counter(&self, shard: usize) -> u64 {
+        self.own[shard].load(Ordering::Acquire)
+    }
+
+    /// Changes a shard. There is no other way to change one. The flag is `true` if this node has
+    /// new operations for the links.
+    pub(super) fn change<R>(
+        &self,
+        shard: usize,
+        now: Time,
+        act: impl FnOnce(&mut Tracker, &mut Diff) -> R,
+    ) -> (R, bool) {
+        let mut diff = Diff::new();
+        let mut guard = self.shards[shard].lock();
+        let had_deadline = guard.tracker.next_deadline().is_some();
+        let result = act(&mut guard.tracker, &mut diff);
+        if !had_deadline && guard.tracker.next_deadline().is_some() {
+            self.new_deadline.notify_one();
+        }
+        let own = guard.tracker.own_counter();
+        let has_operations = self.own[shard].swap(own, Ordering::AcqRel) != own;
+        if has_operations {
+            guard.mark(own, now);
+        }
+        let has_news = guard.note(&diff);
+        if let Some(records) = self.records.get() {
+            records.note(&diff);
+        }
+        drop(guard);
+        self.count(&diff);
+        if has_news {
+            self.changed.notify_one();
+        }
+        (result, has_operations)
+    }
+
+    /// Changes all shards, one after another. Returns `true` if this node has new operations for
+    /// the links.
+    pub(super) fn change_all(
+        &self,
+        now: Time,
+        mut act: impl FnMut(&mut Tracker, &mut Diff),
+    ) -> bool {
+        let mut has_operations = false;
+        for shard in 0..SHARDS {
+            has_operations |= self.change(shard, now, &mut act).1;
+        }
+        has_operations
+    }
+
+    /// This node becomes a new replica, so its counters restart.
+    pub(super) fn reincarnate(&self, me: &Replica, now: Time) {
+        *self.me.write() = me.clone();
+        for shard in 0..SHARDS {
+            let ((), _) = self.change(shard, now, |tracker, diff| {
+                tracker.reincarnate(me, now, diff);
+            });
+            let mut guard = self.shards[shard].lock();
+            guard.sent = None;
+            guard.marks.clear();
+        }
+    }
+
+    pub(super) fn presences_in(&self, namespace: &Namespace) -> usize {
+        self.namespaces
+            .lock()
+            .get(namespace)
+            .map_or(0, |count| usize::try_from(*count).unwrap_or(0))
+    }
+
+    /// Number of records. Reports leave them out.
+    pub(super) fn record_count(&self) -> usize {
+        self.records.get().map_or(0, |records| self.presences_in(records.namespace()))
+    }
+
+    /// Updates the number of presences by namespace. Most changes of one operation share a
+    /// namespace.
+    fn count_namespaces(&self, diff: &Diff) {
+        let step = |change: &Change| match (&change.before, &change.after) {
+            (None, Some(_)) => 1_isize,
+            (Some(_), None) => -1,
+            _ => 0,
+        };
+        for run in diff.0.chunk_by(|a, b| a.topic.namespace() == b.topic.namespace()) {
+            let by: isize = run.iter().map(step).sum();
+            if by == 0 {
+                continue;
+            }
+            let namespace = run[0].topic.namespace();
+            let mut namespaces = self.namespaces.lock();
+            // Counted without the shard's lock, so a leave can be counted before its join. The
+            // count is then negative for a moment.
+            let count = namespaces.entry(namespace.clone()).or_default();
+            *count += by;
+            if *count == 0 {
+                namespaces.remove(namespace);
+            }
+        }
+    }
+
+    fn count(&self, diff: &Diff) {
+        self.count_namespaces(diff);
+        let (mut joins, mut leaves, mut updates) = (0, 0, 0);
+        for change in &diff.0 {
+            match (&change.before, &change.after) {
+                (None, _) => joins += 1,
+                (_, None) => leaves += 1,
+                _ => updates += 1,
+            }
+        }
+        let counters = [
+            (&self.counters.joins, joins),
+            (&self.counters.leaves, leaves),
+            (&self.counters.updates, updates),
+        ];
+        for (counter, by) in counters {
+            if by > 0 {
+                counter.increment(by);
+            }
+        }
+    }
+
+    /// From here on, the topic's changes are collected for its watchers. Its next tick comes soon.
+    pub(super) fn watch(&self, topic: &Topic) {
+        let mut shard = self.shards[shard_of(topic)].lock();
+        shard.watched.entry(topic.clone()).or_default();
+        shard.to_tick.push(topic.clone());
+        drop(shard);
+        self.changed.notify_one();
+    }
+
+    pub(super) fn unwatch(&self, topic: &Topic) {
+        self.shards[shard_of(topic)].lock().watched.remove(topic);
+    }
+
+    pub(super) fn take_to_tick(&self, into: &mut Vec<Topic>) {
+        for shard in &self.shards {
+            into.append(&mut shard.lock().to_tick);
+        }
+    }
+
+    /// `copy` starts to read the list, with about this many entries in the first chunk.
+    pub(super) fn take_tick(&self, topic: &Topic, copy: Option<usize>) -> TopicTick {
+        let mut guard = self.shards[shard_of(topic)].lock();
+        let Shard { tracker, watched, .. } = &mut *guard;
+        let mut watched = watched.get_mut(topic);
+        let pending = watched.as_mut().map(|watched| std::mem::take(&mut watched.pending));
+        let chunk = copy.map(|most| {
+            let mut scan = SnapshotScan::default();
+            let chunk = scan.read(tracker, topic, most);
+            if let Some(watched) = watched {
+                watched.scan = Some(scan).filter(|_| !chunk.is_last);
+            }
+            chunk
+        });
+        let (count, version) = (guard.tracker.count(topic), guard.version(topic));
+        drop(guard);
+        TopicTick { step: pending.unwrap_or_default().into_step(), chunk, count, version }
+    }
+
+    /// Returns the next chunk of the list that is being read. `None` if none is being read.
+    pub(super) fn next_chunk(&self, topic: &Topic, most: usize) -> Option<SnapshotChunk> {
+        let mut guard = self.shards[shard_of(topic)].lock();
+        let Shard { tracker, watched, .. } = &mut *guard;
+        let scan = &mut watched.get_mut(topic)?.scan;
+        let chunk = scan.as_mut()?.read(tracker, topic, most);
+        scan.take_if(|_| chunk.is_last);
+        Some(chunk)
+    }
+
+    pub(super) fn stop_scan(&self, topic: &Topic) {
+        let mut guard = self.shards[shard_of(topic)].lock();
+        let scan = guard.watched.get_mut(topic).and_then(|watched| watched.scan.take());
+        drop(guard);
+        drop(scan);
+    }
+
+    /// The list between two ticks.
+    #[cfg(test)]
+    pub(super) fn peek(
+        &self,
+        topic: &Topic,
+    ) -> (Vec<waxwing_presence::VisiblePresence>, Count, Arc<str>) {
+        let guard = self.shards[shard_of(topic)].lock();
+        (guard.tracker.snapshot(topic), guard.tracker.count(topic), guard.version(topic))
+    }
+
+    /// Number of records of each node that is down.
+    pub(super) fn orphaned_records(&self) -> BTreeMap<NodeName, u64> {
+        let mut all: BTreeMap<NodeName, u64> = BTreeMap::new();
+        let Some(records) = self.records.get().filter(|_| self.record_count() > 0) else {
+            return all;
+        };
+        for shard in &self.shards {
+            for (node, claims) in shard.lock().tracker.orphans_in(records.namespace()) {
+                *all.entry(node.clone()).or_default() += claims as u64;
+            }
+        }
+        all
+    }
+
+    pub(super) fn orphans(&self, now: Time) -> BTreeMap<NodeName, Orphans> {
+        let mut all: BTreeMap<NodeName, Orphans> = BTreeMap::new();
+        for shard in &self.shards {
+            for (node, claims, until) in shard.lock().tracker.orphans() {
+                let of = all.entry(node.clone()).or_default();
+                of.presences += claims as u64;
+                of.left = of.left.max(until.since(now));
+            }
+        }
+        all
+    }
+
+    pub(super) fn report(&self) -> Report {
+        let mut all = Report::default();
+        for shard in &self.shards {
+            let Report { presences, keys, topics, orphaned, waiting, claims, own } =
+                shard.lock().tracker.report();
+            all.presences += presences;
+            all.keys += keys;
+            all.topics += topics;
+            all.orphaned += orphaned;
+            all.waiting += waiting;
+            all.claims += claims;
+            all.own += own;
+        }
+        all
+    }
+}
+
+impl Shard {
+    /// Collects changes for the watchers. Returns `true` if a topic had no collected changes
+    /// before.
+    fn note(&mut self, diff: &Diff) -> bool {
+        if self.watched.is_empty() {
+            return false;
+        }
+        let mut has_news = false;
+        for change in &diff.0 {
+            let Change { topic, .. } = change;
+            if let Some(WatchedTopic { pending, scan }) = self.watched.get_mut(topic) {
+                if pending.is_empty() {
+                    self.to_tick.push(topic.clone());
+                    has_news = true;
+                }
+                pending.note(change);
+                if let Some(scan) = scan {
+                    scan.note(change);
+                }
+            }
+        }
+        has_news
+    }
+
+    fn mark(&mut self, own: u64, now: Time) {
+        if self.marks.len() == MARKS_MAX {
+            self.marks.pop_front();
+        }
+        self.marks.push_back((own, now));
+    }
+
+    /// Since when the oldest own operation after `from` has waited.
+    pub(super) fn waiting_since(&self, from: u64) -> Option<Time> {
+        let at = self.marks.partition_point(|(upto, _)| *upto <= from);
+        self.marks.get(at).map(|(_, time)| *time)
+    }
+
+    /// The version of a topic's list: this node's incarnation, the shard, and the number of its
+    /// changes.
+    pub(super) fn version(&self, topic: &Topic) -> Arc<str> {
+        let incarnation = self.tracker.me().incarnation;
+        format!("{incarnation}-{}-{}", shard_of(topic), self.tracker.version()).into()
+    }
+}
+
+/// Rounds up, so that no time runs out too early.
+pub(super) fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_micros().div_ceil(1_000)).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,67 @@
+//! Runs the acceptor, and closes all connections when the node stops.
+
+use std::ops::Deref;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio::net::TcpListener;
+use tokio::runtime::Handle;
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::descriptors::Descriptor;
+use waxwing_runtime::supervise::{Shutdown, Task};
+
+use super::Shared;
+use super::acceptor::Acceptor;
+
+/// Time that clients have to read their last messages when the node stops.
+const STOP_GRACE: Duration = Duration::from_secs(1);
+
+pub(super) async fn run(shared: &Arc<Shared>, listener: TcpListener, shutdown: Shutdown) {
+    let supervisor = &shared.deps.supervisor;
+    // The acceptor's thread has its own runtime, which has to register the listener.
+    let acceptor = listener.into_std().and_then(|listener| {
+        let acceptor = Arc::new(Acceptor::new(shared.clone(), Handle::current(), shutdown));
+        supervisor.spawn_on_thread(Task::RedisAcceptor, move || acceptor.run(listener))
+    });
+    match acceptor {
+        Ok(ended) => ended.await,
+        Err(error) => return log::error!(%error, "can't accept connections on the Redis port"),
+    }
+    shared.deps.broker.close_all("the node stops");
+    let all_closed = async {
+        while shared.connections.load(Ordering::Relaxed) > 0 {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    let _ = tokio::time::timeout(STOP_GRACE, all_closed).await;
+}
+
+/// One connection's reference to the state that all connections share. Counts the connection until
+/// the permit is dropped.
+pub(super) struct ConnectionPermit {
+    shared: Arc<Shared>,
+    _descriptor: Descriptor,
+}
+
+impl ConnectionPermit {
+    /// Also returns the number of connections, including this one.
+    pub(super) fn take(shared: &Arc<Shared>, descriptor: Descriptor) -> (Self, usize) {
+        let number = shared.connections.fetch_add(1, Ordering::Relaxed) + 1;
+        (Self { shared: shared.clone(), _descriptor: descriptor }, number)
+    }
+}
+
+impl Deref for ConnectionPermit {
+    type Target = Arc<Shared>;
+
+    fn deref(&self) -> &Arc<Shared> {
+        &self.shared
+    }
+}
+
+impl Drop for ConnectionPermit {
+    fn drop(&mut self) {
+        self.shared.connections.fetch_sub(1, Ordering::Relaxed);
+    }
+}

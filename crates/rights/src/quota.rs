@@ -1,0 +1,396 @@
+//! Quotas: how much of a node a namespace may use. Quotas have a name or a template.
+//!
+//! Like limits, quotas apply to each node separately. Only presences are counted in the complete
+//! cluster, because every node knows all of them.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fmt;
+use std::hash::Hasher as _;
+use std::sync::Arc;
+
+use serde::{Deserialize, Deserializer, de};
+use siphasher::sip::SipHasher24;
+use waxwing_base::glob::matches;
+use waxwing_base::history_rules::{HistoryRules, KeptEvents, NamespaceHistory};
+use waxwing_base::types::{Namespace, Topic};
+
+use super::bucket::Rate;
+use super::cluster::ClusterQuotas;
+use super::cover::covers;
+use super::token::ReadFile;
+use super::topic_rules::{RawTopicRule, TopicRules};
+
+/// Limits of one namespace. `None` means that only the limits of the node apply. A rate of `None`
+/// is unlimited.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Quota {
+    /// Sessions at the same time, including lingering ones.
+    pub sessions: Option<u64>,
+    /// Subscriptions of all sessions, including patterns and presence watches.
+    pub subscriptions: Option<u64>,
+    /// Topics with subscribers.
+    pub topics: Option<u64>,
+    /// Presences in the cluster, as far as this node knows them.
+    pub presences: Option<usize>,
+    pub publish: Option<Rate>,
+    pub publish_bytes: Option<Rate>,
+    /// Size of one message in bytes.
+    pub payload: Option<usize>,
+    /// Whether clients may subscribe by pattern.
+    pub patterns: bool,
+    /// Rules for the namespace's topics. `None` if there are none.
+    pub rules: Option<Arc<TopicRules>>,
+}
+
+/// Default rates, far above the needs of a namespace and far below the capacity of a node. A
+/// namespace that floods the node therefore leaves room for others.
+const PUBLISH: Rate = Rate { per_second: 100_000, burst: 100_000 };
+const PUBLISH_BYTES: Rate = Rate { per_second: 64 << 20, burst: 64 << 20 };
+
+impl Quota {
+    /// Quota of a namespace that a key or token names and that has no settings of its own.
+    pub const DEFAULT: Self = Self::with_rates(Some(PUBLISH), Some(PUBLISH_BYTES));
+
+    pub const NONE: Self = Self::with_rates(None, None);
+
+    const fn with_rates(publish: Option<Rate>, publish_bytes: Option<Rate>) -> Self {
+        Self {
+            sessions: None,
+            subscriptions: None,
+            topics: None,
+            presences: None,
+            publish,
+            publish_bytes,
+            payload: None,
+            patterns: true,
+            rules: None,
+        }
+    }
+
+    pub const fn has_rate(&self) -> bool {
+        self.publish.is_some() || self.publish_bytes.is_some()
+    }
+}
+
+/// Quotas of all namespaces.
+#[derive(Debug, Clone, Default)]
+pub struct Quotas {
+    by_name: HashMap<Box<str>, Arc<Quota>>,
+    /// In the order of the file, followed by the templates stored in the cluster.
+    templates: Vec<(Box<str>, Arc<Quota>)>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct RawQuota {
+    pub(super) name: String,
+    sessions: Option<u64>,
+    subscriptions: Option<u64>,
+    topics: Option<u64>,
+    presences: Option<usize>,
+    #[serde(default)]
+    publish_rate: RawRate,
+    publish_burst: Option<u64>,
+    #[serde(default)]
+    publish_bytes: RawRate,
+    publish_bytes_burst: Option<u64>,
+    payload: Option<usize>,
+    #[serde(default = "yes")]
+    patterns: bool,
+    #[serde(default)]
+    rule: Vec<RawTopicRule>,
+}
+
+const fn yes() -> bool {
+    true
+}
+
+/// What errors expect as a rate.
+pub(super) const A_RATE: &str = "a number per second or \"unlimited\"";
+
+/// A rate as written in the file.
+#[derive(Debug, Default, PartialEq, Eq)]
+enum RawRate {
+    #[default]
+    Unset,
+    Unlimited,
+    PerSecond(u64),
+}
+
+impl<'de> Deserialize<'de> for RawRate {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct Visitor;
+
+        impl de::Visitor<'_> for Visitor {
+            type Value = RawRate;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str(A_RATE)
+            }
+
+            fn visit_i64<E: de::Error>(self, number: i64) -> Result<RawRate, E> {
+                u64::try_from(number)
+                    .map(RawRate::PerSecond)
+                    .map_err(|_| E::invalid_value(de::Unexpected::Signed(number), &self))
+            }
+
+            fn visit_u64<E: de::Error>(self, number: u64) -> Result<RawRate, E> {
+                Ok(RawRate::PerSecond(number))
+            }
+
+            fn visit_str<E: de::Error>(self, text: &str) -> Result<RawRate, E> {
+                match text {
+                    "unlimited" => Ok(RawRate::Unlimited),
+                    _ => Err(E::invalid_value(de::Unexpected::Str(text), &self)),
+                }
+            }
+        }
+        deserializer.deserialize_any(Visitor)
+    }
+}
+
+impl RawQuota {
+    /// Without `files`, the rules have no handlers, because their secrets are missing.
+    pub(super) fn validate(
+        mut self,
+        files: Option<ReadFile<'_>>,
+    ) -> Result<(Box<str>, Quota), String> {
+        for rule in &mut self.rule {
+            rule.read_secret(files).map_err(|what| format!("namespace {}: {what}", self.name))?;
+        }
+        let error = |what: &str| format!("namespace {}: {what}", self.name);
+        if self.name.contains('*') {
+            // A template must be a valid name when text replaces each `*`.
+            let without = self.name.replace('*', "x");
+            Namespace::parse(&without).map_err(|bad| error(&bad.to_string()))?;
+        } else {
+            Namespace::parse(&self.name).map_err(|bad| error(&bad.to_string()))?;
+        }
+        let rate = |raw: &RawRate, burst: Option<u64>, default: Option<Rate>| match (raw, burst) {
+            (RawRate::Unset, None) => Ok(default),
+            (RawRate::Unlimited, None) => Ok(None),
+            (RawRate::Unset | RawRate::Unlimited, Some(_)) => {
+                Err(error("a burst needs a rate; set both or neither"))
+            }
+            (RawRate::PerSecond(0), _) | (_, Some(0)) => Err(error(
+                "a rate and its burst must be greater than 0; to forbid publishing, remove the right",
+            )),
+            (RawRate::PerSecond(per_second), burst) => {
+                Ok(Some(Rate { per_second: *per_second, burst: burst.unwrap_or(*per_second) }))
+            }
+        };
+        let Quota { publish, publish_bytes, .. } = Quota::DEFAULT;
+        let rules = if self.rule.is_empty() {
+            None
+        } else {
+            Some(Arc::new(TopicRules::new(self.rule.clone()).map_err(|what| error(&what))?))
+        };
+        let quota = Quota {
+            sessions: self.sessions,
+            subscriptions: self.subscriptions,
+            topics: self.topics,
+            presences: self.presences,
+            publish: rate(&self.publish_rate, self.publish_burst, publish)?,
+            publish_bytes: rate(&self.publish_bytes, self.publish_bytes_burst, publish_bytes)?,
+            payload: self.payload,
+            patterns: self.patterns,
+            rules,
+        };
+        Ok((self.name.into(), quota))
+    }
+}
+
+impl Quotas {
+    pub(super) fn push(&mut self, name: Box<str>, quota: Quota) {
+        let quota = Arc::new(quota);
+        if name.contains('*') {
+            self.templates.push((name, quota));
+        } else {
+            self.by_name.insert(name, quota);
+        }
+    }
+
+    /// These quotas, followed by those stored in the cluster.
+    pub(super) fn with_cluster(&self, cluster: &ClusterQuotas) -> Self {
+        let is_template = |name: &str| name.contains('*');
+        let mut all = self.clone();
+        for (name, quota) in cluster.iter().filter(|(name, _)| !is_template(name)) {
+            all.by_name.entry(name.clone()).or_insert_with(|| quota.clone());
+        }
+        let mut templates: Vec<_> =
+            cluster.iter().filter(|(name, _)| is_template(name)).cloned().collect();
+        templates.sort_by(|(a, _), (b, _)| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));
+        all.templates.extend(templates);
+        all
+    }
+
+    /// Whether an entry with this name in the cluster has no effect, because these quotas precede
+    /// it.
+    pub(super) fn override_entry(&self, name: &str) -> bool {
+        let covers_it =
+            |(template, _): &(Box<str>, _)| covers(template.as_bytes(), name.as_bytes());
+        self.by_name.contains_key(name)
+            || name.contains('*') && self.templates.iter().any(covers_it)
+    }
+
+    /// Whether there are quotas, and none of them is a template.
+    pub(super) fn has_only_names(&self) -> bool {
+        !self.by_name.is_empty() && self.templates.is_empty()
+    }
+
+    /// The quota of exactly this name.
+    pub(super) fn exact(&self, namespace: &Namespace) -> Option<&Arc<Quota>> {
+        self.by_name.get(namespace.as_str())
+    }
+
+    /// Whether there are no quotas at all. Every namespace is then allowed, without a quota.
+    pub fn is_empty(&self) -> bool {
+        self.by_name.is_empty() && self.templates.is_empty()
+    }
+
+    /// Identifies the topic rules of all namespaces: it is the same on nodes with the same rules.
+    /// `None` if there are no rules.
+    pub fn rules_digest(&self) -> Option<u64> {
+        let (mut hash, mut has_rules) = (SipHasher24::new(), false);
+        for (name, rules) in self.rules() {
+            let rules: Vec<_> = rules.raw().collect();
+            hash.write(&serde_json::to_vec(&(name, rules)).unwrap_or_default());
+            has_rules = true;
+        }
+        has_rules.then(|| hash.finish())
+    }
+
+    /// The namespaces with topic rules by name, and then the templates in their order.
+    fn rules(&self) -> impl Iterator<Item = (&str, &TopicRules)> {
+        let named: BTreeMap<_, _> = self.by_name.iter().collect();
+        let templates = self.templates.iter().map(|entry| (&entry.0, &entry.1));
+        let all = named.into_iter().chain(templates);
+        all.filter_map(|(name, quota)| Some((&**name, quota.rules.as_deref()?)))
+    }
+
+    /// The rules for `Registry::set_kept_events`.
+    pub fn kept_events(&self) -> Option<Arc<dyn KeptEvents>> {
+        let mut all = self.rules().flat_map(|(_, rules)| rules.raw());
+        all.any(|raw| raw.history_events.is_some()).then(|| Arc::new(self.clone()) as _)
+    }
+
+    /// Describes the rules of an access file that may keep the events of clients by mistake.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (name, rules) in self.rules() {
+            for kept in rules.kept_client_events().iter().filter(|kept| !kept.is_chosen) {
+                warnings.push(format!(
+                    "namespace {name}: {kept}; name the events to keep: history_events = [\"chat\"], or [\"*\"] for all"
+                ));
+            }
+        }
+        warnings
+    }
+
+    /// The history settings of all namespaces.
+    pub fn history_rules(&self) -> HistoryRules {
+        let of = |quota: &Arc<Quota>| {
+            let rules = quota.rules.as_ref();
+            Arc::new(rules.map_or_else(NamespaceHistory::default, |rules| rules.history()))
+        };
+        HistoryRules::new(
+            self.by_name.iter().map(|(name, quota)| (name.clone(), of(quota))).collect(),
+            self.templates.iter().map(|(name, quota)| (name.clone(), of(quota))).collect(),
+        )
+    }
+
+    /// The quota of this name, or else of the first template that matches it.
+    pub fn of(&self, namespace: &Namespace) -> Option<&Arc<Quota>> {
+        let name = namespace.as_str();
+        let takes = |raw: &str| matches(raw.as_bytes(), name.as_bytes());
+        let template = || self.templates.iter().find(|(raw, _)| takes(raw));
+        self.by_name.get(name).or_else(|| template().map(|(_, quota)| quota))
+    }
+}
+
+impl KeptEvents for Quotas {
+    fn of_topic(&self, topic: &Topic) -> Option<&[String]> {
+        self.of(topic.namespace())?.rules.as_ref()?.history_events(topic.name())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use waxwing_base::types::Namespace;
+
+    use super::{Quota, Quotas, Rate, RawQuota};
+
+    #[test]
+    fn rate_is_number_unlimited_or_default() {
+        let publish = |raw: &str| {
+            let raw: RawQuota = toml::from_str(&format!("name = \"a\"\n{raw}"))
+                .map_err(|bad| bad.message().to_owned())?;
+            raw.validate(None).map(|(_, quota)| quota.publish)
+        };
+        assert_eq!(publish(""), Ok(Quota::DEFAULT.publish));
+        assert_eq!(publish("publish_rate = \"unlimited\""), Ok(None));
+        let rate = Rate { per_second: 7, burst: 9 };
+        assert_eq!(publish("publish_rate = 7\npublish_burst = 9"), Ok(Some(rate)));
+        let burst = "publish_rate = \"unlimited\"\npublish_burst = 9";
+        assert!(publish(burst).is_err_and(|why| why.contains("needs a rate")));
+        for bad in ["-1", "\"none\"", "true", "1.5"] {
+            let why = publish(&format!("publish_rate = {bad}")).unwrap_err();
+            assert!(why.contains("a number per second or \"unlimited\""), "{bad}: {why}");
+        }
+    }
+
+    #[test]
+    fn equal_rules_have_equal_digests() {
+        let digest = |entries: &[&str]| {
+            let mut quotas = Quotas::default();
+            for entry in entries {
+                let raw: RawQuota = toml::from_str(entry).unwrap();
+                let (name, quota) = raw.validate(None).unwrap();
+                quotas.push(name, quota);
+            }
+            quotas.rules_digest()
+        };
+        let (a, b) = (
+            "name = \"a\"\nrule = [{ pattern = \"x\", join = \"off\" }]",
+            "name = \"b\"\nrule = [{ pattern = \"x\" }]",
+        );
+        assert_eq!(digest(&[a, b, "name = \"c\""]), digest(&[b, a]));
+        assert_ne!(digest(&[a]), digest(&[a, b]));
+        assert_eq!(digest(&["name = \"c\""]), None);
+    }
+
+    #[test]
+    fn entry_overrides_the_same_names_in_the_cluster() {
+        let mut quotas = Quotas::default();
+        for name in ["acme-*", "shop"] {
+            quotas.push(name.into(), Quota::NONE);
+        }
+        for (name, expected) in [
+            ("shop", true),
+            ("acme-*", true),
+            ("acme-vip-*", true),
+            // The name precedes the template of the file.
+            ("acme-1", false),
+            ("*", false),
+            ("sho*", false),
+        ] {
+            assert_eq!(quotas.override_entry(name), expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn quota_by_name_precedes_templates() {
+        let mut quotas = Quotas::default();
+        for (name, sessions) in [("acme-*", 1), ("*-test", 2), ("acme-vip", 3)] {
+            quotas.push(name.into(), Quota { sessions: Some(sessions), ..Quota::NONE });
+        }
+        let of = |name: &str| {
+            quotas.of(&Namespace::parse(name).unwrap()).and_then(|quota| quota.sessions)
+        };
+        assert_eq!(of("acme-1"), Some(1));
+        assert_eq!(of("acme-test"), Some(1));
+        assert_eq!(of("shop-test"), Some(2));
+        assert_eq!(of("acme-vip"), Some(3));
+        assert_eq!(of("acme"), None);
+    }
+}

@@ -1,0 +1,396 @@
+//! Converts between protobuf and the router's types. `history` has a codec of its own.
+
+mod convert;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost::Message as _;
+use waxwing_base::types::{
+    Namespace, Pattern, SessionId, Topic, TopicHasher, topic::TOPIC_LEN_CEILING,
+};
+use waxwing_proto::peer as pb;
+use waxwing_proto::peer::session_known::Page;
+use waxwing_pubsub::history::{Stamp, Start};
+use waxwing_pubsub::interest::{Change, Subject};
+use waxwing_pubsub::mailbox::{Entry, Marker};
+use waxwing_pubsub::{Batch, Gap, GapReason};
+
+use super::{PageProbe, PageState, SessionKnown, SessionMoved};
+pub(super) use convert::{parse_batch, to_batch};
+
+/// Control frames between two routers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Control {
+    SnapshotPart { version: u64, first: bool, last: Option<u64>, changes: Vec<Change> },
+    Changes { from: u64, changes: Vec<Change> },
+    Applied { version: u64 },
+    SnapshotWanted,
+    Delivered { ticket: u64, subscriptions: u64 },
+    SessionMoved { ticket: u64, moved: SessionMoved },
+    SessionKnown { ticket: u64, known: SessionKnown },
+    PageProbe { ticket: u64, probe: PageProbe },
+    PageKnown { ticket: u64, state: PageState },
+    Sync { ticket: u64, stamp: Option<Stamp> },
+    StampSeen { ticket: u64 },
+    NamesWanted(NamesWanted),
+    Names { ticket: u64, names: Vec<Bytes> },
+}
+
+/// Requests the topics of a namespace that have subscribers on the receiving node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct NamesWanted {
+    pub(super) ticket: u64,
+    pub(super) namespace: Namespace,
+    /// Empty for all topics.
+    pub(super) glob: Bytes,
+}
+
+/// An item of a link's content.
+#[derive(Debug)]
+pub(super) enum Item {
+    Batch(Arc<Batch>),
+    /// Without a topic, the gap is about any topic.
+    Gap {
+        topic: Option<Topic>,
+        missing: u64,
+        certain: bool,
+    },
+    /// The answer to a `Sync`: everything that the peer had queued before it has arrived. `start`
+    /// is `None` if the peer's version has no history. `mailbox::Marker` describes `next`.
+    Marker {
+        ticket: u64,
+        start: Option<Start>,
+        next: u64,
+    },
+    /// The peer selected all later messages by this version of this node's interest.
+    InterestBarrier {
+        version: u64,
+    },
+}
+
+/// The peer sent an invalid frame. Nothing of it was applied, and the link is closed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(super) enum CodecError {
+    #[error("invalid protobuf: {0}")]
+    Protobuf(String),
+    #[error("empty or unknown kind")]
+    Unknown,
+    #[error("invalid {0}")]
+    Bad(&'static str),
+}
+
+impl From<prost::DecodeError> for CodecError {
+    fn from(error: prost::DecodeError) -> Self {
+        Self::Protobuf(error.to_string())
+    }
+}
+
+pub(super) fn control(control: &Control) -> Bytes {
+    use pb::control::Kind;
+    let kind = match control {
+        Control::SnapshotPart { version, first, last, changes } => {
+            let mut part = pb::InterestSnapshot {
+                version: *version,
+                first: *first,
+                last: last.is_some(),
+                digest: last.unwrap_or(0),
+                ..Default::default()
+            };
+            for change in changes {
+                match &change.subject {
+                    Subject::Topic(topic) => {
+                        part.topics.push(*topic);
+                        part.subscriptions.push(change.subscriptions);
+                    }
+                    Subject::Pattern(pattern) => {
+                        part.patterns.push(pattern_interest(pattern, change.subscriptions))
+                    }
+                }
+            }
+            Kind::InterestSnapshot(part)
+        }
+        Control::Changes { from, changes } => {
+            let changes = changes
+                .iter()
+                .map(|change| pb::InterestChange {
+                    kind: Some(match &change.subject {
+                        Subject::Topic(topic) => pb::interest_change::Kind::Topic(pb::Interest {
+                            topic: *topic,
+                            subscriptions: change.subscriptions,
+                        }),
+                        Subject::Pattern(pattern) => pb::interest_change::Kind::Pattern(
+                            pattern_interest(pattern, change.subscriptions),
+                        ),
+                    }),
+                })
+                .collect();
+            Kind::InterestDelta(pb::InterestDelta { from: *from, changes })
+        }
+        &Control::Applied { version } => Kind::InterestApplied(pb::InterestApplied { version }),
+        Control::SnapshotWanted => Kind::SnapshotWanted(pb::SnapshotWanted {}),
+        &Control::Delivered { ticket, subscriptions } => {
+            Kind::Delivered(pb::Delivered { ticket, subscriptions })
+        }
+        Control::SessionMoved { ticket, moved } => Kind::SessionMoved(pb::SessionMoved {
+            ticket: *ticket,
+            session: Bytes::copy_from_slice(&moved.session.0),
+            epoch: moved.epoch,
+            overlap: moved.overlap,
+            ended: moved.ended,
+            probe: None,
+        }),
+        &Control::SessionKnown { ticket, known: SessionKnown { known, epoch } } => {
+            Kind::SessionKnown(pb::SessionKnown { ticket, known, epoch, page: None })
+        }
+        Control::PageProbe { ticket, probe } => Kind::SessionMoved(pb::SessionMoved {
+            ticket: *ticket,
+            session: Bytes::copy_from_slice(&probe.session.0),
+            probe: Some(pb::PageProbe { pings: probe.pings }),
+            ..pb::SessionMoved::default()
+        }),
+        &Control::PageKnown { ticket, state } => {
+            let page = match state {
+                PageState::Unknown => None,
+                PageState::Lingering(left) => {
+                    Some(Page::LingerLeftMs(u32::try_from(left.as_millis()).unwrap_or(u32::MAX)))
+                }
+                PageState::Silent => Some(Page::HasAnswered(false)),
+                PageState::Alive => Some(Page::HasAnswered(true)),
+            };
+            Kind::SessionKnown(pb::SessionKnown { ticket, page, ..pb::SessionKnown::default() })
+        }
+        &Control::Sync { ticket, stamp } => {
+            Kind::Sync(pb::Sync { ticket, stamp: stamp.unwrap_or_default().0 })
+        }
+        &Control::StampSeen { ticket } => Kind::StampSeen(pb::StampSeen { ticket }),
+        Control::NamesWanted(NamesWanted { ticket, namespace, glob }) => {
+            Kind::NamesWanted(pb::NamesWanted {
+                ticket: *ticket,
+                namespace: namespace.as_str().to_owned(),
+                glob: glob.clone(),
+            })
+        }
+        Control::Names { ticket, names } => {
+            Kind::Names(pb::Names { ticket: *ticket, names: names.clone() })
+        }
+    };
+    pb::Control { kind: Some(kind) }.encode_to_vec().into()
+}
+
+pub(super) fn parse_control(bytes: Bytes) -> Result<Control, CodecError> {
+    use pb::control::Kind;
+    Ok(match pb::Control::decode(bytes)?.kind.ok_or(CodecError::Unknown)? {
+        Kind::InterestSnapshot(part) => {
+            if part.topics.len() != part.subscriptions.len() {
+                return Err(CodecError::Bad("snapshot: the numbers of topics and counts differ"));
+            }
+            let topics = part.topics.into_iter().zip(part.subscriptions);
+            let topics = topics.map(|(topic, subscriptions)| {
+                Ok(Change { subject: Subject::Topic(topic), subscriptions })
+            });
+            let patterns = part.patterns.iter().map(parse_pattern);
+            let changes = topics.chain(patterns).collect::<Result<_, CodecError>>()?;
+            let last = part.last.then_some(part.digest);
+            Control::SnapshotPart { version: part.version, first: part.first, last, changes }
+        }
+        Kind::InterestDelta(delta) => {
+            let changes = delta
+                .changes
+                .into_iter()
+                .map(|change| match change.kind.ok_or(CodecError::Unknown)? {
+                    pb::interest_change::Kind::Topic(one) => Ok(Change {
+                        subject: Subject::Topic(one.topic),
+                        subscriptions: one.subscriptions,
+                    }),
+                    pb::interest_change::Kind::Pattern(one) => parse_pattern(&one),
+                })
+                .collect::<Result<_, CodecError>>()?;
+            Control::Changes { from: delta.from, changes }
+        }
+        Kind::InterestApplied(pb::InterestApplied { version }) => Control::Applied { version },
+        Kind::SnapshotWanted(pb::SnapshotWanted {}) => Control::SnapshotWanted,
+        Kind::Delivered(pb::Delivered { ticket, subscriptions }) => {
+            Control::Delivered { ticket, subscriptions }
+        }
+        Kind::SessionMoved(moved) => {
+            let pb::SessionMoved { ticket, epoch, overlap, ended, probe, .. } = moved;
+            let session = session(&moved.session)?.ok_or(CodecError::Bad("session"))?;
+            if let Some(pb::PageProbe { pings }) = probe {
+                Control::PageProbe { ticket, probe: PageProbe { session, pings } }
+            } else {
+                let moved = SessionMoved { session, epoch, overlap, ended };
+                Control::SessionMoved { ticket, moved }
+            }
+        }
+        Kind::SessionKnown(pb::SessionKnown { ticket, page: Some(page), .. }) => {
+            let state = match page {
+                Page::LingerLeftMs(ms) => PageState::Lingering(Duration::from_millis(ms.into())),
+                Page::HasAnswered(false) => PageState::Silent,
+                Page::HasAnswered(true) => PageState::Alive,
+            };
+            Control::PageKnown { ticket, state }
+        }
+        Kind::SessionKnown(pb::SessionKnown { ticket, known, epoch, page: None }) => {
+            Control::SessionKnown { ticket, known: SessionKnown { known, epoch } }
+        }
+        Kind::Sync(pb::Sync { ticket, stamp }) => {
+            Control::Sync { ticket, stamp: Stamp(stamp).non_zero() }
+        }
+        Kind::StampSeen(pb::StampSeen { ticket }) => Control::StampSeen { ticket },
+        Kind::NamesWanted(pb::NamesWanted { ticket, namespace, glob }) => {
+            if glob.len() > TOPIC_LEN_CEILING {
+                return Err(CodecError::Bad("pattern"));
+            }
+            let namespace =
+                Namespace::parse_internal(&namespace).map_err(|_| CodecError::Bad("namespace"))?;
+            Control::NamesWanted(NamesWanted { ticket, namespace, glob })
+        }
+        Kind::Names(pb::Names { ticket, names }) => Control::Names { ticket, names },
+    })
+}
+
+fn pattern_interest(pattern: &Pattern, subscriptions: u32) -> pb::PatternInterest {
+    pb::PatternInterest {
+        namespace: pattern.namespace.as_str().to_owned(),
+        pattern: Bytes::copy_from_slice(&pattern.glob),
+        subscriptions,
+    }
+}
+
+fn parse_pattern(one: &pb::PatternInterest) -> Result<Change, CodecError> {
+    let namespace =
+        Namespace::parse_internal(&one.namespace).map_err(|_| CodecError::Bad("namespace"))?;
+    if one.pattern.len() > TOPIC_LEN_CEILING {
+        return Err(CodecError::Bad("pattern"));
+    }
+    let pattern = Pattern { namespace, glob: one.pattern[..].into() };
+    Ok(Change { subject: Subject::Pattern(pattern), subscriptions: one.subscriptions })
+}
+
+fn session(bytes: &[u8]) -> Result<Option<SessionId>, CodecError> {
+    match bytes.len() {
+        0 => Ok(None),
+        16 => Ok(bytes.try_into().ok().map(SessionId)),
+        _ => Err(CodecError::Bad("session")),
+    }
+}
+
+/// Encodes the version and the digest of this node's interest for a ping.
+pub(super) fn ping(version: u64, digest: u64) -> Bytes {
+    pb::InterestDigest { version, digest }.encode_to_vec().into()
+}
+
+pub(super) fn parse_ping(bytes: Bytes) -> Result<(u64, u64), CodecError> {
+    let pb::InterestDigest { version, digest } = pb::InterestDigest::decode(bytes)?;
+    Ok((version, digest))
+}
+
+/// Encodes an entry of a send queue as a content item. A batch is encoded once for all links.
+pub(super) fn item(entry: &Entry) -> Bytes {
+    match entry {
+        Entry::Batch(batch) => batch.link(encode_batch).clone(),
+        Entry::Gap(gap) => {
+            let topic = gap.topics.first();
+            let gap = pb::Gap {
+                namespace: topic
+                    .map_or_else(String::new, |topic| topic.namespace().as_str().to_owned()),
+                topic: topic.map_or_else(Bytes::new, |topic| Bytes::copy_from_slice(topic.name())),
+                missing: gap.missing.unwrap_or(0),
+                certain: gap.certain,
+            };
+            pb::Item { kind: Some(pb::item::Kind::Gap(gap)) }.encode_to_vec().into()
+        }
+        &Entry::Marker(Marker { ticket, start, next }) => {
+            let marker = pb::Marker { ticket, start: start.to_string(), next };
+            pb::Item { kind: Some(pb::item::Kind::Marker(marker)) }.encode_to_vec().into()
+        }
+        &Entry::InterestBarrier(version) => {
+            let barrier = pb::item::Kind::InterestPlace(pb::InterestPlace { version });
+            pb::Item { kind: Some(barrier) }.encode_to_vec().into()
+        }
+        // Send queues never contain these.
+        Entry::Match(_) | Entry::Event(_) => Bytes::new(),
+    }
+}
+
+/// Returns the summary for an item that expired after it was written. A batch becomes a gap with
+/// its number of messages. Other items are short already.
+pub(super) fn summary(item: &Bytes) -> Bytes {
+    let Ok(pb::Item { kind: Some(pb::item::Kind::Batch(batch)) }) = pb::Item::decode(item.clone())
+    else {
+        return item.clone();
+    };
+    let gap = pb::Gap {
+        namespace: batch.namespace,
+        topic: Bytes::copy_from_slice(&batch.topic),
+        missing: batch.count.into(),
+        certain: true,
+    };
+    pb::Item { kind: Some(pb::item::Kind::Gap(gap)) }.encode_to_vec().into()
+}
+
+fn encode_batch(batch: &Batch) -> Bytes {
+    let batch = pb::item::Kind::Batch(to_batch(batch));
+    pb::Item { kind: Some(batch) }.encode_to_vec().into()
+}
+
+/// `origin` is the peer at the other end of the link.
+pub(super) fn parse_item(
+    bytes: Bytes,
+    origin: &Arc<str>,
+    hasher: &TopicHasher,
+) -> Result<Item, CodecError> {
+    match pb::Item::decode(bytes)?.kind.ok_or(CodecError::Unknown)? {
+        pb::item::Kind::Batch(batch) => {
+            Ok(Item::Batch(Arc::new(parse_batch(batch, origin, hasher)?)))
+        }
+        pb::item::Kind::Gap(gap) => {
+            let topic = if gap.topic.is_empty() {
+                None
+            } else {
+                Some(parse_topic(&gap.namespace, &gap.topic, hasher)?)
+            };
+            Ok(Item::Gap { topic, missing: gap.missing, certain: gap.certain })
+        }
+        pb::item::Kind::Marker(pb::Marker { ticket, start, next }) => {
+            Ok(Item::Marker { ticket, start: parse_start(&start)?, next })
+        }
+        pb::item::Kind::InterestPlace(pb::InterestPlace { version }) => {
+            Ok(Item::InterestBarrier { version })
+        }
+    }
+}
+
+pub(super) fn parse_topic(
+    namespace: &str,
+    name: &[u8],
+    hasher: &TopicHasher,
+) -> Result<Topic, CodecError> {
+    let namespace =
+        Namespace::parse_internal(namespace).map_err(|_| CodecError::Bad("namespace"))?;
+    let topic = hasher.binary_topic(&namespace, name, TOPIC_LEN_CEILING);
+    topic.map_err(|_| CodecError::Bad("topic"))
+}
+
+/// An empty text means no start.
+pub(super) fn parse_start(text: &str) -> Result<Option<Start>, CodecError> {
+    if text.is_empty() {
+        return Ok(None);
+    }
+    Start::parse(text).map(Some).ok_or(CodecError::Bad("start"))
+}
+
+/// Converts a gap from a peer's link into one for this node's subscribers.
+pub(super) fn gap_of(topic: Option<Topic>, missing: u64, certain: bool, origin: &Arc<str>) -> Gap {
+    Gap {
+        topics: topic.into_iter().collect(),
+        origin: Some(origin.clone()),
+        missing: certain.then_some(missing),
+        reason: GapReason::Link,
+        certain,
+    }
+}

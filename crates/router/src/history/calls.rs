@@ -1,0 +1,306 @@
+//! Calls between members about logs. This node answers from its own log, and from its copies.
+
+use std::collections::BTreeSet;
+use std::slice;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures_util::future::{BoxFuture, join_all};
+use waxwing_base::types::{Incarnation, NodeName, Topic};
+use waxwing_link::{CallError, CallHandler, HistoryCaller};
+use waxwing_pubsub::history::copies::{AppendError, End, Part, Sender, Tail};
+use waxwing_pubsub::history::{LogPart, Since, Start};
+
+use super::super::Router;
+use super::codec::{self, Call, HeardStart, Read, Reply};
+use super::ends::TOPICS_MAX;
+
+/// Size of all batches in an answer. It must fit into a frame of a link.
+const REPLY_MAX: usize = 7 << 20;
+/// Approximate size of a `LogPart` without batches.
+const PART_OVERHEAD: usize = 100;
+
+/// The connections to other members. Tests replace them.
+#[async_trait]
+pub(super) trait PeerCalls: Send + Sync + std::fmt::Debug {
+    async fn call(&self, peer: &NodeName, payload: Bytes) -> Result<Bytes, CallError>;
+}
+
+#[async_trait]
+impl PeerCalls for HistoryCaller {
+    async fn call(&self, peer: &NodeName, payload: Bytes) -> Result<Bytes, CallError> {
+        HistoryCaller::call(self, peer, payload).await
+    }
+}
+
+/// Answers calls of other members. The reference is weak, because the links keep the handler.
+#[derive(Debug)]
+pub(super) struct HistoryCallHandler(pub(super) Weak<Router>);
+
+impl CallHandler for HistoryCallHandler {
+    fn answer(&self, from: NodeName, _: Incarnation, payload: Bytes) -> BoxFuture<'_, Bytes> {
+        Box::pin(async move {
+            let refused = |why: String| codec::reply(&Reply::Refused(why));
+            let Some(router) = self.0.upgrade() else {
+                return refused("this node has stopped".into());
+            };
+            let call = match codec::parse_call(payload, &router.hasher, router.clock.now()) {
+                Ok(call) => call,
+                Err(error) => return refused(error.to_string()),
+            };
+            let is_deletion = matches!(call, Call::Delete(_));
+            if is_deletion {
+                router.before_deletion().await;
+            }
+            let reply = router.answer_call(&from, call);
+            if is_deletion && !router.deletions_are_copied().await {
+                return refused("the copy of this node's log still has the messages".into());
+            }
+            codec::reply(&reply)
+        })
+    }
+}
+
+impl Router {
+    /// Calls a member. A refusal is an error too. The caller limits the time.
+    pub(super) async fn call_peer(&self, peer: &NodeName, call: &Call) -> Result<Reply, CallError> {
+        self.call_encoded(peer, codec::call(call, self.clock.now())).await
+    }
+
+    async fn call_encoded(&self, peer: &NodeName, payload: Bytes) -> Result<Reply, CallError> {
+        let no_answer = |why: String| CallError::NoAnswer(why);
+        let peers = self.history.peers.get();
+        let peers = peers.ok_or_else(|| CallError::NotSent("this node is starting".to_owned()))?;
+        let reply = peers.call(peer, payload).await?;
+        match codec::parse_reply(reply, &self.hasher) {
+            Ok(Reply::Refused(why)) => Err(no_answer(why)),
+            Ok(reply) => Ok(reply),
+            Err(error) => Err(no_answer(error.to_string())),
+        }
+    }
+
+    /// Calls all live peers at the same time, and waits for their answers for `wait` at most.
+    pub(super) async fn call_all(
+        &self,
+        call: &Call,
+        wait: Duration,
+    ) -> Vec<(NodeName, Result<Reply, CallError>)> {
+        let payload = codec::call(call, self.clock.now());
+        let members = self.membership.members();
+        let calls = members.live_peers().map(|member| {
+            let call = tokio::time::timeout(wait, self.call_encoded(&member.name, payload.clone()));
+            async move {
+                let late = |_| Err(CallError::NoAnswer("no answer in time".to_owned()));
+                (member.name.clone(), call.await.unwrap_or_else(late))
+            }
+        });
+        join_all(calls).await
+    }
+
+    /// Never waits, and holds each lock for a short time: reads of many topics lock the log for
+    /// each topic. An answer with about `Read::bytes_max` bytes ends before the last topic, but has
+    /// at least one. This node also reads its own logs with it, with its own name as `from`.
+    pub(super) fn answer_call(&self, from: &NodeName, call: Call) -> Reply {
+        self.clear_if_forgotten();
+        let history = self.registry.history();
+        match call {
+            Call::Append { start, after: None, .. } => {
+                Reply::Append(history.copies.lock().upto(start))
+            }
+            Call::Append { start, node, after: Some(after), items, generation, ended_at } => {
+                // The rules of this node may come later.
+                history.turn_on();
+                let sender = self.sender(from, start, &node);
+                let rules = history.rules.read().now().clone();
+                let part = Part { after, items, generation, ended_at };
+                let appended = history.copies.lock().append(start, &node, sender, part, &rules);
+                appended.map_or_else(refuse, |upto| Reply::Append(Some(upto)))
+            }
+            Call::Counts { start, counting } => {
+                history.turn_on();
+                let is_here = *counting.keeper == *self.config.name.as_str();
+                history.progress.lock().hear_of(start, &counting.node, self.clock.now());
+                if history.copies.lock().set_counting(start, &counting, is_here) {
+                    Reply::Counts
+                } else {
+                    Reply::Refused("this node does not have the copy".to_owned())
+                }
+            }
+            Call::Tail { start, after } if start == history.start() => {
+                let log = history.own.lock();
+                let mut topics = log.topics_after(after, TOPICS_MAX);
+                if !topics.more {
+                    topics.upto = topics.upto.max(self.last_number());
+                }
+                Reply::Tail(Tail { topics, ..Tail::default() })
+            }
+            Call::Tail { start, after } => {
+                Reply::Tail(history.copies.lock().tail(start, after, TOPICS_MAX))
+            }
+            Call::Read(read) => self.read_here(&read),
+            Call::Delete(deletion) => self.delete_here(deletion),
+            Call::Latest(topics) => {
+                topics.iter().for_each(|(topic, stamp)| history.supersede(topic, *stamp));
+                Reply::Latest
+            }
+        }
+    }
+
+    /// A node that has started again can have copies of its earlier logs, and send them to others.
+    fn sender(&self, from: &NodeName, start: Start, node: &Arc<str>) -> Sender {
+        let is_over = || {
+            let progress = self.registry.history().progress.lock();
+            progress.is_over(start, node, slice::from_ref(node))
+        };
+        if *from.as_str() == **node && !is_over() { Sender::Origin } else { Sender::Holder }
+    }
+
+    /// The number of this node's last message. With the lock of its log, the log has everything up
+    /// to this number.
+    fn last_number(&self) -> u64 {
+        self.registry.next_number().saturating_sub(1)
+    }
+
+    /// The starts of other nodes that have ended, as far as this node knows.
+    pub(super) fn starts_over(&self) -> BTreeSet<Start> {
+        let (history, live) = (self.registry.history(), self.live_origins());
+        let known: Vec<(Start, Arc<str>)> =
+            history.copies.lock().heard().map(|(start, node, _)| (start, node.clone())).collect();
+        let progress = history.progress.lock();
+        let is_over = |(start, node): &(Start, Arc<str>)| {
+            *start != history.start() && progress.is_over(*start, node, &live)
+        };
+        known.into_iter().filter(is_over).map(|(start, _)| start).collect()
+    }
+
+    fn read_here(&self, read: &Read) -> Reply {
+        let copies = &self.registry.history().copies;
+        let mut ended = self.starts_over();
+        ended.extend(&read.ended);
+        let forgotten = copies.lock().forgotten();
+        let mut left = usize::try_from(read.bytes_max).unwrap_or(usize::MAX);
+        let mut topics: Vec<Vec<LogPart>> = Vec::new();
+        for (topic, since) in &read.topics {
+            let forgotten = forgotten.map_or(0, |end| self.forgotten_upto(end, since));
+            let own = self.read_own_log(topic, since, left, forgotten);
+            let rest = left.saturating_sub(size(slice::from_ref(&own)));
+            let mut parts = copies.lock().read(topic, since, rest, &ended);
+            parts.insert(0, own);
+            if topics.is_empty() {
+                shorten(&mut parts);
+            } else if size(&parts) > left {
+                break;
+            }
+            left = left.saturating_sub(size(&parts));
+            topics.push(parts);
+        }
+        let copies = copies.lock();
+        let own = self.registry.history().start();
+        let heard = copies.heard().map(|(start, node, generation)| {
+            let ended = copies.end_of(start).map(|end| (own, end.number));
+            let ended_ago = copies.ended_at(start).map(|at| self.clock.now().since(at));
+            HeardStart { start, generation, node: node.clone(), ended, ended_ago }
+        });
+        Reply::Read { topics, heard: heard.collect() }
+    }
+
+    /// Returns a number of this node's start. Clients with a lower one may have missed messages of
+    /// starts that this node has forgotten. 0 if the client requests later messages only.
+    fn forgotten_upto(&self, End { number, at }: End, since: &Since) -> u64 {
+        let ago_ms = u64::try_from((self.clock.now() - at).as_millis()).unwrap_or(u64::MAX);
+        match since {
+            Since::Time(ms) if *ms > self.clock.unix_ms().saturating_sub(ago_ms) => 0,
+            Since::Position(_) | Since::Time(_) | Since::Last(_) | Since::Latest => number,
+        }
+    }
+
+    /// `forgotten` is the result of `forgotten_upto`.
+    fn read_own_log(
+        &self,
+        topic: &Topic,
+        since: &Since,
+        bytes_max: usize,
+        forgotten: u64,
+    ) -> LogPart {
+        let history = self.registry.history();
+        let (mut items, upto) = {
+            let log = history.own.lock();
+            (log.read(topic, since, bytes_max), self.last_number())
+        };
+        // Read after the log. Otherwise a change in between could hide messages that were not kept.
+        let (began, rules) = {
+            let rules = history.rules.read();
+            (rules.began(topic), rules.now().clone())
+        };
+        let began = match began {
+            // A new node takes numbers for deletions and ends before it has the rules.
+            _ if !self.has_published() => 0,
+            u64::MAX => upto,
+            _ if self.history.rules_age.covers(&rules, since) => 0,
+            began => began.saturating_sub(1),
+        };
+        items.floor = items.floor.max(forgotten);
+        let is_newer = began > items.floor;
+        items.floor = items.floor.max(began);
+        let start = history.start();
+        LogPart { start, generation: None, upto, items, is_newer, is_old: false }
+    }
+}
+
+fn refuse(error: AppendError) -> Reply {
+    Reply::Refused(error.to_string())
+}
+
+/// Approximate size in an answer.
+fn size(parts: &[LogPart]) -> usize {
+    let batches = parts.iter().flat_map(|part| &part.items.batches);
+    parts.len() * PART_OVERHEAD + batches.map(|batch| batch.cost()).sum::<usize>()
+}
+
+/// Each log returns at least one batch. If they don't fit into a frame together, the reader has to
+/// request the later ones again.
+fn shorten(parts: &mut [LogPart]) {
+    let mut used = 0;
+    for LogPart { items, .. } in parts {
+        let fitting = items.batches.iter().take_while(|batch| {
+            let is_first = used == 0;
+            used += batch.cost();
+            is_first || used <= REPLY_MAX
+        });
+        let count = fitting.count();
+        items.more |= count < items.batches.len();
+        items.batches.truncate(count);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use waxwing_pubsub::history::log::TopicItems;
+
+    use super::super::tests::{batch, start};
+    use super::{LogPart, shorten};
+
+    #[test]
+    fn large_batches_of_several_logs_fit_into_frame() {
+        let part = |counts: &[u32]| {
+            let batches = counts.iter().map(|count| Arc::new(batch(1, *count))).collect();
+            let items = TopicItems { batches, ..TopicItems::default() };
+            let (start, upto) = (start(), 1);
+            LogPart { start, generation: None, upto, items, is_newer: false, is_old: false }
+        };
+        // A thousand messages are about 1 MB.
+        let mut parts = [part(&[9_000]), part(&[1]), part(&[])];
+        shorten(&mut parts);
+        let found = parts.map(|part| (part.items.batches.len(), part.items.more));
+        assert_eq!(found, [(1, false), (0, true), (0, false)], "the first batch always leaves");
+
+        let mut parts = [part(&[3_000, 3_000, 3_000]), part(&[1])];
+        shorten(&mut parts);
+        let found = parts.map(|part| (part.items.batches.len(), part.items.more));
+        assert_eq!(found, [(2, true), (0, true)]);
+    }
+}

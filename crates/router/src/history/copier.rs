@@ -1,0 +1,238 @@
+//! Keeps a copy of this node's log on another node, its keeper.
+//!
+//! - The keeper is the next ready member after this node in the order of the names. So each node
+//!   keeps about one log, and a change of the members moves few copies.
+//! - One call carries everything that was published since the last one. The next call starts when
+//!   the answer is there.
+//! - The copy continues behind the last number that the keeper has. A new keeper gets everything
+//!   that the log has.
+//! - Each new keeper means a new generation. All live members know it before the first publish is
+//!   confirmed with the new copy (`announce`). `Acks` has the result.
+//! - When a start has ended, the nodes with a copy that counts send it to other nodes (`ended`).
+//!
+//! `CopyPlan` decides, and this module makes the calls.
+
+mod announce;
+mod ended;
+mod failures;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use waxwing_base::types::{NodeName, Replica};
+use waxwing_link::CallError;
+use waxwing_membership::{Member, MemberState, SharedMembers};
+use waxwing_pubsub::history::copies::{Action, CopyPlan, Part, Step};
+use waxwing_pubsub::history::log::Items;
+use waxwing_pubsub::history::{SecondCopy, Start};
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::Shutdown;
+
+use self::announce::Announcement;
+use self::ended::SentCopies;
+use self::failures::KeeperFailures;
+use super::super::{Router, RouterHandle};
+use super::catch_up::RETRY;
+use super::codec::{Call, Reply};
+use super::upkeep::UPKEEP_INTERVAL;
+
+/// Size of one part. A larger item has a part of its own.
+const PART_BYTES: usize = 1 << 20;
+/// How long the keeper may take for one part. Then the next member becomes the keeper.
+const PART_MAX: Duration = Duration::from_secs(2);
+
+/// State that the tasks for copies share.
+#[derive(Debug, Default)]
+pub(crate) struct CopierState {
+    /// Wakes the copier: the log has new items, or all members know of a copy.
+    pub(crate) appended: Notify,
+    /// The node with the copy that counts.
+    pub(super) keeper: Mutex<Option<NodeName>>,
+    /// The members at the time when the copier last set `Acks`.
+    members: Mutex<SharedMembers>,
+    /// Of the newest copy. It never falls while the process runs.
+    generation: AtomicU64,
+    announcement: Announcement,
+    sent_copies: SentCopies,
+}
+
+impl Router {
+    /// Copies this node's log, and sends copies of starts that have ended to others. Runs until the
+    /// shutdown.
+    pub(super) async fn copy_log(self: Arc<Self>, shutdown: Shutdown) {
+        let work = async {
+            tokio::join!(self.copy_own_log(), self.announce_copies(), self.send_ended_copies());
+        };
+        tokio::select! {
+            () = shutdown.cancelled() => {}
+            () = work => {}
+        }
+    }
+
+    async fn copy_own_log(&self) {
+        let copier = &self.history.copier;
+        let (mut members, mut ticks) = (self.membership.watch(), self.clock.ticks(UPKEEP_INTERVAL));
+        let mut plan = CopyPlan::new(copier.generation.load(Ordering::Relaxed));
+        let (mut failures, mut is_check_due) = (KeeperFailures::default(), false);
+        loop {
+            let step = self.next_step(&mut plan, &failures);
+            let check = || plan.check().filter(|_| is_check_due && self.registry.history().is_on());
+            if let Some(step) = step.or_else(check) {
+                is_check_due = false;
+                self.take_step(&mut plan, step, &mut failures).await;
+                continue;
+            }
+            tokio::select! {
+                () = copier.appended.notified() => {}
+                changed = members.changed() => {
+                    if changed.is_err() {
+                        return;
+                    }
+                }
+                _ = ticks.tick() => is_check_due = true,
+            }
+        }
+    }
+
+    /// Chooses the keeper, and sets in `Acks` what a second node has. Without history, nothing is
+    /// copied, but the first publish with history already waits for a copy.
+    fn next_step(&self, plan: &mut CopyPlan, failures: &KeeperFailures) -> Option<Step> {
+        let (history, copier) = (self.registry.history(), &self.history.copier);
+        let (me, members) = (&self.config.name, self.membership.members());
+        let candidates = self.keepers(me.as_str()).into_iter().filter(|keeper| keeper.name != *me);
+        let keeper = failures.choose(candidates, self.clock.now());
+        let is_live = |keeper: &Replica| {
+            let member = members.get(&keeper.name);
+            member.is_some_and(|it| it.state.is_live() && it.incarnation == keeper.incarnation)
+        };
+        plan.choose(keeper.as_ref(), &is_live);
+        copier.generation.store(plan.generation(), Ordering::Relaxed);
+        let newest = history.own.lock().upto();
+        let is_known = |generation: u64| self.is_announced(generation);
+        let step = if history.is_on() { plan.next(newest, &is_known) } else { None };
+        history.acks.set(plan.second_copy());
+        *copier.keeper.lock() = plan.keeper().map(|keeper| keeper.name.clone());
+        *copier.members.lock() = members;
+        step
+    }
+
+    async fn take_step(&self, plan: &mut CopyPlan, step: Step, failures: &mut KeeperFailures) {
+        let Step { keeper, generation, action } = step;
+        let (start, node) = (self.registry.history().start(), &self.origin.name);
+        let began = self.clock.now();
+        let result = match action {
+            Action::Ask => {
+                let upto = self.ask_for_copy(&keeper, start, node).await;
+                upto.map(|upto| plan.asked(generation, upto))
+            }
+            Action::Send => {
+                let part = {
+                    let log = self.registry.history().own.lock();
+                    plan.part(generation, &log, PART_BYTES, began)
+                };
+                let Some(part) = part else { return };
+                let upto = self.send_part(&keeper, start, node, part).await;
+                upto.map(|upto| plan.sent(generation, upto))
+            }
+            Action::Name => {
+                let named = self.announce_to_keeper(&keeper, generation).await;
+                named.map(|()| plan.named(generation))
+            }
+        };
+        match result {
+            Ok(()) => failures.end(&keeper),
+            Err(error) => {
+                log::debug!(keeper = %keeper.name, %error, "the copy of the log was interrupted");
+                plan.failed(generation);
+                failures.note(keeper, &error, began, self.clock.now());
+                tokio::time::sleep(RETRY).await;
+            }
+        }
+    }
+
+    /// The ready members that can have a copy of the log of `node`, the first choice first. A
+    /// draining node gets no copy. `node` itself comes last, because after a restart it can have
+    /// the copy of its former log. Members whose version has no logs are left out.
+    pub(super) fn keepers(&self, node: &str) -> Vec<Replica> {
+        let members = self.membership.members();
+        let has_log = |member: &Member| {
+            let peer = self.find_peer(&member.name);
+            peer.is_none_or(|peer| peer.state.lock().has_log != Some(false))
+        };
+        let can_keep = |member: &&Member| member.state == MemberState::Ready && has_log(member);
+        let ready = members.iter().filter(can_keep);
+        let (before, after): (Vec<_>, Vec<_>) =
+            ready.map(Member::replica).partition(|member| member.name.as_str() <= node);
+        after.into_iter().chain(before).collect()
+    }
+
+    /// Returns up to which number a member has a copy of the log. `None` without a copy.
+    async fn ask_for_copy(
+        &self,
+        member: &Replica,
+        start: Start,
+        node: &Arc<str>,
+    ) -> Result<Option<u64>, CallError> {
+        let (node, items) = (node.clone(), Items::default());
+        let call =
+            Call::Append { start, node, after: None, items, generation: None, ended_at: None };
+        match self.call_in_time(member, &call).await? {
+            Reply::Append(upto) => Ok(upto),
+            _ => Err(wrong_reply()),
+        }
+    }
+
+    /// Returns up to which number the member then has the log.
+    async fn send_part(
+        &self,
+        member: &Replica,
+        start: Start,
+        node: &Arc<str>,
+        part: Part,
+    ) -> Result<u64, CallError> {
+        let Part { after, items, generation, ended_at } = part;
+        let (node, after) = (node.clone(), Some(after));
+        let call = Call::Append { start, node, after, items, generation, ended_at };
+        match self.call_in_time(member, &call).await? {
+            Reply::Append(Some(upto)) => Ok(upto),
+            _ => Err(wrong_reply()),
+        }
+    }
+
+    pub(super) async fn call_in_time(
+        &self,
+        member: &Replica,
+        call: &Call,
+    ) -> Result<Reply, CallError> {
+        let reply = tokio::time::timeout(PART_MAX, self.call_peer(&member.name, call)).await;
+        reply.unwrap_or_else(|_| Err(CallError::NoAnswer("no answer in time".to_owned())))
+    }
+}
+
+fn wrong_reply() -> CallError {
+    CallError::NoAnswer("the reply belongs to another call".to_owned())
+}
+
+impl RouterHandle {
+    /// Whether other nodes have everything that this node would take with it: its own log, and
+    /// copies that count. A drain waits for it. Always true without history, and without other
+    /// nodes.
+    pub fn history_is_copied(&self) -> bool {
+        let router = &self.0;
+        let history = router.registry.history();
+        if !history.is_on() {
+            return true;
+        }
+        let members = router.history.copier.members.lock().clone();
+        let is_own_copied = match history.acks.get() {
+            SecondCopy::Alone => true,
+            SecondCopy::Incomplete => false,
+            SecondCopy::Upto(upto) => upto >= history.own.lock().upto(),
+        };
+        let is_current = members == router.membership.members();
+        is_own_copied && is_current && router.copies_are_elsewhere()
+    }
+}

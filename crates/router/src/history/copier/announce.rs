@@ -1,0 +1,124 @@
+//! Announces to the members which copy of this node's log counts.
+//!
+//! The keeper receives the call first. If this node dies before the others know, the keeper's copy
+//! counts. Members that join later receive the call, too.
+
+use std::collections::BTreeSet;
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use waxwing_base::types::Replica;
+use waxwing_link::CallError;
+use waxwing_membership::{Member, Members};
+use waxwing_pubsub::history::copies::CountingCopy;
+
+use super::super::super::Router;
+use super::super::catch_up::RETRY;
+use super::super::codec::Call;
+
+/// The copy that counts, and the members that know it.
+#[derive(Debug, Default)]
+pub(super) struct Announcement {
+    state: Mutex<Option<Announced>>,
+    begun: Notify,
+}
+
+#[derive(Debug)]
+struct Announced {
+    counting: CountingCopy,
+    heard: BTreeSet<Replica>,
+}
+
+impl Announcement {
+    fn begin(&self, counting: CountingCopy, keeper: Replica) {
+        *self.state.lock() = Some(Announced { counting, heard: BTreeSet::from([keeper]) });
+        self.begun.notify_one();
+    }
+
+    /// The copy that counts, and the live members that do not know it.
+    fn missing(&self, members: &Members) -> Option<(CountingCopy, Vec<Replica>)> {
+        let state = self.state.lock();
+        let Announced { counting, heard } = state.as_ref()?;
+        let live = members.live_peers().map(Member::replica);
+        Some((counting.clone(), live.filter(|member| !heard.contains(member)).collect()))
+    }
+
+    fn note(&self, generation: u64, member: Replica) {
+        let mut state = self.state.lock();
+        if let Some(announced) = state.as_mut().filter(|it| it.counting.generation == generation) {
+            announced.heard.insert(member);
+        }
+    }
+}
+
+impl Router {
+    /// Whether all live members know that the copy of this generation counts.
+    pub(super) fn is_announced(&self, generation: u64) -> bool {
+        let members = self.membership.members();
+        let missing = self.history.copier.announcement.missing(&members);
+        missing.is_some_and(|(counting, missing)| {
+            counting.generation == generation && missing.is_empty()
+        })
+    }
+
+    /// The keeper refuses if it does not have the copy.
+    pub(super) async fn announce_to_keeper(
+        &self,
+        keeper: &Replica,
+        generation: u64,
+    ) -> Result<(), CallError> {
+        let counting = CountingCopy {
+            generation,
+            keeper: keeper.name.as_str().into(),
+            node: self.origin.name.clone(),
+        };
+        let history = self.registry.history();
+        let call = Call::Counts { start: history.start(), counting: counting.clone() };
+        self.call_in_time(keeper, &call).await?;
+        // This node also answers requests for the generation.
+        let _ = history.copies.lock().set_counting(history.start(), &counting, false);
+        self.history.copier.announcement.begin(counting, keeper.clone());
+        Ok(())
+    }
+
+    pub(super) async fn announce_copies(&self) {
+        let begun = &self.history.copier.announcement.begun;
+        let mut members = self.membership.watch();
+        loop {
+            let is_known = tokio::select! {
+                is_known = self.announce_copy() => is_known,
+                () = begun.notified() => continue,
+            };
+            tokio::select! {
+                () = begun.notified() => {}
+                changed = members.changed() => {
+                    if changed.is_err() {
+                        return;
+                    }
+                }
+                () = tokio::time::sleep(RETRY), if !is_known => {}
+            }
+        }
+    }
+
+    /// Returns whether all live members have answered.
+    async fn announce_copy(&self) -> bool {
+        let copier = &self.history.copier;
+        let members = self.membership.members();
+        let Some((counting, missing)) = copier.announcement.missing(&members) else { return true };
+        let generation = counting.generation;
+        let call = &Call::Counts { start: self.registry.history().start(), counting };
+        let calls = missing.into_iter().map(|member| async move {
+            let reply = self.call_in_time(&member, call).await;
+            // A version without logs needs no copies.
+            let has_heard = matches!(reply, Ok(_) | Err(CallError::Unsupported));
+            if has_heard {
+                copier.announcement.note(generation, member);
+                copier.appended.notify_one();
+            }
+            has_heard
+        });
+        join_all(calls).await.into_iter().all(|has_heard| has_heard)
+    }
+}

@@ -1,0 +1,91 @@
+//! Members that failed as keepers, and are avoided for some time.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use waxwing_base::types::{Replica, Time};
+use waxwing_link::CallError;
+
+use super::PART_MAX;
+
+/// How long a member that did not answer is the last choice.
+const AVOIDED_FOR: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Default)]
+pub(super) struct KeeperFailures {
+    /// Their versions have no logs.
+    unsupported: BTreeSet<Replica>,
+    /// Members that fail, since when.
+    failing: BTreeMap<Replica, Time>,
+    /// Members that have failed for too long, each with the end of its time.
+    avoided: BTreeMap<Replica, Time>,
+}
+
+impl KeeperFailures {
+    /// Chooses the first good candidate.
+    pub(super) fn choose(
+        &self,
+        candidates: impl Iterator<Item = Replica>,
+        now: Time,
+    ) -> Option<Replica> {
+        let candidates = candidates.filter(|candidate| !self.unsupported.contains(candidate));
+        let candidates: Vec<Replica> = candidates.collect();
+        let is_good =
+            |candidate: &&Replica| self.avoided.get(*candidate).is_none_or(|until| now >= *until);
+        candidates.iter().find(is_good).or(candidates.first()).cloned()
+    }
+
+    /// A call that began at this time has failed.
+    pub(super) fn note(&mut self, keeper: Replica, error: &CallError, began: Time, now: Time) {
+        if *error == CallError::Unsupported {
+            self.unsupported.insert(keeper);
+            return;
+        }
+        self.avoided.retain(|_, until| now < *until);
+        let since = *self.failing.entry(keeper.clone()).or_insert(began);
+        if now - since >= PART_MAX {
+            self.failing.remove(&keeper);
+            self.avoided.insert(keeper, now + AVOIDED_FOR);
+        }
+    }
+
+    /// A call has succeeded.
+    pub(super) fn end(&mut self, keeper: &Replica) {
+        self.failing.remove(keeper);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use waxwing_base::types::{Incarnation, NodeName, Replica, Time};
+    use waxwing_link::CallError;
+
+    use super::KeeperFailures;
+
+    #[test]
+    fn next_member_replaces_a_silent_keeper() {
+        let [b, c, d] = ["b", "c", "d"].map(|name| Replica {
+            name: NodeName::parse(name).unwrap(),
+            incarnation: Incarnation(1),
+        });
+        let at = Time::from_millis;
+        let choose = |failures: &KeeperFailures, ms| {
+            let candidates = [&b, &c, &d].into_iter().cloned();
+            failures.choose(candidates, at(ms)).unwrap().name.to_string()
+        };
+        let silent = CallError::NoAnswer("late".to_owned());
+        let mut failures = KeeperFailures::default();
+        failures.note(b.clone(), &silent, at(0), at(100));
+        assert_eq!(choose(&failures, 100), "b", "a short interruption changes nothing");
+        failures.end(&b);
+        failures.note(b.clone(), &silent, at(1_000), at(2_500));
+        assert_eq!(choose(&failures, 2_500), "b");
+        failures.note(b.clone(), &silent, at(2_600), at(3_000));
+        failures.note(c.clone(), &CallError::Unsupported, at(3_000), at(3_000));
+        assert_eq!(choose(&failures, 3_000), "d");
+        assert_eq!(choose(&failures, 13_000), "b");
+        assert_eq!(failures.choose([c.clone()].into_iter(), at(13_000)), None);
+        failures.note(d.clone(), &silent, at(3_000), at(5_000));
+        assert_eq!(choose(&failures, 5_000), "b", "no other member is better");
+    }
+}

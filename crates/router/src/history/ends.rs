@@ -1,0 +1,173 @@
+//! The ends of logs that this node may not have received completely.
+//!
+//! - A node that dies may have published messages that this node never got, although they were
+//!   confirmed. Its keeper has them.
+//! - A node that lives may have lost messages on their way to this node, or did not know of a new
+//!   subscription in time (`Progress::doubt`). It has them itself.
+//!
+//! In both cases, this node requests the topics that have messages after the last number that has
+//! certainly arrived. The subscribers of these topics catch up. Until then, no client that returns
+//! gets its answer.
+//!
+//! A node that was only silent may come back. Its next batch continues where the copy ended.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use waxwing_base::types::NodeName;
+use waxwing_link::CallError;
+use waxwing_pubsub::history::Start;
+use waxwing_pubsub::history::copies::Tail;
+use waxwing_pubsub::history::log::NewerTopics;
+use waxwing_pubsub::history::progress::UnreadEnd;
+use waxwing_pubsub::{Gap, GapReason};
+use waxwing_runtime::supervise::YieldBudget;
+
+use super::super::Router;
+use super::codec::{Call, Reply};
+use super::reads::ANSWER_MAX;
+
+/// Number of topics in an answer.
+pub(super) const TOPICS_MAX: usize = 10_000;
+
+/// How long a node may take to apply this node's interest. Later attempts follow, and other ends
+/// must not wait for it.
+const APPLIED_MAX: Duration = Duration::from_millis(500);
+
+/// The result of a search for the copy of a start that has ended.
+#[derive(Debug)]
+enum CopyLookup {
+    /// The node with this name has the copy that counts.
+    By(NodeName, Tail),
+    /// No copy has ever counted, so no message was confirmed.
+    Never,
+    /// The copy that counts is gone too.
+    Lost,
+    /// A node has not answered.
+    Unknown,
+}
+
+impl Router {
+    /// Reads all unread ends, each for itself. `maintain_history` calls it when members change, and
+    /// several times a second while there are any.
+    pub(super) async fn read_ends(self: &Arc<Self>) {
+        let live = self.live_origins();
+        let ends = self.registry.history().progress.lock().unread_ends(&live);
+        join_all(ends.iter().map(|end| self.read_end(end, &live))).await;
+    }
+
+    /// Reads the end of one start, if that is possible already. A live node must first have applied
+    /// this node's interest. A copy must be the one that counts. If there is no such copy and the
+    /// node is gone, the subscribers get a gap.
+    async fn read_end(&self, end: &UnreadEnd, live: &[Arc<str>]) {
+        let upto = if end.is_live {
+            self.read_live_end(end).await
+        } else {
+            match self.find_copy(end.start, end.upto).await {
+                CopyLookup::By(holder, tail) => self.catch_up_from(&holder, end, tail).await,
+                CopyLookup::Never => Some(end.upto),
+                // A live node has started again.
+                CopyLookup::Lost if live.contains(&end.node) || self.is_gone(&end.node) => {
+                    self.report_lost_history(&lost(end, GapReason::MemberLost));
+                    Some(end.upto)
+                }
+                CopyLookup::Lost | CopyLookup::Unknown => None,
+            }
+        };
+        if let Some(upto) = upto {
+            let mut progress = self.registry.history().progress.lock();
+            progress.end_is_read(end, upto, self.clock.now());
+        }
+    }
+
+    /// Returns up to which number the end is read.
+    async fn read_live_end(&self, end: &UnreadEnd) -> Option<u64> {
+        let peer = self.peers().iter().find(|peer| peer.origin == end.node).cloned()?;
+        // What the node publishes after its answer then arrives by itself.
+        let version = self.interest.lock().version();
+        let applied = self.until_applied(version, Some(&peer.name));
+        tokio::time::timeout(APPLIED_MAX, applied).await.ok()?;
+        let tail = self.tail(&peer.name, end.start, end.upto).await?;
+        // After a restart, the node may have a copy of its former log, or nothing.
+        let is_own = tail.generation.is_none() && tail.topics.upto >= end.upto;
+        if is_own { self.catch_up_from(&peer.name, end, tail).await } else { None }
+    }
+
+    async fn tail(&self, node: &NodeName, start: Start, after: u64) -> Option<Tail> {
+        let call = Call::Tail { start, after };
+        let reply = if *node == self.config.name {
+            self.answer_call(node, call)
+        } else {
+            tokio::time::timeout(ANSWER_MAX, self.call_peer(node, &call)).await.ok()?.ok()?
+        };
+        match reply {
+            Reply::Tail(tail) => Some(tail),
+            _ => None,
+        }
+    }
+
+    async fn find_copy(&self, start: Start, after: u64) -> CopyLookup {
+        let call = Call::Tail { start, after };
+        let mut replies = self.call_all(&call, ANSWER_MAX).await;
+        let me = &self.config.name;
+        replies.push((me.clone(), Ok(self.answer_call(me, call))));
+        let mut tails = Vec::new();
+        for (node, reply) in replies {
+            match reply {
+                Ok(Reply::Tail(tail)) => tails.push((node, tail)),
+                Err(CallError::Unsupported) => {}
+                _ => return CopyLookup::Unknown,
+            }
+        }
+        let heard = tails.iter().map(|(_, tail)| tail.heard).max().unwrap_or_default();
+        match tails.into_iter().max_by_key(|(_, tail)| tail.generation) {
+            _ if heard == 0 => CopyLookup::Never,
+            Some((node, tail)) if tail.generation >= Some(heard) => CopyLookup::By(node, tail),
+            _ => CopyLookup::Lost,
+        }
+    }
+
+    /// Lets the subscribers of all topics in the end catch up. `tail` is the first answer of the
+    /// node with the log. Returns up to which number the log goes.
+    async fn catch_up_from(&self, node: &NodeName, end: &UnreadEnd, mut tail: Tail) -> Option<u64> {
+        let mut budget = YieldBudget::new(self.clock);
+        let (mut after, mut is_reported) = (end.upto, false);
+        loop {
+            let NewerTopics { topics, upto, more, floor } = tail.topics;
+            if floor > end.upto && !is_reported {
+                // Messages of other topics are no longer kept.
+                self.report_lost_history(&lost(end, GapReason::Link));
+                is_reported = true;
+            }
+            for (topic, last) in &topics {
+                budget.next(async { self.registry.catch_up_to(end.start, topic, *last) }).await;
+            }
+            if !more {
+                return Some(upto);
+            }
+            if upto <= after {
+                return None;
+            }
+            after = upto;
+            tail = self.tail(node, end.start, after).await?;
+        }
+    }
+
+    /// Whether the node will not come back with messages that are still missing.
+    fn is_gone(&self, origin: &str) -> bool {
+        let peers = self.peers();
+        let Some(peer) = peers.iter().find(|peer| *peer.origin == *origin) else { return true };
+        let age = self.limits.get().link_window_age;
+        let (heard, is_gone) = {
+            let state = peer.state.lock();
+            (state.heard, state.is_gone_for(self.clock.now(), age))
+        };
+        is_gone || heard.is_some_and(|heard| self.is_dead(&peer.name, heard))
+    }
+}
+
+/// A gap for messages behind the part of a log that this node has.
+fn lost(end: &UnreadEnd, reason: GapReason) -> Gap {
+    Gap::possible(Some(end.node.clone()), reason)
+}

@@ -1,0 +1,167 @@
+//! New subscriptions to topics with history: where they begin, and the missed messages of clients
+//! that return.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use waxwing_base::types::{Time, Topic};
+use waxwing_pubsub::Mailbox;
+use waxwing_pubsub::history::{Loss, Position, Since};
+use waxwing_pubsub::mailbox::Fill;
+
+use super::super::{Confirmed, Router, RouterHandle};
+use super::fill::{OpenHole, Page, begin_of, gap};
+use super::reads::lost;
+
+/// How long a client that returns waits for its answer. Phoenix clients give up after 10 s.
+pub(super) const JOIN_MAX: Duration = Duration::from_secs(8);
+/// The part of this time in which the node waits for other members, before it reads.
+const SETTLE_MAX: Duration = Duration::from_secs(7);
+
+/// A new subscription to a topic with history.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Join {
+    pub topic: Topic,
+    /// Which messages come first. `None` for a client that begins with the next message.
+    pub since: Option<Result<Since, Loss>>,
+    /// The client itself has sent `since`. If not, `since` is from the topic's rule.
+    pub is_return: bool,
+    /// The topic's position just before the subscription. The router sets it. Empty if `since` is
+    /// set, or if this node does not know all starts yet.
+    pub position: Position,
+    /// From `Mailbox::begin_join`, if the position is empty. The router sets it. The client may
+    /// unsubscribe and join again before this join is over.
+    pub number: Option<u64>,
+}
+
+impl Join {
+    /// The client's position. Empty if it has sent none.
+    pub(crate) fn has(&self) -> Position {
+        match &self.since {
+            Some(Ok(Since::Position(position))) => position.clone(),
+            _ => Position::default(),
+        }
+    }
+}
+
+/// Where the messages of a new subscription begin.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TopicStart {
+    pub topic: Topic,
+    pub position: Position,
+    /// Only if the client has sent `since`. `Ok`: the mailbox has every message after that.
+    pub recovered: Option<Result<(), Loss>>,
+}
+
+impl RouterHandle {
+    /// Finishes the joins of a subscribe, before its answer. For clients that have sent `since`,
+    /// the missed messages are read and put into the mailbox. If they are many, the others follow
+    /// like those of a slow subscriber. `began` is when the client has sent its request.
+    pub async fn finish_joins(
+        &self,
+        mailbox: &Arc<Mailbox>,
+        joins: Vec<Join>,
+        confirmed: &Confirmed,
+        began: Time,
+    ) -> Vec<TopicStart> {
+        let router = &*self.0;
+        let (now, confirm) = (router.clock.now(), router.limits.get().confirm);
+        if !router.knows_all_starts() {
+            let _ = tokio::time::timeout(confirm, router.learn_ended_starts()).await;
+        }
+        let reading = joins.iter().filter(|join| matches!(join.since, Some(Ok(_))));
+        let soon = now + confirm;
+        let until = |join: &Join| if join.is_return { soon.max(began + SETTLE_MAX) } else { soon };
+        let is_settled = match reading.map(until).max() {
+            Some(until) => router.settled(until).await,
+            None => confirmed.missing.is_empty() && confirmed.absent.is_empty(),
+        };
+        if !is_settled {
+            // These members may publish messages before they know of the subscription.
+            for name in confirmed.missing.iter().chain(&confirmed.absent) {
+                let peer = router.peer(name);
+                router.registry.history().progress.lock().doubt(&peer.origin);
+            }
+        }
+        let (reading, new): (Vec<_>, Vec<_>) =
+            joins.into_iter().partition(|join| join.since.is_some());
+        let mut starts: Vec<_> = new.into_iter().map(|join| router.begin(mailbox, join)).collect();
+        if !reading.is_empty() {
+            let until = soon.max(began + JOIN_MAX);
+            starts.extend(router.recover(mailbox, reading, is_settled, until).await);
+        }
+        starts
+    }
+}
+
+impl Router {
+    /// Where a client begins that gets new messages only.
+    fn begin(&self, mailbox: &Arc<Mailbox>, join: Join) -> TopicStart {
+        let Join { topic, mut position, number, .. } = join;
+        if number.is_some()
+            && let Some(hole) = OpenHole::begin(self, mailbox, &topic, number)
+        {
+            position = hole.hole.upto.clone();
+            hole.fill(Fill::default());
+        }
+        TopicStart { topic, position, recovered: None }
+    }
+
+    /// Reads what clients have missed. The first page is in the mailbox when this returns.
+    pub(super) async fn recover(
+        &self,
+        mailbox: &Arc<Mailbox>,
+        joins: Vec<Join>,
+        is_settled: bool,
+        until: Time,
+    ) -> Vec<TopicStart> {
+        let is_whole = is_settled && !self.has_peer_without_log();
+        let unsure = (!is_whole).then_some(Loss::NoAnswer);
+        let mut page = Page::new(mailbox);
+        let room = page.room;
+        let reads = joins.into_iter().map(|join| async move {
+            let hole = OpenHole::begin(self, mailbox, &join.topic, join.number);
+            let missed = match (&hole, &join.since) {
+                (Some(hole), Some(Ok(since))) => {
+                    let wanted = hole.wanted(since.clone());
+                    // A new subscriber does not wait for the end of a partition.
+                    let is_hurried = !join.is_return && self.is_cut_off();
+                    let soon = self.clock.now() + self.limits.get().confirm;
+                    let until = if is_hurried { until.min(soon) } else { until };
+                    self.read_until(until, &join.topic, &wanted, room).await
+                }
+                (_, Some(Err(loss))) => lost(*loss),
+                // The client has unsubscribed.
+                _ => lost(Loss::NoAnswer),
+            };
+            (join, hole, missed)
+        });
+        let mut starts = Vec::new();
+        for (Join { topic, is_return, .. }, hole, missed) in join_all(reads).await {
+            let mut position = begin_of(&missed);
+            if let Some(hole) = hole {
+                position.get_or_insert_with(|| hole.hole.upto.clone());
+                let (batches, reached) = page.take(&missed);
+                // The reply reports a loss only to a client that has sent `since`.
+                let gap = missed.loss.filter(|_| !is_return).map(|loss| gap(&topic, loss));
+                let at_least = self.at_least(&missed, is_settled);
+                hole.fill(Fill { batches, reached, gap, at_least });
+            }
+            let recovered = missed.loss.or(unsure).map_or(Ok(()), Err);
+            if is_return {
+                self.history.outcomes.returned(recovered);
+            }
+            let recovered = is_return.then_some(recovered);
+            starts.push(TopicStart { topic, position: position.unwrap_or_default(), recovered });
+        }
+        starts
+    }
+
+    /// Whether a live member's version has no logs. No client can read its messages later.
+    pub(super) fn has_peer_without_log(&self) -> bool {
+        let members = self.membership.members();
+        let mut peers = members.live_peers().filter_map(|member| self.find_peer(&member.name));
+        peers.any(|peer| peer.state.lock().has_log == Some(false))
+    }
+}

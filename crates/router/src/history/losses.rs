@@ -1,0 +1,116 @@
+//! Lost messages: subscribers of topics with history read them, and the others get a gap.
+
+use std::sync::Arc;
+
+use waxwing_base::types::Topic;
+use waxwing_pubsub::Gap;
+use waxwing_pubsub::history::Start;
+use waxwing_pubsub::mailbox::Marker;
+
+use super::super::Router;
+use super::super::peer::PeerState;
+
+impl Router {
+    /// Messages of this peer may never arrive. Returns whether subscribers of topics with history
+    /// read them from the logs. If not, they need a gap like all others.
+    ///
+    /// This node follows the log of a peer from its first marker on. While this node starts, no
+    /// subscription to a topic with history is answered before that. So earlier losses affect no
+    /// subscriber.
+    pub(crate) fn doubt(&self, origin: &Arc<str>) -> bool {
+        let history = self.registry.history();
+        if !history.is_on() {
+            return false;
+        }
+        let peers = self.peers();
+        let peer = peers.iter().find(|peer| peer.origin == *origin);
+        let has_log = peer.and_then(|peer| peer.state.lock().has_log);
+        let is_followed = has_log.is_some() || self.history.learned.initialized();
+        if has_log != Some(false) && is_followed {
+            history.progress.lock().doubt(origin);
+        }
+        has_log != Some(false)
+    }
+
+    /// Messages of the gap's origin may have been lost, on any topic. Every attachment with a
+    /// subscription gets this gap, apart from its topics with history.
+    pub(crate) fn report_gap_to_all(&self, gap: &Gap) {
+        let history = self.registry.history();
+        let is_read = gap.origin.as_ref().is_some_and(|origin| self.doubt(origin));
+        for mailbox in self.mailboxes.read().iter() {
+            let subscriptions = mailbox.subscriptions.lock();
+            if subscriptions.is_empty() {
+                continue;
+            }
+            let has_history =
+                |topic: &&Topic| !mailbox.wants_each_match() && history.keep(topic).is_some();
+            if !is_read || !subscriptions.topics.iter().any(|topic| has_history(&topic)) {
+                mailbox.push_gap(gap.clone());
+                continue;
+            }
+            let others = subscriptions.topics.iter().filter(|topic| !has_history(topic));
+            let others: Vec<Topic> = others.cloned().collect();
+            if !subscriptions.patterns.is_empty() {
+                mailbox.push_gap(gap.clone());
+            } else if !others.is_empty() {
+                mailbox.push_gap(Gap { topics: PeerState::named_topics(others), ..gap.clone() });
+            }
+        }
+    }
+
+    /// No log has these messages any more. The subscribers of topics with history get the gap too,
+    /// each for its own ones of the gap's topics.
+    pub(crate) fn report_lost_history(&self, gap: &Gap) {
+        let history = self.registry.history();
+        for mailbox in self.mailboxes.read().iter() {
+            if mailbox.wants_each_match() {
+                continue;
+            }
+            let subscriptions = mailbox.subscriptions.lock();
+            let named = subscriptions
+                .topics
+                .iter()
+                .filter(|topic| gap.topics.is_empty() || gap.topics.contains(topic));
+            let lost = named.filter(|topic| history.keep(topic).is_some());
+            let lost: Vec<Topic> = lost.cloned().collect();
+            if !lost.is_empty() {
+                let topics = PeerState::named_topics(lost);
+                mailbox.push_gap(Gap { topics, ..gap.clone() });
+            }
+        }
+    }
+
+    /// Answers a request for a marker.
+    pub(crate) fn send_marker(&self, peer: &PeerState, ticket: u64) {
+        // Without any lock of the peer, because it locks all topics. Without history, there is
+        // nothing to wait for. The number is read first, because a rule may begin at this moment.
+        let history = self.registry.history();
+        let next = self.registry.next_number();
+        let next = if history.is_on() { self.registry.watermark() } else { next };
+        let state = peer.state.lock();
+        let Some(send_queue) = &state.send_queue else { return };
+        // Before the queue is open, no messages go into it.
+        let is_open = peer.send_queue.read().is_some();
+        let next = if is_open { next } else { 0 };
+        send_queue.push_marker(Marker { ticket, start: history.start(), next });
+    }
+
+    pub(crate) fn on_marker(&self, peer: &PeerState, ticket: u64, start: Option<Start>, next: u64) {
+        if next > 0 || start.is_none() {
+            let had_log = {
+                let mut state = peer.state.lock();
+                state.start = start;
+                state.has_log.replace(start.is_some())
+            };
+            let history = self.registry.history();
+            let now = self.clock.now();
+            history.progress.lock().on_marker(&peer.origin, start, next, ticket, now);
+            let is_first = had_log.is_none() && self.history.learned.initialized();
+            if is_first && start.is_none() && history.is_on() {
+                // `doubt` expected that the peer has a log.
+                self.report_lost_history(&peer.possible_gap(&[]));
+            }
+        }
+        self.syncs.answer(ticket, &peer.name, (), self.clock.now());
+    }
+}

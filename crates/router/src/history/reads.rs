@@ -1,0 +1,264 @@
+//! Reads topics from all live nodes.
+//!
+//! All requests that arrive while a read is on its way go into the next one together. `sharing`
+//! decides what they have in common. So 10,000 clients of one room that return at the same time
+//! cause one read, and share its result with the encoded forms.
+
+use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::{Notify, oneshot};
+use waxwing_base::history_rules::Keep;
+use waxwing_base::types::{NodeName, Time, Topic};
+use waxwing_link::CallError;
+use waxwing_membership::MemberState;
+use waxwing_pubsub::Batch;
+use waxwing_pubsub::history::copies::OMITTED_AFTER;
+use waxwing_pubsub::history::{
+    Answers, LogPart, Loss, MissedMessages, Position, ReadRange, Since, Start, StartInfo, merge,
+};
+use waxwing_runtime::supervise::{Shutdown, YieldBudget};
+
+use super::super::{Router, RouterHandle};
+use super::COPY_MAX;
+use super::catch_up::RETRY;
+use super::codec::{Call, Read, Reply, ago, millis};
+use super::joins::JOIN_MAX;
+use super::sharing::{Group, Request, Steps, group};
+
+/// Topics of one call. Answers end earlier if they become too large.
+const TOPICS_MAX: usize = 1_000;
+/// Size of an answer. It must fit into a frame of a link.
+const ANSWER_BYTES: usize = 4 << 20;
+/// How long a node may take for an answer.
+pub(super) const ANSWER_MAX: Duration = Duration::from_secs(2);
+
+/// Requests for the next read.
+#[derive(Debug, Default)]
+pub(super) struct ReadQueue {
+    waiting: Mutex<Vec<Request>>,
+    added: Notify,
+}
+
+impl ReadQueue {
+    fn add(&self, request: Request) {
+        self.waiting.lock().push(request);
+        self.added.notify_one();
+    }
+
+    /// Only one task may call this.
+    async fn next(&self) -> Vec<Request> {
+        loop {
+            let waiting = std::mem::take(&mut *self.waiting.lock());
+            if !waiting.is_empty() {
+                return waiting;
+            }
+            self.added.notified().await;
+        }
+    }
+}
+
+/// Messages of a topic, for a client that reads them without a subscription.
+#[derive(Debug, Clone, Default)]
+pub struct HistoryPage {
+    /// The oldest first.
+    pub batches: Vec<Arc<Batch>>,
+    /// The position after the last message.
+    pub position: Position,
+    /// Further messages follow.
+    pub more: bool,
+    pub loss: Option<Loss>,
+}
+
+/// What all nodes have answered to one call.
+#[derive(Debug, Default)]
+struct LogAnswers {
+    /// The first topics of the call. The others need another one.
+    topics: Vec<Vec<LogPart>>,
+    heard: HashMap<Start, StartInfo>,
+    is_incomplete: bool,
+}
+
+/// The result of a read without messages.
+pub(super) fn lost(loss: Loss) -> Arc<MissedMessages> {
+    Arc::new(MissedMessages { loss: Some(loss), ..MissedMessages::default() })
+}
+
+impl Router {
+    /// Reads what a client wants of a topic. The result can have more bytes than the client has
+    /// room for, because others share it. Doesn't fail: without an answer, the result has
+    /// `Loss::NoAnswer`.
+    pub(super) async fn read(
+        &self,
+        topic: Topic,
+        wanted: ReadRange,
+        room: usize,
+    ) -> Arc<MissedMessages> {
+        let (answer, answered) = oneshot::channel();
+        let room = room as u64;
+        self.history.reads.add(Request { topic, wanted, room, is_alone: false, answer });
+        answered.await.unwrap_or_else(|_| lost(Loss::NoAnswer))
+    }
+
+    /// Like `read`, but tries again if a node does not answer. It may have just died, and then the
+    /// copy of its log answers.
+    pub(super) async fn read_until(
+        &self,
+        until: Time,
+        topic: &Topic,
+        wanted: &ReadRange,
+        room: usize,
+    ) -> Arc<MissedMessages> {
+        let mut missed = lost(Loss::NoAnswer);
+        let reading = async {
+            while missed.loss == Some(Loss::NoAnswer) {
+                missed = self.read(topic.clone(), wanted.clone(), room).await;
+                if missed.loss == Some(Loss::NoAnswer) {
+                    tokio::time::sleep(RETRY).await;
+                }
+            }
+        };
+        let _ = tokio::time::timeout(until - self.clock.now(), reading).await;
+        missed
+    }
+
+    /// Serves the requests, one read after the other, until the shutdown.
+    pub(super) async fn read_logs(self: Arc<Self>, shutdown: Shutdown) {
+        tokio::select! {
+            () = shutdown.cancelled() => {}
+            () = self.serve_reads() => {}
+        }
+    }
+
+    async fn serve_reads(&self) {
+        let mut budget = YieldBudget::new(self.clock);
+        loop {
+            let mut groups = VecDeque::from(group(self.history.reads.next().await));
+            while !groups.is_empty() {
+                let next = || groups.iter().take(TOPICS_MAX);
+                let read = Read {
+                    topics: next().map(|it| (it.topic.clone(), it.since.clone())).collect(),
+                    ended: self.ended_starts(),
+                    bytes_max: next().map(|it| it.room).sum::<u64>().min(ANSWER_BYTES as u64),
+                };
+                let (recent, now_ms) = (Arc::new(self.recent_starts()), self.clock.unix_ms());
+                let LogAnswers { topics, heard, is_incomplete } = self.read_topics(read).await;
+                let (heard, is_cut_off) = (Arc::new(heard), self.is_cut_off());
+                for parts in topics {
+                    let Some(group) = groups.pop_front() else { break };
+                    let (heard, recent) = (heard.clone(), recent.clone());
+                    let age = self.registry.history().keep(&group.topic).unwrap_or(Keep::MAX).age;
+                    let omitted_ms = now_ms.saturating_sub(millis(age + OMITTED_AFTER));
+                    let answers = Answers {
+                        parts,
+                        heard,
+                        recent,
+                        age,
+                        omitted_ms,
+                        is_incomplete,
+                        is_cut_off,
+                    };
+                    budget.next(async { self.answer_group(group, &answers) }).await;
+                }
+            }
+        }
+    }
+
+    /// Reads from all live nodes, and from this one. The result has at least one topic.
+    async fn read_topics(&self, read: Read) -> LogAnswers {
+        let mut answers =
+            LogAnswers { topics: vec![Vec::new(); read.topics.len()], ..LogAnswers::default() };
+        let call = Call::Read(read);
+        let others = self.call_all(&call, ANSWER_MAX).await;
+        let own = Ok(self.answer_call(&self.config.name, call));
+        for reply in others.into_iter().map(|(_, reply)| reply).chain([own]) {
+            match reply {
+                Ok(Reply::Read { topics, heard }) if !topics.is_empty() => {
+                    answers.topics.truncate(topics.len());
+                    for (all, parts) in answers.topics.iter_mut().zip(topics) {
+                        all.extend(parts);
+                    }
+                    heard.into_iter().for_each(|heard| heard.add_to(&mut answers.heard));
+                }
+                // The member has no logs. Clients learn that from `has_peer_without_log`.
+                Err(CallError::Unsupported) => {}
+                _ => answers.is_incomplete = true,
+            }
+        }
+        answers
+    }
+
+    fn answer_group(&self, group: Group, answers: &Answers) {
+        let steps = Steps::new(answers);
+        let mut results: HashMap<ReadRange, Arc<MissedMessages>> = HashMap::new();
+        for request in group.requests {
+            let result = results.entry(steps.raise(&request.wanted));
+            let missed =
+                result.or_insert_with_key(|wanted| Arc::new(merge(answers.clone(), wanted)));
+            if missed.batches.is_empty() && missed.more && !request.is_alone {
+                // Older messages for others have filled the answer.
+                self.history.reads.add(Request { is_alone: true, ..request });
+            } else {
+                let _ = request.answer.send(missed.clone());
+            }
+        }
+    }
+
+    /// Starts that may still confirm messages that no copy has yet. A node confirms a message
+    /// within `COPY_MAX` or never.
+    fn recent_starts(&self) -> BTreeSet<Start> {
+        let since = ago(self.clock.now(), COPY_MAX);
+        self.registry.history().progress.lock().heard_since(since)
+    }
+
+    /// Whether at least half of the members are down, and some may come back. Perhaps only the
+    /// network is down.
+    pub(super) fn is_cut_off(&self) -> bool {
+        let members = self.membership.members();
+        let down = members.iter().filter(|member| member.state == MemberState::Down).count();
+        2 * down >= members.iter().count() && !self.silent_members().is_empty()
+    }
+
+    /// Members that are down, and may come back with their logs.
+    pub(super) fn silent_members(&self) -> Vec<NodeName> {
+        let members = self.membership.members();
+        let down = members.iter().filter(|member| member.state == MemberState::Down);
+        let silent = down.filter(|member| !self.membership.confirmed_dead(&member.replica()));
+        silent.map(|member| member.name.clone()).collect()
+    }
+
+    /// Returns `Fill::at_least` for the result of a read.
+    pub(super) fn at_least(&self, missed: &MissedMessages, is_sure: bool) -> Option<Position> {
+        let hears_all = is_sure && missed.loss != Some(Loss::NoAnswer);
+        (!hears_all || !self.silent_members().is_empty()).then(|| missed.position.clone())
+    }
+
+    /// Starts of other nodes that publish nothing now, as far as this node knows. Nodes that take
+    /// one of them for live then answer from their copies too.
+    fn ended_starts(&self) -> Vec<Start> {
+        let members = self.membership.members();
+        let live = members.live_peers().filter_map(|member| {
+            let peer = self.find_peer(&member.name)?;
+            let state = peer.state.lock();
+            state.start.filter(|_| state.heard == Some(member.incarnation))
+        });
+        let live: Vec<Start> = live.collect();
+        let progress = self.registry.history().progress.lock();
+        progress.starts().filter(|start| !live.contains(start)).collect()
+    }
+}
+
+impl RouterHandle {
+    /// Reads a page of a topic's history, with everything that was confirmed before the call.
+    pub async fn read_history(&self, topic: Topic, since: Since, most: u32) -> HistoryPage {
+        let router = &self.0;
+        let wanted = ReadRange { since, upto: None, most };
+        let until = router.clock.now() + JOIN_MAX;
+        let missed = router.read_until(until, &topic, &wanted, ANSWER_BYTES).await;
+        let MissedMessages { batches, position, more, loss } = (*missed).clone();
+        let unsure = router.has_peer_without_log().then_some(Loss::NoAnswer);
+        HistoryPage { batches, position, more, loss: loss.or(unsure) }
+    }
+}

@@ -1,0 +1,87 @@
+//! Values of history for the status and the metrics.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use waxwing_base::types::NodeName;
+use waxwing_pubsub::history::{Loss, SecondCopy};
+
+use super::super::RouterHandle;
+
+/// Counts clients that have missed messages, by the result.
+#[derive(Debug, Default)]
+pub(super) struct Outcomes {
+    recovered: AtomicU64,
+    not_recovered: [AtomicU64; Loss::ALL.len()],
+    caught_up: AtomicU64,
+}
+
+impl Outcomes {
+    /// A client has returned to a topic.
+    pub(super) fn returned(&self, recovered: Result<(), Loss>) {
+        let counter = match recovered {
+            Ok(()) => &self.recovered,
+            Err(loss) => &self.not_recovered[loss as usize],
+        };
+        counter.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// A connected subscriber has read what it had missed.
+    pub(super) fn caught_up(&self) {
+        self.caught_up.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+/// Current values of this node, and counters since its start.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct HistoryReport {
+    /// Whether any topic has history.
+    pub is_on: bool,
+    /// In this node's own log.
+    pub topics: u64,
+    pub messages: u64,
+    pub bytes: u64,
+    pub oldest: Duration,
+    /// The node that has a copy of the log. `None` without one.
+    pub keeper: Option<NodeName>,
+    /// Whether other nodes also have everything that this node has confirmed, and its copies of
+    /// starts that have ended. False on a lone node.
+    pub is_copied: bool,
+    /// Copies of other nodes' logs.
+    pub copies: u64,
+    pub copied_bytes: u64,
+    /// Returns of clients to topics, with everything that they had missed.
+    pub recovered: u64,
+    /// The others, by reason.
+    pub not_recovered: [u64; Loss::ALL.len()],
+    /// Times that a connected subscriber read what it had missed.
+    pub caught_up: u64,
+}
+
+impl RouterHandle {
+    pub fn history_report(&self) -> HistoryReport {
+        let router = &self.0;
+        let (history, tasks) = (router.registry.history(), &router.history);
+        if !history.is_on() {
+            return HistoryReport::default();
+        }
+        let own = history.own.lock().report();
+        let (copies, copied) = history.copies.lock().report();
+        let is_copied = matches!(history.acks.get(), SecondCopy::Upto(_));
+        let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
+        HistoryReport {
+            is_on: true,
+            topics: own.topics,
+            messages: own.messages,
+            bytes: own.bytes,
+            oldest: own.oldest.map_or(Duration::ZERO, |oldest| router.clock.now() - oldest),
+            keeper: tasks.copier.keeper.lock().clone(),
+            is_copied: is_copied && router.copies_are_elsewhere(),
+            copies,
+            copied_bytes: copied.bytes,
+            recovered: count(&tasks.outcomes.recovered),
+            not_recovered: tasks.outcomes.not_recovered.each_ref().map(count),
+            caught_up: count(&tasks.outcomes.caught_up),
+        }
+    }
+}

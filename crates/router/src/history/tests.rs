@@ -1,0 +1,308 @@
+//! Runs the router of one node. The other member has a log, but no router.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use tokio::net::UdpSocket;
+use waxwing_base::history_rules::{HistoryRules, Keep, NamespaceHistory, PatternHistory};
+use waxwing_base::types::{Incarnation, Namespace, NodeName, SessionId, Time, Topic, TopicHasher};
+use waxwing_config::Config;
+use waxwing_config::limits::LimitsHandle;
+use waxwing_link::CallError;
+use waxwing_membership::{Addresses, MemberState, Membership, MembershipConfig};
+use waxwing_pubsub::batch::Head;
+use waxwing_pubsub::history::copies::Tail;
+use waxwing_pubsub::history::{Deletion, Log, LogPart, Loss, Position, ReadRange, Since, Start};
+use waxwing_pubsub::mailbox::Entry;
+use waxwing_pubsub::{Batch, Copies, GapReason, Mailbox, MessagesBuilder, Origin};
+use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor, Task};
+
+use super::super::{Router, RouterConfig, RouterHandle};
+use super::calls::PeerCalls;
+use super::codec::{self, Call, HeardStart, Reply};
+use super::{Join, TopicStart};
+
+const PATIENCE: Duration = Duration::from_secs(20);
+
+pub(super) fn topic() -> Topic {
+    let hasher = TopicHasher::new(&Config::for_test("a").cluster.name);
+    hasher.topic(&Namespace::default(), "room", 100).unwrap()
+}
+
+/// The other member.
+fn origin() -> Arc<Origin> {
+    Arc::new(Origin::new(&NodeName::parse("b").unwrap(), Incarnation(1)))
+}
+
+/// The start of the other member.
+pub(super) fn start() -> Start {
+    origin().start()
+}
+
+pub(super) fn batch(first: u64, count: u32) -> Batch {
+    let mut messages = MessagesBuilder::default();
+    (0..count).for_each(|_| messages.push(&[b'x'; 1_000], "", []));
+    let head = Head { topic: topic(), first, count, time_ms: 1, exclude: None, ticket: 0 };
+    Batch::local(head, messages.finish(), origin()).with_history(start())
+}
+
+pub(super) fn position(number: u64) -> Position {
+    let mut position = Position::default();
+    position.set(start(), number);
+    position
+}
+
+/// The other member's log, or a copy of it.
+#[derive(Debug)]
+struct OtherMember {
+    hasher: TopicHasher,
+    log: Mutex<Log>,
+    generation: Option<u64>,
+    heard: u64,
+    reads: AtomicU64,
+}
+
+impl OtherMember {
+    fn new(messages: &[u64]) -> Self {
+        let mut log = Log::new(start());
+        for number in messages {
+            log.append(&batch(*number, 1), None, Keep::DEFAULT, Time::ZERO);
+        }
+        let hasher = TopicHasher::new(&Config::for_test("a").cluster.name);
+        let (log, reads) = (Mutex::new(log), AtomicU64::new(0));
+        Self { hasher, log, generation: None, heard: 0, reads }
+    }
+}
+
+#[async_trait]
+impl PeerCalls for OtherMember {
+    async fn call(&self, _: &NodeName, payload: Bytes) -> Result<Bytes, CallError> {
+        let log = self.log.lock();
+        let generation = self.generation;
+        let reply = match codec::parse_call(payload, &self.hasher, Time::ZERO).unwrap() {
+            Call::Read(read) => {
+                self.reads.fetch_add(1, Ordering::Relaxed);
+                let part = |(topic, since): &(Topic, Since)| {
+                    let (start, upto) = (log.start(), log.upto());
+                    let items = log.read(topic, since, 1 << 20);
+                    vec![LogPart { start, generation, upto, items, is_newer: false, is_old: false }]
+                };
+                let (start, generation, node) = (log.start(), self.heard, "b".into());
+                let heard =
+                    vec![HeardStart { start, generation, node, ended: None, ended_ago: None }];
+                Reply::Read { topics: read.topics.iter().map(part).collect(), heard }
+            }
+            Call::Tail { after, .. } => {
+                let topics = log.topics_after(after, 100);
+                Reply::Tail(Tail { heard: self.heard, generation, topics })
+            }
+            _ => Reply::Refused("the test has no such call".to_owned()),
+        };
+        Ok(codec::reply(&reply))
+    }
+}
+
+/// A router whose topics have history, and its other member.
+struct Node {
+    router: Arc<Router>,
+    other: Arc<OtherMember>,
+    supervisor: Supervisor,
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        self.supervisor.shutdown().cancel();
+    }
+}
+
+async fn membership(name: &str, seeds: Vec<String>, supervisor: &Supervisor) -> Membership {
+    let mut config = Config::for_test(name);
+    config.cluster.seeds = seeds;
+    let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let peer = socket.local_addr().unwrap().to_string();
+    let addresses = Addresses { grpc: peer.clone(), peer, ..Addresses::default() };
+    let config = MembershipConfig::new(&config, addresses, None);
+    let membership = Membership::start(config, socket, supervisor, Clock::new()).await.unwrap();
+    membership.handle().set_state(MemberState::Ready);
+    membership
+}
+
+impl Node {
+    async fn start(other: OtherMember) -> Self {
+        let supervisor = Supervisor::new(Shutdown::new());
+        let own = membership("a", Vec::new(), &supervisor).await.handle();
+        let seed = own.me().addresses.peer;
+        membership("b", vec![seed], &supervisor).await;
+        let mut members = own.watch();
+        let sees_other = members.wait_for(|members| members.live_peers().count() == 1);
+        tokio::time::timeout(PATIENCE, sees_other).await.unwrap().unwrap();
+        let config = Config::for_test("a");
+        let config = RouterConfig { cluster: config.cluster.name, name: config.node.name };
+        let (limits, clock) = (LimitsHandle::default(), Clock::new());
+        let handle = Router::start(config, own, limits, &supervisor, clock);
+        let all = PatternHistory {
+            glob: b"*".as_slice().into(),
+            history: Some(Some(Keep::DEFAULT)),
+            latest: None,
+        };
+        let history = Arc::new(NamespaceHistory([all].into()));
+        handle.set_history_rules(HistoryRules::new([("default".into(), history)].into(), vec![]));
+        let (router, other) = (handle.0, Arc::new(other));
+        router.history.peers.set(other.clone()).unwrap();
+        let shutdown = supervisor.shutdown().clone();
+        let reads = router.clone().read_logs(shutdown.clone());
+        supervisor.spawn_unlisted(Task::HistoryReads, reads);
+        let catching_up = router.clone().catch_up_all(shutdown);
+        supervisor.spawn_unlisted(Task::HistoryCatchUp, catching_up);
+        Self { router, other, supervisor }
+    }
+
+    fn subscriber(&self) -> Arc<Mailbox> {
+        let handle = RouterHandle(self.router.clone());
+        let mailbox = handle.open_mailbox(SessionId([1; 16]), Copies::One);
+        mailbox.subscriptions.lock().topics.insert(topic());
+        mailbox
+    }
+}
+
+/// The next entry of the mailbox.
+async fn next(mailbox: &Mailbox) -> Entry {
+    let mut next = None;
+    let taken = std::future::poll_fn(|cx| mailbox.poll_entries(cx, 1, &mut |it| next = Some(it)));
+    tokio::time::timeout(PATIENCE, taken).await.expect("an entry arrives").unwrap();
+    next.expect("the mailbox has an entry")
+}
+
+/// The numbers differ, because other topics had messages when these clients left.
+#[tokio::test]
+async fn clients_with_equal_messages_share_read_and_result() {
+    let node = Node::start(OtherMember::new(&[5, 200])).await;
+    let clients = (5..105).map(|has| {
+        let since = Since::Position(position(has));
+        node.router.read(topic(), ReadRange { since, upto: None, most: u32::MAX }, 1 << 20)
+    });
+    let results = join_all(clients).await;
+    let numbers: Vec<u64> = results[0].batches.iter().map(|batch| batch.last()).collect();
+    assert_eq!((numbers, results[0].loss), (vec![200], None));
+    assert!(results.iter().all(|result| Arc::ptr_eq(result, &results[0])));
+    assert_eq!(node.other.reads.load(Ordering::Relaxed), 1);
+}
+
+#[tokio::test]
+async fn returning_client_gets_missed_messages() {
+    let node = Node::start(OtherMember::new(&[5, 7])).await;
+    let until = || node.router.clock.now() + Duration::from_secs(5);
+    // The node has followed the other log up to here.
+    let history = node.router.registry.history();
+    history.progress.lock().on_marker(&"b".into(), Some(start()), 10, 1, Time::ZERO);
+    for (since, recovered, numbers) in [
+        (Ok(Since::Position(position(6))), Ok(()), vec![7]),
+        (Ok(Since::Last(2)), Ok(()), vec![5, 7]),
+        (Err(Loss::InvalidPosition), Err(Loss::InvalidPosition), vec![]),
+    ] {
+        let mailbox = &node.subscriber();
+        let number = Some(mailbox.begin_join(&topic(), Position::default()));
+        node.router.registry.subscribe(mailbox, &topic());
+        let join = Join {
+            topic: topic(),
+            since: Some(since),
+            is_return: true,
+            position: Position::default(),
+            number,
+        };
+        let starts = node.router.recover(mailbox, vec![join], true, until()).await;
+        let [TopicStart { position, recovered: found, .. }] = &starts[..] else {
+            panic!("{starts:?}")
+        };
+        assert_eq!(*found, Some(recovered));
+        let before = numbers.first().map_or(9, |first| first - 1);
+        assert_eq!(position.get(start()), Some(before));
+        for number in numbers {
+            let entry = next(mailbox).await;
+            assert!(matches!(&entry, Entry::Batch(it) if it.last() == number), "{entry:?}");
+        }
+        assert_eq!(mailbox.report().bytes, 0);
+    }
+}
+
+/// `b` still lives. It has the copy of a third member's log.
+#[tokio::test]
+async fn end_of_lost_member_comes_from_newest_copy() {
+    for (generation, heard, is_read) in [(Some(2), 2, true), (Some(1), 2, false)] {
+        let other = OtherMember { generation, heard, ..OtherMember::new(&[5, 7]) };
+        let node = Node::start(other).await;
+        let mailbox = &node.subscriber();
+        let registry = &node.router.registry;
+        registry.subscribe(mailbox, &topic());
+        let gone: Arc<str> = "gone".into();
+        registry.history().progress.lock().on_marker(&gone, Some(start()), 6, 1, Time::ZERO);
+        node.router.read_ends().await;
+        let entry = next(mailbox).await;
+        let is_expected = match &entry {
+            Entry::Batch(batch) => is_read && batch.last() == 7,
+            Entry::Gap(gap) => !is_read && gap.reason == GapReason::MemberLost,
+            _ => false,
+        };
+        assert!(is_expected, "{entry:?}");
+        let live = node.router.live_origins();
+        assert!(registry.history().progress.lock().unread_ends(&live).is_empty());
+    }
+}
+
+/// A node was silent for a moment, so subscribers read the copy of its log. Then it publishes
+/// again, and the copy gets the message later than the subscribers' node.
+#[tokio::test]
+async fn subscriber_waits_for_copy_of_recent_message() {
+    let other = OtherMember { generation: Some(1), heard: 1, ..OtherMember::new(&[5]) };
+    let node = Node::start(other).await;
+    let (mailbox, registry) = (&node.subscriber(), &node.router.registry);
+    registry.subscribe(mailbox, &topic());
+    {
+        let mut progress = registry.history().progress.lock();
+        progress.on_marker(&origin().name, Some(start()), 6, 1, Time::ZERO);
+        progress.doubt(&origin().name);
+    }
+    // The message stays recent, however slow this test is.
+    let now = node.router.clock.now() + PATIENCE;
+    registry.deliver(&Arc::new(batch(7, 1)), now).await;
+    let has_read = async {
+        while node.other.reads.load(Ordering::Relaxed) == 0 {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, has_read).await.expect("the subscriber reads");
+    node.other.log.lock().append(&batch(7, 1), None, Keep::DEFAULT, Time::ZERO);
+    let entry = next(mailbox).await;
+    assert!(matches!(&entry, Entry::Batch(it) if it.last() == 7), "{entry:?}");
+}
+
+/// The other member has an earlier version.
+#[tokio::test]
+async fn member_without_logs_gets_no_copy() {
+    let node = Node::start(OtherMember::new(&[])).await;
+    let router = &node.router;
+    let mut members = router.membership.watch();
+    let are_ready =
+        members.wait_for(|it| it.iter().all(|member| member.state == MemberState::Ready));
+    tokio::time::timeout(PATIENCE, are_ready).await.unwrap().unwrap();
+    let keepers = || router.keepers("a").into_iter().map(|it| it.name.to_string());
+    assert!(keepers().eq(["b", "a"]));
+    router.peer(&NodeName::parse("b").unwrap()).state.lock().has_log = Some(false);
+    assert!(keepers().eq(["a"]));
+}
+
+#[tokio::test]
+async fn deletion_before_the_rules_hides_no_message() {
+    let node = Node::start(OtherMember::new(&[5, 7])).await;
+    RouterHandle(node.router.clone()).set_history_rules(HistoryRules::default());
+    let (namespace, user) = (Namespace::default(), Some("ann".into()));
+    node.router.delete_here(Deletion { namespace, topic: None, message: None, user });
+    let wanted = ReadRange { since: Since::Position(position(5)), upto: None, most: u32::MAX };
+    let missed = node.router.read(topic(), wanted, 1 << 20).await;
+    assert_eq!((missed.batches.len(), missed.loss), (1, None));
+}

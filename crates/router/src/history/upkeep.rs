@@ -1,0 +1,194 @@
+//! Regular work on the logs: limits, ages, markers and marks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use waxwing_base::history_rules::{HistoryRules, Keep};
+use waxwing_pubsub::history::Since;
+use waxwing_pubsub::history::copies::OMITTED_AFTER;
+use waxwing_pubsub::history::log::LogLimits;
+use waxwing_pubsub::registry::STRIPES;
+use waxwing_runtime::supervise::{Shutdown, YieldBudget};
+
+use super::super::Router;
+use super::codec::ago;
+
+pub(super) const UPKEEP_INTERVAL: Duration = Duration::from_secs(1);
+/// How often this node looks for ends of logs that it has to read.
+const ENDS_INTERVAL: Duration = Duration::from_millis(100);
+/// Some publishes follow the former rules for this time after a change, in milliseconds.
+const FORMER_RULES_MS: u64 = 2_000;
+
+/// Since when this node has the same rules, in milliseconds since 1970.
+#[derive(Debug, Default)]
+pub(super) struct RulesAge(Mutex<Option<(Arc<HistoryRules>, u64)>>);
+
+impl RulesAge {
+    fn note(&self, rules: &Arc<HistoryRules>, now_ms: u64) {
+        let mut noted = self.0.lock();
+        if !noted.as_ref().is_some_and(|(known, _)| Arc::ptr_eq(known, rules)) {
+            *noted = Some((rules.clone(), now_ms + FORMER_RULES_MS));
+        }
+    }
+
+    /// Whether all messages that a client wants were published under these rules. Only known for a
+    /// client that wants messages since a time.
+    pub(super) fn covers(&self, rules: &Arc<HistoryRules>, since: &Since) -> bool {
+        let Since::Time(ms) = since else { return false };
+        let noted = self.0.lock();
+        noted.as_ref().is_some_and(|(known, from)| Arc::ptr_eq(known, rules) && ms >= from)
+    }
+}
+
+impl Router {
+    /// Runs until the shutdown. Each second, while a topic has history:
+    ///
+    /// - gives the logs their limits, and removes what is too old;
+    /// - calls `RuleLog::tick` and `Acks::prune`;
+    /// - announces the values of topics with `latest`;
+    /// - requests markers from the peers (`sync`), so that positions stay fresh;
+    /// - sends marks to the subscribers of some stripes, so that each topic gets one before half of
+    ///   the shortest age has passed;
+    /// - forgets starts that ended long ago.
+    ///
+    /// Also reads the ends of lost nodes (`read_ends`), at once when members change.
+    pub(super) async fn maintain_history(self: Arc<Self>, shutdown: Shutdown) {
+        // Each of these futures may wait for other nodes, and must not delay the others.
+        let work = async {
+            let (logs, latest) = (self.tend_logs(), self.follow_latest());
+            tokio::join!(logs, latest, self.request_positions(), self.follow_ends());
+        };
+        tokio::select! {
+            () = shutdown.cancelled() => {}
+            () = work => {}
+        }
+    }
+
+    async fn tend_logs(&self) {
+        let history = self.registry.history();
+        let (mut ticks, mut stripe) = (self.clock.ticks(UPKEEP_INTERVAL), 0);
+        // The rules of the last two ticks, the older ones first.
+        let mut former = [(); 2].map(|()| Arc::<HistoryRules>::default());
+        loop {
+            ticks.tick().await;
+            if !history.is_on() {
+                continue;
+            }
+            let next = self.registry.next_number();
+            let rules = {
+                let mut rules = history.rules.write();
+                rules.tick(next);
+                rules.now().clone()
+            };
+            self.history.rules_age.note(&rules, self.clock.unix_ms());
+            // Messages that were on their way into a log at a change still have the former rule.
+            self.apply_rules(&former[0]);
+            former = [former[1].clone(), rules.clone()];
+            history.progress.lock().set_ages(rules.clone(), self.clock.now());
+            history.acks.prune();
+            // Without rules of its own, this node can still have copies.
+            let (shortest, longest) =
+                rules.ages().unwrap_or((Keep::DEFAULT.age, Keep::DEFAULT.age));
+            self.expire_logs(longest).await;
+            stripe = self.push_marks(stripe, shortest).await;
+        }
+    }
+
+    async fn expire_logs(&self, longest: Duration) {
+        let (history, now, limits) = (self.registry.history(), self.clock.now(), self.limits.get());
+        // The other half is for copies.
+        let half = |bytes: usize| (bytes / 2) as u64;
+        let (bytes, namespace_bytes) = (half(limits.history), half(limits.namespace_history));
+        let limits = LogLimits { bytes, namespace_bytes };
+        history.own.lock().set_limits(limits);
+        history.copies.lock().set_limits(limits);
+        // Publishes need the locks in between.
+        while history.own.lock().expire(now) {
+            tokio::task::yield_now().await;
+        }
+        while history.copies.lock().expire(longest, now) {
+            tokio::task::yield_now().await;
+        }
+        history.progress.lock().forget_ended(ago(now, longest + OMITTED_AFTER));
+    }
+
+    /// Sends marks for the topics of some stripes, and returns the next stripe. All get their turn
+    /// before half of the shortest age has passed.
+    async fn push_marks(&self, from: usize, shortest: Duration) -> usize {
+        let seconds = (shortest / 2).as_secs().saturating_sub(1).max(1);
+        let count = STRIPES.div_ceil(usize::try_from(seconds).unwrap_or(usize::MAX));
+        let to = STRIPES.min(from + count);
+        // With very many topics, other tasks need the thread in between.
+        let mut budget = YieldBudget::new(self.clock);
+        for stripe in from..to {
+            let (stripes, now) = (stripe..stripe + 1, self.clock.now());
+            budget.next(async { self.registry.push_marks(stripes, &self.origin, now) }).await;
+        }
+        if to == STRIPES { 0 } else { to }
+    }
+
+    async fn follow_latest(&self) {
+        let mut ticks = self.clock.ticks(UPKEEP_INTERVAL);
+        loop {
+            ticks.tick().await;
+            self.announce_latest().await;
+        }
+    }
+
+    async fn request_positions(&self) {
+        let mut ticks = self.clock.ticks(UPKEEP_INTERVAL);
+        loop {
+            ticks.tick().await;
+            if self.registry.history().is_on() {
+                self.sync().await;
+            }
+        }
+    }
+
+    async fn follow_ends(self: &Arc<Self>) {
+        let mut members = self.membership.watch();
+        loop {
+            let is_on = self.registry.history().is_on();
+            if is_on {
+                self.learn_ended_starts().await;
+                self.read_ends().await;
+            }
+            let pause = if is_on { ENDS_INTERVAL } else { UPKEEP_INTERVAL };
+            tokio::select! {
+                changed = members.changed() => {
+                    if changed.is_err() {
+                        return;
+                    }
+                }
+                () = tokio::time::sleep(pause) => {}
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use waxwing_base::history_rules::HistoryRules;
+    use waxwing_pubsub::history::Since;
+
+    use super::{FORMER_RULES_MS, RulesAge};
+
+    #[test]
+    fn rules_cover_times_after_their_change() {
+        let [first, second] = [(); 2].map(|()| Arc::new(HistoryRules::default()));
+        let age = RulesAge::default();
+        assert!(!age.covers(&first, &Since::Time(u64::MAX)), "not noted yet");
+        age.note(&first, 1_000);
+        age.note(&first, 9_000);
+        let from = 1_000 + FORMER_RULES_MS;
+        assert!(age.covers(&first, &Since::Time(from)));
+        assert!(!age.covers(&first, &Since::Time(from - 1)));
+        assert!(!age.covers(&first, &Since::Last(1)));
+        age.note(&second, 9_000);
+        assert!(!age.covers(&first, &Since::Time(9_500)));
+        assert!(!age.covers(&second, &Since::Time(9_500)));
+    }
+}

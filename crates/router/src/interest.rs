@@ -1,0 +1,118 @@
+//! Applies the interest of peers, and announces that of this node. Both work in steps, because
+//! publishers and subscribers need the same locks.
+
+use std::ops::Range;
+
+use waxwing_pubsub::interest::{Change, InterestMismatch, LocalInterest, PeerInterest};
+use waxwing_runtime::log;
+
+use super::Router;
+use super::codec::Control;
+use super::peer::PeerState;
+
+/// Changes of a peer's interest that are applied under one lock.
+const CHANGES_AT_ONCE: usize = 256;
+/// Counts of this node's interest that are announced under one lock.
+const COUNTS_AT_ONCE: usize = 256;
+
+impl Router {
+    /// Updates the peer's interest. `apply` gets the range of the next changes, and returns whether
+    /// a new version is complete.
+    pub(super) fn update_interest(
+        &self,
+        peer: &PeerState,
+        changes: &[Change],
+        apply: impl Fn(&mut PeerInterest, Range<usize>) -> Result<bool, InterestMismatch>,
+    ) {
+        let mut from = 0;
+        loop {
+            let upto = changes.len().min(from + CHANGES_AT_ONCE);
+            let is_last = upto == changes.len();
+            match self.apply_changes(peer, is_last, |it| apply(it, from..upto)) {
+                Ok(is_complete) if is_last => {
+                    if is_complete {
+                        self.progress.notify_waiters();
+                    }
+                    return;
+                }
+                Ok(_) => from = upto,
+                Err(error) => return self.request_snapshot(peer, &error.to_string()),
+            }
+        }
+    }
+
+    /// Returns the result of `apply`. Confirms the version to the peer if `is_last` is `true`.
+    fn apply_changes(
+        &self,
+        peer: &PeerState,
+        is_last: bool,
+        apply: impl FnOnce(&mut PeerInterest) -> Result<bool, InterestMismatch>,
+    ) -> Result<bool, InterestMismatch> {
+        let mut state = peer.state.lock();
+        let mut interest = peer.interest.write();
+        if !apply(&mut interest)? {
+            return Ok(false);
+        }
+        let Some(version) = interest.version() else { return Ok(false) };
+        if let Some(send_queue) = &state.send_queue {
+            // This must come before any publish that uses the new interest.
+            send_queue.push_interest_barrier(version);
+        }
+        drop(interest);
+        peer.open_send_queue(&mut state, || self.has_published());
+        if let Some(up) = state.out.as_ref().filter(|_| is_last) {
+            up.source.send_applied(version);
+        }
+        Ok(true)
+    }
+
+    pub(super) fn request_snapshot(&self, peer: &PeerState, why: &str) {
+        log::warn!(peer = %peer.name, why, "requesting a new snapshot of the peer's interest");
+        if let Some(up) = &peer.state.lock().out {
+            up.source.send(&Control::SnapshotWanted);
+        }
+    }
+
+    /// Wakes the links that send this node's interest to the peers.
+    pub(super) fn announce(&self) {
+        for peer in self.peers().iter() {
+            if let Some(up) = &peer.state.lock().inward {
+                up.source.announce();
+            }
+        }
+    }
+
+    /// Call this after a change of the interest, so that the next tick announces its counts.
+    pub(super) fn note_stale_counts(&self, interest: &LocalInterest) {
+        if interest.stale_counts() > 0 {
+            self.stale_counts.notify_one();
+        }
+    }
+
+    /// Announces the numbers of subscriptions that have changed.
+    pub(super) async fn announce_counts(&self) {
+        let mut left = self.interest.lock().stale_counts();
+        while left > 0 {
+            let has_changed = {
+                let mut interest = self.interest.lock();
+                let before = interest.version();
+                interest.announce_counts(COUNTS_AT_ONCE);
+                interest.version() != before
+            };
+            if has_changed {
+                self.announce();
+            }
+            left = left.saturating_sub(COUNTS_AT_ONCE);
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Forgets the changes of this node's interest that all links have sent.
+    pub(super) fn forget_sent_interest(&self) {
+        // Read first, because a link can begin a snapshot meanwhile.
+        let version = self.interest.lock().version();
+        let sent = |peer: &PeerState| peer.state.lock().inward.as_ref()?.source.announced();
+        let sent = self.peers().iter().filter_map(|peer| sent(peer)).fold(version, u64::min);
+        self.interest.lock().forget_changes(sent);
+    }
+}

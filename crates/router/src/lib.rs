@@ -1,0 +1,322 @@
+//! Delivers published messages across the cluster. It connects `pubsub` with the links.
+//!
+//! - A message goes once to each member with interest, and to no other member.
+//! - A subscription is acknowledged when every live member has applied this node's interest, or
+//!   after a second. The answer has the number of members that confirmed.
+//! - If messages of a peer may have been lost, their possible recipients get a gap. For topics with
+//!   history, they get the messages instead (`history`).
+
+mod busy_topics;
+mod codec;
+pub mod fuzz;
+mod history;
+mod interest;
+mod links;
+mod mailboxes;
+mod names;
+mod peer;
+mod pending_requests;
+mod publish;
+mod reports;
+mod sessions;
+mod source;
+mod subscribe;
+mod unkept;
+mod watch;
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use parking_lot::{Mutex, RwLock};
+use tokio::sync::Notify;
+use waxwing_base::types::{ClusterName, NodeName, SessionId, TopicHasher};
+use waxwing_config::limits::LimitsHandle;
+use waxwing_link::LinkHandler;
+use waxwing_membership::MembershipHandle;
+use waxwing_pubsub::gap::GapCounts;
+use waxwing_pubsub::history::Stamp;
+use waxwing_pubsub::interest::LocalInterest;
+use waxwing_pubsub::{Mailbox, Origin, Registry};
+use waxwing_runtime::supervise::{Clock, Supervisor, Task};
+
+use self::mailboxes::Mailboxes;
+use self::peer::PeerState;
+use self::pending_requests::PendingRequests;
+
+pub use self::busy_topics::BusyTopic;
+pub use self::history::{DeletionResult, HistoryPage, HistoryReport, Join, TopicStart};
+pub use self::publish::{
+    Confirm, DeliveryScope, EnqueuedPublish, MemberTrace, Publish, PublishError, Published,
+};
+pub use self::reports::{RouterReport, SlowMailbox, TopicReport};
+pub use self::sessions::{PageProbe, PageState};
+pub use self::subscribe::{Confirmed, InactiveSubscriptions};
+
+/// Longest time that a publisher waits for receivers that are over half full and still drain.
+pub const PACE_MAX: Duration = Duration::from_millis(5);
+
+/// Whether a session is known, and its highest epoch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct SessionKnown {
+    pub known: bool,
+    pub epoch: u64,
+}
+
+/// A session started, moved to another node, or ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SessionMoved {
+    pub session: SessionId,
+    pub epoch: u64,
+    /// The older attachment continues to receive messages.
+    pub overlap: bool,
+    /// The client closed the session.
+    pub ended: bool,
+}
+
+/// The local session table. The router calls it when a peer reports where a session is.
+pub trait SessionDirectory: Send + Sync + 'static {
+    /// Ends attachments of a lower epoch. Returns what this node knows of the session.
+    fn moved(&self, moved: SessionMoved) -> SessionKnown;
+    fn probe_page(&self, probe: PageProbe) -> PageState;
+}
+
+#[derive(Debug, Clone)]
+pub struct RouterConfig {
+    pub cluster: ClusterName,
+    pub name: NodeName,
+}
+
+#[derive(Debug, Clone)]
+pub struct RouterHandle(Arc<Router>);
+
+/// The router of one node.
+///
+/// Lock order: a subscriber's subscriptions, then a topic's stripe, then the locks of
+/// `pubsub::history`, then the list of peers, then a peer's `state`, then its `send_queue` or
+/// `interest`, then this node's `interest`. A mailbox's lock is always the innermost. So a
+/// function that holds a lock of a peer, or the list of peers, must not lock a stripe.
+pub struct Router {
+    this: Weak<Router>,
+    config: RouterConfig,
+    hasher: TopicHasher,
+    membership: MembershipHandle,
+    limits: LimitsHandle,
+    clock: Clock,
+    registry: Registry,
+    /// Stays the same until the process ends, also if the node gets another incarnation. So the ids
+    /// of one process always belong together.
+    origin: Arc<Origin>,
+    interest: Arc<Mutex<LocalInterest>>,
+    peers: RwLock<Arc<[Arc<PeerState>]>>,
+    /// Mailboxes of attachments.
+    mailboxes: RwLock<Mailboxes>,
+    mailbox_ids: AtomicU64,
+    /// Notified when a confirmation, a link or a member changes.
+    progress: Notify,
+    /// Notified when `interest` has counts to announce.
+    stale_counts: Notify,
+    deliveries: Arc<PendingRequests<u64>>,
+    session_lookups: Arc<PendingRequests<sessions::SessionAnswer>>,
+    syncs: Arc<PendingRequests<()>>,
+    /// Requests for markers, with their numbers as results.
+    sync: SharedRun<u64>,
+    names: Arc<PendingRequests<Vec<bytes::Bytes>>>,
+    name_queries: names::NameQueries,
+    supervisor: Supervisor,
+    directory: OnceLock<Arc<dyn SessionDirectory>>,
+    has_published: AtomicBool,
+    published: AtomicU64,
+    forwarded: Arc<AtomicU64>,
+    /// Gaps of mailboxes that are closed.
+    gaps_of_closed: Mutex<GapCounts>,
+    latest_report: Mutex<reports::LatestReport>,
+    busy_topics: busy_topics::BusyTopics,
+    history: history::HistoryTasks,
+}
+
+impl std::fmt::Debug for Router {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Router").field("config", &self.config).finish_non_exhaustive()
+    }
+}
+
+impl Router {
+    /// Starts the router. Its watcher task runs until the supervisor's shutdown.
+    pub fn start(
+        config: RouterConfig,
+        membership: MembershipHandle,
+        limits: LimitsHandle,
+        supervisor: &Supervisor,
+        clock: Clock,
+    ) -> RouterHandle {
+        let incarnation = membership.me().incarnation;
+        // Without random numbers, message ids are only as unique as incarnations.
+        let random = getrandom::u64().unwrap_or_default();
+        let origin = Arc::new(Origin::new(&config.name, incarnation).apart(random));
+        let router = Arc::new_cyclic(|this| Self {
+            this: this.clone(),
+            hasher: TopicHasher::new(&config.cluster),
+            config,
+            membership,
+            limits,
+            clock,
+            registry: Registry::new(origin.start()),
+            origin,
+            interest: Arc::default(),
+            peers: RwLock::new(Arc::default()),
+            mailboxes: RwLock::default(),
+            mailbox_ids: AtomicU64::new(1),
+            progress: Notify::new(),
+            stale_counts: Notify::new(),
+            deliveries: Arc::default(),
+            session_lookups: Arc::default(),
+            syncs: Arc::default(),
+            sync: SharedRun::default(),
+            names: Arc::default(),
+            name_queries: names::NameQueries::default(),
+            supervisor: supervisor.clone(),
+            directory: OnceLock::new(),
+            has_published: AtomicBool::new(false),
+            published: AtomicU64::new(0),
+            forwarded: Arc::default(),
+            gaps_of_closed: Mutex::default(),
+            latest_report: Mutex::default(),
+            busy_topics: busy_topics::BusyTopics::default(),
+            history: history::HistoryTasks::default(),
+        });
+        let shutdown = supervisor.shutdown().clone();
+        let watched = router.clone();
+        supervisor.spawn_restarting(Task::InterestAnnouncer, move || {
+            watched.clone().watch(shutdown.clone())
+        });
+        RouterHandle(router)
+    }
+
+    fn me(&self) -> Arc<Self> {
+        self.this.upgrade().expect("the caller holds the router")
+    }
+
+    fn next_mailbox(&self) -> u64 {
+        self.mailbox_ids.fetch_add(1, Ordering::Relaxed)
+    }
+
+    fn has_published(&self) -> bool {
+        self.has_published.load(Ordering::Acquire)
+    }
+
+    fn peers(&self) -> Arc<[Arc<PeerState>]> {
+        self.peers.read().clone()
+    }
+
+    fn find_peer(&self, name: &NodeName) -> Option<Arc<PeerState>> {
+        self.peers.read().iter().find(|peer| peer.name == *name).cloned()
+    }
+
+    /// Returns the state of a peer, and creates it if necessary. The limit for members bounds the
+    /// number of peers too.
+    fn peer(&self, name: &NodeName) -> Arc<PeerState> {
+        if let Some(peer) = self.find_peer(name) {
+            return peer;
+        }
+        let mut peers = self.peers.write();
+        if let Some(peer) = peers.iter().find(|peer| peer.name == *name) {
+            return peer.clone();
+        }
+        let peer = Arc::new(PeerState::new(name, &self.forwarded));
+        *peers = peers.iter().cloned().chain([peer.clone()]).collect();
+        peer
+    }
+
+    /// Like `peer`, but the state is not removed while `act` runs.
+    fn with_peer<R>(&self, name: &NodeName, act: impl FnOnce(&PeerState) -> R) -> R {
+        loop {
+            if let Some(peer) = self.peers.read().iter().find(|peer| peer.name == *name) {
+                return act(peer);
+            }
+            self.peer(name);
+        }
+    }
+
+    /// See `RouterHandle::sync`.
+    async fn sync(&self) -> u64 {
+        self.sync.begin_or_join(self.request_sync(None)).await
+    }
+
+    /// Requests a marker from all linked peers. With a stamp, they observe it and reply at once
+    /// instead.
+    async fn request_sync(&self, stamp: Option<Stamp>) -> u64 {
+        let request = self.syncs.issue();
+        let mut recipients = Vec::new();
+        for peer in self.peers().iter() {
+            if let Some(up) = &peer.state.lock().inward
+                && up.source.send(&codec::Control::Sync { ticket: request.number, stamp })
+            {
+                recipients.push(peer.name.clone());
+            }
+        }
+        let ticket = request.number;
+        request.answers(&recipients, self.limits.get().confirm).await;
+        ticket
+    }
+}
+
+impl RouterHandle {
+    /// The handler for the frames of links.
+    pub fn link_handler(&self) -> Arc<dyn LinkHandler> {
+        self.0.clone()
+    }
+
+    pub fn hasher(&self) -> &TopicHasher {
+        &self.0.hasher
+    }
+
+    /// Sets the local session table. Call this once, before the first link.
+    pub fn set_directory(&self, directory: Arc<dyn SessionDirectory>) {
+        let _ = self.0.directory.set(directory);
+    }
+
+    /// The id of one of this node's messages, with 26 characters.
+    pub fn message_id(&self, number: u64) -> String {
+        self.0.origin.id_string(number)
+    }
+
+    /// Waits until everything that linked peers had queued for this node before the call was
+    /// delivered, or until the confirm limit. A session that moves to another node must wait for
+    /// this before it closes its old attachment. Messages that were published before its new
+    /// subscription may still be on their way to the old one.
+    ///
+    /// Returns the number of the request. `Progress::is_settled` returns whether all have answered
+    /// it.
+    pub async fn sync(&self) -> u64 {
+        self.0.sync().await
+    }
+}
+
+/// Lets concurrent calls share one run of a request to the peers.
+#[derive(Debug, Default)]
+struct SharedRun<T> {
+    begun: AtomicU64,
+    /// Number and result of the last run that is done.
+    done: tokio::sync::Mutex<(u64, T)>,
+}
+
+impl<T: Copy> SharedRun<T> {
+    /// Returns the result of a run that began after this call. `run` starts one if necessary.
+    async fn begin_or_join(&self, run: impl Future<Output = T>) -> T {
+        let called = self.begun.load(Ordering::SeqCst);
+        let mut done = self.done.lock().await;
+        if done.0 > called {
+            return done.1;
+        }
+        let number = self.begun.fetch_add(1, Ordering::SeqCst) + 1;
+        let result = run.await;
+        *done = (number, result);
+        result
+    }
+}
+
+/// Waits until the slow receiver has drained to half, at most for `PACE_MAX`.
+pub async fn pace(slow: Arc<Mailbox>) {
+    let _ = tokio::time::timeout(PACE_MAX, slow.half_empty()).await;
+}

@@ -1,0 +1,362 @@
+//! Handles what links receive: interest, content and answers. The links' own tasks call this
+//! module.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use waxwing_base::types::Topic;
+use waxwing_link::{Direction, LinkHandler, LinkInfo, LinkSource, Pace, ResumeState};
+use waxwing_pubsub::{Batch, Gap, GapReason, Mailbox};
+use waxwing_runtime::log;
+use waxwing_runtime::metrics::names;
+
+use super::codec::{self, Control, Item};
+use super::peer::{ActiveLink, GapRecipients, PeerState, PendingGap};
+use super::source::Source;
+use super::{PageState, Router, SessionKnown};
+
+impl LinkHandler for Router {
+    fn up(&self, link: &LinkInfo) -> Arc<dyn LinkSource> {
+        self.clear_if_forgotten();
+        match link.direction {
+            Direction::Out => self.with_peer(&link.peer, |peer| self.up_outgoing(peer, link)),
+            Direction::In => {
+                let (source, lost) =
+                    self.with_peer(&link.peer, |peer| self.up_incoming(peer, link));
+                if let Some(lost) = lost {
+                    self.report_gap_to_all(&lost);
+                }
+                source
+            }
+        }
+    }
+
+    fn down(&self, link: &LinkInfo) {
+        let peer = self.peer(&link.peer);
+        let mut state = peer.state.lock();
+        let is_this =
+            |up: &Option<ActiveLink>| up.as_ref().is_some_and(|up| up.link.epoch == link.epoch);
+        match link.direction {
+            Direction::Out if is_this(&state.out) => {
+                // The peer's interest and send queue stay, and the next link continues with them.
+                if let Some(up) = state.out.take() {
+                    up.source.retire();
+                }
+                peer.linked.store(false, Ordering::Release);
+                state.out_gone_since = Some(self.clock.now());
+                drop(state);
+                self.deliveries.gone(&link.peer);
+                self.session_lookups.gone(&link.peer);
+                self.names.gone(&link.peer);
+            }
+            Direction::In if is_this(&state.inward) => {
+                state.inward = None;
+                state.applied = None;
+                state.gone_since = Some(self.clock.now());
+                drop(state);
+                self.syncs.gone(&link.peer);
+                self.report_lost_peer(&peer);
+            }
+            Direction::Out | Direction::In => {}
+        }
+        self.progress.notify_waiters();
+    }
+
+    fn control(&self, link: &LinkInfo, payload: Bytes) -> Result<(), String> {
+        let peer = self.peer(&link.peer);
+        let control =
+            codec::parse_control(payload).map_err(|error| format!("control frame: {error}"))?;
+        match (link.direction, control) {
+            (Direction::Out, Control::SnapshotPart { version, first, last, changes }) => {
+                self.update_interest(&peer, &changes, |interest, range| {
+                    let first = first && range.start == 0;
+                    let last = last.filter(|_| range.end == changes.len());
+                    interest.snapshot_part(version, first, last, &changes[range])
+                });
+            }
+            (Direction::Out, Control::Changes { from, changes }) => {
+                self.update_interest(&peer, &changes, |interest, range| {
+                    let from = from + range.start as u64;
+                    interest.changes(from, &changes[range]).map(|()| true)
+                });
+            }
+            (Direction::Out, Control::Delivered { ticket, subscriptions }) => {
+                self.deliveries.answer(ticket, &link.peer, subscriptions, self.clock.now());
+            }
+            (Direction::Out, Control::SessionKnown { ticket, known }) => {
+                let answer = (known, PageState::Unknown);
+                self.session_lookups.answer(ticket, &link.peer, answer, self.clock.now());
+            }
+            (Direction::Out, Control::PageKnown { ticket, state }) => {
+                let answer = (SessionKnown::default(), state);
+                self.session_lookups.answer(ticket, &link.peer, answer, self.clock.now());
+            }
+            (Direction::In, Control::PageProbe { ticket, probe }) => {
+                let state = self.directory.get().map(|directory| directory.probe_page(probe));
+                self.answer(
+                    &peer,
+                    &Control::PageKnown { ticket, state: state.unwrap_or_default() },
+                );
+            }
+            (Direction::Out, Control::Sync { ticket, stamp }) => match stamp {
+                Some(stamp) => self.observe_stamp(&peer, ticket, stamp),
+                None => self.send_marker(&peer, ticket),
+            },
+            (Direction::In, Control::StampSeen { ticket }) => {
+                self.syncs.answer(ticket, &link.peer, (), self.clock.now());
+            }
+            (Direction::Out, Control::Names { ticket, names }) => {
+                self.names.answer(ticket, &link.peer, names, self.clock.now());
+            }
+            (Direction::In, Control::NamesWanted(wanted)) => {
+                self.send_names(&peer, wanted);
+            }
+            (Direction::In, Control::Applied { version }) => {
+                self.confirmed_by(&peer, link, version);
+            }
+            (Direction::In, Control::SnapshotWanted) => {
+                if let Some(up) = &peer.state.lock().inward {
+                    up.source.start_over();
+                }
+            }
+            (Direction::In, Control::SessionMoved { ticket, moved }) => {
+                let known = self
+                    .directory
+                    .get()
+                    .map_or_else(SessionKnown::default, |directory| directory.moved(moved));
+                if ticket != 0 {
+                    self.answer(&peer, &Control::SessionKnown { ticket, known });
+                }
+            }
+            (
+                Direction::Out,
+                Control::Applied { .. }
+                | Control::SnapshotWanted
+                | Control::StampSeen { .. }
+                | Control::SessionMoved { .. }
+                | Control::PageProbe { .. }
+                | Control::NamesWanted(_),
+            )
+            | (
+                Direction::In,
+                Control::SnapshotPart { .. }
+                | Control::Changes { .. }
+                | Control::Delivered { .. }
+                | Control::SessionKnown { .. }
+                | Control::PageKnown { .. }
+                | Control::Sync { .. }
+                | Control::Names { .. },
+            ) => return Err("the control frame is only valid in the other direction".to_owned()),
+        }
+        Ok(())
+    }
+
+    fn content(&self, link: &LinkInfo, items: Vec<Bytes>) -> Result<Pace, String> {
+        let peer = self.peer(&link.peer);
+        let mut items = items.into_iter();
+        let mut slow = None;
+        while let Some(item) = items.next() {
+            let item = codec::parse_item(item, &peer.origin, &self.hasher)
+                .map_err(|error| format!("content: {error}"))?;
+            match item {
+                Item::Marker { ticket, start, next } => {
+                    self.on_marker(&peer, ticket, start, next);
+                }
+                Item::InterestBarrier { version } => self.on_interest_barrier(&peer, version),
+                Item::Gap { topic, missing, certain } => {
+                    self.on_gap(&peer, topic, missing, certain);
+                }
+                Item::Batch(batch) => match self.registry.try_deliver(&batch, self.clock.now()) {
+                    Ok(delivery) => {
+                        self.delivered(&peer, &batch, delivery.mailboxes);
+                        slow = delivery.slow.or(slow);
+                    }
+                    Err(_) => {
+                        // The topic has very many subscribers. The rest of this frame waits for it,
+                        // to keep the order.
+                        let router = self.me();
+                        return Ok(Pace::Wait(Box::pin(async move {
+                            router.deliver_rest(&peer, batch, items).await
+                        })));
+                    }
+                },
+            }
+        }
+        Ok(match slow {
+            Some(slow) => Pace::Wait(Box::pin(super::pace(slow))),
+            None => Pace::ReadOn,
+        })
+    }
+
+    fn on_sequence_gap(&self, link: &LinkInfo) {
+        log::warn!(peer = %link.peer, "messages of the peer were skipped, or their delivery was cut off");
+        metrics::counter!(names::LINK_SEQUENCE_GAPS, "peer" => link.peer.as_str().to_owned())
+            .increment(1);
+        let peer = self.peer(&link.peer);
+        self.report_gap_to_all(&Gap::possible(Some(peer.origin.clone()), GapReason::Link));
+    }
+
+    fn ping(&self, link: &LinkInfo, payload: Bytes) -> Result<(), String> {
+        if link.direction == Direction::In || payload.is_empty() {
+            return Ok(());
+        }
+        let (version, digest) =
+            codec::parse_ping(payload).map_err(|error| format!("ping: {error}"))?;
+        let peer = self.peer(&link.peer);
+        let checked = peer.interest.read().check(version, digest);
+        if let Err(error) = checked {
+            self.request_snapshot(&peer, &error.to_string());
+        }
+        Ok(())
+    }
+}
+
+impl Router {
+    fn up_outgoing(&self, peer: &PeerState, link: &LinkInfo) -> Arc<dyn LinkSource> {
+        let pair = Some((link.epoch.sender, link.epoch.receiver));
+        let mut state = peer.state.lock();
+        if let Some(before) = state.out.take() {
+            before.source.retire();
+        }
+        if link.resume_state != ResumeState::Kept || state.pair != pair {
+            peer.give_up(&mut state, self.clock.now());
+            state.pair = pair;
+            // This also applies if the peer declared all content lost, even if some subscribers
+            // have a gap. That gap cannot cover messages that are published before this node has
+            // their interest again.
+            state.pending_gap = if link.resume_state == ResumeState::Kept {
+                PendingGap::Gap
+            } else {
+                PendingGap::IfPublished
+            };
+        }
+        let send_queue = state.send_queue.get_or_insert_with(|| {
+            Arc::new(Mailbox::send_queue(self.next_mailbox(), self.limits.get().link_window))
+        });
+        let source = Arc::new(Source::outgoing(send_queue.clone(), peer.forwarded.clone()));
+        state.out = Some(ActiveLink { link: link.clone(), source: source.clone() });
+        state.out_gone_since = None;
+        peer.linked.store(true, Ordering::Release);
+        source
+    }
+
+    /// Also returns a gap for all subscribers if an earlier incarnation was lost. A new incarnation
+    /// may be linked before the death of the old one was noticed.
+    fn up_incoming(&self, peer: &PeerState, link: &LinkInfo) -> (Arc<dyn LinkSource>, Option<Gap>) {
+        let mut state = peer.state.lock();
+        let replaced = state.heard.is_some_and(|heard| heard != link.incarnation);
+        let lost = replaced && !state.loss_reported && !state.leaving;
+        // A gap is final, so the messages that it covers must not arrive later. A peer that was
+        // removed here counts as reported.
+        let reported = state.loss_reported && !replaced || state.heard != Some(link.incarnation);
+        // After this time, the peer has dropped some of its queue. Subscribers have no gap for it
+        // yet, so the peer must send one where the loss ends.
+        let (now, age) = (self.clock.now(), self.limits.get().link_window_age);
+        let too_late = state.gone_since.is_some_and(|since| now - since >= age);
+        let all_lost = link.had_epoch && (reported || too_late);
+        let source = Arc::new(Source::incoming(self.interest.clone(), all_lost));
+        self.send_stamp(&source);
+        state.applied = None;
+        state.barrier = None;
+        if link.resume_state == ResumeState::Unknown || all_lost {
+            // The peer then starts with a gap for all subscribers, if any subscription may have
+            // missed messages.
+            state.unconfirmed.clear();
+            state.unconfirmed_beyond = None;
+        }
+        state.heard = Some(link.incarnation);
+        state.gone_since = None;
+        state.loss_reported = false;
+        state.leaving = false;
+        state.start = state.start.filter(|_| !replaced);
+        state.inward = Some(ActiveLink { link: link.clone(), source: source.clone() });
+        (source, lost.then(|| peer.lost(GapReason::MemberLost)))
+    }
+
+    /// The peer has applied this node's interest up to `version`. Messages that it published before
+    /// may still arrive.
+    fn confirmed_by(&self, peer: &PeerState, link: &LinkInfo, version: u64) {
+        let mut state = peer.state.lock();
+        if state.inward.as_ref().is_none_or(|up| up.link.epoch != link.epoch) {
+            return;
+        }
+        state.caught_up(version);
+        drop(state);
+        self.progress.notify_waiters();
+    }
+
+    /// Everything that the peer published before it applied this version has arrived or is lost.
+    /// Subscriptions that the peer confirmed late therefore get their gap here.
+    fn on_interest_barrier(&self, peer: &PeerState, version: u64) {
+        let recipients = peer.state.lock().on_interest_barrier(version);
+        match recipients {
+            GapRecipients::All => self.report_gap_to_all(&peer.possible_gap(&[])),
+            GapRecipients::These(recipients) => {
+                for (mailbox, topics) in recipients {
+                    if let Some(mailbox) = mailbox.upgrade() {
+                        mailbox.push_gap(peer.possible_gap(&topics));
+                    }
+                }
+            }
+        }
+    }
+
+    fn on_gap(&self, peer: &PeerState, topic: Option<Topic>, missing: u64, certain: bool) {
+        let gap = codec::gap_of(topic.clone(), missing, certain, &peer.origin);
+        match topic {
+            Some(topic) => {
+                let has_history = self.registry.history().keep(&topic).is_some();
+                if has_history && !self.doubt(&peer.origin) {
+                    self.report_lost_history(&gap);
+                }
+                self.registry.push_gap(&topic, &gap);
+            }
+            // The topics are unknown, so all subscribers get a possible gap.
+            None => self.report_gap_to_all(&Gap { certain: false, missing: None, ..gap }),
+        }
+    }
+
+    fn delivered(&self, peer: &PeerState, batch: &Batch, subscriptions: u64) {
+        if batch.head().ticket != 0 {
+            self.answer(peer, &Control::Delivered { ticket: batch.head().ticket, subscriptions });
+        }
+    }
+
+    pub(super) fn answer(&self, peer: &PeerState, answer: &Control) {
+        if let Some(up) = &peer.state.lock().inward
+            && !up.source.send(answer)
+        {
+            log::warn!(peer = %peer.name, "dropped an answer to the peer: the link is too far behind");
+        }
+    }
+
+    async fn deliver_rest(
+        &self,
+        peer: &PeerState,
+        batch: Arc<Batch>,
+        rest: std::vec::IntoIter<Bytes>,
+    ) {
+        let delivery = self.registry.deliver(&batch, self.clock.now()).await;
+        self.delivered(peer, &batch, delivery.mailboxes);
+        for item in rest {
+            match codec::parse_item(item, &peer.origin, &self.hasher) {
+                Ok(Item::Batch(batch)) => {
+                    let delivery = self.registry.deliver(&batch, self.clock.now()).await;
+                    self.delivered(peer, &batch, delivery.mailboxes);
+                }
+                Ok(Item::Marker { ticket, start, next }) => {
+                    self.on_marker(peer, ticket, start, next);
+                }
+                Ok(Item::InterestBarrier { version }) => self.on_interest_barrier(peer, version),
+                Ok(Item::Gap { topic, missing, certain }) => {
+                    self.on_gap(peer, topic, missing, certain);
+                }
+                Err(error) => {
+                    log::warn!(peer = %peer.name, %error, "skipped an invalid content item");
+                    self.report_gap_to_all(&peer.possible_gap(&[]));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,412 @@
+//! Publishes messages: numbers them, delivers them to local mailboxes and to links, and waits for
+//! confirmations if requested.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use smallvec::SmallVec;
+use waxwing_base::injected_bugs::{self, InjectedBug};
+use waxwing_base::types::{NodeName, SessionId, Time, Topic};
+use waxwing_pubsub::batch::Head;
+use waxwing_pubsub::mailbox::PushOutcome;
+use waxwing_pubsub::registry::{KeptPublish, Targets};
+use waxwing_pubsub::{Batch, Mailbox, Messages};
+
+use super::history::COPY_MAX;
+use super::peer::PeerState;
+use super::pending_requests::{Answer, PendingRequest};
+use super::{Router, RouterHandle, busy_topics};
+
+/// Messages that one publisher sends to one topic at once.
+#[derive(Debug, Clone)]
+pub struct Publish {
+    pub topic: Topic,
+    pub messages: Messages,
+    /// Subscriptions of this session get nothing, wherever the session is attached.
+    pub exclude: Option<SessionId>,
+    pub reach: DeliveryScope,
+    pub confirm: Confirm,
+    /// From `RouterHandle::kept`. Messages for one node only are not kept.
+    pub history: Option<KeptPublish>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum DeliveryScope {
+    #[default]
+    Cluster,
+    /// Only this node's subscribers.
+    Here,
+    /// Only the subscribers of one other node.
+    Node(NodeName),
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Confirm {
+    #[default]
+    None,
+    Node,
+    Cluster,
+}
+
+/// The result of a publish. Message `i` has the number `first + i`.
+#[derive(Debug)]
+pub struct Published {
+    pub first: u64,
+    /// Members that put the messages into mailboxes, including this node.
+    pub members: u32,
+    /// With `Confirm::Cluster`, the subscriptions that received the messages. Otherwise, this
+    /// node's subscriptions and the last announced counts of the peers that the messages were sent
+    /// to.
+    pub subscriptions: u64,
+    /// Interested members without an answer, either in time or because none was requested. Members
+    /// that are down don't count.
+    pub unknown: u32,
+    /// With `Confirm::Cluster`, one entry for this node, then one for each other live member.
+    pub trace: Vec<MemberTrace>,
+    /// Nodes that keep the messages for later readers. 0 for a topic without history.
+    pub copies: u32,
+    pub local_subscriptions: u64,
+    /// A receiver that is over half full and still drains. The publishing session should await
+    /// `pace` once for each socket read.
+    pub slow: Option<Arc<Mailbox>>,
+}
+
+#[derive(Debug, Clone)]
+pub struct MemberTrace {
+    pub node: NodeName,
+    pub interested: bool,
+    pub subscriptions: u64,
+    /// `None` if no answer was requested, or if none arrived in time.
+    pub took: Option<Duration>,
+}
+
+#[derive(Debug, Clone, thiserror::Error, PartialEq, Eq)]
+pub enum PublishError {
+    /// Nothing was delivered.
+    #[error("no member is called {0}")]
+    UnknownNode(NodeName),
+    /// Nothing was delivered.
+    #[error("{0} is not reachable")]
+    NotConnected(NodeName),
+}
+
+/// Payloads are copied if their buffer is larger than twice their size plus this many bytes.
+const SLACK_BYTES: usize = 4 * 1024;
+
+/// Peers with interest, and the send queues of those that have one, in the same order.
+type InterestedPeers = (SmallVec<[InterestedPeer; 8]>, SmallVec<[Arc<Mailbox>; 8]>);
+
+/// A publish that has its place in the order of every receiver. Later publishes come after it,
+/// whether its confirmation is awaited or not.
+#[derive(Debug)]
+pub struct EnqueuedPublish {
+    router: Arc<Router>,
+    published: Published,
+    pending: Option<Box<PendingConfirmation>>,
+}
+
+/// A request to members for the number of subscriptions that received the messages.
+#[derive(Debug)]
+struct PendingConfirmation {
+    interested_peers: SmallVec<[InterestedPeer; 8]>,
+    recipients: Vec<NodeName>,
+    request: Option<PendingRequest<u64>>,
+    since: Time,
+    /// Number of the last message, if the topic has history.
+    kept: Option<u64>,
+}
+
+impl EnqueuedPublish {
+    /// Takes `Published::slow`, which is already known.
+    pub fn take_slow(&mut self) -> Option<Arc<Mailbox>> {
+        self.published.slow.take()
+    }
+
+    /// With `Confirm::Cluster`, waits until all interested members have answered, or until the
+    /// confirm limit. If the topic has history, also waits until a second node has the messages,
+    /// for 1 s at most, and until all peers know their stamp. Otherwise returns at once.
+    pub async fn confirmed(self) -> Published {
+        let Self { router, published, pending } = self;
+        match pending {
+            None => published,
+            // Boxed, because each publish copies its future several times.
+            Some(pending) => Box::pin(pending.wait(&router, published)).await,
+        }
+    }
+}
+
+impl PendingConfirmation {
+    async fn wait(self: Box<Self>, router: &Router, mut published: Published) -> Published {
+        let Self { interested_peers, recipients, request, since, kept } = *self;
+        let answers = async {
+            match request {
+                Some(request) => request.answers(&recipients, router.limits.get().confirm).await,
+                None => SmallVec::new(),
+            }
+        };
+        let answers = match kept {
+            None => answers.await,
+            Some(last) => {
+                let (copied, stamped) = (router.copied(last, since), router.spread_stamp());
+                let (answers, is_copied, ()) = tokio::join!(answers, copied, stamped);
+                published.copies += u32::from(is_copied);
+                answers
+            }
+        };
+        router.count_answers(&mut published, &interested_peers, &answers, since);
+        published
+    }
+}
+
+/// A peer with interest in the topic.
+#[derive(Debug)]
+struct InterestedPeer {
+    peer: Arc<PeerState>,
+    announced: u64,
+    /// The messages are queued for the peer, which gets them when it is linked.
+    is_queued: bool,
+    /// The peer can answer.
+    linked: bool,
+}
+
+impl InterestedPeer {
+    /// Whether the messages may have reached the peer, or may reach it later. `false` if the peer
+    /// was already down.
+    fn is_expected(&self) -> bool {
+        self.linked || self.peer.may_receive()
+    }
+}
+
+impl Router {
+    fn interested_peers(
+        &self,
+        topic: &Topic,
+        reach: &DeliveryScope,
+    ) -> Result<InterestedPeers, PublishError> {
+        let mut interested_peers = SmallVec::new();
+        let mut send_queues = SmallVec::new();
+        match reach {
+            DeliveryScope::Here => {}
+            DeliveryScope::Cluster => return Ok(self.all_interested_peers(topic)),
+            DeliveryScope::Node(name) => {
+                let peer =
+                    self.find_peer(name).ok_or_else(|| PublishError::UnknownNode(name.clone()))?;
+                let send_queue = peer.send_queue.read().clone();
+                let send_queue = send_queue
+                    .filter(|_| peer.is_linked())
+                    .ok_or_else(|| PublishError::NotConnected(name.clone()))?;
+                let announced = peer.interest.read().subscriptions(topic);
+                interested_peers.push(InterestedPeer {
+                    peer,
+                    announced,
+                    is_queued: true,
+                    linked: true,
+                });
+                send_queues.push(send_queue);
+            }
+        }
+        Ok((interested_peers, send_queues))
+    }
+
+    fn all_interested_peers(&self, topic: &Topic) -> InterestedPeers {
+        let mut interested_peers = SmallVec::new();
+        let mut send_queues = SmallVec::new();
+        for peer in self.peers.read().iter() {
+            let announced = peer.interest.read().subscriptions(topic);
+            if announced == 0 {
+                continue;
+            }
+            let send_queue = peer.send_queue.read().clone();
+            let linked = peer.is_linked();
+            let is_queued = send_queue.is_some();
+            interested_peers.push(InterestedPeer {
+                peer: peer.clone(),
+                announced,
+                is_queued,
+                linked,
+            });
+            send_queues.extend(send_queue);
+        }
+        (interested_peers, send_queues)
+    }
+
+    /// Waits until a second node has the message of this number, or until no other node can have
+    /// it. `since` is the time of the publish.
+    async fn copied(&self, last: u64, since: Time) -> bool {
+        let copied = self.registry.history().acks.acknowledged(last);
+        let is_copied = tokio::time::timeout(COPY_MAX, copied).await.unwrap_or_default();
+        // If the process was paused, the others may have taken the message for unconfirmed. See
+        // `Answers::recent`.
+        is_copied && self.clock.now() - since <= COPY_MAX
+    }
+
+    async fn enqueue(
+        self: &Arc<Self>,
+        publish: Publish,
+        now: Time,
+    ) -> Result<EnqueuedPublish, PublishError> {
+        let Publish { topic, messages, exclude, mut reach, confirm, history } = publish;
+        let history = history.filter(|_| reach == DeliveryScope::Cluster);
+        if reach == DeliveryScope::Cluster {
+            self.has_published.store(true, Ordering::Release);
+        }
+        if matches!(&reach, DeliveryScope::Node(name) if *name == self.config.name) {
+            reach = DeliveryScope::Here;
+        }
+        // With history, the peers are chosen once the message has its number.
+        let is_too_early = injected_bugs::is(InjectedBug::ReceiversBeforeNumber);
+        let (mut interested_peers, mut send_queues) = match &history {
+            Some(_) if !is_too_early => InterestedPeers::default(),
+            _ => self.interested_peers(&topic, &reach)?,
+        };
+        let request = (confirm == Confirm::Cluster
+            && (history.is_some()
+                || interested_peers.iter().any(|one| one.is_queued && one.linked)))
+        .then(|| self.deliveries.issue());
+        if is_too_early && history.is_some() {
+            // Other tasks can subscribe here.
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+        // RESP2 subscribers receive the RESP form as it is, and `Batch::local` counts its full size.
+        let wastes_memory = messages.resp_form().is_none()
+            && messages.buffer().len() > 2 * messages.payload_bytes() + SLACK_BYTES;
+        // The log must not keep the buffer of a connection in memory.
+        let messages =
+            if wastes_memory || history.is_some() { messages.copied() } else { messages };
+        let number = request.as_ref().map_or(0, |request| request.number);
+        let count = u32::try_from(messages.len()).unwrap_or(u32::MAX);
+        let origin = self.origin.clone();
+        let time_ms = self.clock.unix_ms();
+        let is_local = !matches!(reach, DeliveryScope::Node(_));
+        let make = |first| {
+            let topic = topic.clone();
+            let head = Head { topic, first, count, time_ms, exclude, ticket: number };
+            Batch::local(head, messages, origin)
+        };
+        let is_kept = history.is_some();
+        let (first, delivery) = match history {
+            None => {
+                let targets = Targets { local: is_local, send_queues: &send_queues };
+                self.registry.publish(&topic, count, now, targets, make).await
+            }
+            Some(kept) => {
+                let choose = || {
+                    self.history.copier.appended.notify_one();
+                    if !is_too_early {
+                        (interested_peers, send_queues) = self.all_interested_peers(&topic);
+                    }
+                    std::mem::take(&mut send_queues)
+                };
+                // Boxed, because each publish copies its future several times.
+                Box::pin(self.registry.publish_kept(&topic, count, now, kept, choose, make)).await
+            }
+        };
+        let before = self.published.fetch_add(count.into(), Ordering::Relaxed);
+        if busy_topics::has_sample(before, count) {
+            self.busy_topics.add(&topic, before, count, now);
+        }
+
+        let local = delivery.mailboxes;
+        let mut published = Published {
+            first,
+            members: u32::from(local > 0),
+            subscriptions: local,
+            unknown: 0,
+            trace: Vec::new(),
+            copies: u32::from(is_kept),
+            local_subscriptions: local,
+            slow: delivery.slow,
+        };
+        let mut outcomes = delivery.send_queues.iter();
+        let mut recipients = Vec::new();
+        for one in &interested_peers {
+            let pushed = if one.is_queued {
+                outcomes.next().copied().unwrap_or(PushOutcome::Closed)
+            } else {
+                PushOutcome::Closed
+            };
+            // Without a link, no answer arrives in time. The peer gets the messages or a gap later,
+            // or nothing is queued for it.
+            let is_sent = one.linked && matches!(pushed, PushOutcome::Queued | PushOutcome::Slow);
+            if is_sent {
+                recipients.push(one.peer.name.clone());
+            }
+            if confirm != Confirm::Cluster {
+                published.unknown += u32::from(one.is_expected());
+                let counts =
+                    is_sent || (one.linked && injected_bugs::is(InjectedBug::CountedTooEarly));
+                published.subscriptions += if counts { one.announced } else { 0 };
+            }
+        }
+        if confirm == Confirm::Cluster && is_local {
+            published.trace.push(MemberTrace {
+                node: self.config.name.clone(),
+                interested: local > 0,
+                subscriptions: local,
+                took: (local > 0).then(|| self.clock.now() - now),
+            });
+        }
+        let pending = (confirm == Confirm::Cluster).then(|| {
+            let kept = is_kept.then(|| first + u64::from(count).saturating_sub(1));
+            Box::new(PendingConfirmation {
+                interested_peers,
+                recipients,
+                request,
+                since: now,
+                kept,
+            })
+        });
+        Ok(EnqueuedPublish { router: self.clone(), published, pending })
+    }
+
+    fn count_answers(
+        &self,
+        published: &mut Published,
+        interested_peers: &[InterestedPeer],
+        answers: &[Answer<u64>],
+        now: Time,
+    ) {
+        for member in self.membership.members().live_peers() {
+            let interested = interested_peers.iter().any(|one| one.peer.name == member.name);
+            let answer = answers
+                .iter()
+                .find(|(name, _)| *name == member.name)
+                .and_then(|(_, answer)| *answer);
+            published.trace.push(MemberTrace {
+                node: member.name.clone(),
+                interested,
+                subscriptions: answer.map_or(0, |(subscriptions, _)| subscriptions),
+                took: answer.map(|(_, at)| at - now),
+            });
+        }
+        for one in interested_peers {
+            match answers.iter().find(|(name, _)| *name == one.peer.name) {
+                Some((_, Some((subscriptions, _)))) => {
+                    published.members += u32::from(*subscriptions > 0);
+                    published.subscriptions += subscriptions;
+                }
+                Some((_, None)) | None => published.unknown += u32::from(one.is_expected()),
+            }
+        }
+    }
+}
+
+impl RouterHandle {
+    /// Numbers the messages, and delivers them to local mailboxes and links, in one order for all
+    /// receivers. `now` is used for pacing. With `Confirm::Cluster`, waits until all interested
+    /// members have answered, or until the confirm limit.
+    pub async fn publish(&self, publish: Publish, now: Time) -> Result<Published, PublishError> {
+        Ok(self.enqueue(publish, now).await?.confirmed().await)
+    }
+
+    /// The first half of `publish`. When it returns, the messages come before those of any later
+    /// publish.
+    pub async fn enqueue(
+        &self,
+        publish: Publish,
+        now: Time,
+    ) -> Result<EnqueuedPublish, PublishError> {
+        self.0.enqueue(publish, now).await
+    }
+}

@@ -1,0 +1,260 @@
+//! What one link sends during one epoch: queued control frames, this node's interest, and the send
+//! queue.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::task::{Context, Waker};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use waxwing_link::{ContentItem, LinkSource};
+use waxwing_pubsub::Mailbox;
+use waxwing_pubsub::interest::{LocalInterest, Snapshot, SnapshotPart};
+use waxwing_pubsub::mailbox::Entry;
+use waxwing_runtime::metrics::names;
+
+use super::codec::{self, Control};
+use super::peer::Forwarded;
+
+/// Limit for control frames that wait for one link. Pings detect a dead link long before.
+const WAITING_MAX: usize = 1 << 16;
+/// Limit for the changes in one control frame.
+const CHANGES_A_FRAME: usize = 4_096;
+
+/// The source of one link. See the module documentation.
+pub(super) struct Source {
+    state: Mutex<State>,
+    interest: Option<Arc<Mutex<LocalInterest>>>,
+    send_queue: Option<Arc<Mailbox>>,
+    forwarded: Option<Forwarded>,
+    all_lost: bool,
+}
+
+/// Why the complete interest is sent.
+#[derive(Debug, Clone, Copy)]
+enum SnapshotReason {
+    LinkUp,
+    /// The peer requested it, because its copy does not match.
+    Requested,
+    /// The link is further behind than changes are kept.
+    Behind,
+}
+
+impl SnapshotReason {
+    /// For metrics.
+    const fn as_str(self) -> &'static str {
+        match self {
+            Self::LinkUp => "link_up",
+            Self::Requested => "asked",
+            Self::Behind => "behind",
+        }
+    }
+}
+
+struct State {
+    waiting: VecDeque<Bytes>,
+    /// The newest version of the peer's interest to acknowledge. Older acknowledgements are not
+    /// needed.
+    applied: Option<u64>,
+    /// The version up to which this node's interest was sent, or why a snapshot is due.
+    announced: Result<u64, SnapshotReason>,
+    /// The snapshot that is being sent. `announced` is its version.
+    snapshot: Option<Box<Snapshot>>,
+    waker: Option<Waker>,
+    /// The link has ended, and another one uses the send queue.
+    retired: bool,
+}
+
+impl Source {
+    /// For a link that this node dialed. Its content comes from `send_queue`.
+    pub(super) fn outgoing(send_queue: Arc<Mailbox>, forwarded: Forwarded) -> Self {
+        Self::new(None, Some(send_queue), Some(forwarded), false)
+    }
+
+    /// For a link that the peer dialed. It carries this node's interest. `all_lost` declares the
+    /// peer's outstanding content lost.
+    pub(super) fn incoming(interest: Arc<Mutex<LocalInterest>>, all_lost: bool) -> Self {
+        Self::new(Some(interest), None, None, all_lost)
+    }
+
+    fn new(
+        interest: Option<Arc<Mutex<LocalInterest>>>,
+        send_queue: Option<Arc<Mailbox>>,
+        forwarded: Option<Forwarded>,
+        all_lost: bool,
+    ) -> Self {
+        let state = State {
+            waiting: VecDeque::new(),
+            applied: None,
+            announced: Err(SnapshotReason::LinkUp),
+            snapshot: None,
+            waker: None,
+            retired: false,
+        };
+        Self { state: Mutex::new(state), interest, send_queue, forwarded, all_lost }
+    }
+
+    /// Queues a control frame. Returns `false` if the link is too far behind.
+    pub(super) fn send(&self, control: &Control) -> bool {
+        let mut state = self.state.lock();
+        let taken = state.waiting.len() < WAITING_MAX;
+        if taken {
+            state.waiting.push_back(codec::control(control));
+        }
+        state.wake();
+        taken
+    }
+
+    pub(super) fn send_applied(&self, version: u64) {
+        let mut state = self.state.lock();
+        state.applied = Some(version);
+        state.wake();
+    }
+
+    /// Another link takes over the send queue, which must not wake this link any more.
+    pub(super) fn retire(&self) {
+        self.state.lock().retired = true;
+    }
+
+    /// Wakes the link, because the interest has changed.
+    pub(super) fn announce(&self) {
+        self.state.lock().wake();
+    }
+
+    /// The version of this node's interest after which the link needs the changes. `None` if it
+    /// needs a snapshot.
+    pub(super) fn announced(&self) -> Option<u64> {
+        self.state.lock().announced.ok()
+    }
+
+    /// Sends a new snapshot, because the peer's copy does not match.
+    pub(super) fn start_over(&self) {
+        let mut state = self.state.lock();
+        state.announced = Err(SnapshotReason::Requested);
+        state.snapshot = None;
+        state.wake();
+    }
+}
+
+impl State {
+    fn wake(&mut self) {
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
+        }
+    }
+
+    /// Returns the next control frame with interest, if there is one.
+    fn next_interest(&mut self, interest: &Mutex<LocalInterest>) -> Option<Bytes> {
+        loop {
+            if let Some(snapshot) = &mut self.snapshot {
+                let part = interest.lock().next_part(snapshot, CHANGES_A_FRAME);
+                let Some(SnapshotPart { version, first, last, changes }) = part else {
+                    self.snapshot = None;
+                    self.announced = Err(SnapshotReason::Behind);
+                    continue;
+                };
+                if last.is_some() {
+                    self.snapshot = None;
+                }
+                let part = Control::SnapshotPart { version, first, last, changes };
+                return Some(codec::control(&part));
+            }
+            let changes = self.announced.and_then(|from| {
+                let changes = interest.lock().changes_since(from, CHANGES_A_FRAME);
+                changes.map(|changes| (from, changes)).ok_or(SnapshotReason::Behind)
+            });
+            match changes {
+                Ok((_, changes)) if changes.is_empty() => return None,
+                Ok((from, changes)) => {
+                    self.announced = Ok(from + changes.len() as u64);
+                    return Some(codec::control(&Control::Changes { from, changes }));
+                }
+                Err(why) => {
+                    metrics::counter!(names::INTEREST_SNAPSHOTS, "reason" => why.as_str())
+                        .increment(1);
+                    let snapshot = interest.lock().snapshot();
+                    self.announced = Ok(snapshot.version());
+                    self.snapshot = Some(Box::new(snapshot));
+                }
+            }
+        }
+    }
+}
+
+impl LinkSource for Source {
+    fn take_control(&self, out: &mut Vec<Bytes>, bytes_max: usize) {
+        let mut state = self.state.lock();
+        let mut bytes = 0;
+        let mut put = |frame: Bytes| {
+            bytes += frame.len();
+            out.push(frame);
+            bytes < bytes_max
+        };
+        if let Some(version) = state.applied.take() {
+            put(codec::control(&Control::Applied { version }));
+        }
+        while let Some(frame) = state.waiting.pop_front() {
+            if !put(frame) {
+                return;
+            }
+        }
+        if let Some(interest) = &self.interest {
+            while let Some(frame) = state.next_interest(interest) {
+                if !put(frame) {
+                    return;
+                }
+            }
+        }
+    }
+
+    fn take_content(&self, out: &mut Vec<ContentItem>, bytes_max: usize) {
+        let Some(send_queue) = &self.send_queue else { return };
+        let mut entries = smallvec::SmallVec::<[Entry; 32]>::new();
+        send_queue.take_entries(bytes_max, &mut |entry| entries.push(entry));
+        let mut messages = 0;
+        for entry in &entries {
+            if let Entry::Batch(batch) = entry {
+                messages += u64::from(batch.count());
+            }
+            out.push(ContentItem { bytes: codec::item(entry), cost: entry.cost() });
+        }
+        if let Some(forwarded) = self.forwarded.as_ref().filter(|_| messages > 0) {
+            forwarded.peer.increment(messages);
+            forwarded.all.fetch_add(messages, Ordering::Relaxed);
+        }
+    }
+
+    fn released(&self, cost: usize) {
+        if let Some(send_queue) = &self.send_queue {
+            send_queue.settle(cost);
+        }
+    }
+
+    fn summary(&self, item: &Bytes) -> Bytes {
+        codec::summary(item)
+    }
+
+    fn all_lost(&self) -> bool {
+        self.all_lost
+    }
+
+    fn ping(&self) -> Bytes {
+        self.interest.as_ref().map_or_else(Bytes::new, |interest| {
+            let interest = interest.lock();
+            codec::ping(interest.version(), interest.digest())
+        })
+    }
+
+    fn register(&self, cx: &mut Context<'_>) {
+        let mut state = self.state.lock();
+        if !state.waker.as_ref().is_some_and(|waker| waker.will_wake(cx.waker())) {
+            state.waker = Some(cx.waker().clone());
+        }
+        // Under the lock, because a source that is being retired could otherwise replace its
+        // successor's waker.
+        if let Some(send_queue) = self.send_queue.as_ref().filter(|_| !state.retired) {
+            send_queue.register(cx);
+        }
+    }
+}

@@ -1,0 +1,362 @@
+//! Subscriptions of this node's attachments, and their confirmation by peers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use waxwing_base::injected_bugs::{self, InjectedBug};
+use waxwing_base::types::{NodeName, Pattern, SessionId, Topic};
+use waxwing_pubsub::interest::Subject;
+use waxwing_pubsub::mailbox::Unanswered;
+use waxwing_pubsub::{Copies, Mailbox, Subscriptions};
+
+use super::history::Join;
+use super::peer::Unconfirmed;
+use super::{Router, RouterHandle};
+
+/// New subscriptions whose request is not answered yet. Their messages wait in the mailbox for the
+/// answer.
+///
+/// Each subscription has the version of this node's interest that contains it. A peer that has
+/// applied this version sends messages for the subscription.
+#[derive(Debug, Default)]
+pub struct InactiveSubscriptions {
+    topics: Vec<(Topic, u64)>,
+    patterns: Vec<(Pattern, u64)>,
+    unanswered: Unanswered,
+    /// The topics with history, for `RouterHandle::finish_joins`.
+    pub joins: Vec<Join>,
+    /// The version that contains everything requested, including what the mailbox was already
+    /// subscribed to.
+    pub version: u64,
+}
+
+impl InactiveSubscriptions {
+    /// Adds later subscriptions, so that one answer covers both.
+    pub fn join(&mut self, later: Self) {
+        self.topics.extend(later.topics);
+        self.patterns.extend(later.patterns);
+        self.unanswered.join(later.unanswered);
+        self.joins.extend(later.joins);
+        self.version = self.version.max(later.version);
+    }
+}
+
+/// When peers learn that a topic has fewer subscriptions, but still some.
+#[derive(Debug, Clone, Copy)]
+enum CountUpdate {
+    /// At once, because a client waits for it.
+    Now,
+    /// Together with other changes, every 100 ms.
+    Later,
+}
+
+/// Which members have confirmed this node's interest.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Confirmed {
+    /// Members whose publishes reach the subscription, including this node.
+    pub confirmed: u32,
+    pub members: u32,
+    /// Live members that have not confirmed.
+    pub missing: Vec<NodeName>,
+    /// Members that are down and have not confirmed. Subscribers do not wait for them.
+    pub absent: Vec<NodeName>,
+}
+
+impl Router {
+    /// Returns which members have confirmed `version`, and whether it is worth waiting for the
+    /// others.
+    fn confirmations(&self, version: u64) -> (Confirmed, bool) {
+        let mut confirmed =
+            Confirmed { confirmed: 1, members: 1, missing: Vec::new(), absent: Vec::new() };
+        let mut wait = false;
+        for member in self.membership.members().iter().filter(|member| !member.me) {
+            let live = member.state.is_live();
+            confirmed.members += u32::from(live);
+            let peer =
+                if live { Some(self.peer(&member.name)) } else { self.find_peer(&member.name) };
+            let Some(peer) = peer else { continue };
+            let state = peer.state.lock();
+            let linked =
+                state.inward.as_ref().is_some_and(|up| up.link.incarnation == member.incarnation);
+            if linked && state.applied.is_some_and(|applied| applied >= version) {
+                confirmed.confirmed += u32::from(live);
+            } else if !live {
+                confirmed.absent.push(member.name.clone());
+            } else {
+                confirmed.missing.push(member.name.clone());
+                wait |= state.missed.is_none();
+            }
+        }
+        (confirmed, wait)
+    }
+
+    /// Waits until all live members have applied this version of this node's interest. With `by`,
+    /// waits for this member only. Also waits for members that missed a limit.
+    pub(super) async fn until_applied(&self, version: u64, by: Option<&NodeName>) {
+        loop {
+            let progress = self.progress.notified();
+            tokio::pin!(progress);
+            progress.as_mut().enable();
+            let (Confirmed { missing, .. }, _) = self.confirmations(version);
+            if by.map_or(missing.is_empty(), |peer| !missing.contains(peer)) {
+                return;
+            }
+            progress.await;
+        }
+    }
+
+    async fn confirmed(&self, version: u64) -> Confirmed {
+        if injected_bugs::is(InjectedBug::AnswerBeforeInterest) {
+            return self.confirmations(version).0;
+        }
+        let deadline = tokio::time::sleep(self.limits.get().confirm);
+        tokio::pin!(deadline);
+        loop {
+            let progress = self.progress.notified();
+            tokio::pin!(progress);
+            progress.as_mut().enable();
+            let (confirmed, wait) = self.confirmations(version);
+            if !wait {
+                return confirmed;
+            }
+            tokio::select! {
+                () = &mut progress => {}
+                () = &mut deadline => {
+                    let (confirmed, _) = self.confirmations(version);
+                    let version = self.interest.lock().version();
+                    for name in &confirmed.missing {
+                        self.peer(name).state.lock().missed.get_or_insert(version);
+                    }
+                    return confirmed;
+                }
+            }
+        }
+    }
+
+    fn start_delivery<'a>(
+        &self,
+        mailbox: &Arc<Mailbox>,
+        topics: impl Iterator<Item = &'a Topic>,
+        patterns: impl Iterator<Item = &'a Pattern>,
+    ) {
+        for topic in topics {
+            self.registry.subscribe(mailbox, topic);
+        }
+        for pattern in patterns {
+            self.registry.subscribe_pattern(mailbox, pattern);
+        }
+    }
+
+    /// Ends the subscriptions. Returns the version of this node's interest without them.
+    fn end_subscriptions(
+        &self,
+        mailbox: &Mailbox,
+        topics: &[Topic],
+        patterns: &[Pattern],
+        count_update: CountUpdate,
+    ) -> u64 {
+        for topic in topics {
+            self.registry.unsubscribe(mailbox, topic);
+        }
+        for pattern in patterns {
+            self.registry.unsubscribe_pattern(mailbox, pattern);
+        }
+        let topics = topics.iter().map(|topic| Subject::Topic(topic.interest_hash()));
+        let patterns = patterns.iter().map(|pattern| Subject::Pattern(pattern.clone()));
+        let mut interest = self.interest.lock();
+        let before = interest.version();
+        for subject in topics.chain(patterns) {
+            match count_update {
+                CountUpdate::Later => interest.remove(subject),
+                CountUpdate::Now => interest.remove_now(subject),
+            };
+        }
+        let version = interest.version();
+        self.note_stale_counts(&interest);
+        drop(interest);
+        if version != before {
+            self.announce();
+        }
+        version
+    }
+
+    /// Closes attachments that take no messages although some wait.
+    pub(super) fn close_stalled(&self, limit: Duration) {
+        let now = self.clock.now();
+        for mailbox in self.mailboxes.read().iter() {
+            mailbox.close_if_stalled(now, limit);
+        }
+    }
+
+    /// Replaces messages by gaps if a link could not send them for `age`.
+    pub(super) fn expire_send_queues(&self, age: Duration) {
+        let now = self.clock.now();
+        for peer in self.peers().iter() {
+            let send_queue = peer.state.lock().send_queue.clone();
+            if let Some(send_queue) = send_queue {
+                send_queue.expire(now, age);
+            }
+        }
+    }
+}
+
+impl RouterHandle {
+    pub fn open_mailbox(&self, session: SessionId, copies: Copies) -> Arc<Mailbox> {
+        let (id, limit) = (self.0.next_mailbox(), self.0.limits.get().mailbox);
+        let mailbox = Arc::new(Mailbox::with_copies(id, session, limit, copies));
+        self.0.mailboxes.write().add(mailbox.clone());
+        mailbox
+    }
+
+    /// Removes a mailbox with few subscriptions, and ends them.
+    pub fn close_mailbox(&self, mailbox: &Mailbox) {
+        let Subscriptions { topics, patterns } = self.remove_mailbox(mailbox);
+        self.end_subscriptions(mailbox, &topics.into_vec(), &patterns.into_vec());
+    }
+
+    /// Removes a mailbox. Returns its subscriptions, which the caller has to pass to
+    /// `end_subscriptions`.
+    pub fn remove_mailbox(&self, mailbox: &Mailbox) -> Subscriptions {
+        self.0.mailboxes.write().remove(mailbox);
+        let gaps = mailbox.report().gaps;
+        self.0.gaps_of_closed.lock().iter_mut().zip(gaps).for_each(|(sum, gaps)| *sum += gaps);
+        std::mem::take(&mut *mailbox.subscriptions.lock())
+    }
+
+    /// Ends subscriptions of a removed mailbox.
+    pub fn end_subscriptions(&self, mailbox: &Mailbox, topics: &[Topic], patterns: &[Pattern]) {
+        if !topics.is_empty() || !patterns.is_empty() {
+            self.0.end_subscriptions(mailbox, topics, patterns, CountUpdate::Later);
+        }
+    }
+
+    /// Subscribes the mailbox to all new topics and patterns, then announces the interest. So each
+    /// node that counts the subscription can also reach it. The messages wait in the mailbox until
+    /// `activate` puts the answer before them. The `bool` of a name is `true` if it is new. `joins`
+    /// are the new topics that have history.
+    pub fn subscribe(
+        &self,
+        mailbox: &Arc<Mailbox>,
+        topics: Vec<(Topic, bool)>,
+        patterns: Vec<(Pattern, bool)>,
+        mut joins: Vec<Join>,
+    ) -> InactiveSubscriptions {
+        for join in &mut joins {
+            if join.since.is_none() && self.0.knows_all_starts() {
+                join.position = self.0.registry.position(&join.topic);
+            } else {
+                join.number = Some(mailbox.begin_join(&join.topic, join.has()));
+            }
+        }
+        let mut inactive = InactiveSubscriptions { joins, ..InactiveSubscriptions::default() };
+        let new_topics = topics.iter().filter(|(_, is_new)| *is_new).map(|(topic, _)| topic);
+        let new_patterns = patterns.iter().filter(|(_, is_new)| *is_new).map(|(one, _)| one);
+        inactive.unanswered = Unanswered::new(
+            new_topics.clone().cloned().collect(),
+            new_patterns.clone().cloned().collect(),
+        );
+        mailbox.await_answer(&inactive.unanswered);
+        if !injected_bugs::is(InjectedBug::CountedTooEarly) {
+            self.0.start_delivery(mailbox, new_topics, new_patterns);
+        }
+        // In the order of `topics`. They need no gap if a member confirms late.
+        let mut joined = inactive.joins.iter().peekable();
+        let mut interest = self.0.interest.lock();
+        let mut announce = false;
+        for (topic, is_new) in topics {
+            if is_new {
+                announce |= interest.add(Subject::Topic(topic.interest_hash()));
+            }
+            let since = interest.topic_since(&topic);
+            inactive.version = inactive.version.max(since);
+            let needs_gap = is_new && joined.next_if(|join| join.topic == topic).is_none();
+            inactive.topics.extend(needs_gap.then_some((topic, since)));
+        }
+        for (pattern, is_new) in patterns {
+            if is_new {
+                announce |= interest.add(Subject::Pattern(pattern.clone()));
+            }
+            let since = interest.pattern_since(&pattern);
+            inactive.version = inactive.version.max(since);
+            inactive.patterns.extend(is_new.then_some((pattern, since)));
+        }
+        self.0.note_stale_counts(&interest);
+        drop(interest);
+        if announce {
+            self.0.announce();
+        }
+        inactive
+    }
+
+    /// Waits until every live member has confirmed, or until the confirm limit. It does not wait
+    /// for members that missed an earlier limit.
+    pub async fn confirmed(&self, version: u64) -> Confirmed {
+        self.0.confirmed(version).await
+    }
+
+    /// Puts `answer` into the mailbox, before the first message for these subscriptions. `answer`
+    /// has complete messages in the client's wire format. If members have not confirmed yet, the
+    /// mailbox gets a possible gap when they do.
+    pub fn activate(
+        &self,
+        mailbox: &Arc<Mailbox>,
+        inactive: InactiveSubscriptions,
+        confirmed: &Confirmed,
+        answer: Bytes,
+    ) {
+        let unanswered = self.remember_missing(mailbox, inactive, confirmed);
+        mailbox.answer(answer, &unanswered);
+    }
+
+    /// Like `activate`, but messages for these subscriptions wait until the result is passed to
+    /// `Mailbox::release`.
+    pub fn acknowledge(
+        &self,
+        mailbox: &Arc<Mailbox>,
+        inactive: InactiveSubscriptions,
+        confirmed: &Confirmed,
+        answer: Bytes,
+    ) -> Unanswered {
+        let unanswered = self.remember_missing(mailbox, inactive, confirmed);
+        mailbox.push_event(answer);
+        unanswered
+    }
+
+    /// Lets the mailbox get a possible gap when a member confirms late. The answer must come after
+    /// this: a client that has the answer must not miss a gap.
+    fn remember_missing(
+        &self,
+        mailbox: &Arc<Mailbox>,
+        inactive: InactiveSubscriptions,
+        confirmed: &Confirmed,
+    ) -> Unanswered {
+        let InactiveSubscriptions { topics, patterns, unanswered, .. } = inactive;
+        if injected_bugs::is(InjectedBug::CountedTooEarly) {
+            let subscriptions = mailbox.subscriptions.lock();
+            let topics = topics.iter().map(|(topic, _)| topic);
+            let patterns = patterns.iter().map(|(pattern, _)| pattern);
+            self.0.start_delivery(
+                mailbox,
+                topics.filter(|one| subscriptions.topics.contains(one)),
+                patterns.filter(|one| subscriptions.patterns.contains(one)),
+            );
+        }
+        let missing = confirmed.missing.iter().chain(&confirmed.absent);
+        let unconfirmed = Unconfirmed::of(mailbox, topics, patterns);
+        for name in missing {
+            let peer = self.0.peer(name);
+            let due = peer.state.lock().remember(unconfirmed.clone());
+            if let Some(topics) = due {
+                mailbox.push_gap(peer.possible_gap(&topics));
+            }
+        }
+        unanswered
+    }
+
+    /// Ends existing subscriptions. Nothing is delivered for them after this returns. Peers stop
+    /// counting them when they have applied the returned version.
+    pub fn unsubscribe(&self, mailbox: &Mailbox, topics: &[Topic], patterns: &[Pattern]) -> u64 {
+        self.0.end_subscriptions(mailbox, topics, patterns, CountUpdate::Now)
+    }
+}

@@ -1,0 +1,74 @@
+//! Admits clients that connect: who they are, and whether their address has room for them.
+//!
+//! Invariant: a refused client holds no place of its address.
+
+use std::net::{IpAddr, SocketAddr};
+
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, header};
+use waxwing_broker::{AuthContext, RequestKind, Requester};
+
+use super::channel::Channels;
+use super::client::ClientStart;
+use super::identity::{Credential, Identity, parameter};
+use super::limits::{AddressPermit, client_address};
+use super::listener::Peer;
+use super::refusal::Refusal;
+use super::session::{ClientLabel, TAB_PARAMETER, Tab};
+use super::{FRONT, Shared};
+
+/// Length of a `User-Agent` that is kept for operators.
+const AGENT_LEN_MAX: usize = 128;
+
+/// Admits a client with channels.
+pub(super) fn admit(
+    shared: &Shared,
+    peer: &Peer,
+    parts: &Parts,
+    channels: Channels,
+) -> Result<(ClientStart, AddressPermit), Refusal> {
+    let query = parts.uri.query();
+    let credential = Credential::of_request(&parts.headers, query);
+    let identity = shared.identify(credential.as_ref())?;
+    let (address, label) = label_of(shared, peer, &parts.headers);
+    let permit = match &identity {
+        Identity::Known(auth) => shared.take_connection_of(auth, address, &label),
+        Identity::Expired | Identity::Unknown => shared.take_connection(address),
+    }?;
+    let tab = Tab::of(parameter(query.unwrap_or_default(), TAB_PARAMETER).as_deref());
+    Ok((ClientStart { identity, credential, channels, tab, label }, permit))
+}
+
+impl Shared {
+    /// Like `take_connection`. Records a refusal for operators.
+    pub(super) fn take_connection_of(
+        &self,
+        auth: &AuthContext,
+        address: IpAddr,
+        label: &ClientLabel,
+    ) -> Result<AddressPermit, Refusal> {
+        self.take_connection(address).inspect_err(|refusal| {
+            self.note_refusal(auth, label, &refusal.of_request(RequestKind::Connect, ""));
+        })
+    }
+
+    /// Records a refusal of a client without a session.
+    pub(super) fn note_refusal(
+        &self,
+        auth: &AuthContext,
+        label: &ClientLabel,
+        refusal: &waxwing_broker::Refusal<'_>,
+    ) {
+        let requester = Requester { auth, session: None, front: FRONT, address: &label.address };
+        self.deps.authenticator.incidents().refuse(&requester, refusal);
+    }
+}
+
+/// The client's address, and what operators see of the client.
+pub(super) fn label_of(shared: &Shared, peer: &Peer, headers: &HeaderMap) -> (IpAddr, ClientLabel) {
+    let address = client_address(peer.address.ip(), &shared.deps.config.proxies, headers);
+    let agent = headers.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
+    let agent: String = agent.unwrap_or_default().chars().take(AGENT_LEN_MAX).collect();
+    let from = SocketAddr::new(address, peer.address.port()).to_string();
+    (address, ClientLabel { agent: agent.into(), address: from.into() })
+}

@@ -1,0 +1,266 @@
+//! Events, presences and new tokens of a client.
+
+use std::sync::Arc;
+
+use axum::http::StatusCode;
+use bytes::Bytes;
+use waxwing_broker::{
+    Attachment, AuthContext, BrokerError, ClientEvent, RequestKind, TrackRequest, TrackResult,
+    UntrackRequest, Verb,
+};
+use waxwing_pubsub::Mailbox;
+use waxwing_pubsub::web::is_reserved;
+use waxwing_rights::AuthError;
+use waxwing_router::{PublishError, pace};
+
+use super::{Client, Done};
+use crate::channel::{PublishStep, ReplyTo, TrackStep, reserved_event};
+use crate::identity::{Credential, Identity};
+use crate::presence::own_presence;
+use crate::refusal::Refusal;
+
+const ONE_USER: &str = "the other channels of this connection belong to another user or namespace: \
+                        leave them first, or open a connection for each user";
+
+impl Client {
+    /// Passes an event to the topic's handler, or publishes it after all earlier ones.
+    pub(super) fn publish(&mut self, event: PublishStep) {
+        if let Err(refusal) = self.take_event() {
+            self.note_refusal(&refusal.of_request(RequestKind::Publish, &event.topic));
+            return self.reply_or_report(&event.topic, event.reply, Err(refusal));
+        }
+        let auth = self.session.as_ref().map(Attachment::auth);
+        if let Some(handler) = auth.and_then(|it| it.event_handler(&event.topic, &event.event)) {
+            if let Err(refusal) = self.call_for_event(&event, &handler) {
+                self.reply_or_report(&event.topic, event.reply, Err(refusal));
+            }
+            return;
+        }
+        self.work().events.push_back(event);
+        self.publish_next();
+    }
+
+    pub(super) fn publish_next(&mut self) {
+        while let Some(work) = &mut self.work
+            && !work.is_publishing
+            && let Some(event) = work.events.pop_front()
+        {
+            if let Err(refusal) = self.begin_publish(&event) {
+                self.reply_or_report(&event.topic, event.reply, Err(refusal));
+            }
+        }
+    }
+
+    fn begin_publish(&mut self, event: &PublishStep) -> Result<(), Refusal> {
+        if is_reserved(&event.event) {
+            return Err(reserved_event());
+        }
+        let session = self.session.as_ref().ok_or_else(no_session)?;
+        let PublishStep { topic, event: name, payload, echo, reply } = event;
+        let now = self.shared.deps.clock.now();
+        let client_event = ClientEvent { topic, event: name, payload };
+        let enqueued = session.send_event(client_event, *echo, now)?;
+        let (broker, reply) = (self.shared.deps.broker.clone(), reply.clone());
+        self.work().is_publishing = true;
+        self.run(async move {
+            broker.until_ready().await;
+            let enqueued = enqueued.await;
+            Done::Published(reply, enqueued.map(|mut enqueued| enqueued.take_slow()))
+        });
+        Ok(())
+    }
+
+    pub(super) fn published(
+        &mut self,
+        reply: Option<ReplyTo>,
+        published: Result<Option<Arc<Mailbox>>, PublishError>,
+    ) {
+        self.work().is_publishing = false;
+        let slow = match published {
+            Ok(slow) => {
+                self.reply(reply, &Ok(()));
+                slow
+            }
+            Err(error) => return self.reply(reply, &Err(BrokerError::from(error).into())),
+        };
+        if let Some(slow) = slow {
+            // The next event waits for the slow receiver.
+            self.work().is_publishing = true;
+            self.run(async move {
+                pace(slow).await;
+                Done::MayPublish
+            });
+        }
+    }
+
+    pub(super) fn track(&mut self, track: TrackStep) {
+        let TrackStep { topic, key, meta, reply } = track;
+        let tracked = self.take_event().and_then(|()| self.show(&topic, key.as_deref(), &meta));
+        self.reply_or_report(&topic, reply, tracked);
+    }
+
+    /// Adds or changes the client's presence in a topic.
+    pub(super) fn show(
+        &mut self,
+        topic: &str,
+        wished: Option<&str>,
+        meta: &Bytes,
+    ) -> Result<(), Refusal> {
+        self.show_with(topic, wished, meta, |session, request| {
+            let tracked = session.track(Verb::Track, vec![request]).pop();
+            tracked.unwrap_or(Err(BrokerError::NotTracked))
+        })
+    }
+
+    /// Like [`show`](Self::show), with another way to track the client.
+    pub(super) fn show_with(
+        &mut self,
+        topic: &str,
+        wished: Option<&str>,
+        meta: &Bytes,
+        track: impl FnOnce(&Attachment, TrackRequest) -> TrackResult,
+    ) -> Result<(), Refusal> {
+        let request = self.own_presence(topic, wished, meta)?;
+        let session = self.session.as_ref().ok_or_else(no_session)?;
+        let key = request.key.clone();
+        track(session, request)?;
+        // A client that has logged in has another key than before.
+        if let Some(old) = self.presence_keys.insert(topic.into(), key.clone())
+            && old != key
+        {
+            let _ = session.untrack(&untrack_request(topic, old));
+        }
+        Ok(())
+    }
+
+    pub(super) fn untrack(&mut self, topic: &str, wished: Option<&str>, reply: Option<ReplyTo>) {
+        let untracked = self.take_event().and_then(|()| {
+            if self.hide(topic) {
+                return Ok(());
+            }
+            // The presence can be that of the page before it was loaded again.
+            let request = self.own_presence(topic, wished, b"{}")?;
+            let session = self.session.as_ref().ok_or_else(no_session)?;
+            session.untrack(&untrack_request(topic, request.key)).map_err(Refusal::from)
+        });
+        self.reply_or_report(topic, reply, untracked);
+    }
+
+    /// Ends the presence that this client has tracked in a topic. Returns whether there was one.
+    pub(super) fn hide(&mut self, topic: &str) -> bool {
+        let Some(key) = self.presence_keys.remove(topic) else { return false };
+        if let Some(session) = &self.session {
+            let _ = session.untrack(&untrack_request(topic, key));
+        }
+        true
+    }
+
+    fn own_presence(
+        &self,
+        topic: &str,
+        wished: Option<&str>,
+        meta: &[u8],
+    ) -> Result<TrackRequest, Refusal> {
+        let (Some(session), Identity::Known(auth)) = (&self.session, &self.identity) else {
+            return Err(no_session());
+        };
+        // The page needs the same key when it is loaded again.
+        let own = session.session().to_string();
+        own_presence(auth, topic, Some(wished.unwrap_or(&own)), meta)
+    }
+
+    /// Charges the client's rate of events.
+    fn take_event(&mut self) -> Result<(), Refusal> {
+        let (limits, now) = (self.shared.deps.limits.get(), self.shared.deps.clock.now());
+        if self.rates.take_event(&limits, now) {
+            return Ok(());
+        }
+        let message = "this connection sends too many events; send fewer";
+        Err(Refusal::limit("web_events", "too_many_events", message))
+    }
+
+    /// Continues with another token. If it is invalid, the old one stays.
+    pub(super) fn renew(&mut self, token: &Credential, reply: Option<ReplyTo>) {
+        // Clients send their token once for each channel, and can have more channels than events.
+        let is_same = self.credential.as_ref() == Some(token);
+        let charged = if is_same { Ok(()) } else { self.take_event() };
+        match charged.and_then(|()| self.use_token(token, None)) {
+            Ok(()) => self.reply(reply, &Ok(())),
+            Err(refusal) => {
+                if let Some(reply) = reply {
+                    self.send_later(reply.encode(&Err(refusal)));
+                }
+            }
+        }
+    }
+
+    /// Continues with this token. `joining` is the topic of the join that contains it.
+    pub(super) fn use_token(
+        &mut self,
+        token: &Credential,
+        joining: Option<&str>,
+    ) -> Result<(), Refusal> {
+        if self.credential.as_ref() == Some(token) {
+            return Ok(());
+        }
+        let auth = self.shared.authenticate(Some(token))?;
+        self.renew_session(&auth, joining)?;
+        (self.identity, self.credential) = (Identity::Known(auth), Some(token.clone()));
+        Ok(())
+    }
+
+    /// Lets the session continue with other rights. If it can't, the client joins its channels
+    /// again in a new session.
+    ///
+    /// The join of another user can't end the channels of the first one in this way. The two would
+    /// end each other forever.
+    pub(super) fn renew_session(
+        &mut self,
+        auth: &AuthContext,
+        joining: Option<&str>,
+    ) -> Result<(), Refusal> {
+        let Some(session) = &mut self.session else { return Ok(()) };
+        let error = match session.renew_auth(auth.clone()) {
+            // After one of these errors, the session ends. The next one uses the new token.
+            Ok(()) | Err(BrokerError::Superseded | BrokerError::Auth(AuthError::Expired)) => {
+                return Ok(());
+            }
+            Err(error @ BrokerError::Auth(_)) => return Err(error.into()),
+            Err(error) => error,
+        };
+        let is_other_client = matches!(error, BrokerError::OtherUser | BrokerError::OtherNamespace);
+        if is_other_client {
+            if let Some(topic) = joining.filter(|topic| self.has_channels_beside(topic)) {
+                let refusal = Refusal::new(StatusCode::FORBIDDEN, error.code(), ONE_USER);
+                self.note_refusal(&refusal.of_request(RequestKind::Join, topic));
+                return Err(refusal);
+            }
+            // The other clients and the handlers learn at once that the earlier user has left.
+            self.stays.drain().for_each(|(_, stay)| stay.leave());
+        }
+        if let Some(session) = self.lose_channels(error.code()).filter(|_| is_other_client) {
+            self.work().is_opening = true;
+            self.run(async move {
+                session.bye(false).await;
+                Done::SessionClosed
+            });
+        }
+        Ok(())
+    }
+
+    /// Whether the session has a subscription besides this topic, or will soon.
+    fn has_channels_beside(&self, topic: &str) -> bool {
+        let subscribing = self.work.iter().flat_map(|work| &work.subscribing);
+        self.channels.topics().chain(subscribing.map(|it| &**it)).any(|other| other != topic)
+    }
+}
+
+fn untrack_request(topic: &str, key: String) -> UntrackRequest {
+    UntrackRequest { topic: topic.to_owned(), key, ..UntrackRequest::default() }
+}
+
+/// The client has received a `phx_error`, or will soon.
+pub(super) fn no_session() -> Refusal {
+    let message = "the channel has ended; the client joins it again by itself";
+    Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "channel_lost", message)
+}

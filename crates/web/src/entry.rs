@@ -1,0 +1,83 @@
+//! Entries of a client's mailbox as bytes for its connection.
+
+use bytes::{Bytes, BytesMut};
+use smallvec::SmallVec;
+use waxwing_pubsub::mailbox::Entry;
+use waxwing_pubsub::{Gap, WebForm};
+
+use super::channel::wire_name;
+use super::phoenix;
+
+/// The shared bytes of an entry. A gap is returned as an error, because `encode_gap` needs the
+/// client's topics.
+pub(super) fn encode(entry: Entry, form: WebForm) -> Result<Bytes, Gap> {
+    match entry {
+        Entry::Batch(batch) => Ok(batch.web(form).clone()),
+        Entry::Event(run) => Ok(run),
+        Entry::Gap(gap) => Err(gap),
+        // Clients of this port have no patterns, and only send queues have the others.
+        Entry::Match(_) | Entry::InterestBarrier(_) | Entry::Marker(_) => Ok(Bytes::new()),
+    }
+}
+
+/// Joins the bytes of several entries to a part of an HTTP response. `joined` returns the names of
+/// all the client's topics.
+pub(super) fn encode_all<'a, T: Iterator<Item = &'a str>>(
+    entries: Vec<Entry>,
+    form: WebForm,
+    joined: impl Fn() -> T,
+) -> Bytes {
+    let encode =
+        |entry| encode(entry, form).unwrap_or_else(|gap| encode_gap(&gap, form, joined()).into());
+    let mut runs: SmallVec<[Bytes; 4]> = entries.into_iter().map(encode).collect();
+    if runs.len() == 1 {
+        // All clients share these bytes.
+        return runs.remove(0);
+    }
+    let mut joined = BytesMut::with_capacity(runs.iter().map(Bytes::len).sum());
+    runs.iter().for_each(|run| joined.extend_from_slice(run));
+    joined.freeze()
+}
+
+/// Reports a gap to each topic that it concerns. `joined` has the names of all the client's topics,
+/// without a prefix.
+pub(super) fn encode_gap<'a>(
+    gap: &Gap,
+    form: WebForm,
+    joined: impl Iterator<Item = &'a str>,
+) -> Vec<u8> {
+    let topics: Vec<&str> = if gap.topics.is_empty() {
+        joined.collect()
+    } else {
+        gap.topics.iter().filter_map(|topic| topic.as_str()).collect()
+    };
+    let encode = |topic: &str| phoenix::gap(form, &wire_name(form, topic), gap);
+    topics.into_iter().flat_map(encode).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use waxwing_pubsub::mailbox::Entry;
+    use waxwing_pubsub::{Gap, GapReason, WebForm};
+
+    use super::{encode_all, encode_gap};
+
+    #[test]
+    fn gap_without_topics_concerns_all_channels() {
+        let gap = Gap::possible(None, GapReason::Link);
+        let frames = encode_gap(&gap, WebForm::Realtime, ["a", "b"].into_iter());
+        let text = String::from_utf8_lossy(&frames);
+        assert!(text.contains("\"realtime:a\",\"gap\"") && text.contains("\"realtime:b\",\"gap\""));
+    }
+
+    #[test]
+    fn entries_keep_their_order() {
+        let gap = Entry::Gap(Gap::possible(None, GapReason::Link));
+        let event = |text: &'static str| Entry::Event(text.into());
+        let joined = || ["a"].into_iter();
+        let run = encode_all(vec![event("1"), gap, event("2")], WebForm::Events, joined);
+        assert!(run.starts_with(b"1event: gap\n") && run.ends_with(b"\n\n2"), "{run:?}");
+        assert_eq!(encode_all(vec![event("1")], WebForm::Events, joined), "1");
+        assert!(encode_all(Vec::new(), WebForm::Events, joined).is_empty());
+    }
+}

@@ -1,0 +1,116 @@
+//! The socket of a client as hyper uses it. After an upgrade, the WebSocket takes the socket back.
+//!
+//! Invariant: a client that doesn't read its responses is disconnected.
+
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use hyper::rt::{Read, ReadBufCursor, Write};
+use tokio::time::Sleep;
+use waxwing_runtime::tls::client_socket::Io;
+
+/// Number of bytes that are read at once.
+const READ_BYTES: usize = 4096;
+
+#[derive(Debug)]
+pub(super) struct HttpIo {
+    pub(super) io: Io,
+    /// Longest time that a write may wait for the client.
+    stall: Duration,
+    /// Set while a write waits.
+    waiting: Option<Pin<Box<Sleep>>>,
+}
+
+impl HttpIo {
+    pub(super) const fn new(io: Io, stall: Duration) -> Self {
+        Self { io, stall, waiting: None }
+    }
+
+    /// Waits until the socket accepts bytes.
+    fn poll_writable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if let Poll::Ready(ready) = self.io.poll_write_ready(cx) {
+            self.waiting = None;
+            return Poll::Ready(ready);
+        }
+        let stall = self.stall;
+        let waiting = self.waiting.get_or_insert_with(|| Box::pin(tokio::time::sleep(stall)));
+        ready!(waiting.as_mut().poll(cx));
+        let what = "the client does not read the response";
+        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, what)))
+    }
+}
+
+impl Read for HttpIo {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        mut buf: ReadBufCursor<'_>,
+    ) -> Poll<io::Result<()>> {
+        let mut bytes = [0; READ_BYTES];
+        let most = bytes.len().min(buf.remaining());
+        if most == 0 {
+            return Poll::Ready(Ok(()));
+        }
+        loop {
+            ready!(self.io.poll_read_ready(cx))?;
+            match self.io.receive(&mut bytes[..most]) {
+                // No bytes are the end of the stream.
+                (Some(read), _) => {
+                    buf.put_slice(&bytes[..read]);
+                    return Poll::Ready(Ok(()));
+                }
+                (None, Err(error)) if is_temporary(&error) => {}
+                (None, Err(error)) => return Poll::Ready(Err(error)),
+                (None, Ok(())) => {}
+            }
+        }
+    }
+}
+
+impl Write for HttpIo {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.poll_write_vectored(cx, &[io::IoSlice::new(bytes)])
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        loop {
+            ready!(self.poll_writable(cx))?;
+            match self.io.write(slices) {
+                Err(error) if is_temporary(&error) => {}
+                written => return Poll::Ready(written),
+            }
+        }
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        loop {
+            match self.io.flush() {
+                Err(error) if is_temporary(&error) => ready!(self.poll_writable(cx))?,
+                flushed => return Poll::Ready(flushed),
+            }
+        }
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.as_mut().poll_flush(cx))?;
+        Poll::Ready(self.io.shut_writing())
+    }
+}
+
+fn is_temporary(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted)
+}

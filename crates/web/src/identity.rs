@@ -1,0 +1,151 @@
+//! Finds out who a client is, from the places where clients can put a token or key.
+//!
+//! Invariants: a credential is never logged. Cookies authenticate no client, because another site
+//! could then connect as the user.
+
+use std::fmt;
+
+use axum::http::{HeaderMap, header};
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
+use waxwing_broker::{AuthContext, BrokerError, bearer};
+use waxwing_rights::AuthError;
+
+use super::{FRONT, Shared};
+
+/// What precedes the token of phoenix.js in `Sec-WebSocket-Protocol`.
+const TOKEN_PROTOCOL: &str = "base64url.bearer.phx.";
+/// The sub-protocol that the server must answer if a client offers it.
+pub(super) const SUB_PROTOCOL: &str = "phoenix";
+
+/// Parameters of a query that can hold a token or key, the first one with precedence.
+const PARAMETERS: [&str; 3] = ["access_token", "token", "apikey"];
+
+/// A token or key that is not checked yet.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Credential(Box<[u8]>);
+
+impl fmt::Debug for Credential {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Credential(..)")
+    }
+}
+
+/// Who a client is when it connects.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Identity {
+    Known(AuthContext),
+    /// The token is valid, but has expired. The client may connect, and joins with a new token.
+    /// Refusing it would make it connect again and again with the old one.
+    Expired,
+    /// The client sent no valid credential. It can still send one with each join. Supabase clients
+    /// connect with the key of their project, which no node knows.
+    Unknown,
+}
+
+impl Credential {
+    pub(super) fn new(text: &[u8]) -> Option<Self> {
+        (!text.is_empty()).then(|| Self(text.into()))
+    }
+
+    /// The credential of a request. A user's token in a header precedes the page's key in the query.
+    pub(super) fn of_request(headers: &HeaderMap, query: Option<&str>) -> Option<Self> {
+        let of_header =
+            |name: &str| headers.get(name).and_then(|value| Self::new(value.as_bytes()));
+        let authorization = headers.get(header::AUTHORIZATION);
+        of_protocols(headers)
+            .or_else(|| of_header("x-phoenix-authtoken"))
+            .or_else(|| authorization.and_then(|value| Self::new(bearer(value.as_bytes())?)))
+            .or_else(|| of_header("apikey"))
+            .or_else(|| of_query(query?))
+    }
+}
+
+/// The token in `Sec-WebSocket-Protocol`. phoenix.js writes it in standard base64, despite the
+/// prefix.
+fn of_protocols(headers: &HeaderMap) -> Option<Credential> {
+    let encoded = protocols(headers).find_map(|protocol| protocol.strip_prefix(TOKEN_PROTOCOL))?;
+    let encoded = encoded.trim_end_matches('=');
+    let decoded = STANDARD_NO_PAD.decode(encoded).or_else(|_| URL_SAFE_NO_PAD.decode(encoded));
+    Credential::new(&decoded.ok()?)
+}
+
+/// The sub-protocols that a client offers.
+pub(super) fn protocols(headers: &HeaderMap) -> impl Iterator<Item = &str> {
+    let values = headers.get_all(header::SEC_WEBSOCKET_PROTOCOL).iter();
+    values.filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(',')).map(str::trim)
+}
+
+fn of_query(query: &str) -> Option<Credential> {
+    PARAMETERS.iter().find_map(|name| Credential::new(parameter(query, name)?.as_bytes()))
+}
+
+/// A parameter of a query.
+pub(super) fn parameter(query: &str, name: &str) -> Option<String> {
+    let mut parameters = form_urlencoded::parse(query.as_bytes());
+    parameters.find(|(found, _)| found == name).map(|(_, value)| value.into_owned())
+}
+
+impl Shared {
+    /// Authenticates a client. Without a credential, this fails only if the node requires one.
+    pub(super) fn authenticate(
+        &self,
+        credential: Option<&Credential>,
+    ) -> Result<AuthContext, BrokerError> {
+        self.deps.authenticator.authenticate(
+            FRONT,
+            credential.map(|credential| &*credential.0),
+            None,
+        )
+    }
+
+    /// Identifies a client that connects. An invalid credential is no error here: the refusal of a
+    /// join can name the reason, and a page can't see why its connection is refused.
+    pub(super) fn identify(
+        &self,
+        credential: Option<&Credential>,
+    ) -> Result<Identity, BrokerError> {
+        if credential.is_none() && self.deps.authenticator.requires_auth() {
+            return Ok(Identity::Unknown);
+        }
+        let credential = credential.map(|credential| &*credential.0);
+        match self.deps.authenticator.identify(FRONT, credential, None) {
+            Ok(auth) => Ok(Identity::Known(auth)),
+            Err(BrokerError::Auth(AuthError::Expired)) => Ok(Identity::Expired),
+            Err(BrokerError::Auth(_)) => Ok(Identity::Unknown),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::http::{HeaderMap, HeaderName, HeaderValue};
+
+    use super::{Credential, protocols};
+
+    fn headers(header: Option<(&'static str, &'static str)>) -> HeaderMap {
+        let pair = |(name, value)| (HeaderName::from_static(name), HeaderValue::from_static(value));
+        header.map(pair).into_iter().collect()
+    }
+
+    #[test]
+    fn credential_is_found_where_clients_put_it() {
+        let protocol = ("sec-websocket-protocol", "phoenix, base64url.bearer.phx.dGVhLjc");
+        for (header, query, expected) in [
+            (Some(protocol), None, Some("tea.7")),
+            (Some(("authorization", "Bearer a")), Some("apikey=b"), Some("a")),
+            (Some(("apikey", "a")), None, Some("a")),
+            (Some(("x-phoenix-authtoken", "a")), None, Some("a")),
+            (None, Some("vsn=2.0.0&apikey=a%2Eb&"), Some("a.b")),
+            (None, Some("apikey=b&access_token=a"), Some("a")),
+            (Some(("cookie", "token=a")), Some("id=ann"), None),
+            (Some(("authorization", "Basic a")), Some("apikey="), None),
+        ] {
+            let found = Credential::of_request(&headers(header), query);
+            assert_eq!(found, expected.and_then(|text| Credential::new(text.as_bytes())));
+            assert!(!format!("{found:?}").contains("tea"), "a credential is shown");
+        }
+        assert_eq!(protocols(&headers(Some(protocol))).next(), Some("phoenix"));
+    }
+}

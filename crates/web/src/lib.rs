@@ -1,0 +1,150 @@
+//! The port for browsers and phones: Phoenix Channels and Supabase clients over WebSocket and long
+//! polling, Server-Sent Events, and REST.
+//!
+//! - `listener` accepts connections and answers HTTP requests. `route` finds the part that serves a
+//!   path, `origin` decides which web pages may connect, and `identity` finds out who a client is.
+//! - `phoenix` decodes what clients send. `channel` decides what it means, without sockets. `session`
+//!   connects the channels of a client with the broker.
+//! - `websocket` serves most clients, and `poll` and `events` those without WebSocket. `topics` and
+//!   `broadcast` answer single requests.
+//! - `pubsub::web` encodes each message once for all clients that use the same form.
+//!
+//! Invariants:
+//!
+//! - The port serves no status, no metrics and no administration, and no namespace but the client's.
+//! - One client harms only itself. Each connection has its own rates and its own queue, and each
+//!   address a limited number of connections.
+//! - A query string is never logged, because it can contain a key.
+
+mod admission;
+mod broadcast;
+mod channel;
+mod client;
+mod demo;
+mod entry;
+mod events;
+mod frames;
+mod http_io;
+mod identity;
+mod limits;
+mod listener;
+mod origin;
+mod phoenix;
+mod poll;
+mod presence;
+mod refusal;
+mod respond;
+mod route;
+mod session;
+mod topics;
+mod websocket;
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::Request;
+use axum::response::Response;
+use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
+use waxwing_broker::{AuthContext, Authenticator, Broker};
+use waxwing_config::WebConfig;
+use waxwing_config::limits::LimitsHandle;
+use waxwing_handlers::Handlers;
+use waxwing_router::RouterHandle;
+use waxwing_runtime::supervise::descriptors::Descriptors;
+use waxwing_runtime::supervise::{Clock, LogLimit, Shutdown, Supervisor};
+use waxwing_runtime::tls::WebTls;
+use waxwing_status::StatusHandle;
+
+use limits::{AddressTable, RequestTable};
+use poll::PollTable;
+
+/// The front's name in metrics and reports.
+const FRONT: &str = "web";
+/// Clients try again without end. So each kind of refusal is logged once in this time.
+const LOG_PAUSE: Duration = Duration::from_secs(60);
+
+/// Serves `/v1/topics/...` for a client with these rights, from this address. The HTTP front
+/// provides it.
+pub type TopicApi = Arc<
+    dyn Fn(
+            Request,
+            AuthContext,
+            std::net::SocketAddr,
+        ) -> futures_util::future::BoxFuture<'static, Response>
+        + Send
+        + Sync,
+>;
+
+pub struct WebDeps {
+    pub status: StatusHandle,
+    pub broker: Broker,
+    pub router: RouterHandle,
+    pub config: WebConfig,
+    pub limits: LimitsHandle,
+    pub supervisor: Supervisor,
+    pub clock: Clock,
+    /// `None` without a certificate for browsers.
+    pub tls: Option<WebTls>,
+    /// Whether every address may connect without TLS.
+    pub allow_plaintext: bool,
+    pub topics: TopicApi,
+    /// The node's authenticator, or one that accepts development tokens.
+    pub authenticator: Authenticator,
+    pub handlers: Handlers,
+}
+
+impl fmt::Debug for WebDeps {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("WebDeps").field("broker", &self.broker).finish_non_exhaustive()
+    }
+}
+
+#[derive(Debug)]
+pub struct WebFront {
+    shared: Arc<Shared>,
+}
+
+/// State that all connections share.
+#[derive(Debug)]
+struct Shared {
+    deps: WebDeps,
+    /// Lasting connections. `Shared::take_connection` counts them.
+    addresses: Arc<AddressTable>,
+    /// Sockets of every kind.
+    sockets: Arc<AddressTable>,
+    requests: RequestTable,
+    polls: PollTable,
+    descriptors: Descriptors,
+    /// Held while a TLS handshake needs the processor.
+    handshakes: Semaphore,
+    transport_log: LogLimit,
+    origin_log: LogLimit,
+    limit_log: LogLimit,
+    handler_log: LogLimit,
+}
+
+impl WebFront {
+    pub fn new(deps: WebDeps) -> Self {
+        let shared = Shared {
+            addresses: Arc::default(),
+            sockets: Arc::default(),
+            requests: RequestTable::default(),
+            polls: PollTable::default(),
+            descriptors: Descriptors::of_process(),
+            handshakes: Semaphore::new(listener::handshakes_max()),
+            transport_log: LogLimit::new(LOG_PAUSE),
+            origin_log: LogLimit::new(LOG_PAUSE),
+            limit_log: LogLimit::new(LOG_PAUSE),
+            handler_log: LogLimit::new(LOG_PAUSE),
+            deps,
+        };
+        Self { shared: Arc::new(shared) }
+    }
+
+    /// Serves until `shutdown`. Accepts no connections once the node has closed its ports.
+    pub async fn run(self, listener: TcpListener, shutdown: Shutdown) {
+        listener::run(&self.shared, listener, shutdown).await;
+    }
+}

@@ -1,0 +1,162 @@
+//! Decides which web pages may connect, and answers CORS preflight requests.
+//!
+//! There are no cookies, so a page can't act as a user whose token it lacks. On a node that
+//! requires no keys, any page could act as its visitor. Only pages of this machine may connect
+//! there, and only under a name of this machine. The owner of a foreign page can let its name lead
+//! to this machine.
+
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use waxwing_config::web::{AllowedOrigin, host_and_port, is_loopback_host, is_loopback_origin};
+use waxwing_runtime::log;
+
+use super::Shared;
+
+/// Time in seconds for which a browser may remember an answer.
+const MAX_AGE_S: &str = "86400";
+/// What phoenix.js, supabase-js and `fetch` send.
+const ALLOWED_HEADERS: &str = "authorization, apikey, content-type, last-event-id, \
+     waxwing-event, x-client-info, x-phoenix-authtoken, x-phoenix-longpoll-token";
+
+/// Why a page may not connect.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum OriginRefused {
+    Origin(String),
+    Host(String),
+}
+
+impl Shared {
+    /// Checks the page that sends a request, and logs a refusal.
+    pub(super) fn check_origin(&self, headers: &HeaderMap) -> Result<(), OriginRefused> {
+        // Every program on the network may use such a node, so a page gains nothing.
+        if self.deps.config.open_development {
+            return Ok(());
+        }
+        // On a development node, any page can create a valid token, because the secret is public.
+        let requires_keys = self.deps.broker.authenticator().requires_auth();
+        check(headers, &self.deps.config.origins, requires_keys).inspect_err(|refused| {
+            if self.origin_log.allows(self.deps.clock.now()) {
+                refused.log();
+            }
+        })
+    }
+}
+
+/// Only browsers send an origin.
+fn check(
+    headers: &HeaderMap,
+    allowed: &[AllowedOrigin],
+    requires_keys: bool,
+) -> Result<(), OriginRefused> {
+    let text = |name: HeaderName| {
+        headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned())
+    };
+    let (origin, host) = (text(header::ORIGIN), text(header::HOST));
+    let is_listed = |origin: &str| allowed.iter().any(|allowed| allowed.includes(origin));
+    if requires_keys {
+        return match origin {
+            Some(origin) if !allowed.is_empty() && !is_listed(&origin) => {
+                Err(OriginRefused::Origin(origin))
+            }
+            _ => Ok(()),
+        };
+    }
+    // A listed page can use its own host. It then sends no origin with some requests.
+    let is_own_host = |host: &str| {
+        host_and_port(host).is_some_and(|(host, _)| is_loopback_host(host))
+            || ["http", "https"].iter().any(|scheme| is_listed(&format!("{scheme}://{host}")))
+    };
+    match (origin, host) {
+        (Some(origin), _) if is_listed(&origin) => Ok(()),
+        (Some(origin), _) if !is_loopback_origin(&origin) => Err(OriginRefused::Origin(origin)),
+        (_, Some(host)) if !is_own_host(&host) => Err(OriginRefused::Host(host)),
+        _ => Ok(()),
+    }
+}
+
+impl OriginRefused {
+    /// Logs the refusal with the setting that would allow it.
+    fn log(&self) {
+        match self {
+            Self::Origin(origin) => log::warn!(
+                ?origin,
+                "refused a web page; if it is yours, add its origin to web.origins"
+            ),
+            Self::Host(host) => log::warn!(
+                ?host,
+                "refused a request for another host name; use localhost, require keys, or add the name to web.origins"
+            ),
+        }
+    }
+}
+
+/// Lets the page read the response. The page was checked before.
+pub(super) fn allow(response: &mut Response, origin: Option<&HeaderValue>) {
+    let Some(origin) = origin else { return };
+    let headers = response.headers_mut();
+    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
+    headers.append(header::VARY, HeaderValue::from_static("origin"));
+}
+
+/// The answer to a CORS preflight request.
+pub(super) fn preflight() -> Response {
+    let methods = [Method::GET, Method::POST, Method::PUT, Method::DELETE].map(|it| it.to_string());
+    let headers = [
+        (header::ACCESS_CONTROL_ALLOW_METHODS, methods.join(", ")),
+        (header::ACCESS_CONTROL_ALLOW_HEADERS, ALLOWED_HEADERS.to_owned()),
+        (header::ACCESS_CONTROL_MAX_AGE, MAX_AGE_S.to_owned()),
+    ];
+    (StatusCode::NO_CONTENT, headers).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::http::{HeaderMap, HeaderValue, header};
+    use waxwing_config::web::AllowedOrigin;
+    use waxwing_config::{Config, Sources};
+
+    use super::{OriginRefused, check};
+
+    fn origins(text: &str) -> Vec<AllowedOrigin> {
+        let env = vec![("WAXWING_WEB_ORIGINS".to_owned(), text.into())];
+        let sources = Sources { env, ..Sources::default() };
+        Config::load(sources).unwrap().config.web.origins
+    }
+
+    #[test]
+    fn pages_of_other_sites_are_refused() {
+        let page = "https://app.example.com";
+        let (local, name) = (Some("localhost:7404"), Some("app.example.com"));
+        let (foreign, foreign_name) = (Some("https://evil.test"), Some("evil.test"));
+        // Whether the node requires keys, the listed origins, the headers, and what is refused.
+        for (requires_keys, listed, origin, host, expected) in [
+            (true, "", foreign, name, None),
+            (true, page, Some(page), name, None),
+            (true, page, None, name, None),
+            (true, page, foreign, name, foreign),
+            (true, page, Some("null"), name, Some("null")),
+            (false, "", None, local, None),
+            (false, "", None, None, None),
+            (false, "", Some("http://localhost:3000"), local, None),
+            (false, "", Some("http://localhost:3000"), foreign_name, foreign_name),
+            (false, "", foreign, local, foreign),
+            (false, "", None, foreign_name, foreign_name),
+            (false, page, Some(page), name, None),
+            (false, page, None, name, None),
+            (false, page, None, foreign_name, foreign_name),
+            (false, page, foreign, name, foreign),
+        ] {
+            let mut headers = HeaderMap::new();
+            for (name, value) in [(header::ORIGIN, origin), (header::HOST, host)] {
+                if let Some(value) = value {
+                    headers.insert(name, HeaderValue::from_static(value));
+                }
+            }
+            let refused = check(&headers, &origins(listed), requires_keys).err();
+            let refused = refused.map(|refused| match refused {
+                OriginRefused::Origin(text) | OriginRefused::Host(text) => text,
+            });
+            assert_eq!(refused.as_deref(), expected, "{listed:?} {headers:?}");
+        }
+    }
+}

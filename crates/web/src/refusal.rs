@@ -1,0 +1,177 @@
+//! Refusals of requests, joins and events.
+//!
+//! Clients try again without end and without jitter. So a refusal is sent after a random delay.
+//! After a final refusal, the client stops.
+//!
+//! Invariant: a refused client learns a stable code, and nothing about other namespaces.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use serde::Serialize;
+use waxwing_broker::{BrokerError, RequestKind};
+use waxwing_front::json::Json;
+use waxwing_handlers::HandlerError;
+use waxwing_rights::AuthError;
+use waxwing_runtime::metrics::names;
+
+/// The range of delays. A client gives up after 10 s, and a join can take another second.
+const DELAY_MIN: Duration = Duration::from_millis(500);
+const DELAY_MAX: Duration = Duration::from_secs(4);
+
+/// Pages have tokens, while the clients of other ports have keys.
+const TOKEN_MISSING: &str = "this node requires a key or token: send the user's token as \
+                             access_token; `waxwing dev` prints one for development";
+
+/// Why a request, a join or an event is refused.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub(super) struct Refusal {
+    /// A stable code for programs.
+    #[serde(rename = "reason")]
+    pub(super) code: &'static str,
+    pub(super) message: Cow<'static, str>,
+    /// The client must not try again. Phoenix clients then also receive `phx_close`.
+    #[serde(skip)]
+    pub(super) is_final: bool,
+    #[serde(skip)]
+    pub(super) status: StatusCode,
+}
+
+impl Refusal {
+    /// A refusal after which the client tries again.
+    pub(super) const fn new(status: StatusCode, code: &'static str, message: &'static str) -> Self {
+        Self { code, message: Cow::Borrowed(message), is_final: false, status }
+    }
+
+    /// A final refusal.
+    pub(super) const fn for_good(code: &'static str, message: &'static str) -> Self {
+        let status = StatusCode::BAD_REQUEST;
+        Self { code, message: Cow::Borrowed(message), is_final: true, status }
+    }
+
+    pub(super) const fn not_found() -> Self {
+        Self::new(StatusCode::NOT_FOUND, "not_found", "this path does not exist")
+    }
+
+    /// Counts a refusal that a limit has caused.
+    pub(super) fn limit(limit: &'static str, code: &'static str, message: &'static str) -> Self {
+        metrics::counter!(names::LIMIT_REJECTIONS, "limit" => limit).increment(1);
+        Self::new(StatusCode::TOO_MANY_REQUESTS, code, message)
+    }
+
+    /// This refusal as operators see it.
+    pub(super) fn of_request<'a>(
+        &'a self,
+        request: RequestKind,
+        topic: &'a str,
+    ) -> waxwing_broker::Refusal<'a> {
+        waxwing_broker::Refusal { request, topic, code: self.code, message: &self.message }
+    }
+
+    /// Waits for a random time before the refusal is sent. The caller holds no lock.
+    pub(super) async fn delay() {
+        let range = (DELAY_MAX - DELAY_MIN).as_millis() as u64;
+        let random = getrandom::u64().unwrap_or_default() % range.max(1);
+        tokio::time::sleep(DELAY_MIN + Duration::from_millis(random)).await;
+    }
+}
+
+impl From<BrokerError> for Refusal {
+    fn from(error: BrokerError) -> Self {
+        let (status, is_final) = match &error {
+            BrokerError::Topic(_)
+            | BrokerError::Key(_)
+            | BrokerError::BadToken(_)
+            | BrokerError::Invalid(_)
+            | BrokerError::HeadersTooLarge { .. }
+            | BrokerError::NotTracked
+            | BrokerError::NoHistory
+            | BrokerError::OlderRevision { .. }
+            | BrokerError::UnknownSession(_)
+            | BrokerError::SessionNotHere(_) => (StatusCode::BAD_REQUEST, true),
+            BrokerError::PayloadTooLarge { .. } | BrokerError::MetadataTooLarge { .. } => {
+                (StatusCode::PAYLOAD_TOO_LARGE, true)
+            }
+            // The rights can change, and so can the token that the client sends next.
+            BrokerError::Auth(_) => (StatusCode::UNAUTHORIZED, false),
+            BrokerError::OtherNamespace
+            | BrokerError::OtherUser
+            | BrokerError::Forbidden(_)
+            | BrokerError::TopicOff
+            | BrokerError::HandlerOnly
+            | BrokerError::NoHandler
+            | BrokerError::EventNotAllowed => (StatusCode::FORBIDDEN, false),
+            BrokerError::TooManySubscriptions { .. }
+            | BrokerError::TooManyPatterns { .. }
+            | BrokerError::TooManySessions { .. }
+            | BrokerError::TooManyTopics { .. }
+            | BrokerError::TooManyPresences { .. }
+            | BrokerError::NamespaceFull { .. }
+            | BrokerError::TooManyWatches { .. }
+            | BrokerError::Quota { .. }
+            | BrokerError::Rate { .. } => (StatusCode::TOO_MANY_REQUESTS, false),
+            BrokerError::NotOwner
+            | BrokerError::Superseded
+            | BrokerError::Draining
+            | BrokerError::RulesUnknown
+            | BrokerError::Publish(_) => (StatusCode::SERVICE_UNAVAILABLE, false),
+        };
+        let code = match &error {
+            BrokerError::Auth(AuthError::Expired) => "token_expired",
+            other => other.code(),
+        };
+        let message = match &error {
+            BrokerError::Auth(AuthError::Missing) => TOKEN_MISSING.into(),
+            other => other.to_string().into(),
+        };
+        Self { code, message, is_final, status }
+    }
+}
+
+/// The client may repeat a join after each of these errors.
+impl From<HandlerError> for Refusal {
+    fn from(error: HandlerError) -> Self {
+        let (code, message) = (error.code(), error.to_string().into());
+        Self { code, message, is_final: false, status: StatusCode::SERVICE_UNAVAILABLE }
+    }
+}
+
+impl IntoResponse for Refusal {
+    fn into_response(self) -> Response {
+        let status = self.status;
+        let mut response = (status, Json(serde_json::json!({ "error": self }))).into_response();
+        if matches!(status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS) {
+            response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
+        }
+        response
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use waxwing_broker::BrokerError;
+    use waxwing_rights::AuthError;
+
+    use super::Refusal;
+
+    #[test]
+    fn missing_token_is_named() {
+        let refusal = Refusal::from(BrokerError::Auth(AuthError::Missing));
+        assert_eq!(refusal.code, "unauthenticated");
+        for part in ["access_token", "`waxwing dev`"] {
+            assert!(refusal.message.contains(part), "{}", refusal.message);
+        }
+    }
+
+    #[test]
+    fn expired_token_is_refused_for_now() {
+        let refusal = Refusal::from(BrokerError::Auth(AuthError::Expired));
+        assert_eq!((refusal.code, refusal.is_final), ("token_expired", false));
+        let json = serde_json::to_value(&refusal).unwrap();
+        let mut members: Vec<&String> = json.as_object().unwrap().keys().collect();
+        members.sort();
+        assert_eq!(members, ["message", "reason"]);
+    }
+}

@@ -1,0 +1,103 @@
+//! Answers HTTP requests: checks the origin, finds the route, and passes the request on.
+//!
+//! Each kind of client gets refusals in the form that it understands.
+
+use std::sync::Arc;
+
+use axum::extract::Request;
+use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use waxwing_front::request::accepts_events;
+
+use super::broadcast::Target;
+use super::limits::client_address;
+use super::listener::Peer;
+use super::refusal::Refusal;
+use super::route::Route;
+use super::{Shared, broadcast, demo, events, origin, poll, topics, websocket};
+
+/// Longest path and query of a request.
+const URI_LEN_MAX: usize = 8 << 10;
+
+pub(super) async fn respond(shared: &Arc<Shared>, peer: &Arc<Peer>, request: Request) -> Response {
+    let mut response = match Route::of(request.uri().path()) {
+        // Load balancers check nodes under any host name. The responses contain nothing to protect.
+        Some(Route::Healthz | Route::Readyz) => {
+            serve(shared, peer, request).await.unwrap_or_else(Refusal::into_response)
+        }
+        _ => respond_to_page(shared, peer, request).await,
+    };
+    let headers = response.headers_mut();
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    if shared.deps.broker.is_draining() && response.status() != StatusCode::SWITCHING_PROTOCOLS {
+        // Behind a load balancer, the client's next connection reaches another node.
+        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+    }
+    response
+}
+
+/// Responds to a request that a web page may have sent.
+async fn respond_to_page(shared: &Arc<Shared>, peer: &Arc<Peer>, request: Request) -> Response {
+    let (uri, headers) = (request.uri().clone(), request.headers());
+    if shared.check_origin(headers).is_err() {
+        Refusal::delay().await;
+        // Browsers and Phoenix expect an empty body.
+        return StatusCode::FORBIDDEN.into_response();
+    }
+    let origin = headers.get(header::ORIGIN).cloned();
+    let accepts_events = accepts_events(headers);
+    let address = client_address(peer.address.ip(), &shared.deps.config.proxies, headers);
+    let result = match shared.take_request(address) {
+        Ok(()) if request.method() == Method::OPTIONS => Ok(origin::preflight()),
+        Ok(()) => serve(shared, peer, request).await,
+        Err(refusal) => {
+            Refusal::delay().await;
+            Err(refusal)
+        }
+    };
+    let mut response = result.unwrap_or_else(|refusal| match Route::of(uri.path()) {
+        Some(Route::LongPoll) => poll::refuse(&refusal),
+        Some(Route::Events | Route::Topics(_)) if accepts_events => events::refuse(refusal),
+        Some(Route::Broadcast | Route::BroadcastTo { .. }) => broadcast::refuse(&refusal),
+        _ => refusal.into_response(),
+    });
+    origin::allow(&mut response, origin.as_ref());
+    response
+}
+
+async fn serve(
+    shared: &Arc<Shared>,
+    peer: &Arc<Peer>,
+    request: Request,
+) -> Result<Response, Refusal> {
+    let uri = request.uri().clone();
+    if uri.path_and_query().is_some_and(|uri| uri.as_str().len() > URI_LEN_MAX) {
+        // A WebSocket client with a long token would try again at once.
+        Refusal::delay().await;
+        let message = "path and query are longer than 8 KiB";
+        return Err(Refusal::new(StatusCode::URI_TOO_LONG, "uri_too_long", message));
+    }
+    match Route::of(uri.path()).ok_or(Refusal::not_found())? {
+        Route::Healthz => Ok("ok\n".into_response()),
+        Route::Readyz => ready(shared),
+        Route::Topics(path) => topics::respond(shared, peer, request, path).await,
+        Route::LongPoll => poll::respond(shared, peer, request).await,
+        Route::Events => events::respond(shared, peer, request).await,
+        Route::Broadcast => broadcast::respond(shared, request, Target::Many).await,
+        Route::BroadcastTo { topic, event } => {
+            broadcast::respond(shared, request, Target::One { topic, event }).await
+        }
+        Route::WebSocket => websocket::upgrade(shared, peer, request).await,
+        Route::Demo(file) => demo::respond(shared, file, uri.query()),
+    }
+}
+
+/// Returns whether the node accepts clients, without the reason.
+fn ready(shared: &Shared) -> Result<Response, Refusal> {
+    let not_ready = |_| {
+        let message = "this node does not accept clients";
+        Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "not_ready", message)
+    };
+    shared.deps.status.ready().map(|()| "ready\n".into_response()).map_err(not_ready)
+}

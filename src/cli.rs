@@ -1,0 +1,210 @@
+//! The command line. Data goes to stdout, and everything else to stderr.
+//!
+//! Exit codes: 0 done, 1 failed or timed out, 64 wrong arguments or settings, 130 and 143 ended by
+//! SIGINT and SIGTERM.
+
+mod attach;
+pub mod bench;
+mod certs;
+mod codec;
+mod complete;
+pub mod connect;
+mod control;
+mod convert;
+mod dev;
+mod disconnect;
+mod edit;
+mod failure;
+mod globals;
+mod handlers;
+mod health;
+mod history;
+mod keys;
+mod lease;
+mod members;
+mod namespaces;
+mod operate;
+pub mod output;
+mod presence;
+mod publish;
+mod rights;
+mod sessions;
+mod settings;
+mod signals;
+mod start;
+mod status;
+mod subscribe;
+mod tips;
+mod tokens;
+mod top;
+mod topics;
+mod unreachable;
+mod wait;
+mod watch;
+mod why;
+
+#[cfg(test)]
+mod tests;
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use clap::{Parser, Subcommand};
+
+pub use failure::Usage;
+pub use globals::{ColorWhen, Globals, OutputForm};
+
+#[derive(Debug, Parser)]
+#[command(
+    name = "waxwing",
+    version,
+    about = "A clustered pub/sub and presence server, and the commands to operate it.",
+    after_help = "Exit codes: 0 done, 1 failed or timed out, 64 wrong arguments or settings. Data goes to stdout, messages to stderr.\n\n\
+                  First steps: `waxwing dev` starts a cluster on this machine. Then try `waxwing status` in a second terminal.",
+    propagate_version = true,
+    subcommand_required = true,
+    arg_required_else_help = true,
+    max_term_width = 100
+)]
+pub struct Cli {
+    #[command(flatten)]
+    pub globals: Globals,
+    #[command(subcommand)]
+    pub command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Run a node until a signal or a command stops it.
+    Start(Box<start::StartArgs>),
+    /// Run a cluster on this machine, to try things and to cause failures.
+    Dev(dev::DevArgs),
+    /// Check a configuration without starting a node.
+    CheckConfig(Box<settings::CheckArgs>),
+    /// Show settings: the defaults, or the current values and their sources.
+    Config(settings::ConfigArgs),
+    /// Create a certificate authority and certificates, or show certificates.
+    Certs(certs::CertsArgs),
+    /// Create, list and revoke client keys, in the cluster or in an access file.
+    #[command(alias = "keys")]
+    Key(keys::KeyArgs),
+    /// Create, change and delete namespaces with their quotas and topic rules.
+    #[command(alias = "namespaces")]
+    Namespace(namespaces::NamespaceArgs),
+    /// Show the handlers in your applications that a node calls, or test one.
+    #[command(alias = "handlers")]
+    Handler(handlers::HandlerArgs),
+    /// Show, create, save and restore the Raft group that stores namespaces, keys and leases.
+    Control(control::ControlArgs),
+    /// Sign a token for a client, or show one.
+    Token(tokens::TokenArgs),
+    /// Print a completion script for a shell.
+    Completions(complete::CompletionArgs),
+    /// Connect a node to a cluster through some of its members.
+    Join(operate::JoinArgs),
+    /// Move a node's clients to other nodes, then stop the node.
+    Drain(operate::DrainArgs),
+    /// Stop a node at once, without moving its clients.
+    Leave(operate::LeaveArgs),
+    /// List the cluster's members as one node sees them.
+    Members(members::MembersArgs),
+    /// Check that a node is alive, or that it is ready for clients.
+    Health(health::HealthArgs),
+    /// Show the state of a node and its cluster.
+    Status(status::StatusArgs),
+    /// Show nodes, busy topics and slow clients of the whole cluster, every second.
+    Top(top::TopArgs),
+    /// Explain why a client gets no messages.
+    Why(why::WhyArgs),
+    /// Wait until a node is ready or its cluster is complete.
+    Wait(wait::WaitArgs),
+    /// Change the log level of a running node.
+    LogLevel(operate::LogLevelArgs),
+    /// Publish messages to a topic.
+    Publish(publish::PublishArgs),
+    /// Subscribe to topics and print their messages.
+    Subscribe(subscribe::SubscribeArgs),
+    /// Show the messages that nodes keep of a topic, or delete them.
+    History(history::HistoryArgs),
+    /// Show who is present in a topic, or be present in it.
+    Presence(presence::PresenceArgs),
+    /// Hold a lease, so that only one client in the cluster does a job at a time.
+    Lease(lease::LeaseArgs),
+    /// Measure a running cluster, and check messages for loss and order.
+    Bench(bench::BenchArgs),
+    /// Show topics that have subscribers.
+    Topics(topics::TopicsArgs),
+    /// Show the sessions of a node, or end one.
+    Sessions(sessions::SessionsArgs),
+    /// End all sessions of a user, and refuse the tokens that the user has.
+    Disconnect(disconnect::DisconnectArgs),
+}
+
+impl Cli {
+    /// Number of worker threads of the runtime. `None` means one per core.
+    pub fn threads(&self) -> Option<usize> {
+        match &self.command {
+            Command::Start(args) => args.threads,
+            _ => Some(2),
+        }
+    }
+}
+
+/// Parses the arguments. Returns the exit code if there is nothing to run, which is after help, a
+/// version or a usage error. Their text is already printed.
+pub fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, ExitCode> {
+    Cli::try_parse_from(args).map_err(|mut error| {
+        tips::add(&mut error);
+        // If stderr is closed, the error can't be reported.
+        let _ = error.print();
+        if error.use_stderr() { ExitCode::from(failure::USAGE) } else { ExitCode::SUCCESS }
+    })
+}
+
+/// Runs the command and returns its exit code.
+pub async fn run(cli: Cli) -> ExitCode {
+    signals::install();
+    cli.globals.color.apply();
+    let globals = &cli.globals;
+    let done = match cli.command {
+        Command::Start(args) => start::run(*args).await,
+        Command::Dev(args) => dev::run(&args).await,
+        Command::CheckConfig(args) => settings::check(*args, globals),
+        Command::Config(args) => settings::run(args, globals),
+        Command::Certs(args) => certs::run(args, globals),
+        Command::Token(args) => tokens::run(args, globals).await,
+        Command::Key(args) => keys::run(args, globals).await,
+        Command::Namespace(args) => namespaces::run(args, globals).await,
+        Command::Handler(args) => handlers::run(args, globals).await,
+        Command::Control(args) => control::run(args, globals).await,
+        Command::Completions(args) => complete::run(&args),
+        Command::Join(args) => operate::join(args, globals).await,
+        Command::Drain(args) => operate::drain(args, globals).await,
+        Command::Leave(args) => operate::leave(args, globals).await,
+        Command::Members(args) => members::run(&args, globals).await,
+        Command::Health(args) => health::run(&args, globals).await,
+        Command::Status(args) => status::run(&args, globals).await,
+        Command::Top(args) => top::run(&args, globals).await,
+        Command::Why(args) => why::run(args, globals).await,
+        Command::Wait(args) => wait::run(&args, globals).await,
+        Command::LogLevel(args) => operate::log_level(args, globals).await,
+        Command::Publish(args) => publish::run(args, globals).await,
+        Command::Subscribe(args) => subscribe::run(args, globals).await,
+        Command::History(args) => history::run(args, globals).await,
+        Command::Presence(args) => presence::run(args, globals).await,
+        Command::Lease(args) => lease::run(args, globals).await,
+        Command::Bench(args) => bench::run(args, globals).await,
+        Command::Topics(args) => topics::run(args, globals).await,
+        Command::Sessions(args) => sessions::run(args, globals).await,
+        Command::Disconnect(args) => disconnect::run(&args, globals).await,
+    };
+    match done {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => failure::tell(&error),
+    }
+}
+
+/// Reports that the runtime can't start its threads.
+pub fn cannot_run(error: &std::io::Error) -> ExitCode {
+    failure::tell(&anyhow::anyhow!("can't start threads: {error}"))
+}
