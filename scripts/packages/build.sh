@@ -3,44 +3,31 @@
 # package, a container image and a Helm chart, all from the same program. The clients for Python and
 # Node.js are packages of their own.
 #
-#   scripts/packages/build.sh [--binary FILE]... [--target TARGET]... [--out DIR]
-#
-#   --binary FILE      package this program
-#   --target TARGET    build the program for this target; default: this machine's
-#   --out DIR          default: target/packages
+#   scripts/packages/build.sh DIR PROGRAM...      one program for each processor
 #
 #   PYTHON=path        a Python with hatchling; without it, the script installs hatchling
 #
-# Needs Python, npm, dpkg-deb and buildah. --target needs what scripts/release.sh needs.
+# `cargo xtask package` builds the programs and runs this script. Needs Python, npm, dpkg-deb and
+# buildah.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 exec </dev/null
 source=$PWD/scripts/packages
 export LC_ALL=C
 
-binaries=() targets=() out=${CARGO_TARGET_DIR:-target}/packages
-while [ $# -gt 0 ]; do
-    case ${2:+$1} in
-        --binary) binaries+=("$(realpath "$2")") ;;
-        --target) targets+=("$2") ;;
-        --out) out=$2 ;;
-        *)
-            echo "packages: usage: scripts/packages/build.sh [--binary FILE] [--target TARGET] [--out DIR]" >&2
-            exit 64
-            ;;
-    esac
-    shift 2
+if [ $# -lt 2 ] || [[ $1 = -* ]]; then
+    echo "packages: usage: scripts/packages/build.sh DIR PROGRAM...; or run cargo xtask package" >&2
+    exit 64
+fi
+mkdir -p "$1"
+out=$(realpath "$1")
+binaries=()
+for binary in "${@:2}"; do
+    binaries+=("$(realpath "$binary")")
 done
-mkdir -p "$out"
-out=$(realpath "$out")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-if [ ${#binaries[@]} = 0 ] || [ ${#targets[@]} -gt 0 ]; then
-    for target in "${targets[@]:-}"; do
-        binaries+=("$(realpath "$(scripts/release.sh ${target:+"$target"})")")
-    done
-fi
 python=${PYTHON:-python3}
 if ! "$python" -c 'import hatchling' 2>/dev/null; then
     "$python" -m venv "$work/venv"
@@ -77,7 +64,7 @@ inspect() {
     glibc=$(readelf -W --version-info "$1" | grep -o 'GLIBC_2[0-9.]*' | sort -uV | tail -1)
     glibc=${glibc#GLIBC_}
     if [ -z "$glibc" ]; then
-        echo "packages: $1 is static, and crashes on some systems; see scripts/release.sh" >&2
+        echo "packages: $1 is static, and crashes on some systems; let cargo xtask package build the program" >&2
         return 1
     fi
 }
@@ -166,7 +153,7 @@ for binary in "${binaries[@]}"; do
     inspect "$binary"
     program=$work/npm/linux-$node/waxwing
     mkdir -p "${program%/*}"
-    # The tool of this machine may not know the other processor. scripts/release.sh has already
+    # The tool of this machine may not know the other processor. The profile `dist` has already
     # removed the symbols.
     strip -o "$program" "$binary" 2>/dev/null || cp "$binary" "$program"
     chmod 755 "$program"

@@ -25,7 +25,7 @@ if [ "${1:-}" = --binary ]; then
     shift 2
 fi
 packages=${1:-${CARGO_TARGET_DIR:-target}/packages}
-[ -z "$binary" ] || "$source/build.sh" --binary "$binary" --out "$packages"
+[ -z "$binary" ] || "$source/build.sh" "$packages" "$binary"
 packages=$(realpath "$packages")
 case $(uname -m) in
     aarch64) machine=aarch64 debian=arm64 ;;

@@ -1,0 +1,133 @@
+//! The commands `test` and `check`.
+
+use std::io::Result;
+use std::process::Command;
+
+use crate::shell::{Run as _, command, usage};
+use crate::workspace::{self, Package, target};
+
+pub(crate) const TEST_HELP: &str = "\
+Runs all tests, or those of one crate.
+
+Usage: cargo xtask test [CRATE] [FILTER] [OPTION ...]
+
+  CRATE   a package, with or without `waxwing-`; default: all
+  FILTER  only tests with this text in their names
+  OPTION  an option of the test runner, such as --no-capture or --test node
+
+The runner is cargo-nextest if it is installed, and `cargo test` if not. nextest is faster, because
+it runs the tests that wait side by side.
+
+Examples:
+  cargo xtask test presence
+  cargo xtask test router interest
+  cargo xtask test released::
+";
+
+pub(crate) const CHECK_HELP: &str = "\
+Checks format, lints and unit tests of the crates that you have changed.
+
+Usage: cargo xtask check [--all] [--fix]
+
+  --all  all crates
+  --fix  first fix the format and simple lints
+
+A crate has changed if one of its files differs from the branch main, with or without a commit.
+Crates that depend on it are not checked. `cargo xtask ci` checks everything.
+";
+
+/// Builds the program, the examples and the tests. Some tests start the program or an example.
+pub(crate) fn build_all() -> Result<()> {
+    command("cargo build --workspace --locked --bins --examples --tests").run()
+}
+
+pub(crate) fn test(arguments: &[&str]) -> Result<()> {
+    let packages = workspace::packages()?;
+    let is_named = |package: &&Package| {
+        let short = package.name.strip_prefix("waxwing-").unwrap_or(&package.name);
+        arguments.first().is_some_and(|name| [short, &package.name].contains(name))
+    };
+    let package = packages.iter().find(is_named);
+    let (selection, arguments) = match package {
+        Some(package) => {
+            if STARTS_PROGRAMS.contains(&package.name.as_str()) {
+                command("cargo build --workspace --locked --bins --examples").run()?;
+            }
+            (vec!["--package", &package.name], &arguments[1..])
+        }
+        None => {
+            build_all()?;
+            (vec!["--workspace"], arguments)
+        }
+    };
+    let has_nextest = has_nextest();
+    let tests = runner(has_nextest).args(&selection).args(arguments).run();
+    if !has_nextest || !arguments.is_empty() || package.is_some_and(|it| !it.has_library()) {
+        return tests;
+    }
+    // nextest runs no doctests.
+    tests.and(command("cargo test --locked --doc --quiet").args(&selection).run())
+}
+
+/// Packages whose tests start `waxwing` or an example as a process.
+const STARTS_PROGRAMS: [&str; 3] = ["waxwing", "cluster-tests", "simulation"];
+
+fn has_nextest() -> bool {
+    command("cargo nextest --version").succeeds()
+}
+
+fn runner(has_nextest: bool) -> Command {
+    let mut runner = command(if has_nextest { "cargo nextest run" } else { "cargo test" });
+    runner.args(["--locked", "--no-fail-fast"]).env("WAXWING_BIN", target("debug/waxwing"));
+    runner
+}
+
+pub(crate) fn check(arguments: &[&str]) -> Result<()> {
+    if let Some(other) = arguments.iter().find(|it| !["--all", "--fix"].contains(it)) {
+        return Err(usage(format!("unknown argument {other:?}")));
+    }
+    let packages = workspace::packages()?;
+    let changed = match changed_files()? {
+        Some(files) if !arguments.contains(&"--all") => {
+            workspace::owners(&packages, &files.split('\0').collect::<Vec<_>>())
+        }
+        _ => packages.iter().collect(),
+    };
+    if changed.is_empty() {
+        println!("check: no crate differs from main; --all checks all of them");
+        return Ok(());
+    }
+    let all = select(changed.iter().copied());
+    if arguments.contains(&"--fix") {
+        command("cargo clippy --all-targets --fix --allow-dirty --allow-staged")
+            .args(&all)
+            .run()?;
+        command("cargo fmt").args(&all).run()?;
+    }
+    command("cargo fmt --check").args(&all).run()?;
+    command("cargo clippy --locked --all-targets").args(&all).args(["--", "-Dwarnings"]).run()?;
+    let libraries = select(changed.iter().copied().filter(|package| package.has_library()));
+    if !libraries.is_empty() {
+        let has_nextest = has_nextest();
+        let may_be_empty = has_nextest.then_some("--no-tests=pass");
+        runner(has_nextest).arg("--lib").args(may_be_empty).args(libraries).run()?;
+    }
+    println!("check: passed");
+    Ok(())
+}
+
+fn select<'a>(packages: impl Iterator<Item = &'a Package>) -> Vec<&'a str> {
+    packages.flat_map(|package| ["-p", &package.name]).collect()
+}
+
+/// Returns the files that differ from main, separated by zero bytes. Returns `None` without such a
+/// branch.
+fn changed_files() -> Result<Option<String>> {
+    // On main itself, the commits that are not pushed count as changes.
+    let is_main = command("git branch --show-current").read().is_ok_and(|name| name == "main");
+    let branches = if is_main { ["origin/main", "main"] } else { ["main", "origin/main"] };
+    let exists = |branch: &&str| command("git merge-base HEAD").arg(branch).succeeds();
+    let Some(main) = branches.into_iter().find(exists) else { return Ok(None) };
+    let changed = command("git diff -z --name-only --no-renames --merge-base").arg(main).read()?;
+    Ok(Some(changed + &command("git ls-files -z --others --exclude-standard").read()?))
+}

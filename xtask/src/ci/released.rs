@@ -1,0 +1,117 @@
+//! The steps that compare the program and the clients with earlier releases. Each release has a
+//! folder `testdata/released/VERSION-COMMIT`.
+
+use std::fs;
+use std::io::{Error, Result};
+use std::path::{Path, PathBuf};
+
+use super::steps::{node, python_script, script};
+use crate::shell::{Run as _, command};
+use crate::workspace::{names_in, root, target};
+
+struct Release {
+    files: PathBuf,
+    commit: String,
+}
+
+impl Release {
+    fn all() -> Result<Vec<Self>> {
+        let folder = Path::new("testdata/released");
+        let release = |name: &String| {
+            Some(Self { files: folder.join(name), commit: name.rsplit_once('-')?.1.to_owned() })
+        };
+        Ok(names_in(folder)?.iter().filter_map(release).collect())
+    }
+
+    /// Returns the releases whose commits this clone has.
+    fn extracted() -> Result<impl Iterator<Item = Self>> {
+        Ok(Self::all()?.into_iter().filter(|release| release.sources().exists()))
+    }
+
+    fn sources(&self) -> PathBuf {
+        target("ci").join(&self.commit)
+    }
+
+    fn program(&self) -> PathBuf {
+        target(format!("ci/waxwing-{}", self.commit))
+    }
+}
+
+pub(super) fn extract() -> Result<()> {
+    for release in Release::all()?.iter().filter(|release| !release.sources().exists()) {
+        let commit = &release.commit;
+        if !command("git cat-file -e").arg(format!("{commit}^{{commit}}")).succeeds() {
+            println!("upgrade and clients of {commit}: not run (this clone lacks the commit)");
+            continue;
+        }
+        let (archive, unfinished) = (target("ci/release.tar"), target("ci/release"));
+        fs::create_dir_all(&unfinished)?;
+        command("git archive --output").arg(&archive).arg(commit).run()?;
+        command("tar -xf").arg(&archive).arg("-C").arg(&unfinished).run()?;
+        fs::remove_file(archive)?;
+        fs::rename(unfinished, release.sources())?;
+    }
+    Ok(())
+}
+
+/// Builds the programs in the folder of the current build, to reuse its dependencies. So they get
+/// the current versions, features and profiles of the dependencies.
+pub(super) fn build() -> Result<()> {
+    let current = fs::read_to_string("Cargo.toml")?;
+    for release in Release::extracted()?.filter(|release| !release.program().exists()) {
+        let name = format!("waxwing-{}", release.commit);
+        let released = command("git show").arg(format!("{}:Cargo.toml", release.commit)).read()?;
+        fs::write(release.sources().join("Cargo.toml"), manifest(&released, &current, &name))?;
+        fs::copy("Cargo.lock", release.sources().join("Cargo.lock"))?;
+        command("cargo build --workspace --example")
+            .arg(&name)
+            .current_dir(release.sources())
+            .env("CARGO_TARGET_DIR", target(""))
+            .run()?;
+        fs::copy(target("debug/examples").join(name), release.program())?;
+    }
+    Ok(())
+}
+
+/// Returns the released manifest with the current profiles, which are at the end of both.
+///
+/// The program becomes an example with another name, so that it does not replace the current one.
+fn manifest(released: &str, current: &str, name: &str) -> String {
+    let start = |manifest: &str| manifest.find("\n[profile.").unwrap_or(manifest.len());
+    let (released, profiles) = (&released[..start(released)], &current[start(current)..]);
+    let features = root().join("crates/test-features");
+    format!(
+        "{released}
+        [dev-dependencies.current-features]
+        package = 'test-features'
+        path = {features:?}
+        [[example]]
+        name = '{name}'
+        path = 'src/main.rs'
+        {profiles}"
+    )
+}
+
+pub(super) fn interface() -> Result<()> {
+    Release::all()?.iter().try_for_each(|release| {
+        let released = release.files.join("interface.txt");
+        script("scripts/interface.py").arg(node()).arg("--released").arg(released).run()
+    })
+}
+
+pub(super) fn upgrade() -> Result<()> {
+    Release::extracted()?.try_for_each(|release| {
+        if fs::read(release.program())? == fs::read(node())? {
+            return Err(Error::other(format!("{} is a released program", node().display())));
+        }
+        script("scripts/upgrade.py").args([release.program(), node(), release.files]).run()
+    })
+}
+
+pub(super) fn clients() -> Result<()> {
+    Release::extracted()?.filter(|release| release.sources().join("clients").exists()).try_for_each(
+        |release| {
+            python_script("scripts/released_clients.py").args([node(), release.sources()]).run()
+        },
+    )
+}

@@ -1,0 +1,257 @@
+//! The steps of `cargo xtask ci`.
+
+use std::fs;
+use std::io::Result;
+use std::path::PathBuf;
+use std::process::Command;
+
+use super::Lane::{Cargo, First, Second};
+use super::{Lane, Step, released};
+use crate::apt::{self, Need, optional, required};
+use crate::check;
+use crate::shell::{Run as _, command, path_with, program};
+use crate::workspace::target;
+
+pub(crate) const fn step(name: &'static str, about: &'static str, run: fn() -> Result<()>) -> Step {
+    Step { name, about, needs: &[], lanes: &[], is_idle: false, run }
+}
+
+impl Step {
+    pub(crate) const fn needs(mut self, needs: &'static [&'static str]) -> Self {
+        self.needs = needs;
+        self
+    }
+
+    pub(crate) const fn lanes(mut self, lanes: &'static [Lane]) -> Self {
+        self.lanes = lanes;
+        self
+    }
+
+    const fn idle(mut self) -> Self {
+        self.is_idle = true;
+        self
+    }
+}
+
+const TOOLS: &[&str] = &["build", "pip", "npm"];
+
+/// Checks with nodes spend most of their time waiting. The idle steps compile and simulate then.
+pub(crate) const STEPS: &[Step] = &[
+    step("apt", "install packages of Debian", || apt::install(DEBIAN)),
+    step("pip", "install packages for Python", pip).needs(&["apt"]),
+    step("npm", "install packages for Node.js", npm).needs(&["apt"]),
+    step("released-sources", "extract the released commits", released::extract),
+    step("deny", "licences, sources and advisories of dependencies", deny),
+    step("build", "build the program, the examples and the tests", check::build_all)
+        .lanes(&[Cargo]),
+    step("instructions", "instruction counts of the hot paths", || run("scripts/instructions.py"))
+        .needs(&["apt"])
+        .idle(),
+    step("script-lints", "format, lints and types of Python scripts", script_lints)
+        .needs(&["pip"])
+        .idle(),
+    step("simulation", "simulate 120 clusters", simulation).needs(&["build"]).idle(),
+    step("tests", "all tests of the workspace", || run("cargo xtask test"))
+        .needs(&["build", "apt"])
+        .lanes(&[Cargo, First, Second]),
+    step("balancer", "a rolling restart behind haproxy", || python("scripts/balancer.py"))
+        .needs(TOOLS)
+        .lanes(&[Cargo, First, Second]),
+    step("released-programs", "build the released programs", released::build)
+        .needs(&["released-sources"])
+        .lanes(&[Cargo])
+        .idle(),
+    step("lints", "format and clippy", lints).lanes(&[Cargo]).idle(),
+    step("docs", "the documentation of the code", docs).lanes(&[Cargo]).idle(),
+    step("clients", "clients of other projects", || run("scripts/clients.sh"))
+        .needs(TOOLS)
+        .lanes(&[First]),
+    step("containers", "docker-compose.yml", || with_node("scripts/compose-test.sh"))
+        .needs(TOOLS)
+        .lanes(&[First]),
+    step("python", "the Python client", || run("clients/python/scripts/check.sh"))
+        .needs(TOOLS)
+        .lanes(&[First]),
+    step("cluster", "a full disk, two groups, TLS", || python("scripts/cluster_checks.py"))
+        .needs(TOOLS)
+        .lanes(&[First]),
+    step("released-clients", "the released clients with this program", released::clients)
+        .needs(&["released-sources", "build", "pip", "npm"])
+        .lanes(&[First]),
+    step("browsers", "phoenix.js, supabase-js, pages", || with_node("scripts/web-clients/run.mjs"))
+        .needs(TOOLS)
+        .lanes(&[Second]),
+    step("handlers", "handlers in Python, JavaScript and PHP", handlers)
+        .needs(TOOLS)
+        .lanes(&[Second]),
+    step("deployment", "the deployment files", || with_node("scripts/deploy-test.sh"))
+        .needs(TOOLS)
+        .lanes(&[Second]),
+    // These two share a lane, because both build the client for Node.js in the same folder.
+    step("packages", "build and install all packages", packages).needs(TOOLS).lanes(&[Second]),
+    step("typescript", "the client for Node.js and browsers", typescript)
+        .needs(TOOLS)
+        .lanes(&[Second]),
+    step("interface", "released commands, options, routes and metrics", released::interface)
+        .needs(&["build", "apt"])
+        .lanes(&[Second]),
+    step("upgrade", "from each release to this program and back", released::upgrade)
+        .needs(&["released-programs", "build", "apt"])
+        .lanes(&[First, Second]),
+];
+
+const DEBIAN: &[Need] = &[
+    required("python3 -c 'import ensurepip'", "python3 python3-venv"),
+    required("command -v npm", "npm"),
+    required("command -v curl", "curl"),
+    required("command -v openssl", "openssl"),
+    required("command -v zstd", "zstd"),
+    required("command -v valgrind", "valgrind"),
+    required("command -v haproxy", "haproxy"),
+    // For the Redis port: Redis for comparison, and clients.
+    required("command -v redis-server && command -v redis-cli", "redis-server redis-tools"),
+    optional("ruby -r action_cable -r redis -e ''", "ruby-actioncable ruby-redis"),
+    optional(
+        r#"php -r 'require "Predis/autoload.php"; new Redis;'"#,
+        "php-cli php-redis php-nrk-predis",
+    ),
+    optional("test -e /usr/include/hiredis/hiredis.h", "libhiredis-dev"),
+    // For the example of a handler, and the recipes of Laravel and Rails.
+    optional("command -v php", "php-cli"),
+    optional(
+        r#"php -r 'require "Illuminate/autoload.php"; require "GuzzleHttp/autoload.php";'"#,
+        "php-laravel-framework php-guzzlehttp-guzzle",
+    ),
+    optional("ruby -r active_support/all -e ''", "ruby-activesupport"),
+    // For the container image.
+    optional("command -v buildah && command -v umoci && command -v runc", "buildah umoci runc"),
+    optional("command -v ip", "iproute2"),
+    optional("command -v chromium", "chromium"),
+    optional("command -v promtool", "prometheus"),
+    optional("command -v tcpdump", "tcpdump"),
+];
+
+/// The scripts that have type annotations and follow the rules of the Python client.
+const TYPED_SCRIPTS: &str = "scripts/nodes.py scripts/bench.py scripts/measurements \
+    scripts/cluster_checks.py scripts/released_clients.py";
+
+pub(super) fn node() -> PathBuf {
+    target("debug/waxwing")
+}
+
+/// Returns a command that knows the program under test, and a Python with all packages.
+pub(super) fn script(words: &str) -> Command {
+    let mut script = command(words);
+    script.env("WAXWING_BIN", node()).env("PYTHON", target("ci/venv/bin/python"));
+    script
+}
+
+/// Like [`script`], for arguments of that Python.
+pub(super) fn python_script(words: &str) -> Command {
+    let mut python = script("env");
+    python.arg(target("ci/venv/bin/python")).args(words.split_whitespace());
+    python
+}
+
+fn run(words: &str) -> Result<()> {
+    script(words).run()
+}
+
+fn with_node(words: &str) -> Result<()> {
+    script(words).arg(node()).run()
+}
+
+fn python(words: &str) -> Result<()> {
+    python_script(words).arg(node()).run()
+}
+
+fn pip() -> Result<()> {
+    if !target("ci/venv/bin/pip").exists() {
+        command("python3 -m venv").arg(target("ci/venv")).run()?;
+    }
+    python_script("-m pip install --quiet -e clients/python[dev] -r scripts/requirements.txt")
+        .args(["griffe", "hatchling", "helm-python-sdk", "kubernetes-validate"])
+        .run()
+}
+
+fn npm() -> Result<()> {
+    ["clients/typescript", "examples/handlers", "scripts/clients", "scripts/web-clients"]
+        .iter()
+        .try_for_each(|folder| command("npm ci --no-audit --no-fund").current_dir(folder).run())
+}
+
+fn deny() -> Result<()> {
+    let folder = target("ci/cargo-deny");
+    let deny = |words: &str| {
+        let mut deny = command(words);
+        deny.env("PATH", path_with(folder.join("bin")));
+        deny
+    };
+    if !deny("cargo deny --version").succeeds() {
+        // conda-forge has the program. Cargo needs some minutes to build it.
+        let mut conda = command("micromamba create --quiet --yes -c conda-forge cargo-deny -p");
+        if conda.arg(&folder).run().is_err() {
+            command("nice -n 19 cargo install --locked cargo-deny --root").arg(&folder).run()?;
+        }
+    }
+    deny("cargo deny --locked --log-level error check licenses bans sources").run()?;
+    if deny("timeout 60 cargo deny fetch db").succeeds() {
+        return deny("cargo deny --locked check advisories").run();
+    }
+    println!("advisories of dependencies: not run (their database can't be downloaded)");
+    Ok(())
+}
+
+fn script_lints() -> Result<()> {
+    let ruff = |verb| format!("-m ruff {verb} --config clients/python/pyproject.toml");
+    for tool in [&ruff("format --check"), &ruff("check"), "-m mypy --strict"] {
+        python_script(&format!("{tool} {TYPED_SCRIPTS}"))
+            .env("MYPYPATH", "scripts")
+            .env("MYPY_CACHE_DIR", target("ci/mypy"))
+            .env("RUFF_CACHE_DIR", target("ci/ruff"))
+            .run()?;
+    }
+    Ok(())
+}
+
+fn simulation() -> Result<()> {
+    // `cargo xtask sim` would wait for Cargo's lock.
+    program(target("debug/examples/simulation")).args(["sweep", "0", "120", "--jobs", "2"]).run()
+}
+
+fn lints() -> Result<()> {
+    for (tool, component) in [("fmt", "rustfmt"), ("clippy", "clippy")] {
+        if !command("cargo").args([tool, "--version"]).succeeds() {
+            command("rustup component add").arg(component).run()?;
+        }
+    }
+    let format = run("cargo fmt --all --check");
+    let clippy = run("cargo clippy --workspace --all-targets --locked --keep-going -- -Dwarnings");
+    format.and(clippy)
+}
+
+fn docs() -> Result<()> {
+    command("cargo doc --workspace --no-deps --document-private-items --locked --keep-going")
+        .env("RUSTDOCFLAGS", "-Dwarnings")
+        .run()
+}
+
+fn handlers() -> Result<()> {
+    script("scripts/handlers/run.mjs")
+        .arg(node())
+        .args(["--clients", "200", "--joins", "1000"])
+        .run()
+}
+
+fn packages() -> Result<()> {
+    let folder = target("ci/packages");
+    if folder.exists() {
+        fs::remove_dir_all(&folder)?;
+    }
+    script("scripts/packages/install-test.sh --binary").arg(node()).arg(folder).run()
+}
+
+fn typescript() -> Result<()> {
+    let npm = |words| script(words).current_dir("clients/typescript").run();
+    npm("npm run lint").and(npm("npm test"))
+}
