@@ -48,11 +48,11 @@ fn tree(packages: &str, edges: &str) -> BTreeSet<String> {
     text.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
 }
 
-/// The packages that a crate needs, directly or not, without the prefix `waxwing-`.
+/// The packages that a crate needs, directly or not, and the crate itself.
 fn dependencies(name: &str) -> BTreeSet<String> {
     let lines = tree(&format!("--package=waxwing-{name}"), "normal");
     let names = lines.iter().filter_map(|line| line.split(' ').next());
-    names.map(|name| name.trim_start_matches("waxwing-").to_owned()).collect()
+    names.map(str::to_owned).collect()
 }
 
 fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
@@ -99,7 +99,8 @@ fn siblings_do_not_depend_on_each_other() {
     for row in SIBLINGS {
         for name in *row {
             let needed = dependencies(name);
-            let siblings: Vec<_> = row.iter().filter(|other| needed.contains(**other)).collect();
+            let is_needed = |other: &&&str| needed.contains(&format!("waxwing-{other}"));
+            let siblings: Vec<_> = row.iter().filter(is_needed).collect();
             assert_eq!(siblings, [name], "{name} depends on a sibling");
         }
     }
@@ -108,8 +109,8 @@ fn siblings_do_not_depend_on_each_other() {
 #[test]
 fn node_and_client_stay_apart() {
     for (name, needed, unwanted) in [
-        ("node", "broker", &["client"][..]),
-        ("client", "proto", &["runtime", "axum", "openraft", "redb"]),
+        ("node", "waxwing-broker", &["waxwing-client"][..]),
+        ("client", "waxwing-proto", &["waxwing-runtime", "axum", "openraft", "redb"]),
     ] {
         let found = dependencies(name);
         assert!(found.contains(needed), "{found:?}");
