@@ -41,7 +41,12 @@ pub(crate) fn install(needs: &[Need]) -> Result<()> {
     let can_install = command("id -u").read()? == "0" && command("apt-get --version").succeeds();
     let install = |needs: &[&Need]| {
         let packages = needs.iter().flat_map(|need| need.packages.split(' '));
-        can_install && command("sh -ec").args([INSTALL, "sh"]).args(packages).run().is_ok()
+        can_install
+            && command("sh -ec")
+                .args([INSTALL, "sh"])
+                .args(packages)
+                .status()
+                .is_ok_and(|it| it.success())
     };
     if can_install && let Err(error) = command("apt-get update -q").run() {
         eprintln!("xtask: {error}");

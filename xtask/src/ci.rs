@@ -16,7 +16,7 @@ use std::{env, thread};
 
 use self::steps::STEPS;
 use crate::shell::{command, usage};
-use crate::workspace::target;
+use crate::workspace::{root, target};
 
 const HELP: &str = "\
 Runs all checks, or some of their steps.
@@ -106,6 +106,7 @@ fn run_all() -> Result<()> {
     let outcomes = schedule(STEPS, |step| {
         println!("==== {}: started", step.name);
         let mut process = command(if step.is_idle { "nice -n 19" } else { "env" });
+        process.env("CARGO_MANIFEST_DIR", root().join("xtask"));
         let result =
             run_in_group(process.arg(&xtask).args(["ci", "--only", step.name]), &log(step));
         let log = read_log(step);

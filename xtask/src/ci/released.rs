@@ -47,7 +47,8 @@ pub(super) fn extract() -> Result<()> {
         let (archive, unfinished) = (target("ci/release.tar"), target("ci/release"));
         fs::create_dir_all(&unfinished)?;
         command("git archive --output").arg(&archive).arg(commit).run()?;
-        command("tar -xf").arg(&archive).arg("-C").arg(&unfinished).run()?;
+        // With the old times of the files, Cargo would use any earlier build of the same version.
+        command("tar --touch -xf").arg(&archive).arg("-C").arg(&unfinished).run()?;
         fs::remove_file(archive)?;
         fs::rename(unfinished, release.sources())?;
     }
