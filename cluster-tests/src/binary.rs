@@ -1,9 +1,10 @@
 //! Builds the programs under test: `waxwing` and examples of the workspace.
 //!
-//! `waxwing` is built once per test run. `WAXWING_BIN` names a program to use instead. Cargo does
-//! not build another package's binary for a test, and an existing binary in the target directory
-//! may be stale.
+//! Cargo does not build another package's binary for a test, and an existing binary in the target
+//! directory may be stale. So each program is built once per test run. `WAXWING_BIN` names a
+//! `waxwing` to use instead.
 
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
@@ -11,7 +12,9 @@ use std::sync::OnceLock;
 /// Returns the path of `waxwing`. Panics if it can't be built; cargo prints the reason to stderr.
 pub fn path() -> &'static Path {
     static BINARY: OnceLock<PathBuf> = OnceLock::new();
-    BINARY.get_or_init(|| match std::env::var_os("WAXWING_BIN") {
+    // The runner of the tests sets the second variable for tests of the package `waxwing`.
+    let given = || ["WAXWING_BIN", "CARGO_BIN_EXE_waxwing"].into_iter().find_map(std::env::var_os);
+    BINARY.get_or_init(|| match given() {
         Some(path) => PathBuf::from(path),
         // Including a small test enables the same features as `cargo test --workspace`, so that
         // nothing is built twice.
@@ -38,6 +41,15 @@ fn build(targets: &[&str]) -> PathBuf {
         Some(name) => name,
     };
 
+    // nextest runs each test in a process of its own. The first one builds, and notes the run.
+    let note = profile_dir.join(format!(".{}-built", targets[1]));
+    let lock = File::options().create(true).append(true).open(&note).expect("open the note");
+    lock.lock().expect("lock the note");
+    let run = std::env::var("NEXTEST_RUN_ID").ok();
+    if run.is_some() && run == std::fs::read_to_string(&note).ok() {
+        return profile_dir;
+    }
+
     let mut cargo = Command::new(env!("CARGO"));
     // The packages in a build determine the features of its dependencies, so build the workspace.
     cargo.args(["build", "--quiet", "--workspace"]).args(targets);
@@ -58,5 +70,6 @@ fn build(targets: &[&str]) -> PathBuf {
     }
     let status = cargo.status().expect("run cargo");
     assert!(status.success(), "cargo could not build {targets:?}: {status}");
+    std::fs::write(&note, run.unwrap_or_default()).expect("write the note");
     profile_dir
 }

@@ -21,12 +21,12 @@ use crate::cli;
 use crate::client::{Client, ClientError};
 use crate::connector::{Addresses, Nodes};
 use crate::documents::{Metrics, Status};
-use crate::eventually;
 use crate::gate;
 use crate::history::Recorder;
 use crate::ports::Ports;
 use crate::process;
 use crate::proxy_mesh::ProxyMesh;
+use crate::wait;
 
 pub use lab::Lab;
 pub use node::Node;
@@ -124,7 +124,7 @@ impl Cluster {
     }
 
     async fn until_answering(&self) -> Result<(), StartError> {
-        let answered = eventually::poll(self.clock, FORM_TIMEOUT, async || {
+        let answered = wait::poll(self.clock, FORM_TIMEOUT, async || {
             for node in &self.nodes {
                 if let Some(status) = node.exited() {
                     let taken =
@@ -258,7 +258,7 @@ impl Cluster {
         let address = self.nodes[i].ports.grpc.to_string();
         let mut all = vec!["--node", address.as_str()];
         all.extend_from_slice(args);
-        cli::run(&all).await
+        cli::run_async(&all).await
     }
 
     /// Opens a new session on node `i`. The cluster's recorder writes its history.
@@ -280,7 +280,7 @@ impl Cluster {
         within: Duration,
         condition: impl AsyncFnMut() -> Result<T, String>,
     ) -> (T, Duration) {
-        match eventually::poll(self.clock, within, condition).await {
+        match wait::poll(self.clock, within, condition).await {
             Ok(found) => found,
             Err(reason) => {
                 self.print_statuses().await;
@@ -327,7 +327,7 @@ impl Cluster {
             }
             Ok(())
         };
-        eventually::poll(self.clock, within, copied).await.map(|((), took)| took)
+        wait::poll(self.clock, within, copied).await.map(|((), took)| took)
     }
 
     #[expect(clippy::print_stderr, reason = "shows why a test failed")]

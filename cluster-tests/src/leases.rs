@@ -16,9 +16,9 @@ use tokio::task::JoinSet;
 
 use crate::cluster::{Cluster, Options};
 use crate::connector::Nodes;
-use crate::eventually;
 use crate::history::Recorder;
 use crate::rng::Rng;
+use crate::wait;
 pub use nemesis::{Faults, Tally};
 
 /// Time limit for acquiring a lease after all clients have ended. It includes the time until the
@@ -168,7 +168,7 @@ async fn acquire_all(shared: &Shared, client: &str) -> Result<(), String> {
     for node in 0..shared.nodes.names.len() {
         for name in 0..shared.names {
             let acquired = async || holder::acquire_once(shared, node, name, client).await;
-            let acquired = eventually::poll(clock, FREE_WITHIN, acquired).await;
+            let acquired = wait::poll(clock, FREE_WITHIN, acquired).await;
             acquired.map_err(|why| format!("{client}: on node {node}: {why}"))?;
         }
     }

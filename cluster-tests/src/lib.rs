@@ -1,37 +1,45 @@
-//! Test harness. It starts real nodes, injects faults between them, connects clients and checks
-//! what the clients observed.
-//!
-//! In reading order: `process` and `cluster` run nodes, `proxy_mesh` injects faults, `client` talks
-//! to nodes, `history` records events and `check` validates them. `recovery` has the clients and
-//! the checker for topics with history.
+//! The test kit of all packages. It starts nodes, injects faults between them, connects clients and
+//! checks what the clients observed.
 
+// Ports, waits and programs.
 pub mod binary;
+pub mod figures;
+pub mod gate;
 pub mod ports;
 pub mod process;
 pub mod rng;
+pub mod wait;
 
-pub mod cli;
-pub mod documents;
-pub mod eventually;
-pub mod figures;
-pub mod http;
-
+// Nodes, as processes or in the process of the test, and faults between them.
 pub mod cluster;
-pub mod gate;
+pub mod in_process;
 pub mod proxy_mesh;
 
+// A client for each protocol.
+pub mod browser;
+pub mod caller;
+pub mod cli;
+pub mod documents;
+pub mod grpc;
+pub mod http;
+pub mod raw;
+pub mod redis;
+pub mod sse;
+pub mod websocket;
+
+// Clients that record what they observe, and workloads.
 pub mod client;
 pub mod connector;
 pub mod leases;
 pub mod meetings;
 pub mod namespaces;
-pub mod raw;
 pub mod restarts;
 pub mod roaming;
 pub mod rooms;
 pub mod watching;
 pub mod witness;
 
+// The records and their checkers. `recovery` has the clients and the checker for topics with history.
 pub mod check;
 pub mod history;
 pub mod recovery;

@@ -1,14 +1,20 @@
-//! Free ports for nodes.
+//! Free ports on loopback, for tests that run at the same time in one or several processes.
 //!
-//! The ports are below the range that the system uses for outgoing connections, so a killed node
-//! finds its port free when it restarts. A test process reserves each port only once. Another
-//! process can still bind a reserved port first. `Cluster::launch` then retries with other ports.
+//! The ports are below the range that the system uses for port 0 and for outgoing connections. So a
+//! killed node finds its port free when it restarts, and its peers never reach another test's node.
+//!
+//! A process takes ports in blocks. It keeps a UDP socket on the first port of each block until it
+//! ends, and other processes skip these blocks. A process returns each port only once.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
-use std::sync::Mutex;
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::ops::Range;
+
+use parking_lot::Mutex;
+use socket2::{Domain, Socket, Type};
 
 const LOWEST: u16 = 10_000;
-const COUNT: u16 = 22_000;
+const BLOCK_LEN: u16 = 32;
+const BLOCKS: u16 = 680;
 
 /// Addresses on which one node listens.
 #[derive(Debug, Clone, Copy)]
@@ -21,29 +27,48 @@ pub struct Ports {
 
 impl Ports {
     pub fn reserve() -> Self {
-        Self { grpc: next(false), peer: next(true), http: next(false) }
+        Self { grpc: reserve_tcp(), peer: reserve_tcp(), http: reserve_tcp() }
     }
 }
 
-/// Reserves a TCP port for a program that is not a node.
+/// Reserves one port.
 pub fn reserve_tcp() -> SocketAddr {
-    next(false)
+    loopback(reserve_row(1))
 }
 
-static CURSOR: Mutex<Option<u16>> = Mutex::new(None);
-
-fn next(with_udp: bool) -> SocketAddr {
-    let mut cursor = CURSOR.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-    // Test processes that run at the same time start far apart.
-    let mut offset = cursor
-        .unwrap_or_else(|| u16::try_from(std::process::id() * 997 % u32::from(COUNT)).unwrap_or(0));
-    for _ in 0..COUNT {
-        offset = (offset + 1) % COUNT;
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, LOWEST + offset));
-        if TcpListener::bind(address).is_ok() && (!with_udp || UdpSocket::bind(address).is_ok()) {
-            *cursor = Some(offset);
-            return address;
-        }
+/// Reserves up to 31 consecutive ports, and returns the first one.
+pub fn reserve_row(count: u16) -> u16 {
+    /// The sockets that hold the blocks, and the unused ports of the last block.
+    static TAKEN: Mutex<(Vec<UdpSocket>, Range<u16>)> = Mutex::new((Vec::new(), 0..0));
+    assert!(count < BLOCK_LEN, "a block has no {count} ports");
+    let (holders, unused) = &mut *TAKEN.lock();
+    if unused.len() < usize::from(count) {
+        let (holder, ports) = take_block();
+        holders.push(holder);
+        *unused = ports;
     }
-    panic!("no free port between {LOWEST} and {}", LOWEST + COUNT);
+    unused.start += count;
+    unused.start - count
+}
+
+fn take_block() -> (UdpSocket, Range<u16>) {
+    // Processes start at different blocks, so that few of them try the same ones.
+    let offset = (std::process::id() % u32::from(BLOCKS)) as u16;
+    let take = |block: u16| {
+        let first = LOWEST + (block + offset) % BLOCKS * BLOCK_LEN;
+        let holder = UdpSocket::bind(loopback(first)).ok()?;
+        let ports = first + 1..first + BLOCK_LEN;
+        ports.clone().all(is_free).then_some((holder, ports))
+    };
+    (0..BLOCKS).find_map(take).expect("a block of ports is free")
+}
+
+/// The socket does not listen, so a copy of it in a starting child process blocks no node.
+fn is_free(port: u16) -> bool {
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None).expect("create a socket");
+    socket.set_reuse_address(true).and_then(|()| socket.bind(&loopback(port).into())).is_ok()
+}
+
+fn loopback(port: u16) -> SocketAddr {
+    SocketAddr::from((Ipv4Addr::LOCALHOST, port))
 }

@@ -7,7 +7,6 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -148,6 +147,3 @@ pub fn tail(path: &Path, lines: usize) -> String {
         Err(error) => format!("(no log: {error})"),
     }
 }
-
-/// Interval between two checks of a condition.
-pub const POLL: Duration = Duration::from_millis(20);

@@ -155,8 +155,8 @@ async fn usage_errors_exit_with_code_64() {
         (&["check-config", "--listen-grpc", "0.0.0.0:0"], "insecure"),
     ];
     for (args, expected) in cases {
-        let output = cli::run(args).await;
-        assert_eq!(output.code, Some(64), "{args:?}: {output:?}");
+        let output = cli::run_async(args).await;
+        assert_eq!(output.code, 64, "{args:?}: {output:?}");
         assert!(output.stdout.is_empty(), "{args:?}: {output:?}");
         let stderr = output.stderr.to_lowercase();
         assert!(
@@ -165,10 +165,10 @@ async fn usage_errors_exit_with_code_64() {
         );
     }
     // All errors of a file are reported together.
-    let both = cli::run(&["check-config", &wrong_type]).await;
+    let both = cli::run_async(&["check-config", &wrong_type]).await;
     assert!(both.stderr.contains("limits.payload"), "{both:?}");
     let sound = file("sound.toml", "[node]\nname = \"a\"\n");
-    let _ = cli::run(&["check-config", &sound]).await.expect_code(0);
+    let _ = cli::run_async(&["check-config", &sound]).await.expect_code(0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -177,7 +177,7 @@ async fn error_for_unreachable_node_has_hint() {
     for command in [&["members"][..], &["publish", "t", "x"], &["health"], &["drain", "--self"]] {
         let mut args = vec!["--node", address.as_str(), "--timeout", "2s"];
         args.extend_from_slice(command);
-        let output = cli::run(&args).await.expect_code(1);
+        let output = cli::run_async(&args).await.expect_code(1);
         assert!(output.stdout.is_empty(), "{output:?}");
         assert!(output.stderr.contains(&address), "{output:?}");
         assert!(output.stderr.contains("hint:"), "{output:?}");

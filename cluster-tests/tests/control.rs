@@ -1,5 +1,5 @@
 //! The Raft group: nodes form one group in any start order, acknowledged changes survive, and a
-//! lost quorum blocks only changes. `scripts/control.py` has longer tests.
+//! lost quorum blocks only changes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -151,14 +151,14 @@ async fn remaining_node_recovers_lost_majority() {
     let kept: BTreeSet<String> = ["kept".to_owned()].into();
     lists_all(&cluster, 2, &kept).await;
     let refused = cluster.cli(2, &["control", "init", "--from-copy", "--yes"]).await;
-    assert_ne!(refused.code, Some(0), "recovery must fail while there is a quorum: {refused:?}");
+    assert_ne!(refused.code, 0, "recovery must fail while there is a quorum: {refused:?}");
     for node in [0, 1] {
         cluster.kill9(node);
         std::fs::remove_dir_all(dir.path().join(cluster.names()[node])).unwrap();
     }
     let recovered = async || {
         let output = cluster.cli(2, &["control", "init", "--from-copy", "--yes"]).await;
-        if output.code == Some(0) { Ok(()) } else { Err(output.stderr) }
+        if output.code == 0 { Ok(()) } else { Err(output.stderr) }
     };
     cluster.eventually("the remaining node recovers the group", TIMEOUT, recovered).await;
     for node in [0, 1] {
@@ -171,7 +171,7 @@ async fn remaining_node_recovers_lost_majority() {
 /// Returns the names of the voters, as a node reports them.
 async fn voters(cluster: &Cluster, node: usize) -> Result<BTreeSet<String>, String> {
     let listed = cluster.cli(node, &["control", "status", "-o", "json"]).await;
-    if listed.code != Some(0) {
+    if listed.code != 0 {
         return Err(listed.stderr);
     }
     let votes = |row: &serde_json::Value| row["role"] == "leader" || row["role"] == "voter";

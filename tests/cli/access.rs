@@ -3,7 +3,7 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Stdio;
 
-use crate::{Ran, ran, run, waxwing};
+use cluster_tests::cli::{Output, output, run, waxwing};
 
 #[test]
 fn keys_are_created_listed_and_revoked() {
@@ -24,41 +24,42 @@ fn keys_are_created_listed_and_revoked() {
         "--expires",
         "90d",
     ]);
-    assert_eq!(made.code, 0, "{}", made.err);
-    assert!(made.out.starts_with("wx_") && made.out.lines().count() == 1, "{}", made.out);
+    assert_eq!(made.code, 0, "{}", made.stderr);
+    assert!(made.stdout.starts_with("wx_") && made.stdout.lines().count() == 1, "{}", made.stdout);
     let operator = key(&["create", "--admin"]);
-    assert_ne!(made.out, operator.out);
+    assert_ne!(made.stdout, operator.stdout);
     let mode = std::fs::metadata(&file).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
     let text = std::fs::read_to_string(&file).unwrap();
     // The secret may contain the separator `_`.
-    let secret = |ran: &Ran| ran.out.trim().splitn(3, '_').nth(2).unwrap().to_owned();
+    let secret = |ran: &Output| ran.stdout.trim().splitn(3, '_').nth(2).unwrap().to_owned();
     assert!(!text.contains(&secret(&made)) && !text.contains(&secret(&operator)), "{text}");
 
     let listed = key(&["list", "-o", "json"]);
-    let rows: serde_json::Value = serde_json::from_str(&listed.out).unwrap();
+    let rows: serde_json::Value = serde_json::from_str(&listed.stdout).unwrap();
     let row = &rows[0];
     let id = row["id"].as_str().unwrap();
-    assert!(made.out.contains(&format!("wx_{id}_")));
+    assert!(made.stdout.contains(&format!("wx_{id}_")));
     assert_eq!(row["namespace"], "acme");
     assert_eq!(row["publish"], serde_json::json!(["room:*", "a\"b"]));
     assert_eq!((&row["note"], &row["expired"]), (&"chat = 1".into(), &false.into()));
     assert!(rows[1]["admin"].as_bool().unwrap());
-    assert!(key(&["list"]).out.contains("publish room:* a\"b"), "{}", key(&["list"]).out);
+    assert!(key(&["list"]).stdout.contains("publish room:* a\"b"), "{}", key(&["list"]).stdout);
 
     assert_eq!(key(&["remove", "unknown"]).code, 1);
     let removed = key(&["remove", id]);
-    assert_eq!(removed.code, 0, "{}", removed.err);
-    let rows: serde_json::Value = serde_json::from_str(&key(&["list", "-o", "json"]).out).unwrap();
+    assert_eq!(removed.code, 0, "{}", removed.stderr);
+    let rows: serde_json::Value =
+        serde_json::from_str(&key(&["list", "-o", "json"]).stdout).unwrap();
     assert_eq!(rows.as_array().unwrap().len(), 1);
     assert!(rows[0]["admin"].as_bool().unwrap());
     std::fs::write(&file, format!("{text}[[key]]\nid = \"x\"\n")).unwrap();
     let broken = key(&["create", "--admin"]);
-    assert!(broken.code == 1 && broken.err.contains("access.toml:"), "{}", broken.err);
+    assert!(broken.code == 1 && broken.stderr.contains("access.toml:"), "{}", broken.stderr);
     let start = ["check-config", "--access-file", place];
-    assert!(run(&start).err.contains("access.toml:"), "{}", run(&start).err);
+    assert!(run(&start).stderr.contains("access.toml:"), "{}", run(&start).stderr);
     std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o644)).unwrap();
-    assert!(key(&["list"]).err.contains("can be read by others"));
+    assert!(key(&["list"]).stderr.contains("can be read by others"));
 }
 
 #[test]
@@ -71,10 +72,11 @@ fn keys_created_in_parallel_are_all_stored() {
         waxwing(&args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     };
     let made: Vec<_> = (0..8).map(|_| create()).collect();
-    let made: Vec<_> = made.into_iter().map(|one| ran(one.wait_with_output().unwrap())).collect();
-    assert!(made.iter().all(|one| one.code == 0), "{}", made[0].err);
+    let made: Vec<_> =
+        made.into_iter().map(|one| Output::from(one.wait_with_output().unwrap())).collect();
+    assert!(made.iter().all(|one| one.code == 0), "{}", made[0].stderr);
     let listed = run(&["key", "list", "-o", "json", "--file", place]);
-    let rows: serde_json::Value = serde_json::from_str(&listed.out).unwrap();
+    let rows: serde_json::Value = serde_json::from_str(&listed.stdout).unwrap();
     assert_eq!(rows.as_array().unwrap().len(), 8);
     let entries: Vec<_> = std::fs::read_dir(dir.path()).unwrap().collect();
     assert_eq!(entries.len(), 1, "no other file remains: {entries:?}");
@@ -89,14 +91,14 @@ fn sending_a_key_without_tls_warns() {
     let (far, near) = (format!("0.0.0.0:{port}"), format!("127.0.0.1:{port}"));
     let status = |node: &str, more: &[&str]| {
         let args = [&["status", "--timeout", "10ms", "--node", node], more].concat();
-        ran(waxwing(&args).env("WAXWING_KEY", "wx_a_canary").output().unwrap())
+        output(waxwing(&args).env("WAXWING_KEY", "wx_a_canary"))
     };
     let warned = status(&far, &[]);
-    assert!(warned.err.contains(&format!("{far} without TLS")), "{}", warned.err);
-    assert_eq!(warned.err.matches("without TLS").count(), 1);
+    assert!(warned.stderr.contains(&format!("{far} without TLS")), "{}", warned.stderr);
+    assert_eq!(warned.stderr.matches("without TLS").count(), 1);
     let keyless = run(&["status", "--timeout", "10ms", "--node", &far]);
     for ran in [status(&near, &[]), status(&far, &["-q"]), keyless] {
-        assert!(!ran.err.contains("without TLS"), "{}", ran.err);
+        assert!(!ran.stderr.contains("without TLS"), "{}", ran.stderr);
     }
 }
 
@@ -126,14 +128,14 @@ fn tokens_are_signed_and_inspected() {
     let rights = ["--kid", "1", "--subscribe", "room:*"];
     assert_eq!(mint(&secret, &[&rights[..], &["--info", "Alice"]].concat()).code, 64);
     let good = mint(&secret, &[&rights[..], &["--subject", "alice", "--info", info]].concat());
-    assert_eq!((good.code, good.out.lines().count()), (0, 1), "{}", good.err);
+    assert_eq!((good.code, good.stdout.lines().count()), (0, 1), "{}", good.stderr);
     let inspect = |token: &str, more: &[&str]| {
         let token = file("token", token);
         run(&[&["token", "inspect", &token], more].concat())
     };
-    let inspected = inspect(&good.out, &["--file", &access, "-o", "json"]);
-    assert_eq!(inspected.code, 0, "{}", inspected.err);
-    let inspected: serde_json::Value = serde_json::from_str(&inspected.out).unwrap();
+    let inspected = inspect(&good.stdout, &["--file", &access, "-o", "json"]);
+    assert_eq!(inspected.code, 0, "{}", inspected.stderr);
+    let inspected: serde_json::Value = serde_json::from_str(&inspected.stdout).unwrap();
     assert_eq!(inspected["header"]["alg"], "HS256");
     assert_eq!(inspected["claims"]["subscribe"], serde_json::json!(["room:*"]));
     assert_eq!(inspected["claims"]["info"]["name"], "Alice");
@@ -141,26 +143,26 @@ fn tokens_are_signed_and_inspected() {
         (&inspected["claims"]["sub"], &inspected["believed"]),
         (&"alice".into(), &true.into())
     );
-    let unverified = inspect(&good.out, &[]);
+    let unverified = inspect(&good.stdout, &[]);
     assert_eq!(unverified.code, 0);
-    assert!(unverified.err.contains("the token was not verified"), "{}", unverified.err);
+    assert!(unverified.stderr.contains("the token was not verified"), "{}", unverified.stderr);
     for bad in [
-        mint(&other, &["--kid", "1", "--subscribe", "*"]).out,
-        mint(&secret, &["--subscribe", "*"]).out,
-        mint(&secret, &["--kid", "1", "--subscribe", "*", "--audience", "other"]).out,
-        mint_in("shop", &secret, &["--kid", "1", "--subscribe", "*"]).out,
+        mint(&other, &["--kid", "1", "--subscribe", "*"]).stdout,
+        mint(&secret, &["--subscribe", "*"]).stdout,
+        mint(&secret, &["--kid", "1", "--subscribe", "*", "--audience", "other"]).stdout,
+        mint_in("shop", &secret, &["--kid", "1", "--subscribe", "*"]).stdout,
         "one.two.three".to_owned(),
         String::new(),
     ] {
         let inspected = inspect(&bad, &["--file", &access]);
-        assert_eq!(inspected.code, 1, "{bad}{}", inspected.out);
-        assert!(!inspected.err.contains("canary"), "{}", inspected.err);
+        assert_eq!(inspected.code, 1, "{bad}{}", inspected.stdout);
+        assert!(!inspected.stderr.contains("canary"), "{}", inspected.stderr);
     }
     let short = file("short.secret", "canary\n");
     let refused = mint(&short, &["--subscribe", "*"]);
-    assert!(refused.code == 1 && !refused.err.contains("canary"), "{}", refused.err);
+    assert!(refused.code == 1 && !refused.stderr.contains("canary"), "{}", refused.stderr);
     // A node refuses an access file if others can read a secret file that it names.
     std::fs::set_permissions(&secret, std::fs::Permissions::from_mode(0o644)).unwrap();
     let start = run(&["check-config", "--access-file", &access]);
-    assert!(start.code == 64 && start.err.contains("can be read by others"), "{}", start.err);
+    assert!(start.code == 64 && start.stderr.contains("can be read by others"), "{}", start.stderr);
 }

@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 
-use crate::run;
+use cluster_tests::cli::run;
 
 #[test]
 fn certificates_are_created_shown_and_renewed() {
@@ -13,10 +13,14 @@ fn certificates_are_created_shown_and_renewed() {
     let certs = |args: &[&str]| run(&[&["certs"], args, &["--dir", place]].concat());
     let early = certs(&["node", "a"]);
     assert_eq!(early.code, 64);
-    assert!(early.err.contains("create an authority first: waxwing certs ca"), "{}", early.err);
+    assert!(
+        early.stderr.contains("create an authority first: waxwing certs ca"),
+        "{}",
+        early.stderr
+    );
     assert_eq!(certs(&["ca"]).code, 0);
     let made = certs(&["node", "a", "--cluster", "prod", "--host", "a.example.com", "10.0.0.5"]);
-    assert_eq!((made.code, made.out.as_str()), (0, ""), "{}", made.err);
+    assert_eq!((made.code, made.stdout.as_str()), (0, ""), "{}", made.stderr);
     assert_eq!(certs(&["client", "backend"]).code, 0);
     for (file, mode) in
         [("ca.key", 0o600), ("a.key", 0o600), ("backend.key", 0o600), ("a.pem", 0o644)]
@@ -26,7 +30,7 @@ fn certificates_are_created_shown_and_renewed() {
     }
     let again = certs(&["node", "a"]);
     assert_eq!(again.code, 64);
-    assert!(again.err.contains("--replace"), "{}", again.err);
+    assert!(again.stderr.contains("--replace"), "{}", again.stderr);
     assert_eq!(certs(&["ca"]).code, 64, "an existing authority is kept");
     assert_eq!(certs(&["client", "ca"]).code, 64);
 
@@ -40,7 +44,7 @@ fn certificates_are_created_shown_and_renewed() {
         "-o",
         "json",
     ]);
-    let shown: serde_json::Value = serde_json::from_str(&shown.out).expect("JSON");
+    let shown: serde_json::Value = serde_json::from_str(&shown.stdout).expect("JSON");
     let for_what = |i: usize| shown[i]["purposes"].to_string();
     assert_eq!(shown[0]["node"], "prod/a");
     assert_eq!(
@@ -52,27 +56,31 @@ fn certificates_are_created_shown_and_renewed() {
     assert_eq!(for_what(2), r#"["authority"]"#);
     // The number of days decreases one second after the certificate was created.
     assert!(matches!(shown[0]["days_left"].as_i64(), Some(364 | 365)));
-    assert!(run(&["certs", "show", &file("a.key")]).err.contains("contains no certificate"));
+    assert!(run(&["certs", "show", &file("a.key")]).stderr.contains("contains no certificate"));
 
     // A renewed certificate keeps the values that the command does not set.
     let hosts_of = |name: &str| {
         let shown = run(&["certs", "show", &file(name), "-o", "json"]);
-        let shown: serde_json::Value = serde_json::from_str(&shown.out).expect("JSON");
+        let shown: serde_json::Value = serde_json::from_str(&shown.stdout).expect("JSON");
         (shown[0]["node"].clone(), shown[0]["hosts"].to_string(), shown[0]["days_left"].clone())
     };
     let before = hosts_of("a.pem");
     let renewed = certs(&["node", "a", "--replace"]);
-    assert_eq!(renewed.code, 0, "{}", renewed.err);
-    assert!(renewed.err.contains("kept the hosts a.example.com, 10.0.0.5"), "{}", renewed.err);
-    assert!(renewed.err.contains("kept the cluster prod"), "{}", renewed.err);
+    assert_eq!(renewed.code, 0, "{}", renewed.stderr);
+    assert!(
+        renewed.stderr.contains("kept the hosts a.example.com, 10.0.0.5"),
+        "{}",
+        renewed.stderr
+    );
+    assert!(renewed.stderr.contains("kept the cluster prod"), "{}", renewed.stderr);
     // The number of days left depends on the current second.
     let after = hosts_of("a.pem");
     assert_eq!((after.0, after.1), (before.0, before.1));
     assert_eq!(certs(&["node", "b", "--host", "b.example.com", "c", "--days", "9"]).code, 0);
     let moved = certs(&["node", "b", "--replace", "--host", "c", "d", "--cluster", "test"]);
-    assert!(moved.err.contains("removed the hosts b.example.com\n"), "{}", moved.err);
-    assert!(moved.err.contains("changed the cluster from waxwing to test"), "{}", moved.err);
-    assert!(moved.err.contains("kept the validity of 9 days"), "{}", moved.err);
+    assert!(moved.stderr.contains("removed the hosts b.example.com\n"), "{}", moved.stderr);
+    assert!(moved.stderr.contains("changed the cluster from waxwing to test"), "{}", moved.stderr);
+    assert!(moved.stderr.contains("kept the validity of 9 days"), "{}", moved.stderr);
     let (node, hosts, left) = hosts_of("b.pem");
     assert_eq!(
         (node, hosts),
@@ -81,7 +89,7 @@ fn certificates_are_created_shown_and_renewed() {
     assert!(matches!(left.as_i64(), Some(8 | 9)), "{left}");
     std::fs::write(file("b.pem"), "nothing").expect("write");
     let lost = certs(&["node", "b", "--replace"]);
-    assert!(lost.code == 1 && lost.err.contains("can't keep its hosts"), "{}", lost.err);
+    assert!(lost.code == 1 && lost.stderr.contains("can't keep its hosts"), "{}", lost.stderr);
 
     // With TLS and a cluster secret, a node that listens on all addresses only lacks keys.
     let start = |more: &[&str]| {
@@ -119,14 +127,14 @@ fn certificates_are_created_shown_and_renewed() {
         .expect("chmod");
     let refused = start(&[]);
     assert_eq!(refused.code, 64);
-    assert!(refused.err.contains("with no keys: "), "{}", refused.err);
+    assert!(refused.stderr.contains("with no keys: "), "{}", refused.stderr);
     let fine = start(&["--allow-anonymous"]);
-    assert_eq!(fine.code, 0, "{}", fine.err);
+    assert_eq!(fine.code, 0, "{}", fine.stderr);
     let fine = start(&["--tls-client-ca", &file("ca.pem")]);
-    assert_eq!(fine.code, 0, "{}", fine.err);
+    assert_eq!(fine.code, 0, "{}", fine.stderr);
     let other = start(&["--allow-anonymous", "--cluster-name", "test"]);
-    assert!(other.err.contains("cannot be used multiple times"), "{}", other.err);
+    assert!(other.stderr.contains("cannot be used multiple times"), "{}", other.stderr);
     std::fs::set_permissions(file("a.key"), std::fs::Permissions::from_mode(0o644)).expect("chmod");
     let open = start(&["--allow-anonymous"]);
-    assert!(open.err.contains("can be read by others"), "{}", open.err);
+    assert!(open.stderr.contains("can be read by others"), "{}", open.stderr);
 }

@@ -6,6 +6,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use axum::body::Bytes;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse as _, Response};
+use cluster_tests::cli::{Output, run};
+use cluster_tests::ports::reserve_tcp;
 use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
@@ -13,8 +15,6 @@ use waxwing::rights::development::HANDLER_SECRET;
 use waxwing::rights::handler::{Handler, RawHandler};
 
 use crate::mock_nodes::MockNodes;
-use crate::nodes::closed_port;
-use crate::{Ran, run};
 
 /// An application that gives a different answer for each path, and checks the signatures.
 struct Backend {
@@ -56,11 +56,11 @@ impl Backend {
         Self { _runtime: runtime, address, dir: tempfile::tempdir().unwrap() }
     }
 
-    fn test(&self, path: &str, secret: &str, more: &[&str]) -> Ran {
+    fn test(&self, path: &str, secret: &str, more: &[&str]) -> Output {
         self.test_at(self.address.port(), path, secret, more)
     }
 
-    fn test_at(&self, port: u16, path: &str, secret: &str, more: &[&str]) -> Ran {
+    fn test_at(&self, port: u16, path: &str, secret: &str, more: &[&str]) -> Output {
         let file = self.dir.path().join("secret");
         std::fs::write(&file, format!("{secret}\n")).unwrap();
         std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o600)).unwrap();
@@ -80,31 +80,31 @@ fn sample_call_explains_the_answer() {
         ("/members", &["--event", "vote"], "a client without a user may not send vote to test"),
     ] {
         let ran = backend.test(path, HANDLER_SECRET, more);
-        assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{path}");
-        assert!(ran.out.contains(expected), "{path}: {}", ran.out);
+        assert_eq!((ran.code, ran.stderr.as_str()), (0, ""), "{path}");
+        assert!(ran.stdout.contains(expected), "{path}: {}", ran.stdout);
         let kind = if more.contains(&"--event") { "event" } else { "join" };
-        assert!(ran.out.contains(&format!(r#""type":"{kind}""#)), "{path}: {}", ran.out);
+        assert!(ran.stdout.contains(&format!(r#""type":"{kind}""#)), "{path}: {}", ran.stdout);
     }
     let ran = backend.test("/members", HANDLER_SECRET, &["-o", "json"]);
-    let result: Value = serde_json::from_str(&ran.out).unwrap();
+    let result: Value = serde_json::from_str(&ran.stdout).unwrap();
     let answer = &result["answers"][0];
     assert_eq!((&answer["accepted"], &result["failure"]), (&false.into(), &Value::Null));
     assert_eq!(answer["response"]["reason"], "members");
     assert_eq!(result["request"]["topic"], "test");
     let ran = backend.test("/typo", HANDLER_SECRET, &[]);
-    assert!(ran.code == 0 && ran.err.contains(": allowed, effect;"), "{}", ran.err);
+    assert!(ran.code == 0 && ran.stderr.contains(": allowed, effect;"), "{}", ran.stderr);
 }
 
 #[test]
 fn several_sample_calls_are_a_list() {
     let backend = Backend::start();
     let ran = backend.test("/join", HANDLER_SECRET, &["--calls", "2", "--event", "vote"]);
-    assert!(ran.code == 1 && ran.err.contains("the event call failed"), "{}", ran.err);
+    assert!(ran.code == 1 && ran.stderr.contains("the event call failed"), "{}", ran.stderr);
     let ran = backend.test("/members", HANDLER_SECRET, &["--calls", "2"]);
     assert!(
-        ran.out.starts_with("request  [{") && ran.err.contains("must be a list"),
+        ran.stdout.starts_with("request  [{") && ran.stderr.contains("must be a list"),
         "{}",
-        ran.err
+        ran.stderr
     );
 }
 
@@ -120,22 +120,34 @@ fn failed_sample_call_has_a_hint() {
         ("/join", HANDLER_SECRET, "the leave call failed"),
     ] {
         let ran = backend.test(path, secret, &[]);
-        assert_eq!(ran.code, 1, "{path}: {}", ran.out);
-        assert!(ran.err.contains(expected) && ran.err.contains("hint:"), "{path}: {}", ran.err);
+        assert_eq!(ran.code, 1, "{path}: {}", ran.stdout);
+        assert!(
+            ran.stderr.contains(expected) && ran.stderr.contains("hint:"),
+            "{path}: {}",
+            ran.stderr
+        );
     }
-    let (_socket, port) = closed_port();
+    let port = reserve_tcp().port();
     let refused = backend.test_at(port, "/ok", HANDLER_SECRET, &[]);
-    assert!(refused.code == 1 && refused.err.contains("the application runs"), "{}", refused.err);
+    assert!(
+        refused.code == 1 && refused.stderr.contains("the application runs"),
+        "{}",
+        refused.stderr
+    );
     let invalid = backend.test("/ok", "canary", &[]);
     assert_eq!(invalid.code, 64);
-    assert!(invalid.err.contains("openssl") && !invalid.err.contains("canary"), "{}", invalid.err);
+    assert!(
+        invalid.stderr.contains("openssl") && !invalid.stderr.contains("canary"),
+        "{}",
+        invalid.stderr
+    );
 }
 
 #[test]
 fn called_handlers_are_listed() {
     let nodes = MockNodes::start();
     let listed = nodes.run(&["handler"]);
-    assert_eq!(listed.code, 0, "{}", listed.err);
+    assert_eq!(listed.code, 0, "{}", listed.stderr);
     for expected in [
         "https://app.example.com/waxwing",
         "down",
@@ -145,9 +157,9 @@ fn called_handlers_are_listed() {
         "cannot connect",
         "check the address",
     ] {
-        assert!(listed.out.contains(expected), "{}", listed.out);
+        assert!(listed.stdout.contains(expected), "{}", listed.stdout);
     }
-    assert!(listed.err.contains("2 clients left"), "{}", listed.err);
-    let json: Value = serde_json::from_str(&nodes.run(&["handlers", "-o", "json"]).out).unwrap();
+    assert!(listed.stderr.contains("2 clients left"), "{}", listed.stderr);
+    let json: Value = serde_json::from_str(&nodes.run(&["handlers", "-o", "json"]).stdout).unwrap();
     assert_eq!(json["called"][0]["failed_total"], 7);
 }

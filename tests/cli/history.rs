@@ -1,12 +1,12 @@
 //! Tests of `waxwing history`.
 
+use cluster_tests::cli::run;
 use serde_json::json;
 use tonic::{Request, Response, Status};
 use waxwing::proto::v1;
 use waxwing::proto::v1::pub_sub_server::PubSub;
 
 use crate::mock_nodes::{Answer, MockNode, MockNodes};
-use crate::run;
 
 /// The position behind the first page.
 const POSITION: &str = "0123456789ABCDEFGHJKMNPQRS";
@@ -57,18 +57,18 @@ impl PubSub for MockNode {
 fn history_is_read_in_pages() {
     let nodes = MockNodes::start();
     let all = nodes.run(&["history", "room:1", "--since", "5m"]);
-    assert_eq!(all.code, 0, "{}", all.err);
+    assert_eq!(all.code, 0, "{}", all.stderr);
     let time = "1970-01-01T00:00:01Z";
-    assert_eq!(all.out, format!("{time}  m1  hi\\u{{7}}\n{time}  m2  hi\\u{{7}}\n"));
-    assert!(all.err.contains("too old") && !all.err.contains("more"), "{}", all.err);
+    assert_eq!(all.stdout, format!("{time}  m1  hi\\u{{7}}\n{time}  m2  hi\\u{{7}}\n"));
+    assert!(all.stderr.contains("too old") && !all.stderr.contains("more"), "{}", all.stderr);
     let requests = ["history room:1 5m 100".to_owned(), format!("history room:1 {POSITION} 99")];
     assert_eq!(nodes.take_requests(0), requests);
 
     let first = nodes.run(&["history", "room:1", "--limit", "1"]);
-    assert!(first.err.contains(&format!("--since {POSITION}")), "{}", first.err);
+    assert!(first.stderr.contains(&format!("--since {POSITION}")), "{}", first.stderr);
     assert_eq!(nodes.take_requests(0), ["history room:1 1 1"]);
 
-    let object = nodes.run(&["history", "room:1", "--limit", "1", "-o", "json"]).out;
+    let object = nodes.run(&["history", "room:1", "--limit", "1", "-o", "json"]).stdout;
     let object: serde_json::Value = serde_json::from_str(&object).unwrap();
     let expected = json!({
         "topic": "room:1", "position": POSITION, "more": true, "recovered": false,
@@ -87,19 +87,19 @@ fn history_is_deleted_as_requested() {
         (vec!["--user", "ann"], 1, r#"delete "" "" "ann""#),
     ] {
         let ran = nodes.run(&[&["history", "delete"][..], args.as_slice()].concat());
-        assert_eq!((ran.code, ran.out.as_str()), (code, ""), "{args:?}: {}", ran.err);
-        assert!(ran.err.contains("deleted 2 messages"), "{}", ran.err);
+        assert_eq!((ran.code, ran.stdout.as_str()), (code, ""), "{args:?}: {}", ran.stderr);
+        assert!(ran.stderr.contains("deleted 2 messages"), "{}", ran.stderr);
         assert_eq!(
-            ran.err.contains("may still have deleted messages: b"),
+            ran.stderr.contains("may still have deleted messages: b"),
             code == 1,
             "{}",
-            ran.err
+            ran.stderr
         );
         assert_eq!(nodes.take_requests(0), [request]);
     }
     // An empty variable in a script must not delete more than it names.
     for args in [["room:1", ""], ["", "m1"], ["--user", ""]] {
         let ran = run(&[&["history", "delete"][..], args.as_slice()].concat());
-        assert_eq!(ran.code, 64, "{args:?}: {}", ran.err);
+        assert_eq!(ran.code, 64, "{args:?}: {}", ran.stderr);
     }
 }

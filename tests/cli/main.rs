@@ -12,33 +12,9 @@ mod nodes;
 mod operators;
 mod settings;
 
-use std::process::{Command, Output, Stdio};
+use std::process::Stdio;
 
-/// The program with an empty environment.
-fn waxwing(args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_waxwing"));
-    command.args(args).env_clear().stdin(Stdio::null());
-    command
-}
-
-struct Ran {
-    code: i32,
-    out: String,
-    err: String,
-}
-
-fn ran(output: Output) -> Ran {
-    let text = |bytes| String::from_utf8(bytes).expect("text");
-    Ran {
-        code: output.status.code().expect("an exit code"),
-        out: text(output.stdout),
-        err: text(output.stderr),
-    }
-}
-
-fn run(args: &[&str]) -> Ran {
-    ran(waxwing(args).output().expect("run"))
-}
+use cluster_tests::cli::{Output, run, waxwing};
 
 #[test]
 fn help_and_version_go_to_stdout() {
@@ -51,10 +27,10 @@ fn help_and_version_go_to_stdout() {
         (vec!["--version"], "waxwing 0."),
     ] {
         let ran = run(&args);
-        assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{args:?}");
-        assert!(ran.out.contains(expected), "{args:?}: {}", ran.out);
+        assert_eq!((ran.code, ran.stderr.as_str()), (0, ""), "{args:?}");
+        assert!(ran.stdout.contains(expected), "{args:?}: {}", ran.stdout);
     }
-    assert!(!run(&["start", "--help"]).out.contains("--dial"), "--dial is hidden");
+    assert!(!run(&["start", "--help"]).stdout.contains("--dial"), "--dial is hidden");
 }
 
 #[test]
@@ -72,8 +48,8 @@ fn wrong_arguments_exit_with_64() {
         (vec![], "Usage: waxwing"),
     ] {
         let ran = run(&args);
-        assert_eq!((ran.code, ran.out.as_str()), (64, ""), "{args:?}: {}", ran.err);
-        assert!(ran.err.contains(expected), "{args:?}: {}", ran.err);
+        assert_eq!((ran.code, ran.stdout.as_str()), (64, ""), "{args:?}: {}", ran.stderr);
+        assert!(ran.stderr.contains(expected), "{args:?}: {}", ran.stderr);
     }
 }
 
@@ -81,8 +57,8 @@ fn wrong_arguments_exit_with_64() {
 fn completions_exist_for_each_shell() {
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
         let ran = run(&["completions", shell]);
-        assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{shell}");
-        assert!(ran.out.contains("check-config"), "{shell}");
+        assert_eq!((ran.code, ran.stderr.as_str()), (0, ""), "{shell}");
+        assert!(ran.stdout.contains("check-config"), "{shell}");
     }
     assert_eq!(run(&["completions", "tcsh"]).code, 64);
 }
@@ -95,6 +71,6 @@ fn closed_pipe_is_not_an_error() {
         .spawn()
         .expect("run");
     drop(child.stdout.take());
-    let ran = ran(child.wait_with_output().expect("wait"));
-    assert_eq!((ran.code, ran.err.as_str()), (0, ""));
+    let ran = Output::from(child.wait_with_output().expect("wait"));
+    assert_eq!((ran.code, ran.stderr.as_str()), (0, ""));
 }

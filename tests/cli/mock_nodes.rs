@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::process::Command;
 use std::sync::Arc;
 
+use cluster_tests::cli::{Output, output, waxwing};
 use parking_lot::Mutex;
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::{Request, Response, Status};
@@ -11,7 +12,7 @@ use waxwing::proto::v1;
 use waxwing::proto::v1::admin_server::{Admin, AdminServer};
 use waxwing::proto::v1::pub_sub_server::PubSubServer;
 
-use crate::{Ran, operators, ran, waxwing};
+use crate::operators;
 
 /// Two mock nodes, a and b. Each knows the other, and records the requests that it receives.
 pub(crate) struct MockNodes {
@@ -52,8 +53,8 @@ impl MockNodes {
         command
     }
 
-    pub(crate) fn run(&self, args: &[&str]) -> Ran {
-        ran(self.command(args).output().expect("run"))
+    pub(crate) fn run(&self, args: &[&str]) -> Output {
+        output(&mut self.command(args))
     }
 
     /// Returns the requests that a node has received since the last call.

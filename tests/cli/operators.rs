@@ -84,9 +84,9 @@ pub(crate) fn answer(about: &str, topic: &str, is_followed: bool) -> Option<Stri
 fn cause_comes_before_its_tables() {
     let nodes = MockNodes::start();
     let why = nodes.run(&["why", "42", "room:7", "-n", "acme"]);
-    assert_eq!((why.code, why.err.as_str()), (0, ""));
+    assert_eq!((why.code, why.stderr.as_str()), (0, ""));
     assert_eq!(nodes.take_requests(0), [r#"why "42" "room:7" "acme" false acme"#]);
-    let lines: Vec<&str> = why.out.lines().collect();
+    let lines: Vec<&str> = why.stdout.lines().collect();
     assert!(
         lines[0].starts_with("42 is connected, but `room:7` was refused 12 times."),
         "{lines:?}"
@@ -100,11 +100,12 @@ fn cause_comes_before_its_tables() {
         "5m0s ago",
         "12 B",
     ] {
-        assert!(why.out.contains(expected), "{expected}: {}", why.out);
+        assert!(why.stdout.contains(expected), "{expected}: {}", why.stdout);
     }
-    assert!(!why.out.contains(['\u{7}', '\u{1b}']), "{}", why.out);
+    assert!(!why.stdout.contains(['\u{7}', '\u{1b}']), "{}", why.stdout);
 
-    let json: Value = serde_json::from_str(&nodes.run(&["why", "42", "-o", "json"]).out).unwrap();
+    let json: Value =
+        serde_json::from_str(&nodes.run(&["why", "42", "-o", "json"]).stdout).unwrap();
     assert_eq!(
         (&json["cause"]["code"], &json["refused"][0]["count"]),
         (&"right".into(), &12.into())
@@ -115,10 +116,10 @@ fn cause_comes_before_its_tables() {
 fn topic_may_come_before_the_client() {
     let nodes = MockNodes::start();
     let (usual, swapped) = (["why", "42", "room:7"], ["why", "room:7", "42"]);
-    assert_eq!(nodes.run(&usual).out, nodes.run(&swapped).out);
+    assert_eq!(nodes.run(&usual).stdout, nodes.run(&swapped).stdout);
     nodes.take_requests(0);
     let unknown = nodes.run(&["why", "ann", "room:7"]);
-    assert_eq!((unknown.code, unknown.out.as_str()), (0, "No node knows ann.\n"));
+    assert_eq!((unknown.code, unknown.stdout.as_str()), (0, "No node knows ann.\n"));
     assert_eq!(nodes.take_requests(0), [r#"why "ann" "room:7" "" false"#]);
 }
 
@@ -139,15 +140,19 @@ fn followed_messages_are_shown_as_they_arrive() {
 
     let client = nodes.run(&["why", "42", "--follow"]);
     assert_eq!(client.code, 1);
-    assert!(client.err.contains("waxwing why 42 TOPIC --follow"), "{}", client.err);
+    assert!(client.stderr.contains("waxwing why 42 TOPIC --follow"), "{}", client.stderr);
 }
 
 #[test]
 fn top_shows_the_cluster_and_connects_again() {
     let nodes = MockNodes::start();
     let top = nodes.run(&["top", "--once"]);
-    assert_eq!((top.code, top.err.as_str()), (0, ""));
-    assert!(top.out.starts_with("b is down.\nLook at host 10.0.0.7 of node b.\n"), "{}", top.out);
+    assert_eq!((top.code, top.stderr.as_str()), (0, ""));
+    assert!(
+        top.stdout.starts_with("b is down.\nLook at host 10.0.0.7 of node b.\n"),
+        "{}",
+        top.stdout
+    );
     for expected in [
         "19,000 users, 1,204 connections, 1 messages/s, 3 refused/s",
         "b     down   0.2.0    -",
@@ -157,7 +162,7 @@ fn top_shows_the_cluster_and_connects_again() {
         "ann\\u{1b}[2J",
         "room:7      acme",
     ] {
-        assert!(top.out.contains(expected), "{expected}: {}", top.out);
+        assert!(top.stdout.contains(expected), "{expected}: {}", top.stdout);
     }
     let mut child = nodes
         .command(&["top", "-o", "json", "-n", "acme"])
@@ -178,7 +183,7 @@ fn older_node_is_named_with_its_version() {
     let nodes = MockNodes::start();
     for args in [&["top", "-n", OLD][..], &["why", OLD]] {
         let ran = nodes.run(args);
-        assert_eq!((ran.code, ran.out.as_str()), (1, ""), "{args:?}");
-        assert!(ran.err.contains("node a has version 0.0.9"), "{args:?}: {}", ran.err);
+        assert_eq!((ran.code, ran.stdout.as_str()), (1, ""), "{args:?}");
+        assert!(ran.stderr.contains("node a has version 0.0.9"), "{args:?}: {}", ran.stderr);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 
-use crate::{ran, run, waxwing};
+use cluster_tests::cli::{output, run, waxwing};
 
 #[test]
 fn check_config_reports_faults_with_their_lines() {
@@ -12,13 +12,13 @@ fn check_config_reports_faults_with_their_lines() {
 
     let default = run(&["config", "default"]);
     assert_eq!(default.code, 0);
-    std::fs::write(&path, &default.out).expect("write");
+    std::fs::write(&path, &default.stdout).expect("write");
     let good = run(&["check-config", file]);
-    assert_eq!((good.code, good.out.as_str()), (0, ""), "{}", good.err);
+    assert_eq!((good.code, good.stdout.as_str()), (0, ""), "{}", good.stderr);
     let keyless = run(&["check-config", file, "--control-keys"]);
-    assert!(keyless.code == 0 && keyless.err.contains("can't create the first one"));
+    assert!(keyless.code == 0 && keyless.stderr.contains("can't create the first one"));
     let quiet = run(&["check-config", file, "-q"]);
-    assert_eq!((quiet.code, quiet.out + &quiet.err), (0, String::new()));
+    assert_eq!((quiet.code, quiet.stdout + &quiet.stderr), (0, String::new()));
 
     std::fs::write(&path, "[limits]\npayloda = 1\nidle = 30\n[listen]\ngrpc = \"0.0.0.0:7400\"\n")
         .expect("write");
@@ -27,8 +27,8 @@ fn check_config_reports_faults_with_their_lines() {
         if args[0] == "start" {
             command.arg(file);
         }
-        let bad = ran(command.env("WAXWING_LIMITS_STREAMS", "0").output().expect("run"));
-        assert_eq!((bad.code, bad.out.as_str()), (64, ""), "{}", bad.err);
+        let bad = output(command.env("WAXWING_LIMITS_STREAMS", "0"));
+        assert_eq!((bad.code, bad.stdout.as_str()), (64, ""), "{}", bad.stderr);
         for expected in [
             "error: 4 faults",
             &format!("{file}:2: limits.payloda: is unknown; did you mean limits.payload?"),
@@ -36,7 +36,7 @@ fn check_config_reports_faults_with_their_lines() {
             &format!("{file}:5: listen.grpc: 0.0.0.0:7400 is open to other hosts"),
             "WAXWING_LIMITS_STREAMS: limits.streams: is 0; must be 1 to 1000000",
         ] {
-            assert!(bad.err.contains(expected), "wanted {expected}\n{}", bad.err);
+            assert!(bad.stderr.contains(expected), "wanted {expected}\n{}", bad.stderr);
         }
     }
 }
@@ -51,9 +51,9 @@ fn waxwing_dev_replaces_no_configured_node() {
         ("yes", vec!["dev"], "WAXWING_NODE", "WAXWING_DEV must be 1"),
     ] {
         let mut command = waxwing(&args);
-        let ran = ran(command.env("WAXWING_DEV", value).env(variable, "a").output().expect("run"));
-        assert_eq!((ran.code, ran.out.as_str()), (64, ""), "{args:?}: {}", ran.err);
-        assert!(ran.err.contains(expected), "wanted {expected}\n{}", ran.err);
+        let ran = output(command.env("WAXWING_DEV", value).env(variable, "a"));
+        assert_eq!((ran.code, ran.stdout.as_str()), (64, ""), "{args:?}: {}", ran.stderr);
+        assert!(ran.stderr.contains(expected), "wanted {expected}\n{}", ran.stderr);
     }
 }
 
@@ -66,12 +66,13 @@ fn settings_are_shown_with_sources_and_without_secrets() {
     let show = |args: &[&str]| {
         let mut command = waxwing(&["config", "show", "--name", "n1", "--secret-file"]);
         command.arg(&keys).args(args).env("WAXWING_LIMITS_IDLE", "7s");
-        ran(command.output().expect("run"))
+        output(&mut command)
     };
     let table = show(&[]);
-    assert_eq!(table.code, 0, "{}", table.err);
-    assert!(!format!("{}{}", table.out, table.err).contains("canary"));
-    let json: serde_json::Value = serde_json::from_str(&show(&["-o", "json"]).out).expect("JSON");
+    assert_eq!(table.code, 0, "{}", table.stderr);
+    assert!(!format!("{}{}", table.stdout, table.stderr).contains("canary"));
+    let json: serde_json::Value =
+        serde_json::from_str(&show(&["-o", "json"]).stdout).expect("JSON");
     let of =
         |key: &str| json.as_array().unwrap().iter().find(|row| row["key"] == key).unwrap().clone();
     assert_eq!(
@@ -84,5 +85,9 @@ fn settings_are_shown_with_sources_and_without_secrets() {
     std::fs::set_permissions(&keys, std::fs::Permissions::from_mode(0o644)).expect("chmod");
     let open = show(&[]);
     assert_eq!(open.code, 64);
-    assert!(open.err.contains("chmod 600") && !open.err.contains("canary"), "{}", open.err);
+    assert!(
+        open.stderr.contains("chmod 600") && !open.stderr.contains("canary"),
+        "{}",
+        open.stderr
+    );
 }

@@ -2,20 +2,19 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use axum::Router;
 use axum::body::Bytes;
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::post;
+use cluster_tests::ports::reserve_tcp;
+use cluster_tests::wait::eventually;
 use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use waxwing::config::Config;
 use waxwing::rights::development::HANDLER_SECRET;
 use waxwing::rights::handler::{Handler, RawHandler};
-
-use crate::cluster::{TIMEOUT, within};
 
 pub(crate) struct Backend {
     address: SocketAddr,
@@ -31,7 +30,7 @@ impl Backend {
         F: Fn(Value) -> A + Clone + Send + Sync + 'static,
         A: Future<Output = (u16, Value)> + Send + 'static,
     {
-        Self::serve(std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap(), answer)
+        Self::serve(std::net::TcpListener::bind(reserve_tcp()).unwrap(), answer)
     }
 
     /// Like `start`, at the address of a backend that has been dropped.
@@ -40,15 +39,8 @@ impl Backend {
         F: Fn(Value) -> A + Clone + Send + Sync + 'static,
         A: Future<Output = (u16, Value)> + Send + 'static,
     {
-        let binding = async {
-            loop {
-                match std::net::TcpListener::bind(address) {
-                    Ok(listener) => return listener,
-                    Err(_) => tokio::time::sleep(Duration::from_millis(5)).await,
-                }
-            }
-        };
-        Self::serve(within("the address is free", binding).await, answer)
+        let bind = async || std::net::TcpListener::bind(address).map_err(|error| error.to_string());
+        Self::serve(eventually("the address is free", bind).await, answer)
     }
 
     fn serve<F, A>(listener: std::net::TcpListener, answer: F) -> Self
@@ -99,15 +91,13 @@ impl Backend {
 
     /// Waits until there are this many calls of this type.
     pub(crate) async fn until(&self, kind: &str, count: usize) -> Vec<Value> {
-        let polling = async {
-            while self.calls(kind).len() < count {
-                tokio::time::sleep(Duration::from_millis(5)).await;
+        eventually(&format!("{count} calls of type {kind} arrive"), async || {
+            match self.calls(kind) {
+                calls if calls.len() < count => Err(format!("{calls:?}")),
+                calls => Ok(calls),
             }
-        };
-        let waited = tokio::time::timeout(TIMEOUT, polling).await;
-        let calls = self.calls(kind);
-        assert!(waited.is_ok(), "not {count} calls of type {kind}: {calls:?}");
-        calls
+        })
+        .await
     }
 }
 

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use cluster_tests::in_process::{Cluster, connect, publish, texts};
+use cluster_tests::wait::{until, within};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use waxwing::client::{Client, Options};
+use waxwing::client::Options;
 use waxwing::config::Config;
 use waxwing::node::NodeHandle;
-
-use crate::cluster::{Cluster, publish, texts, within};
 
 /// Forwards each connection to the node of the last `lead_to`.
 struct Balancer {
@@ -62,20 +62,11 @@ async fn forward(mut client: TcpStream, node: Option<SocketAddr>) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn subscriber_moves_through_load_balancer_without_gap() {
     let balancer = Balancer::start().await;
-    let mut cluster = Cluster::empty();
-    for name in ["a", "b"] {
-        let mut config = Config::for_test(name);
-        config.advertise.grpc = Some(balancer.address.to_string());
-        if name == "b" {
-            config.cluster.seeds = vec![cluster.node("a").bound().peer.to_string()];
-        }
-        cluster.add_with(config).await;
-    }
-    cluster.converged(&["a", "b"]).await;
+    let advertise =
+        |config: &mut Config| config.advertise.grpc = Some(balancer.address.to_string());
+    let mut cluster = Cluster::start_with(&["a", "b"], advertise).await;
     balancer.lead_to(&cluster.node("a"));
-    let options = Options::new([balancer.address.to_string()]);
-    let connected = within("the client connects", Client::connect(options)).await;
-    let (subscriber, mut events) = connected.expect("the client connects");
+    let (subscriber, mut events) = connect(Options::new([balancer.address.to_string()])).await;
     let subscribed = within("a subscribe is answered", subscriber.subscribe(["room"], [""; 0]));
     subscribed.await.expect("the client subscribes");
 
@@ -84,9 +75,7 @@ async fn subscriber_moves_through_load_balancer_without_gap() {
     let before = balancer.accepted();
     let publishes = async {
         // The load balancer leads the client back to the draining node twice.
-        while balancer.accepted() < before + 2 {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        until("the client returns", async || balancer.accepted() >= before + 2).await;
         let (publisher, _) = cluster.client("b").await;
         publish(&publisher, "room", "before the move").await;
         balancer.lead_to(&cluster.node("b"));

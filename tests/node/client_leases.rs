@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use cluster_tests::in_process::{Cluster, options};
+use cluster_tests::wait::within;
 use waxwing::client::{
-    Acquire, Acquired, HeldLease, LeaseChange, LeaseError, LeaseLost, LeaseWatched, Leases, Options,
+    Acquire, Acquired, HeldLease, LeaseChange, LeaseError, LeaseLost, LeaseWatched, Leases,
 };
-
-use crate::cluster::{Cluster, within};
 
 const TTL: Duration = Duration::from_secs(2);
 const WAIT: Duration = Duration::from_secs(20);
@@ -21,7 +21,7 @@ async fn held(leases: &Leases, request: &Acquire) -> HeldLease {
 #[tokio::test]
 async fn lease_holder_learns_of_lost_lease() {
     let mut cluster = Cluster::start(&["a"]).await;
-    let leases = Leases::new(&Options::new([cluster.node("a").bound().grpc.to_string()])).unwrap();
+    let leases = Leases::new(&options(&cluster.node("a"))).unwrap();
     // The client waits until the Raft group exists.
     let request = Acquire::new("job", TTL).note("first").wait(WAIT);
     let first = held(&leases, &request).await;

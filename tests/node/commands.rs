@@ -1,58 +1,29 @@
 //! Tests of the commands for namespaces, keys and the Raft group.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use cluster_tests::cli::{self, Output};
+use cluster_tests::in_process::TestNode;
 use serde_json::{Value, json};
 use waxwing::config::Config;
-use waxwing::node::{Node, NodeHandle};
+use waxwing::node::NodeHandle;
 use waxwing::supervise::Clock;
-use waxwing::telemetry::LogLevel;
-
-struct CommandResult {
-    code: i32,
-    out: String,
-    err: String,
-}
-
-impl CommandResult {
-    fn json(&self) -> Value {
-        assert_eq!(self.code, 0, "{}", self.err);
-        serde_json::from_str(&self.out).unwrap_or_else(|_| panic!("{}", self.out))
-    }
-
-    /// Checks the exit code and a part of the error message.
-    #[track_caller]
-    fn expect_error(&self, code: i32, expected: &str) {
-        assert_eq!(self.code, code, "{}{}", self.out, self.err);
-        assert!(self.err.contains(expected), "expected {expected:?}: {}", self.err);
-    }
-}
 
 /// Runs a command. The node continues on other threads.
-fn run(node: &NodeHandle, args: &[&str]) -> CommandResult {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_waxwing"));
-    command.args(args).args(["--node", &node.bound().grpc.to_string()]);
-    command.env_clear().stdin(Stdio::null());
-    let output = tokio::task::block_in_place(|| command.output()).unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    let code = output.status.code().unwrap();
-    CommandResult { code, out: text(output.stdout), err: text(output.stderr) }
-}
-
-async fn start(config: Config) -> Node {
-    Node::start(config, LogLevel::detached()).await.expect("the node starts")
+fn run(node: &NodeHandle, args: &[&str]) -> Output {
+    let address = node.bound().grpc.to_string();
+    tokio::task::block_in_place(|| cli::run(&[args, &["--node", &address]].concat()))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn commands_manage_namespaces_keys_and_backups() {
-    let node = start(Config::for_test("a")).await;
+    let node = TestNode::launch(Config::for_test("a")).await;
     let a = node.handle();
     let waxwing = |line: &str| run(&a, &line.split(' ').collect::<Vec<_>>());
     let created = waxwing("namespace create acme --sessions 5 --publish-rate 5/s -o json");
-    assert!(created.err.contains("run: waxwing namespace create default"), "{}", created.err);
-    let created = created.json();
+    assert!(created.stderr.contains("run: waxwing namespace create default"), "{}", created.stderr);
+    let created = created.expect_code(0).json();
     assert_eq!((&created["name"], &created["quota"]["sessions"]), (&json!("acme"), &json!(5)));
     assert_eq!(created["quota"]["publish_rate"], "5/s");
     waxwing("namespace create acme").expect_error(1, "there is such a namespace");
@@ -60,38 +31,40 @@ async fn commands_manage_namespaces_keys_and_backups() {
     waxwing("namespace create shop --publish-rate fast").expect_error(64, "invalid rate");
     waxwing("namespace update acme").expect_error(64, "nothing to change");
     waxwing("namespace update unknown --sessions 1").expect_error(1, "there is no such namespace");
-    let updated = waxwing("namespace update acme --sessions none --payload 64KiB -o json").json();
+    let updated = waxwing("namespace update acme --sessions none --payload 64KiB -o json")
+        .expect_code(0)
+        .json();
     let quota = &updated["quota"];
     assert_eq!(
         (&quota["sessions"], &quota["payload_bytes"], &quota["publish_rate"]),
         (&Value::Null, &json!(65_536), &json!("5/s"))
     );
     let table = waxwing("namespace list");
-    assert!(table.out.contains("acme") && table.out.contains("64.0 KiB"), "{}", table.out);
-    assert!(waxwing("namespace show acme").out.contains("publish rate   5/s"));
+    assert!(table.stdout.contains("acme") && table.stdout.contains("64.0 KiB"), "{}", table.stdout);
+    assert!(waxwing("namespace show acme").stdout.contains("publish rate   5/s"));
 
     waxwing("key create --publish *").expect_error(1, "waxwing namespace create default");
     waxwing("key create -n acme").expect_error(64, "no rights");
     let key =
         waxwing("key create -n acme --publish room:* --lease job:* --note chat --expires 90d");
-    assert!(key.code == 0 && key.out.starts_with("wx_"), "{}{}", key.out, key.err);
-    assert_eq!(key.out.lines().count(), 1);
-    let listed = waxwing("key list -o json").json();
+    assert!(key.code == 0 && key.stdout.starts_with("wx_"), "{}{}", key.stdout, key.stderr);
+    assert_eq!(key.stdout.lines().count(), 1);
+    let listed = waxwing("key list -o json").expect_code(0).json();
     let id = listed[0]["id"].as_str().unwrap().to_owned();
-    assert!(key.out.contains(&format!("wx_{id}_")) && listed[0]["lease"] == json!(["job:*"]));
-    assert!(waxwing("key list").out.contains("publish room:*; lease job:*"));
-    assert_eq!(waxwing("key list -n shop -o json").json(), json!([]));
+    assert!(key.stdout.contains(&format!("wx_{id}_")) && listed[0]["lease"] == json!(["job:*"]));
+    assert!(waxwing("key list").stdout.contains("publish room:*; lease job:*"));
+    assert_eq!(waxwing("key list -n shop -o json").expect_code(0).json(), json!([]));
 
     waxwing("namespace delete acme").expect_error(1, "--contents");
     waxwing("namespace delete acme --contents").expect_error(64, "add --yes");
 
-    let status = waxwing("control status -o json").json();
+    let status = waxwing("control status -o json").expect_code(0).json();
     assert_eq!((&status["leader"], &status["quorum"]), (&json!("a"), &json!(true)));
-    assert!(waxwing("control status").out.contains("leader   a, term"));
+    assert!(waxwing("control status").stdout.contains("leader   a, term"));
     waxwing("control init").expect_error(1, "is in the group");
     waxwing("control init --from-copy").expect_error(64, "add --yes");
     waxwing("control init --from-copy --yes").expect_error(1, "has a quorum");
-    let audit = waxwing("control audit -o json").json();
+    let audit = waxwing("control audit -o json").expect_code(0).json();
     let last = audit.as_array().unwrap().last().unwrap();
     assert!(last["what"].as_str().unwrap().starts_with("created the key"), "{audit}");
     assert!(last["by"].as_str().unwrap().starts_with("anonymous at"), "{audit}");
@@ -102,16 +75,16 @@ async fn commands_manage_namespaces_keys_and_backups() {
     assert_eq!(waxwing(&format!("key revoke {id}")).code, 0);
     waxwing(&format!("key revoke {id}")).expect_error(1, "there is no such key");
     assert_eq!(waxwing("namespace delete acme --contents").code, 0, "the namespace is empty");
-    assert_eq!(waxwing("namespace list -o json").json(), json!([]));
+    assert_eq!(waxwing("namespace list -o json").expect_code(0).json(), json!([]));
 }
 
 async fn check_backup(from: &NodeHandle, file: &Path) {
     let file = file.to_str().unwrap();
     let saved = run(from, &["control", "backup", file]);
-    assert_eq!(saved.code, 0, "{}", saved.err);
+    assert_eq!(saved.code, 0, "{}", saved.stderr);
     run(from, &["control", "backup", file]).expect_error(1, "already exists");
     run(from, &["control", "restore", file]).expect_error(1, "is not empty");
-    let other = start(Config::for_test("b")).await;
+    let other = TestNode::launch(Config::for_test("b")).await;
     let other = other.handle();
     let broken = format!("{file}.broken");
     let mut bytes = std::fs::read(file).unwrap();
@@ -119,10 +92,10 @@ async fn check_backup(from: &NodeHandle, file: &Path) {
     std::fs::write(&broken, &bytes).unwrap();
     run(&other, &["control", "restore", &broken]).expect_error(1, "checksum");
     run(&other, &["control", "restore", "/dev/null"]).expect_error(1, "is not a backup");
-    let restored = run(&other, &["control", "restore", file, "-o", "json"]).json();
+    let restored = run(&other, &["control", "restore", file, "-o", "json"]).expect_code(0).json();
     assert_eq!((&restored["namespaces"], &restored["keys"]), (&json!(1), &json!(1)));
     for list in [&["key", "list", "-o", "json"][..], &["namespace", "list", "-o", "json"]] {
-        assert_eq!(run(&other, list).json(), run(from, list).json());
+        assert_eq!(run(&other, list).expect_code(0).json(), run(from, list).expect_code(0).json());
     }
 }
 
@@ -132,11 +105,16 @@ async fn change_warns_if_no_node_stores_it_on_disk() {
     for data_dir in [None, Some(dir.path().to_owned())] {
         let mut config = Config::for_test("a");
         config.node.data_dir.clone_from(&data_dir);
-        let node = start(config).await;
+        let node = TestNode::launch(config).await;
         for change in [&["namespace", "create", "acme"][..], &["disconnect", "ann", "-n", "acme"]] {
-            let changed = run(&node.handle(), change);
-            assert_eq!(changed.code, 0, "{}", changed.err);
-            assert_eq!(changed.err.contains("--data-dir"), data_dir.is_none(), "{}", changed.err);
+            let changed = run(&node, change);
+            assert_eq!(changed.code, 0, "{}", changed.stderr);
+            assert_eq!(
+                changed.stderr.contains("--data-dir"),
+                data_dir.is_none(),
+                "{}",
+                changed.stderr
+            );
         }
     }
 }
@@ -145,7 +123,7 @@ async fn change_warns_if_no_node_stores_it_on_disk() {
 async fn change_without_quorum_fails_with_hint() {
     let mut config = Config::for_test("a");
     config.cluster.expect = 3;
-    let node = start(config).await;
+    let node = TestNode::launch(config).await;
     let a = node.handle();
     let clock = Clock::new();
     let began = clock.now();
@@ -155,9 +133,9 @@ async fn change_without_quorum_fails_with_hint() {
     failed.expect_error(1, "waxwing control status");
     assert_eq!(run(&a, &["publish", "room:1", "hello"]).code, 0);
     let status = run(&a, &["control", "status"]);
-    assert!(status.out.contains("group    none yet"), "{}", status.out);
+    assert!(status.stdout.contains("group    none yet"), "{}", status.stdout);
     // `control init` starts the group without the missing nodes.
-    let group = run(&a, &["control", "init", "-o", "json"]).json();
+    let group = run(&a, &["control", "init", "-o", "json"]).expect_code(0).json();
     assert_eq!(group["group"].as_str().unwrap().len(), 32);
     assert_eq!(run(&a, &["namespace", "create", "acme"]).code, 0);
 }

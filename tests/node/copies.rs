@@ -2,27 +2,23 @@
 
 use std::time::Duration;
 
+use cluster_tests::in_process::{Cluster, publish, topic};
+use cluster_tests::wait::within;
 use waxwing::config::Config;
 use waxwing::history_rules::HistoryRules;
 use waxwing::history_rules::Keep;
-use waxwing::node::NodeHandle;
 use waxwing::pubsub::history::{Deletion, Since};
 use waxwing::router::{DeletionResult, HistoryPage};
-use waxwing::types::{Namespace, Topic};
+use waxwing::types::Namespace;
 
-use crate::cluster::{Cluster, publish, within};
 use crate::history::keep_all;
 
 /// The nodes keep the messages of this topic.
 const KEPT: &str = "history:room";
 
-fn topic(node: &NodeHandle) -> Topic {
-    node.router().hasher().topic(&Namespace::default(), KEPT, 100).unwrap()
-}
-
 async fn page(cluster: &Cluster, node: &str) -> HistoryPage {
     let node = cluster.node(node);
-    let read = node.router().read_history(topic(&node), Since::Last(u32::MAX), 1_000);
+    let read = node.router().read_history(topic(&node, KEPT), Since::Last(u32::MAX), 1_000);
     let page = within("the history is read", read).await;
     assert_eq!((page.loss, page.more), (None, false));
     page
@@ -91,8 +87,8 @@ async fn drained_nodes_leave_their_messages_behind() {
     publish_all(&cluster, "b", &["2"]).await;
     for (drained, left) in [("a", &["b", "c"][..]), ("b", &["c"][..])] {
         let node = cluster.take(drained);
-        within("the node drains", node.handle().drain(Duration::from_secs(20))).await;
-        within("the node stops", node.handle().ended()).await;
+        within("the node drains", node.drain(Duration::from_secs(20))).await;
+        within("the node stops", node.ended()).await;
         cluster.converged(left).await;
         assert_eq!(kept(&cluster, "c").await, ["1", "2"], "after the drain of {drained}");
     }
@@ -130,9 +126,8 @@ async fn second_node_gets_messages_from_before_its_start() {
     let report = cluster.node("a").router().history_report();
     assert_eq!((report.messages, report.keeper, report.is_copied), (1, None, false));
     let mut config = Config::for_test("b");
-    config.cluster.seeds = vec![cluster.node("a").bound().peer.to_string()];
     config.web.development = true;
-    cluster.add_with(config).await;
+    cluster.join(config).await;
     cluster.converged(&["a", "b"]).await;
     copied(&cluster).await;
     assert_eq!(publish(&client, KEPT, "2").await.copies, 2);
@@ -152,7 +147,7 @@ async fn deletion_counts_messages_of_ended_start_once() {
     cluster.converged(&["b", "c"]).await;
     copied(&cluster).await;
     let node = cluster.node("c");
-    let (namespace, topic) = (Namespace::default(), Some(topic(&node)));
+    let (namespace, topic) = (Namespace::default(), Some(topic(&node, KEPT)));
     let deletion = Deletion { namespace, topic, message: None, user: None };
     let deleted = within("all nodes answer", node.router().delete_history(deletion)).await;
     assert_eq!((deleted.messages, kept(&cluster, "b").await), (3, Vec::new()));

@@ -2,15 +2,15 @@
 
 use std::net::{SocketAddr, TcpListener};
 use std::process::{ExitStatus, Stdio};
-use std::time::Duration;
 
+use cluster_tests::cli;
+use cluster_tests::http::exchange;
+use cluster_tests::ports::reserve_row;
+use cluster_tests::wait::{until, within};
 use nix::sys::signal::{self, Signal};
 use nix::unistd::Pid;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
-use tokio::net::TcpStream;
 use tokio::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command};
-
-use crate::cluster::within;
 
 struct Dev {
     child: Child,
@@ -20,25 +20,11 @@ struct Dev {
     base_port: u16,
 }
 
-/// Returns the first of thirty free ports in a row. They are below the kernel's range for outgoing
-/// connections, which has no such row on a busy machine.
-fn free_base_port() -> u16 {
-    for _ in 0..100 {
-        let random = getrandom::u32().expect("the operating system has randomness");
-        let base = 12_000 + u16::try_from(random % 1_600).expect("the number is small") * 10;
-        let free = |port| TcpListener::bind(("127.0.0.1", port)).is_ok();
-        if (base..base + 30).all(free) {
-            return base;
-        }
-    }
-    panic!("no thirty free ports in a row");
-}
-
 impl Dev {
     fn start() -> Self {
-        let base_port = free_base_port();
-        let mut child = Command::new(env!("CARGO_BIN_EXE_waxwing"))
-            .args(["dev", "--nodes", "3", "--base-port", &base_port.to_string()])
+        let base_port = reserve_row(30);
+        let dev = cli::waxwing(&["dev", "--nodes", "3", "--base-port", &base_port.to_string()]);
+        let mut child = Command::from(dev)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -96,12 +82,7 @@ fn pid_of(row: &[String]) -> Pid {
 }
 
 async fn wait_for_exit(pid: Pid) {
-    within(&format!("process {pid} is gone"), async {
-        while signal::kill(pid, None).is_ok() {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    })
-    .await;
+    until(&format!("process {pid} is gone"), async || signal::kill(pid, None).is_err()).await;
 }
 
 #[tokio::test]
@@ -148,15 +129,11 @@ async fn dev_keys_control_nodes_and_links() {
     }
 }
 
-/// Requests the presences of a topic as a web page does. Returns the status line.
-async fn request(port: u16, token: &str) -> String {
-    let mut socket = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
-    let head = format!(
-        "GET /v1/topics/lobby/presence HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\n\r\n"
-    );
-    socket.write_all(head.as_bytes()).await.unwrap();
-    let mut lines = BufReader::new(socket).lines();
-    within("the node answers", lines.next_line()).await.unwrap().unwrap()
+/// Requests the presences of a topic as a web page does. Returns the status code.
+async fn request(port: u16, token: &str) -> u16 {
+    let address = SocketAddr::from(([127, 0, 0, 1], port));
+    let headers = format!("Authorization: Bearer {token}\r\n");
+    exchange(address, "GET /v1/topics/lobby/presence", &headers, "").await.0
 }
 
 #[tokio::test]
@@ -170,8 +147,8 @@ async fn pages_need_the_printed_token() {
         }
     };
     let port = dev.base_port + 4;
-    assert_eq!(request(port, &token).await, "HTTP/1.1 200 OK");
-    assert_eq!(request(port, "a.b.c").await, "HTTP/1.1 401 Unauthorized");
+    assert_eq!(request(port, &token).await, 200);
+    assert_eq!(request(port, "a.b.c").await, 401);
 }
 
 #[tokio::test]
@@ -198,15 +175,9 @@ async fn dev_ends_its_nodes_when_it_ends() {
 
 #[tokio::test]
 async fn dev_with_used_port_starts_no_node() {
-    let used = TcpListener::bind("127.0.0.1:0").unwrap();
-    let port = used.local_addr().unwrap().port();
-    let output = Command::new(env!("CARGO_BIN_EXE_waxwing"))
-        .args(["dev", "--nodes", "1", "--base-port", &port.to_string()])
-        .stdin(Stdio::null())
-        .output();
-    let output = within("dev ends", output).await.unwrap();
-    assert_eq!(output.status.code(), Some(1));
-    let error = String::from_utf8_lossy(&output.stderr);
-    assert!(error.contains(&format!("127.0.0.1:{port} (gRPC of node a)")), "{error}");
-    assert_eq!(output.stdout, b"");
+    let port = reserve_row(10);
+    let _used = TcpListener::bind(("127.0.0.1", port)).unwrap();
+    let output = cli::run_async(&["dev", "--nodes", "1", "--base-port", &port.to_string()]).await;
+    output.expect_error(1, &format!("127.0.0.1:{port} (gRPC of node a)"));
+    assert_eq!(output.stdout, "");
 }

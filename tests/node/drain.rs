@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use cluster_tests::in_process::{Cluster, publish, texts};
+use cluster_tests::wait::{until, within};
 use tokio::sync::mpsc;
 use waxwing::membership::MemberState;
-
-use crate::cluster::{Cluster, publish, signals, texts, within};
 
 const GRACE: Duration = Duration::from_secs(20);
 
@@ -27,9 +27,7 @@ async fn drain_reports_all_steps() {
         done,
         ["draining", "clients", "attachments", "presences", "messages", "leave", "close"]
     );
-    within("the node stops", draining.run(signals()))
-        .await
-        .expect("the node stops without an error");
+    within("the node stops", draining.run()).await;
     cluster.converged(&["a"]).await;
 }
 
@@ -125,13 +123,10 @@ async fn leave_ends_running_drain() {
     let handle = draining.handle();
     let drain = handle.drain(Duration::from_secs(3_000));
     tokio::pin!(drain);
+    let is_draining = async || handle.membership().me().state == MemberState::Draining;
     tokio::select! {
         () = &mut drain => panic!("the drain ended before the leave"),
-        () = async {
-            while handle.membership().me().state != MemberState::Draining {
-                tokio::time::sleep(Duration::from_millis(2)).await;
-            }
-        } => {}
+        () = until("the node drains", is_draining) => {}
     }
     let (left, ()) =
         within("the drain ends", async { tokio::join!(handle.commands().leave(), drain) }).await;

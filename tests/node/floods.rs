@@ -4,18 +4,17 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use cluster_tests::http::Duplex;
+use cluster_tests::in_process::{Cluster, connect, publish, texts};
+use cluster_tests::wait::within;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 use waxwing::client::{Client, Events, Options};
 use waxwing::config::Config;
 use waxwing::tls::issue::authority;
 
-use crate::cluster::{Cluster, publish, texts, within};
 use crate::tls::{config, connector, valid};
-
-trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const DATA: u8 = 0;
@@ -161,7 +160,7 @@ fn floods() -> Vec<Flood> {
 }
 
 /// Connects with a small receive buffer, so that the node's responses soon block.
-async fn connect(address: SocketAddr) -> TcpStream {
+async fn connect_slowly(address: SocketAddr) -> TcpStream {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_recv_buffer_size(4 << 10).unwrap();
     within("the client connects", socket.connect(address)).await.unwrap()
@@ -174,8 +173,7 @@ struct Bystander {
 
 impl Bystander {
     async fn new(options: Options) -> Self {
-        let (client, events) =
-            within("the client connects", Client::connect(options)).await.unwrap();
+        let (client, events) = connect(options).await;
         client.subscribe(["room"], [""; 0]).await.unwrap();
         Self { client, events }
     }
@@ -208,11 +206,11 @@ async fn http2_floods_do_not_affect_other_clients() {
     let bound = cluster.node("a").bound();
     let mut bystander = Bystander::new(Options::new([bound.grpc.to_string()])).await;
     for flood in floods() {
-        check_flood(&mut connect(bound.grpc).await, flood, &mut bystander).await;
+        check_flood(&mut connect_slowly(bound.grpc).await, flood, &mut bystander).await;
     }
     // The peer port accepts at most 16 KiB from an unauthenticated client.
     for (what, first, next, _) in floods() {
-        let end = flood(&mut connect(bound.peer).await, &first, next, ACCEPTED_MAX).await;
+        let end = flood(&mut connect_slowly(bound.peer).await, &first, next, ACCEPTED_MAX).await;
         assert_eq!(end, End::Closed, "{what}");
     }
     bystander.expect_delivery("after all of them").await;
@@ -221,11 +219,11 @@ async fn http2_floods_do_not_affect_other_clients() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tls_floods_do_not_affect_other_clients() {
     let ca = authority("test", valid()).unwrap();
-    let mut cluster = Cluster::empty();
+    let mut cluster = Cluster::default();
     cluster.add_with(config(&ca, "a")).await;
     let (mut bystander, bound) = bystander(&ca, &cluster).await;
     for flood in floods() {
-        let tcp = connect(bound.grpc).await;
+        let tcp = connect_slowly(bound.grpc).await;
         let host = rustls::pki_types::ServerName::try_from("localhost").unwrap();
         let mut tls =
             within("the TLS handshake succeeds", connector(&ca).connect(host, tcp)).await.unwrap();
@@ -256,7 +254,7 @@ fn client_hello(ca: &waxwing::tls::issue::Issued) -> Vec<u8> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_port_closes_incomplete_tls_handshakes() {
     let ca = authority("test", valid()).unwrap();
-    let mut cluster = Cluster::empty();
+    let mut cluster = Cluster::default();
     let mut config: Config = config(&ca, "a");
     config.limits.handshake = Duration::from_secs(1);
     cluster.add_with(config).await;
@@ -279,7 +277,7 @@ async fn every_port_closes_incomplete_tls_handshakes() {
             ("a hello byte by byte", &hello, Duration::from_millis(100)),
         ] {
             all.push(async move {
-                let (mut read, mut write) = connect(port).await.into_split();
+                let (mut read, mut write) = connect_slowly(port).await.into_split();
                 let writing = async {
                     if pause.is_zero() {
                         let _ = write.write_all(sent).await;

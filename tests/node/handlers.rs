@@ -3,14 +3,13 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use cluster_tests::browser::Browser;
+use cluster_tests::wait::until;
 use serde_json::{Value, json};
-use tokio::time::sleep;
 use waxwing::node::NodeHandle;
 use waxwing::supervise::Clock;
 
 use crate::backend::Backend;
-use crate::cluster::within;
-use crate::web::browser::Browser;
 use crate::web::{start, token};
 
 const PAGES: usize = 50;
@@ -54,9 +53,7 @@ async fn say(pages: &mut [Browser]) -> Vec<Value> {
 async fn expect_recovery(node: &NodeHandle, pages: &mut [Browser]) {
     let clock = Clock::new();
     let before = clock.now();
-    while !say(&mut pages[..1]).await.is_empty() {
-        sleep(Duration::from_millis(50)).await;
-    }
+    until("an event succeeds", async || say(&mut pages[..1]).await.is_empty()).await;
     let took = clock.now() - before;
     assert!(took < Duration::from_secs(3), "clients noticed the handler after {took:?}");
     assert!(say(pages).await.is_empty());
@@ -67,18 +64,12 @@ async fn expect_recovery(node: &NodeHandle, pages: &mut [Browser]) {
 async fn restart_of_handler_disconnects_no_client() {
     let backend = Backend::start(|_| async { (200, json!({})) });
     let node = start(|config| backend.use_in(config)).await;
-    let node = node.handle();
     let mut pages = join(&node).await;
     assert!(say(&mut pages).await.is_empty());
 
     let address = backend.address();
     drop(backend);
-    let failing = async {
-        while say(&mut pages).await.len() < PAGES {
-            sleep(Duration::from_millis(50)).await;
-        }
-    };
-    within("all events fail", failing).await;
+    until("all events fail", async || say(&mut pages).await.len() >= PAGES).await;
     let mut new = Browser::connect(&node, &token("new")).await;
     new.send(json!(["1", "1", "room", "phx_join", {}]).to_string()).await;
     assert_eq!(new.json().await[4]["response"]["reason"], "handler_down");
@@ -105,7 +96,6 @@ async fn invalid_answers_disconnect_no_client() {
         }
     });
     let node = start(|config| backend.use_in(config)).await;
-    let node = node.handle();
     let mut pages = join(&node).await;
     for wrong in [Some((503, json!({}))), Some((200, json!("<html>"))), None] {
         answer.lock().unwrap().clone_from(&wrong);

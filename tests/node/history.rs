@@ -5,19 +5,17 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_tests::in_process::{Cluster, connect, options, publish, texts};
+use cluster_tests::wait::within;
 use futures_util::poll;
 use waxwing::broker::AuthContext;
 use waxwing::client::{Client, Event, Events, Options, Publish};
 use waxwing::config::Config;
 use waxwing::history_rules::{HistoryRules, Keep, NamespaceHistory, PatternHistory};
 use waxwing::node::NodeHandle;
-use waxwing::proxy::{FaultTarget, Proxy};
 use waxwing::pubsub::Messages;
 use waxwing::router::{Confirm, DeliveryScope};
-use waxwing::supervise::{Clock, Shutdown, Supervisor};
-use waxwing::types::{Namespace, NodeName};
-
-use crate::cluster::{Cluster, publish, texts, within};
+use waxwing::types::Namespace;
 
 /// The nodes keep the messages of this topic.
 const KEPT: &str = "history:room";
@@ -112,9 +110,8 @@ async fn slow_subscriber_misses_nothing() {
     let cluster = Cluster::start_with(&["a"], |config| config.limits.mailbox = 64 << 10).await;
     let node = cluster.node("a");
     keep_all(&node, Keep { messages: 10_000, bytes: 64 << 20, ..Keep::DEFAULT });
-    let options = Options { inbox_bytes: 10_000, ..Options::new([node.bound().grpc.to_string()]) };
-    let (client, mut events) =
-        within("the client connects", Client::connect(options)).await.unwrap();
+    let options = Options { inbox_bytes: 10_000, ..options(&node) };
+    let (client, mut events) = connect(options).await;
     within("a subscribe is answered", client.subscribe(["room"], [""; 0])).await.unwrap();
     let (publisher, _) = cluster.client("a").await;
     // More than all buffers on the way to the client.
@@ -132,22 +129,17 @@ async fn slow_subscriber_misses_nothing() {
 /// The publisher's node drops messages for the other node, because its window is full.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn subscriber_misses_nothing_after_a_lost_link() {
-    let supervisor = Supervisor::new(Shutdown::new());
-    let mut cluster = Cluster::with_history(&["b"]).await;
-    let peer = cluster.node("b").bound().peer;
-    let proxy = Proxy::start(&supervisor, Clock::new(), peer).unwrap();
-    let mut config = Config::for_test("a");
-    config.cluster.seeds = vec![peer.to_string()];
-    config.cluster.dial = vec![(NodeName::parse("b").unwrap(), proxy.addr())];
-    config.web.development = true;
-    config.limits.link_window = 64 << 10;
-    cluster.add_with(config).await;
-    cluster.converged(&["a", "b"]).await;
+    let cluster = Cluster::proxied(["b", "a"].map(|name| {
+        let mut config = Config::for_test(name);
+        (config.web.development, config.limits.link_window) = (true, 64 << 10);
+        config
+    }))
+    .await;
     let (_client, mut events) = cluster.subscriber("b", KEPT).await;
     let (publisher, _) = cluster.client("a").await;
     publish(&publisher, KEPT, "1").await;
 
-    let connections = proxy.only(&[FaultTarget::Upstream, FaultTarget::Downstream]);
+    let connections = cluster.connections("a", "b");
     connections.cut();
     let padding = "x".repeat(2 << 10);
     for number in numbers(2..=80) {
@@ -163,7 +155,6 @@ async fn subscriber_misses_nothing_after_a_lost_link() {
     let received = texts(&mut events, 81).await;
     let received: Vec<_> = received.iter().filter_map(|text| text.split(' ').next()).collect();
     assert_eq!(received, numbers(1..=81));
-    supervisor.shutdown().cancel();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -197,7 +188,7 @@ async fn messages_before_the_rule_count_as_missing() {
 /// The node receives the rule while it waits for the other node.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn publish_to_starting_node_follows_later_rule() {
-    let mut cluster = Cluster::empty();
+    let mut cluster = Cluster::default();
     let mut config = Config::for_test("a");
     config.cluster.expect = 2;
     cluster.add_with(config).await;

@@ -2,17 +2,11 @@
 
 use std::time::Duration;
 
-use waxwing::node::NodeHandle;
+use cluster_tests::in_process::{Cluster, has_quorum};
 use waxwing::supervise::Clock;
-
-use crate::cluster::Cluster;
 
 /// Longer than a member reports a quorum without a message from its leader.
 const SILENCE: Duration = Duration::from_secs(3);
-
-fn has_quorum(node: &NodeHandle) -> bool {
-    node.control().report().group.is_some_and(|group| group.quorum)
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lone_leader_sends_heartbeats_after_a_join() {

@@ -1,32 +1,29 @@
 //! What nodes remember of refused clients and ended connections, for operators.
 
-use std::time::Duration;
-
+use cluster_tests::browser::Browser;
+use cluster_tests::caller::{Action, Caller};
+use cluster_tests::grpc::Session;
+use cluster_tests::http::exchange;
+use cluster_tests::in_process::TestNode;
+use cluster_tests::wait::{eventually, within};
 use serde_json::json;
-use tokio::io::AsyncWriteExt as _;
 use waxwing::broker::{
     BrokerError, ClientFigures, ClientSearch, FoundClients, RefusalReason, View,
 };
-use waxwing::node::{Node, NodeHandle};
+use waxwing::node::NodeHandle;
 use waxwing::proto::v1;
 use waxwing::rights::Right;
 use waxwing::types::Namespace;
 
 use crate::backend::Backend;
-use crate::cluster::within;
-use crate::rights::clients::{
-    Action, Session, TestClient, connect_and_send, first_line, redis_command,
-};
-use crate::rights::start;
 use crate::rights::tokens::{self, now_s, with_claims};
 use crate::web;
-use crate::web::browser::Browser;
 
 /// A node with all ports, which accepts `with_claims`.
-async fn node_with_keys() -> Node {
+async fn node_with_keys() -> TestNode {
     let mut config = web::config("a");
     config.security.access = Some(tokens::keys().access());
-    start(config).await
+    TestNode::ready(config).await
 }
 
 fn find(node: &NodeHandle, text: &str, topic: &str, view: &View) -> FoundClients {
@@ -40,7 +37,7 @@ fn of_namespace(name: &str) -> View {
 /// Joins `lobby` over each protocol, and publishes to it. Each request must be refused, and counted
 /// once for this reason.
 async fn refuse_everywhere(node: &NodeHandle, token: &str, reason: RefusalReason) {
-    let client = TestClient::with_key(token);
+    let client = Caller::with_key(token);
     let counts = || node.broker().authenticator().incidents().counts(&View::All);
     let mut expected = counts();
     let mut check = |front: &str| {
@@ -62,14 +59,12 @@ async fn refuse_everywhere(node: &NodeHandle, token: &str, reason: RefusalReason
     check("HTTP");
 
     if let Ok(mut redis) = client.redis(node).await {
-        redis.write_all(&redis_command(&["SUBSCRIBE", "lobby"])).await.unwrap();
-        assert!(first_line(&mut redis).await.starts_with("-NOPERM"));
+        assert!(redis.first_line(&["SUBSCRIBE", "lobby"]).await.starts_with("-NOPERM"));
     }
     check("Redis");
-    let request = format!("GET /v1/events?topic=lobby&token={token} HTTP/1.0\r\n\r\n");
-    let mut events = connect_and_send(node.bound().web.unwrap(), request.as_bytes()).await;
-    let status = first_line(&mut events).await;
-    assert!(status.contains(" 401 ") || status.contains(" 403 "), "{status}");
+    let path = format!("/v1/events?topic=lobby&token={token}");
+    let (status, _) = exchange(node.bound().web.unwrap(), &format!("GET {path}"), "", "").await;
+    assert!([401, 403].contains(&status), "{status}");
     check("an event stream");
     let mut browser = Browser::connect(node, &format!("token={token}")).await;
     browser.send(json!(["1", "1", "lobby", "phx_join", {}]).to_string()).await;
@@ -81,7 +76,6 @@ async fn refuse_everywhere(node: &NodeHandle, token: &str, reason: RefusalReason
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_refusal_is_counted_once() {
     let node = node_with_keys().await;
-    let node = node.handle();
     refuse_everywhere(&node, &with_claims(|_| ()), RefusalReason::Right).await;
     let expired = with_claims(|it| it.exp = now_s() - 100);
     refuse_everywhere(&node, &expired, RefusalReason::Expired).await;
@@ -111,8 +105,7 @@ async fn each_refusal_is_counted_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn client_is_found_until_and_after_it_leaves() {
     let node = node_with_keys().await;
-    let node = node.handle();
-    let client = TestClient::with_key(&with_claims(|_| ()));
+    let client = Caller::with_key(&with_claims(|_| ()));
     let mut session = Session::open(&client, &node, v1::Hello::default()).await.unwrap();
     session.run(Action::Subscribe("room:1")).await.unwrap();
     let of_acme = of_namespace("acme-1");
@@ -144,18 +137,14 @@ async fn client_is_found_until_and_after_it_leaves() {
 
     within("the session is killed", broker.kill(&id)).await.unwrap();
     session.end().await;
-    let ended = async {
-        loop {
-            let found = find(&node, "alice", "", &of_acme);
-            if let [ended] = &*found.ended
-                && found.total == 0
-            {
-                return ended.clone();
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
+    let ended = eventually("the connection is remembered", async || {
+        let found = find(&node, "alice", "", &of_acme);
+        match &*found.ended {
+            [ended] if found.total == 0 => Ok(ended.clone()),
+            _ => Err(format!("{found:?}")),
         }
-    };
-    let ended = within("the connection is remembered", ended).await;
+    })
+    .await;
     assert_eq!(
         (ended.reason.label(), &*ended.topics),
         ("killed", &[Box::<str>::from("room:1")][..])
@@ -171,8 +160,7 @@ async fn refusal_of_handler_has_its_reason() {
     });
     let mut config = web::config("a");
     handler.use_in(&mut config);
-    let node = start(config).await;
-    let node = node.handle();
+    let node = TestNode::ready(config).await;
     let mut browser = Browser::connect(&node, &web::token("ann")).await;
     browser.send(json!(["1", "1", "room", "phx_join", {}]).to_string()).await;
     assert_eq!(browser.json().await[4]["status"], "error");

@@ -6,20 +6,18 @@ mod sessions;
 
 use std::time::Duration;
 
-use tonic::service::interceptor::InterceptedService;
-use tonic::transport::Channel;
+use cluster_tests::caller::{Caller, Service};
+use cluster_tests::grpc::Session;
+use cluster_tests::in_process::{Cluster, TestNode, wait_for_quorum};
+use cluster_tests::wait::{eventually, within};
 use tonic::{Status, Streaming};
 use waxwing::config::Config;
-use waxwing::node::{Node, NodeHandle};
+use waxwing::node::NodeHandle;
 use waxwing::proto::v1;
 use waxwing::proto::v1::control_client::ControlClient;
 use waxwing::proto::v1::lease_event::Kind;
 use waxwing::supervise::Clock;
 use waxwing::types::Time;
-
-use crate::cluster::{Cluster, TIMEOUT, within};
-use crate::rights::clients::{AuthHeaders, Session, TestClient};
-use crate::rights::start;
 
 const TTL: Duration = Duration::from_secs(2);
 
@@ -29,7 +27,7 @@ fn now() -> (Clock, Time) {
 }
 
 /// Client for the leases of one node.
-struct Leases(ControlClient<InterceptedService<Channel, AuthHeaders>>);
+struct Leases(ControlClient<Service>);
 
 /// What a holder sends to renew or release its lease. The owner is empty if a session holds it.
 #[derive(Debug, Clone)]
@@ -52,12 +50,12 @@ fn session_request(name: &str, session: &Session) -> v1::AcquireLeaseRequest {
 }
 
 impl Leases {
-    async fn of(client: &TestClient, node: &NodeHandle) -> Self {
+    async fn of(client: &Caller, node: &NodeHandle) -> Self {
         Self(ControlClient::new(client.service(node).await))
     }
 
     async fn at(node: &NodeHandle) -> Self {
-        Self::of(&TestClient::default(), node).await
+        Self::of(&Caller::default(), node).await
     }
 
     async fn acquire(
@@ -113,16 +111,12 @@ impl Leases {
     }
 
     /// Waits until the node reports a lease state that meets the condition.
-    async fn eventually(&mut self, name: &str, condition: impl Fn(Option<&v1::LeaseInfo>) -> bool) {
-        let (clock, began) = now();
-        loop {
+    async fn wait_for(&mut self, name: &str, condition: impl Fn(Option<&v1::LeaseInfo>) -> bool) {
+        eventually(&format!("the lease {name} changes"), async || {
             let info = self.info(name).await;
-            if condition(info.as_ref()) {
-                return;
-            }
-            assert!(clock.now().since(began) < TIMEOUT, "{name} is still {info:?}");
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+            condition(info.as_ref()).then_some(()).ok_or_else(|| format!("{info:?}"))
+        })
+        .await;
     }
 
     async fn watch(&mut self, request: v1::WatchLeasesRequest) -> Result<Watch, Status> {
@@ -148,20 +142,10 @@ impl Watch {
 }
 
 /// Starts a node whose Raft group has no other member.
-async fn single_node() -> Node {
-    let node = start(Config::for_test("a")).await;
-    wait_for_quorum(&node.handle()).await;
+async fn single_node() -> TestNode {
+    let node = TestNode::ready(Config::for_test("a")).await;
+    wait_for_quorum(&node).await;
     node
-}
-
-async fn wait_for_quorum(node: &NodeHandle) {
-    let control = node.control().clone();
-    within("the group has a quorum", async {
-        while control.report().group.is_none_or(|group| !group.quorum) {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    })
-    .await;
 }
 
 /// Waits until every node has a vote in a group with a quorum.

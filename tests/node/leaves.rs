@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_tests::browser::Browser;
+use cluster_tests::in_process::Cluster;
+use cluster_tests::wait::{eventually, until, within};
 use serde_json::{Value, json};
 use waxwing::config::Config;
 use waxwing::node::NodeHandle;
@@ -12,8 +15,6 @@ use waxwing::rights::development::HANDLER_SECRET;
 use waxwing::rights::key::{KeyHash, RANDOM_LEN, generate};
 
 use crate::backend::Backend;
-use crate::cluster::{Cluster, TIMEOUT, within};
-use crate::web::browser::Browser;
 use crate::web::{self, token};
 
 /// A handler that accepts every client.
@@ -53,14 +54,11 @@ async fn only_these_leave(backend: &Backend, users: &[&str]) {
         }
         left
     };
-    let polling = async {
-        while !users.iter().all(|user| left().contains_key(*user)) {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    let waited = tokio::time::timeout(TIMEOUT, polling).await;
-    let left = left();
-    assert!(waited.is_ok(), "not all of {users:?} have left: {left:?}");
+    let left = eventually(&format!("all of {users:?} leave"), async || match left() {
+        left if users.iter().all(|user| left.contains_key(*user)) => Ok(left),
+        left => Err(format!("{left:?}")),
+    })
+    .await;
     assert!(left.keys().all(|user| users.contains(&&**user)), "only {users:?} left: {left:?}");
     assert!(left.values().all(|ids| ids.len() == 1), "one call for each: {left:?}");
 }
@@ -220,18 +218,12 @@ async fn leave_waits_for_the_rule_with_its_handler() {
     let url = format!("http://{}/waxwing", backend.address());
     let complete = access(&format!("handler = {{ url = \"{url}\", secret_file = \"secret\" }}\n"));
     let node = web::start(|config| config.security.access = Some(complete.clone())).await;
-    let node = node.handle();
     let mut page = Browser::connect(&node, &format!("token={key}")).await;
     page.join("room").await;
 
     node.broker().set_access(&access(""));
     page.send(json!(["1", "2", "room", "phx_leave", {}]).to_string()).await;
-    let waiting = async {
-        while node.status().report().handlers.leaves_waiting == 0 {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    within("the call waits", waiting).await;
+    until("the call waits", async || node.status().report().handlers.leaves_waiting > 0).await;
     node.broker().set_access(&complete);
     backend.until("leave", 1).await;
 }

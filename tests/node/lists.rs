@@ -1,17 +1,16 @@
 //! Tests of lists that need several responses.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
+use cluster_tests::caller::{Action, Caller};
+use cluster_tests::grpc::{Session, code};
+use cluster_tests::in_process::{TestNode, wait_for_quorum};
+use cluster_tests::wait::within;
 use tonic::{Code, Status};
 use waxwing::config::Config;
 use waxwing::proto::v1;
 use waxwing::proto::v1::admin_client::AdminClient;
 use waxwing::proto::v1::control_client::ControlClient;
-
-use crate::cluster::within;
-use crate::rights::clients::{Action, Session, TestClient, code};
-use crate::rights::start;
 
 /// Requests all pages and returns their items.
 async fn pages<T>(mut page: impl AsyncFnMut(String) -> (Vec<T>, String)) -> Vec<Vec<T>> {
@@ -26,22 +25,12 @@ async fn pages<T>(mut page: impl AsyncFnMut(String) -> (Vec<T>, String)) -> Vec<
     }
 }
 
-async fn wait_for_quorum(node: &waxwing::node::NodeHandle) {
-    let control = node.control().clone();
-    within("the group has a quorum", async {
-        while control.report().group.is_none_or(|group| !group.quorum) {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    })
-    .await;
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn keys_over_4_mib_are_split_into_pages() {
-    let node = start(Config::for_test("a")).await;
-    wait_for_quorum(&node.handle()).await;
+    let node = TestNode::ready(Config::for_test("a")).await;
+    wait_for_quorum(&node).await;
     // The client accepts responses of up to 4 MiB, which is the default.
-    let mut control = ControlClient::new(TestClient::default().service(&node.handle()).await);
+    let mut control = ControlClient::new(Caller::default().service(&node).await);
     let mut created = Vec::new();
     for i in 0..60 {
         let publish = (0..250).map(|at| format!("{i}:{at}:{}", "x".repeat(390))).collect();
@@ -72,10 +61,10 @@ async fn keys_over_4_mib_are_split_into_pages() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_list_continues_after_its_token() {
-    let node = start(Config::for_test("a")).await;
+    let node = TestNode::ready(Config::for_test("a")).await;
     let handle = node.handle();
     wait_for_quorum(&handle).await;
-    let service = TestClient::default().service(&handle).await;
+    let service = Caller::default().service(&handle).await;
     let (control, admin) = (ControlClient::new(service.clone()), AdminClient::new(service));
     let names = ["n0", "n1", "n2", "n3", "n4"];
     let mut sessions = Vec::new();
@@ -86,7 +75,7 @@ async fn every_list_continues_after_its_token() {
         let request = v1::AcquireLeaseRequest { name: name.to_owned(), ttl, ..Default::default() };
         assert!(control.clone().acquire_lease(request).await.unwrap().into_inner().granted);
         let hello = v1::Hello::default();
-        let mut session = Session::open(&TestClient::default(), &handle, hello).await.unwrap();
+        let mut session = Session::open(&Caller::default(), &handle, hello).await.unwrap();
         session.run(Action::Subscribe(name)).await.unwrap();
         sessions.push(session);
     }
@@ -130,8 +119,8 @@ async fn every_list_continues_after_its_token() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_list_rejects_malformed_page_token() {
-    let node = start(Config::for_test("a")).await;
-    let service = TestClient::default().service(&node.handle()).await;
+    let node = TestNode::ready(Config::for_test("a")).await;
+    let service = Caller::default().service(&node).await;
     let mut control = ControlClient::new(service.clone());
     let mut admin = AdminClient::new(service);
     let page_token = || "no token".to_owned();

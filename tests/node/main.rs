@@ -1,16 +1,16 @@
-//! Tests with several nodes in one process. They use real sockets on free ports.
+//! Tests with nodes in the process of the test. They use real sockets on free ports.
 
 #![allow(clippy::unwrap_used, reason = "a failure ends the test")]
 
 mod backend;
 mod balancer;
 mod client_leases;
-mod cluster;
 mod commands;
 mod copies;
 mod dev;
 mod drain;
 mod floods;
+mod grpc;
 mod handlers;
 mod history;
 mod idle;

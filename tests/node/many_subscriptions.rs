@@ -1,12 +1,12 @@
 //! Tests of clients with many subscriptions. Other tasks must run while a node works on them.
 
+use cluster_tests::in_process::TestNode;
+use cluster_tests::wait::within;
 use waxwing::broker::AuthContext;
 use waxwing::config::Config;
 use waxwing::types::Namespace;
 
-use crate::cluster::within;
 use crate::rights::renewal::attach;
-use crate::rights::start;
 
 const TOPICS: usize = 20_000;
 /// Each turn may handle this many subscriptions.
@@ -30,8 +30,7 @@ async fn count_turns<T>(future: impl Future<Output = T>) -> (T, usize) {
 
 #[tokio::test]
 async fn others_are_served_while_many_subscriptions_change() {
-    let node = start(Config::for_test("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(Config::for_test("a")).await;
     let subscriptions = || node.router().report().subscriptions;
     let topics: Vec<String> = (0..TOPICS).map(|i| format!("user:{i}:inbox")).collect();
     let client = attach(&node, AuthContext::anonymous(Namespace::default())).await;
@@ -60,8 +59,7 @@ async fn others_are_served_while_many_subscriptions_change() {
 
 #[tokio::test]
 async fn interrupted_subscribe_leaves_nothing() {
-    let node = start(Config::for_test("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(Config::for_test("a")).await;
     let subscriptions = || node.router().report().subscriptions;
     let topics: Vec<String> = (0..TOPICS).map(|i| i.to_string()).collect();
     let client = attach(&node, AuthContext::anonymous(Namespace::default())).await;

@@ -1,9 +1,8 @@
 //! Tests of messages between nodes.
 
+use cluster_tests::in_process::{Cluster, publish, texts, topic};
+use cluster_tests::wait::{TIMEOUT, within};
 use waxwing::config::Config;
-use waxwing::types::Namespace;
-
-use crate::cluster::{Cluster, TIMEOUT, publish, texts, within};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn published_messages_arrive_on_all_nodes_in_order() {
@@ -54,7 +53,7 @@ async fn publish_does_not_count_dead_member() {
     })
     .await;
     let a = cluster.node("a");
-    let topic = a.router().hasher().topic(&Namespace::default(), "room", 1_024).unwrap();
+    let topic = topic(&a, "room");
     assert!(a.router().describe_topic(&topic).members.is_empty());
 }
 
@@ -107,7 +106,7 @@ async fn node_with_dead_seeds_answers_subscribes() {
     let seed = silent.local_addr().expect("the socket has an address").to_string();
     let answered_before_ready = async {
         loop {
-            let mut cluster = Cluster::empty();
+            let mut cluster = Cluster::default();
             let mut config = Config::for_test("a");
             config.cluster.seeds = vec![seed.clone()];
             cluster.add_with(config).await;

@@ -2,16 +2,14 @@
 
 use std::time::Duration;
 
+use cluster_tests::in_process::{Cluster, publish};
+use cluster_tests::wait::within;
 use futures_util::StreamExt as _;
 use waxwing::broker::View;
 use waxwing::config::Config;
 use waxwing::node::NodeHandle;
-use waxwing::proxy::{FaultTarget, Proxy};
 use waxwing::status::{NodeRow, Overview, OverviewStream};
-use waxwing::supervise::{Clock, Shutdown, Supervisor};
-use waxwing::types::{Namespace, NodeName};
-
-use crate::cluster::{Cluster, publish, within};
+use waxwing::types::Namespace;
 
 /// Documents to wait for a condition. One comes each second.
 const DOCUMENTS_MAX: usize = 60;
@@ -116,20 +114,11 @@ async fn stream_ends_when_its_node_has_drained() {
 /// The connection to the peer stays open, but nothing comes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn silent_peer_does_not_delay_documents() {
-    let supervisor = Supervisor::new(Shutdown::new());
-    let mut cluster = Cluster::start(&["b"]).await;
-    let peer = cluster.node("b").bound().peer;
-    let proxy = Proxy::start(&supervisor, Clock::new(), peer).unwrap();
-    let mut config = Config::for_test("a");
-    config.cluster.seeds = vec![peer.to_string()];
-    config.cluster.dial = vec![(NodeName::parse("b").unwrap(), proxy.addr())];
-    cluster.add_with(config).await;
-    cluster.converged(&["a", "b"]).await;
-
+    let cluster = Cluster::proxied(["b", "a"].map(Config::for_test)).await;
     let mut documents = Documents::of(&cluster.node("a"), View::All);
     let answers = |it: &Overview| row(it, "b").is_some_and(|node| node.answers);
     documents.until("b answers", answers).await;
-    let connections = proxy.only(&[FaultTarget::Upstream, FaultTarget::Downstream]);
+    let connections = cluster.connections("a", "b");
     connections.hold();
     let is_late =
         |it: &Overview| row(it, "b").is_some_and(|node| node.silence == "no answer within 700 ms");
@@ -137,7 +126,6 @@ async fn silent_peer_does_not_delay_documents() {
     assert!(row(&document, "a").is_some_and(|node| node.answers), "{document:#?}");
     connections.heal();
     documents.until("b answers again", answers).await;
-    supervisor.shutdown().cancel();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,27 +1,20 @@
 //! Tests of presence between nodes, with failures, drains and restarts.
 
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_tests::in_process::{Cluster, topic};
+use cluster_tests::wait::{until, within};
 use parking_lot::Mutex;
 use waxwing::config::Config;
 use waxwing::membership::MemberState;
 use waxwing::node::NodeHandle;
 use waxwing::presence::{Owner, Track, Untrack};
-use waxwing::proxy::{FaultTarget, Proxy, ProxyHandle};
 use waxwing::replicator::{Listed, Update, UpdateKind, Watcher, Watching};
-use waxwing::supervise::{Clock, Shutdown, Supervisor};
-use waxwing::types::{Namespace, NodeName, SessionId, Topic};
-
-use crate::cluster::{Cluster, within};
+use waxwing::types::SessionId;
 
 const LINGER: Duration = Duration::from_secs(5);
-
-fn topic(node: &NodeHandle, name: &str) -> Topic {
-    node.router().hasher().topic(&Namespace::default(), name, 1_024).unwrap()
-}
 
 fn owner(session: u8) -> Owner {
     Owner { session: SessionId([session; 16]), epoch: 1, linger: LINGER }
@@ -106,73 +99,8 @@ impl Watcher for Watch {
 async fn watch(node: &NodeHandle, room: &str) -> Arc<Watch> {
     let watch = Arc::new(Watch::default());
     let _id = node.replicator().watch(&topic(node, room), Watching::default(), watch.clone());
-    within("the snapshot arrives", async {
-        while watch.state.lock().snapshots == 0 {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    })
-    .await;
+    until("the snapshot arrives", async || watch.state.lock().snapshots > 0).await;
     watch
-}
-
-/// Nodes with a proxy for each direction between two of them.
-struct Proxied {
-    cluster: Cluster,
-    proxies: BTreeMap<(String, String), ProxyHandle>,
-    supervisor: Supervisor,
-}
-
-/// Returns a port that is free for TCP and UDP.
-fn free_port() -> SocketAddr {
-    loop {
-        let udp = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-        let address = udp.local_addr().unwrap();
-        if TcpListener::bind(address).is_ok() {
-            return address;
-        }
-    }
-}
-
-impl Proxied {
-    async fn start(names: &[&str]) -> Self {
-        let supervisor = Supervisor::new(Shutdown::new());
-        let ports: BTreeMap<&str, SocketAddr> =
-            names.iter().map(|name| (*name, free_port())).collect();
-        let mut proxies = BTreeMap::new();
-        for from in names {
-            for to in names.iter().filter(|to| *to != from) {
-                let proxy = Proxy::start(&supervisor, Clock::new(), ports[to]).unwrap();
-                proxies.insert(((*from).to_owned(), (*to).to_owned()), proxy);
-            }
-        }
-        let mut cluster = Cluster::empty();
-        for name in names {
-            let mut config = Config::for_test(name);
-            config.listen.peer = ports[name];
-            let others = names.iter().filter(|other| *other != name);
-            config.cluster.seeds = others.clone().map(|other| ports[other].to_string()).collect();
-            let proxy = |other: &&str| {
-                let proxy = &proxies[&((*name).to_owned(), (*other).to_owned())];
-                (NodeName::parse(other).unwrap(), proxy.addr())
-            };
-            config.cluster.dial = others.map(proxy).collect();
-            cluster.add_with(config).await;
-        }
-        cluster.converged(names).await;
-        Self { cluster, proxies, supervisor }
-    }
-
-    /// Returns the proxy of the connections that `from` opens to `to`. Gossip isn't affected.
-    fn connections(&self, from: &str, to: &str) -> ProxyHandle {
-        self.proxies[&(from.to_owned(), to.to_owned())]
-            .only(&[FaultTarget::Upstream, FaultTarget::Downstream])
-    }
-}
-
-impl Drop for Proxied {
-    fn drop(&mut self) {
-        self.supervisor.shutdown().cancel();
-    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -191,12 +119,7 @@ async fn all_nodes_list_and_report_same_presences() {
     cluster.eventually("all list 599", |node| count(node, "room") == 599).await;
     let expected = keys(&b, "room");
     cluster.eventually("the same ones", |node| keys(node, "room") == expected).await;
-    within("the watcher has the list", async {
-        while on_c.state.lock().list.len() != 599 {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    })
-    .await;
+    until("the watcher has the list", async || on_c.state.lock().list.len() == 599).await;
     let state = on_c.state.lock();
     assert_eq!((state.snapshots, state.joins - state.leaves), (1, 599));
 }
@@ -237,12 +160,7 @@ async fn ready_node_has_all_presences() {
     // The watch starts before the node is ready and still gets the complete list.
     let early = watch(&c, "room0").await;
     assert_eq!(early.state.lock().list.len(), 400);
-    within("c is ready", async {
-        while c.membership().me().state != MemberState::Ready {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    })
-    .await;
+    until("c is ready", async || c.membership().me().state == MemberState::Ready).await;
     assert_eq!(c.replicator().report().presences, 20_000);
 }
 
@@ -267,56 +185,45 @@ async fn restarted_node_hides_presences_after_their_linger() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn healed_link_delivers_missed_presences() {
-    let proxied = Proxied::start(&["a", "b"]).await;
-    let (a, b) = (proxied.cluster.node("a"), proxied.cluster.node("b"));
+    let cluster = Cluster::proxied(["a", "b"].map(Config::for_test)).await;
+    let (a, b) = (cluster.node("a"), cluster.node("b"));
     track(&a, &owner(1), "room", (0..50).map(|n| format!("old{n}")));
-    proxied.cluster.eventually("both list 50", |node| count(node, "room") == 50).await;
+    cluster.eventually("both list 50", |node| count(node, "room") == 50).await;
     let watch = watch(&b, "room").await;
-    proxied.connections("a", "b").cut();
-    proxied.connections("b", "a").cut();
+    cluster.connections("a", "b").cut();
+    cluster.connections("b", "a").cut();
     track(&a, &owner(2), "room", (0..50).map(|n| format!("new{n}")));
     a.replicator().ended(owner(1).session);
     track(&b, &owner(3), "room", ["on b".to_owned()]);
-    proxied.connections("a", "b").heal();
-    proxied.connections("b", "a").heal();
-    proxied.cluster.eventually("both list 51", |node| count(node, "room") == 51).await;
-    within("the watcher has the list", async {
-        while watch.state.lock().list.len() != 51 {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    })
-    .await;
+    cluster.connections("a", "b").heal();
+    cluster.connections("b", "a").heal();
+    cluster.eventually("both list 51", |node| count(node, "room") == 51).await;
+    until("the watcher has the list", async || watch.state.lock().list.len() == 51).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn presence_needs_only_one_of_two_links() {
-    let proxied = Proxied::start(&["a", "b"]).await;
+    let cluster = Cluster::proxied(["a", "b"].map(Config::for_test)).await;
     // Node a can't open a link. The link from b to a carries data in both directions.
-    proxied.connections("a", "b").cut();
-    let (a, b) = (proxied.cluster.node("a"), proxied.cluster.node("b"));
+    cluster.connections("a", "b").cut();
+    let (a, b) = (cluster.node("a"), cluster.node("b"));
     track(&a, &owner(1), "room", ["from a".to_owned()]);
     track(&b, &owner(2), "room", ["from b".to_owned()]);
-    proxied.cluster.eventually("both nodes list two", |node| count(node, "room") == 2).await;
+    cluster.eventually("both nodes list two", |node| count(node, "room") == 2).await;
     a.replicator().ended(owner(1).session);
-    proxied
-        .cluster
-        .eventually("both nodes list one", |node| keys(node, "room") == ["from b"])
-        .await;
+    cluster.eventually("both nodes list one", |node| keys(node, "room") == ["from b"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn third_node_forwards_presences_between_separated_nodes() {
-    let proxied = Proxied::start(&["a", "b", "c"]).await;
+    let cluster = Cluster::proxied(["a", "b", "c"].map(Config::for_test)).await;
     for (one, other) in [("a", "c"), ("c", "a")] {
-        proxied.connections(one, other).cut();
+        cluster.connections(one, other).cut();
     }
-    track(&proxied.cluster.node("a"), &owner(1), "room", (0..100).map(|n| format!("key{n}")));
-    proxied
-        .cluster
-        .eventually("c lists the presences of a", |node| count(node, "room") == 100)
-        .await;
-    proxied.cluster.node("a").replicator().ended(owner(1).session);
-    proxied.cluster.eventually("no node lists them", |node| count(node, "room") == 0).await;
+    track(&cluster.node("a"), &owner(1), "room", (0..100).map(|n| format!("key{n}")));
+    cluster.eventually("c lists the presences of a", |node| count(node, "room") == 100).await;
+    cluster.node("a").replicator().ended(owner(1).session);
+    cluster.eventually("no node lists them", |node| count(node, "room") == 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -333,12 +240,7 @@ async fn presences_of_killed_node_leave_once() {
     assert_eq!(count(&cluster.node("b"), "room"), 0);
     track(&cluster.node("b"), &owner(2), "room", ["again".to_owned()]);
     cluster.eventually("all list the new presence", |node| keys(node, "room") == ["again"]).await;
-    within("the watcher has the list", async {
-        while on_a.state.lock().list.len() != 1 {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    })
-    .await;
+    until("the watcher has the list", async || on_a.state.lock().list.len() == 1).await;
     let state = on_a.state.lock();
     assert_eq!((state.snapshots, state.joins, state.leaves), (1, 1, 100));
 }

@@ -3,69 +3,27 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use cluster_tests::caller::Caller;
+use cluster_tests::in_process::{Cluster, TestNode, connect, options};
+use cluster_tests::sse::EventSource;
+use cluster_tests::wait::{TIMEOUT, until, within};
 use serde_json::Value;
-use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::net::TcpStream;
-use waxwing::client::{Client, Options, Track};
+use waxwing::client::Track;
 use waxwing::config::Config;
 use waxwing::node::NodeHandle;
 
-use crate::cluster::{Cluster, TIMEOUT, within};
-use crate::rights::clients::TestClient;
-use crate::rights::{Keys, start};
+use crate::rights::Keys;
 
-/// Client side of one `GET` with `Accept: text/event-stream`.
-struct Stream {
-    lines: BufReader<TcpStream>,
-    status: u16,
-}
-
-impl Stream {
-    async fn open(node: &NodeHandle, path: &str, key: Option<&str>) -> Self {
-        let mut io = TcpStream::connect(node.bound().http.unwrap()).await.unwrap();
-        let key = key.map(|key| format!("authorization: Bearer {key}\r\n")).unwrap_or_default();
-        let request =
-            format!("GET {path} HTTP/1.1\r\nhost: x\r\naccept: text/event-stream\r\n{key}\r\n");
-        io.write_all(request.as_bytes()).await.unwrap();
-        let mut stream = Self { lines: BufReader::new(io), status: 0 };
-        let head = stream.line().await.expect("the response has a status line");
-        stream.status = head.split(' ').nth(1).unwrap().parse().unwrap();
-        while !stream.line().await.expect("the head is complete").is_empty() {}
-        stream
-    }
-
-    /// Returns the next line, or `None` if the connection has ended.
-    async fn line(&mut self) -> Option<String> {
-        let mut line = String::new();
-        let read = within("a line arrives", self.lines.read_line(&mut line)).await;
-        read.is_ok_and(|len| len > 0).then(|| line.trim_end().to_owned())
-    }
-
-    /// Returns the name and data of the next event. Ignores the lines with chunk lengths.
-    async fn event(&mut self) -> (String, Value) {
-        let mut name = String::new();
-        loop {
-            let line = self.line().await.expect("the stream continues");
-            if let Some(event) = line.strip_prefix("event: ") {
-                event.clone_into(&mut name);
-            } else if let Some(data) = line.strip_prefix("data: ") {
-                return (name, serde_json::from_str(data).unwrap());
-            }
-        }
-    }
-
-    async fn expect_event(&mut self, expected: &str) -> Value {
-        let (name, data) = self.event().await;
-        assert_eq!(name, expected, "{data}");
-        data
-    }
+async fn open_stream(node: &NodeHandle, path: &str, key: Option<&str>) -> EventSource {
+    let caller = key.map(Caller::with_key).unwrap_or_default();
+    EventSource::open(node.bound().http.unwrap(), path, &caller.http_headers()).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stream_reports_joins_and_leaves_on_other_nodes() {
     let cluster = Cluster::start(&["a", "b"]).await;
     let (a, b) = (cluster.node("a"), cluster.node("b"));
-    let client = TestClient::default();
+    let client = Caller::default();
     let put = async |id: &str, meta: &str| {
         let path = format!("/v1/topics/room:1/presence/alice/{id}");
         assert_eq!(client.http(&b, "PUT", &path, meta).await.0, 200);
@@ -75,7 +33,7 @@ async fn stream_reports_joins_and_leaves_on_other_nodes() {
         .eventually("a lists the presence", |node| node.status().report().presence.presences == 1)
         .await;
 
-    let mut stream = Stream::open(&a, "/v1/topics/room:1/presence", None).await;
+    let mut stream = open_stream(&a, "/v1/topics/room:1/presence", None).await;
     assert_eq!(stream.status, 200);
     let list = stream.expect_event("snapshot").await;
     assert_eq!((&list["more"], &list["reset"]), (&false.into(), &false.into()));
@@ -104,7 +62,7 @@ async fn stream_reports_joins_and_leaves_on_other_nodes() {
         let leave = stream.expect_event("diff").await["leaves"][0].clone();
         assert_eq!((&leave["id"], &leave["last_of_key"]), (&id.into(), &is_last.into()));
     }
-    let mut counts = Stream::open(&a, "/v1/topics/room:1/presence/count", None).await;
+    let mut counts = open_stream(&a, "/v1/topics/room:1/presence/count", None).await;
     assert_eq!(
         counts.expect_event("count").await,
         serde_json::json!({ "keys": 0, "presences": 0 })
@@ -126,8 +84,7 @@ async fn stream_needs_right_and_counts_as_connection() {
     let denied = keys.add("default", "publish = [\"*\"]");
     let mut config = keys.config("a");
     config.limits.http_connections = 4;
-    let node = start(config).await;
-    let node = node.handle();
+    let node = TestNode::ready(config).await;
     let path = "/v1/topics/room:1/presence";
     for (path, key, status) in [
         (path, Some(&*denied), 403),
@@ -135,20 +92,15 @@ async fn stream_needs_right_and_counts_as_connection() {
         ("/v1/topics/a%00b/presence", Some(&*allowed), 400),
         (path, None, 401),
     ] {
-        assert_eq!(Stream::open(&node, path, key).await.status, status, "{path}");
+        assert_eq!(open_stream(&node, path, key).await.status, status, "{path}");
     }
-    let open = async || Stream::open(&node, path, Some(&allowed)).await;
+    let open = async || open_stream(&node, path, Some(&allowed)).await;
     let (mut first, second) = (open().await, open().await);
     assert_eq!((first.status, second.status), (200, 200));
     // Streams can use only half of the connections.
     assert_eq!(open().await.status, 503);
     drop(second);
-    within("another stream can open", async {
-        while open().await.status != 200 {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    })
-    .await;
+    until("another stream can open", async || open().await.status == 200).await;
     // A revoked key ends its streams.
     first.expect_event("snapshot").await;
     node.broker().set_access(&Keys::default().access());
@@ -163,12 +115,12 @@ async fn slow_reader_receives_new_snapshot() {
     config.limits.mailbox = 64 << 10;
     // The long limits keep the slow reader connected on a busy machine.
     (config.limits.idle, config.limits.mailbox_stall) = (10 * TIMEOUT, 10 * TIMEOUT);
-    let node = start(config).await;
+    let node = TestNode::ready(config).await;
     let handle = node.handle();
-    let mut slow = Stream::open(&handle, "/v1/topics/room/presence", None).await;
-    let mut counts = Stream::open(&handle, "/v1/topics/room/presence/count", None).await;
-    let options = Options::new([handle.bound().grpc.to_string()]);
-    let (client, _events) = within("the client connects", Client::connect(options)).await.unwrap();
+    let mut slow = open_stream(&handle, "/v1/topics/room/presence", None).await;
+    let mut counts = open_stream(&handle, "/v1/topics/room/presence/count", None).await;
+    let options = options(&handle);
+    let (client, _events) = connect(options).await;
     for round in 1..=ROUNDS {
         let meta = format!("\"{round}{}\"", "x".repeat(4_000));
         let mut tracks: Vec<_> = (0..USERS)
@@ -182,7 +134,7 @@ async fn slow_reader_receives_new_snapshot() {
 
     let (mut listed, mut resets, mut more) = (BTreeSet::new(), 0, false);
     while !listed.contains(&format!("round{ROUNDS}")) || more {
-        let (name, data) = slow.event().await;
+        let (name, data) = slow.json().await;
         let rows = if name == "snapshot" { &data["keys"] } else { &data["joins"] };
         if name == "snapshot" {
             if !more {

@@ -1,9 +1,8 @@
 //! Tests of presences that clients without a session put over HTTP.
 
+use cluster_tests::caller::Caller;
+use cluster_tests::in_process::Cluster;
 use waxwing::node::NodeHandle;
-
-use crate::cluster::Cluster;
-use crate::rights::clients::TestClient;
 
 fn presences(node: &NodeHandle) -> u64 {
     node.status().report().presence.presences
@@ -12,7 +11,7 @@ fn presences(node: &NodeHandle) -> u64 {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn deleted_presence_leaves_although_its_node_is_dead() {
     let mut cluster = Cluster::start(&["a", "b", "c"]).await;
-    let client = TestClient::default();
+    let client = Caller::default();
     let path = |id: u64| format!("/v1/topics/room:1/presence/worker/{id}");
     for id in 0..3 {
         let put = format!("{}?ttl=1h", path(id));

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::time::Duration;
 
+use cluster_tests::cli;
+use cluster_tests::in_process::{Cluster, TestNode, wait_for_quorum};
 use openraft::storage::{RaftLogStorage as _, RaftStateMachine as _};
 use openraft::{RaftLogReader as _, Vote};
 use serde_json::Value;
@@ -16,14 +16,11 @@ use tokio::sync::watch;
 use waxwing::config::Config;
 use waxwing::control::model::State;
 use waxwing::control::raft::store::{FILE, Store};
-use waxwing::node::{Node, NodeHandle};
+use waxwing::node::NodeHandle;
 use waxwing::rights::access::AuthError;
 use waxwing::rights::bucket::Rate;
 use waxwing::rights::{AccessPolicy, Quota};
-use waxwing::telemetry::LogLevel;
 use waxwing::types::{ClusterName, Namespace};
-
-use crate::cluster::{Cluster, within};
 
 /// Unpacked copy of one folder of a release. Only the owner can read the files, as nodes require.
 /// Git doesn't keep these permissions.
@@ -74,11 +71,8 @@ impl ReleasedFiles {
 
     /// Runs a command in the folder of the files and returns its JSON output.
     fn command(&self, arguments: &[&str]) -> Value {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_waxwing"));
-        command.args(["-o", "json"]).args(arguments).current_dir(self.folder.path());
-        let output = command.env_clear().stdin(Stdio::null()).output().unwrap();
-        assert!(output.status.success(), "{arguments:?}: {output:?}");
-        serde_json::from_slice(&output.stdout).unwrap()
+        let mut command = cli::waxwing(&[&["-o", "json"], arguments].concat());
+        cli::output(command.current_dir(self.folder.path())).expect_code(0).json()
     }
 }
 
@@ -185,21 +179,12 @@ fn check_node(copy: &ReleasedFiles, node: &NodeHandle) {
     assert_eq!(ids(&current), ids(&copy.facts["control"]));
 }
 
-async fn wait_for_quorum(node: &NodeHandle) {
-    within("the group has a quorum", async {
-        while node.control().report().group.is_none_or(|group| !group.quorum) {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    })
-    .await;
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_reads_data_directory_of_release() {
     for copy in copies("data/alone") {
-        let node = Node::start(copy.config(), LogLevel::detached()).await.unwrap();
-        wait_for_quorum(&node.handle()).await;
-        check_node(&copy, &node.handle());
+        let node = TestNode::launch(copy.config()).await;
+        wait_for_quorum(&node).await;
+        check_node(&copy, &node);
     }
 }
 
@@ -207,16 +192,7 @@ async fn node_reads_data_directory_of_release() {
 async fn group_reads_data_directories_of_release() {
     let of_nodes = ["data/a", "data/b", "data/c"].map(copies);
     for release in 0..of_nodes[0].len() {
-        let mut cluster = Cluster::empty();
-        let mut seeds = Vec::new();
-        for copies in &of_nodes {
-            let mut config = copies[release].config();
-            config.cluster.seeds.clone_from(&seeds);
-            let name = config.node.name.to_string();
-            cluster.add_with(config).await;
-            seeds.push(cluster.node(&name).bound().peer.to_string());
-        }
-        cluster.converged(&["a", "b", "c"]).await;
+        let cluster = Cluster::of(of_nodes.iter().map(|copies| copies[release].config())).await;
         for copies in &of_nodes {
             let node = cluster.node(copies[release].name());
             wait_for_quorum(&node).await;
@@ -228,7 +204,7 @@ async fn group_reads_data_directories_of_release() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_restores_backup_of_release() {
     for copy in ["data/alone", "data/a"].into_iter().flat_map(copies) {
-        let node = Node::start(Config::for_test("new"), LogLevel::detached()).await.unwrap();
+        let node = TestNode::launch(Config::for_test("new")).await;
         let node = node.handle();
         wait_for_quorum(&node).await;
         let address = node.bound().grpc.to_string();

@@ -1,18 +1,16 @@
 //! Signals end every command, also as process 1 of a container. The kernel drops a signal for which
 //! process 1 has no handler.
 
-use std::os::unix::process::ExitStatusExt as _;
 use std::process::Stdio;
-use std::time::Duration;
 
+use cluster_tests::in_process::{Cluster, has_quorum};
+use cluster_tests::wait::{eventually, until, within};
+use cluster_tests::{binary, cli};
 use nix::sys::signal::{self, Signal};
 use nix::unistd::Pid;
 use tempfile::NamedTempFile;
 use tokio::net::UdpSocket;
 use tokio::process::{Child, Command};
-use waxwing::node::NodeHandle;
-
-use crate::cluster::{Cluster, within};
 
 /// Commands that run another command as process 1. The second one needs no root.
 const AS_PROCESS_1: [&[&str]; 2] = [
@@ -31,7 +29,7 @@ impl Running {
     /// Starts the program as process 1. If the system does not allow that, it is a usual process.
     async fn start(args: &[&str]) -> Self {
         let output = NamedTempFile::new().unwrap();
-        let program = env!("CARGO_BIN_EXE_waxwing");
+        let program = binary::path().to_str().unwrap();
         for prefix in AS_PROCESS_1 {
             let works = Command::new(prefix[0]).args(&prefix[1..]).arg("true").output().await;
             if works.is_ok_and(|output| output.status.success()) {
@@ -48,12 +46,8 @@ impl Running {
 
     async fn prints(&self, expected: &str) {
         let printed = || std::fs::read_to_string(self.output.path()).unwrap();
-        within(&format!("the program prints {expected:?}"), async {
-            while !printed().contains(expected) {
-                tokio::time::sleep(Duration::from_millis(5)).await;
-            }
-        })
-        .await;
+        until(&format!("the program prints {expected:?}"), async || printed().contains(expected))
+            .await;
     }
 
     fn signal(&self, signal: Signal) {
@@ -64,8 +58,7 @@ impl Running {
     async fn end(mut self, signal: Signal) -> i32 {
         self.signal(signal);
         let what = format!("the program ends after {signal}");
-        let status = within(&what, self.child.wait()).await.unwrap();
-        status.code().unwrap_or_else(|| 128 + status.signal().unwrap())
+        cli::exit_code(within(&what, self.child.wait()).await.unwrap())
     }
 }
 
@@ -83,14 +76,10 @@ fn pid_of(child: &Child) -> Pid {
 
 async fn child_of(parent: Pid) -> Pid {
     let file = format!("/proc/{parent}/task/{parent}/children");
-    within("unshare starts the program", async {
-        loop {
-            let children = std::fs::read_to_string(&file).unwrap_or_default();
-            if let Some(Ok(child)) = children.split_whitespace().next().map(str::parse) {
-                return Pid::from_raw(child);
-            }
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
+    eventually("unshare starts the program", async || {
+        let children = std::fs::read_to_string(&file).unwrap_or_default();
+        let child = children.split_whitespace().next().and_then(|child| child.parse().ok());
+        child.map(Pid::from_raw).ok_or(children)
     })
     .await
 }
@@ -98,7 +87,6 @@ async fn child_of(parent: Pid) -> Pid {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn commands_end_at_a_signal() {
     let cluster = Cluster::start(&["a"]).await;
-    let has_quorum = |node: &NodeHandle| node.control().report().group.is_some_and(|it| it.quorum);
     cluster.eventually("leases work", has_quorum).await;
     let node = cluster.node("a").bound().grpc.to_string();
     let track = ["presence", "track", "room", "alice", "--linger", "10m"];

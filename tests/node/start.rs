@@ -1,12 +1,11 @@
 //! Tests of starting nodes and of their discovery.
 
+use cluster_tests::in_process::Cluster;
 use tokio::net::TcpListener;
 use waxwing::config::Config;
 use waxwing::membership::MemberState;
 use waxwing::node::Node;
 use waxwing::telemetry::LogLevel;
-
-use crate::cluster::Cluster;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_without_seeds_becomes_ready() {

@@ -2,18 +2,20 @@
 
 use std::sync::Arc;
 
+use cluster_tests::http;
+use cluster_tests::in_process::{Cluster, TestNode, connect, options, publish, texts};
+use cluster_tests::redis::{array, command};
+use cluster_tests::wait::{until, within};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
-use waxwing::client::{Client, ClientTls, Options};
+use waxwing::client::{Client, ClientTls};
 use waxwing::config::Config;
 use waxwing::link::Direction;
 use waxwing::tls::issue::{Authority, Issued, Validity, authority};
 use waxwing::tls::{Material, Pems};
 use waxwing::types::{ClusterName, NodeName};
-
-use crate::cluster::{Cluster, publish, signals, texts, within};
 
 pub(crate) fn valid() -> Validity {
     let unix_s = waxwing::supervise::Clock::new().unix_ms() / 1_000;
@@ -58,20 +60,15 @@ async fn dial(ca: &Issued, port: std::net::SocketAddr) -> TlsStream<TcpStream> {
 }
 
 async fn client(ca: &Issued, cluster: &Cluster, node: &str) -> (Client, waxwing::client::Events) {
-    let mut options = Options::new([cluster.node(node).bound().grpc.to_string()]);
+    let mut options = options(&cluster.node(node));
     options.tls = Some(ClientTls::new(&ca.cert, None).unwrap());
-    within("the client connects", Client::connect(options)).await.unwrap()
+    connect(options).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_port_accepts_only_tls() {
     let ca = authority("test", valid()).unwrap();
-    let mut cluster = Cluster::empty();
-    cluster.add_with(config(&ca, "a")).await;
-    let mut b = config(&ca, "b");
-    b.cluster.seeds = vec![cluster.node("a").bound().peer.to_string()];
-    cluster.add_with(b).await;
-    cluster.converged(&["a", "b"]).await;
+    let cluster = Cluster::of(["a", "b"].map(|name| config(&ca, name))).await;
 
     // gRPC clients on different nodes.
     let (subscriber, mut events) = client(&ca, &cluster, "a").await;
@@ -94,12 +91,8 @@ async fn every_port_accepts_only_tls() {
     let mut expected = Vec::new();
     for size in sizes {
         let payload = vec![b'p'; size];
-        commands.extend(format!("*3\r\n$7\r\nPUBLISH\r\n$4\r\nroom\r\n${size}\r\n").into_bytes());
-        commands.extend(&payload);
-        commands.extend(b"\r\n");
-        expected.extend(format!("*3\r\n$7\r\nmessage\r\n$4\r\nroom\r\n${size}\r\n").into_bytes());
-        expected.extend(&payload);
-        expected.extend(b"\r\n");
+        commands.extend(command(&[b"PUBLISH", b"room", &payload]));
+        expected.extend(array(b'*', &[b"message", b"room", &payload]));
     }
     let publishing = async {
         writer.write_all(&commands).await.unwrap();
@@ -119,11 +112,10 @@ async fn every_port_accepts_only_tls() {
     assert_eq!(rest, b"+OK\r\n");
 
     // HTTP.
-    let mut http = dial(&ca, cluster.node("a").bound().http.unwrap()).await;
-    http.write_all(b"GET /status HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n").await.unwrap();
-    let mut page = String::new();
-    within("the page arrives", http.read_to_string(&mut page)).await.unwrap();
-    assert!(page.starts_with("HTTP/1.1 200") && page.contains("certificate_expires"), "{page}");
+    let io = dial(&ca, cluster.node("a").bound().http.unwrap()).await;
+    let page =
+        within("the page arrives", http::request_over(io, "GET /status", "", "")).await.unwrap();
+    assert!(page.status == 200 && page.body.contains("certificate_expires"), "{page:?}");
 
     // The node answers a client without TLS with an alert at most.
     let bound = cluster.node("a").bound();
@@ -133,10 +125,7 @@ async fn every_port_accepts_only_tls() {
         (bound.http.unwrap(), b"GET /status HTTP/1.1\r\nhost: a\r\n\r\n"),
         (bound.redis.unwrap(), b"PING\r\n"),
     ] {
-        let mut plaintext = TcpStream::connect(port).await.unwrap();
-        plaintext.write_all(request).await.unwrap();
-        let mut rest = Vec::new();
-        let _ = within("the connection is closed", plaintext.read_to_end(&mut rest)).await;
+        let rest = http::closed_after(port, request).await;
         assert!(rest.len() <= 7 && rest.first().is_none_or(|byte| *byte == 0x15), "{rest:?}");
     }
 }
@@ -145,11 +134,9 @@ async fn every_port_accepts_only_tls() {
 async fn link_needs_certificate_of_own_authority() {
     let ca = authority("test", valid()).unwrap();
     let other = authority("foreign", valid()).unwrap();
-    let mut cluster = Cluster::empty();
+    let mut cluster = Cluster::default();
     cluster.add_with(config(&ca, "a")).await;
-    let mut b = config(&other, "b");
-    b.cluster.seeds = vec![cluster.node("a").bound().peer.to_string()];
-    cluster.add_with(b).await;
+    cluster.join(config(&other, "b")).await;
     // Gossip works, because it uses the cluster secret. Links need certificates in both directions.
     cluster
         .eventually("both nodes report the TLS error", |node| {
@@ -193,8 +180,7 @@ async fn node_reloads_changed_certificates() {
     (config.web.cert, config.web.key) = (config.tls.cert.clone(), config.tls.key.clone());
     config.web = config.reload_web().unwrap();
     config.listen.web = Some(([127, 0, 0, 1], 0).into());
-    let node = waxwing::node::Node::start(config, waxwing::telemetry::LogLevel::detached());
-    let node = node.await.unwrap();
+    let node = TestNode::launch(config).await;
     let handle = node.handle();
     let checks = async {
         let expiries = || {
@@ -208,12 +194,8 @@ async fn node_reloads_changed_certificates() {
         // The node ignores the certificate until its key has changed, too.
         write("a.pem", &second.cert);
         write("a.key", &second.key);
-        let changed = async {
-            while expiries().iter().any(|expiry| *expiry == before[0]) {
-                tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-            }
-        };
-        within("the node uses the new certificates", changed).await;
+        until("the node uses the new certificates", async || !expiries().contains(&before[0]))
+            .await;
         let new = dial(&ca, port).await;
         let of_web = dial(&ca, handle.bound().web.unwrap()).await;
         let certificate = |stream: &TlsStream<TcpStream>| {
@@ -228,9 +210,5 @@ async fn node_reloads_changed_certificates() {
         assert_eq!(&pong, b"+PONG\r\n");
         handle.supervisor().shutdown().cancel();
     };
-    let (ran, ()) = within("the node stops", async {
-        tokio::join!(Box::pin(node.run(signals())), Box::pin(checks))
-    })
-    .await;
-    ran.unwrap();
+    within("the node stops", async { tokio::join!(node.run(), Box::pin(checks)) }).await;
 }

@@ -1,7 +1,6 @@
 //! Tests of the port for browsers.
 
 mod broadcast;
-pub(crate) mod browser;
 mod channels;
 mod connections;
 mod events;
@@ -17,13 +16,14 @@ mod websocket;
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use waxwing::client::{Client, Confirm, Options, Publish};
+use cluster_tests::http::exchange;
+use cluster_tests::in_process::{TestNode, connect, options};
+use cluster_tests::wait::within;
+use waxwing::client::{Client, Confirm, Publish};
 use waxwing::config::Config;
-use waxwing::node::{Node, NodeHandle};
+use waxwing::node::NodeHandle;
 use waxwing::rights::development;
 use waxwing::supervise::Clock;
-
-use crate::cluster::within;
 
 /// A node with a port for browsers, which accepts `token`. Its other ports require no key.
 pub(crate) fn config(name: &str) -> Config {
@@ -33,10 +33,10 @@ pub(crate) fn config(name: &str) -> Config {
     config
 }
 
-pub(crate) async fn start(change: impl FnOnce(&mut Config)) -> Node {
+pub(crate) async fn start(change: impl FnOnce(&mut Config)) -> TestNode {
     let mut config = config("a");
     change(&mut config);
-    crate::rights::start(config).await
+    TestNode::ready(config).await
 }
 
 /// The parameter with a token for this user, who may use every topic.
@@ -45,10 +45,19 @@ pub(crate) fn token(subject: &str) -> String {
     format!("token={}", development::token(subject, exp_s))
 }
 
+/// Sends a request. Returns the status code and the complete response, or 0 if there is none.
+pub(crate) async fn request(
+    node: &NodeHandle,
+    line: &str,
+    headers: &str,
+    body: &str,
+) -> (u16, String) {
+    exchange(node.bound().web.unwrap(), line, headers, body).await
+}
+
 /// Connects an application's server, which publishes over gRPC.
 async fn backend(node: &NodeHandle) -> Client {
-    let options = Options::new([node.bound().grpc.to_string()]);
-    within("the client connects", Client::connect(options)).await.unwrap().0
+    connect(options(node)).await.0
 }
 
 async fn publish(backend: &Client, topic: &str, event: &str, payloads: &[&[u8]]) {

@@ -4,13 +4,12 @@ mod actions;
 mod clients;
 mod cluster;
 
-use std::time::Duration;
-
+use cluster_tests::in_process::Cluster;
+use cluster_tests::wait::{eventually, within};
 use waxwing::broker::View;
 use waxwing::node::NodeHandle;
 use waxwing::status::{Answer, Question};
 
-use crate::cluster::{Cluster, TIMEOUT, within};
 use crate::rights::tokens;
 
 /// Nodes that accept `tokens::with_claims`.
@@ -32,20 +31,11 @@ async fn until_answer(
     what: &str,
     fits: impl Fn(&Answer) -> bool,
 ) -> Answer {
-    let mut last = None;
-    let asking = async {
-        loop {
-            let answer = ask(node, about, topic, &View::All).await;
-            if fits(&answer) {
-                return answer;
-            }
-            last = Some(answer);
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    let answered = tokio::time::timeout(TIMEOUT, asking).await;
-    answered
-        .unwrap_or_else(|_| panic!("not within {TIMEOUT:?}: {what}; the last answer: {last:#?}"))
+    eventually(what, async || match ask(node, about, topic, &View::All).await {
+        answer if fits(&answer) => Ok(answer),
+        answer => Err(format!("{answer:#?}")),
+    })
+    .await
 }
 
 /// Waits until each node names this cause first, with these words in its sentence.

@@ -9,9 +9,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster_tests::client::Client;
 use cluster_tests::cluster::Cluster;
-use cluster_tests::eventually;
 use cluster_tests::recovery::{Journal, Load, PREFIX, StreamId, payload};
 use cluster_tests::rng::Rng;
+use cluster_tests::wait;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 use waxwing::proto::v1::{Confirm, PublishRequest};
@@ -103,7 +103,7 @@ pub(crate) async fn run(arguments: &Arguments) -> Verdict {
             .then_some(())
             .ok_or_else(|| format!("{count} of {}", arguments.clients))
     };
-    let joined = eventually::poll(clock, JOINED_WITHIN, async || count(&crowd.joined)).await;
+    let joined = wait::poll(clock, JOINED_WITHIN, async || count(&crowd.joined)).await;
     if let Err(why) = joined {
         journal.problem(format!("clients that joined in {JOINED_WITHIN:?}: {why}"));
     }
@@ -118,7 +118,7 @@ pub(crate) async fn run(arguments: &Arguments) -> Verdict {
     cluster.kill9(0);
     // The clients miss all of these.
     publish_everywhere(&cluster, 1, &journal).await;
-    let returned = eventually::poll(clock, RETURNED_WITHIN, async || count(&crowd.returned)).await;
+    let returned = wait::poll(clock, RETURNED_WITHIN, async || count(&crowd.returned)).await;
     let took_us = crowd.last_return_us.load(Ordering::Relaxed).saturating_sub(killed_us);
     let took = Duration::from_micros(took_us);
     let after = cluster.node(1).resident_bytes().max(cluster.node(2).resident_bytes());

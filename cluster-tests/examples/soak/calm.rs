@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use cluster_tests::eventually;
 use cluster_tests::meetings::meet;
 use cluster_tests::restarts::{Away, NodeControl, restart};
 use cluster_tests::rng::Rng;
 use cluster_tests::rooms::TestEnvironment as _;
+use cluster_tests::wait;
 
 use crate::load::Round;
 use crate::testbed::NODES;
@@ -43,7 +43,7 @@ pub(crate) async fn run(round: &Round, rng: &mut Rng) {
         }
         let clock = round.recorder.clock();
         let converging =
-            eventually::poll(clock, CONVERGED_WITHIN, async || round.testbed.converged().await);
+            wait::poll(clock, CONVERGED_WITHIN, async || round.testbed.converged().await);
         if let Err(why) = converging.await {
             round.report_problem(format!("not converged after {name}: {why}"));
         }

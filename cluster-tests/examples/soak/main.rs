@@ -27,7 +27,7 @@ use std::time::Duration;
 use clap::Parser;
 use cluster_tests::history::Recorder;
 use cluster_tests::rng::Rng;
-use cluster_tests::{check, eventually};
+use cluster_tests::{check, wait};
 use waxwing::supervise::Clock;
 
 use load::Load;
@@ -86,7 +86,7 @@ async fn soak(arguments: &Arguments) -> Report {
         nemesis.heal().await;
         let healed = clock.now();
         over.store(true, Ordering::Release);
-        match eventually::poll(clock, CONVERGED_WITHIN, async || testbed.converged().await).await {
+        match wait::poll(clock, CONVERGED_WITHIN, async || testbed.converged().await).await {
             Ok(_) => report.converged(clock.now().since(healed)),
             Err(why) => report
                 .violation(round, &format!("not converged within {CONVERGED_WITHIN:?}: {why}")),

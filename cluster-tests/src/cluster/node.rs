@@ -13,7 +13,7 @@ use waxwing::supervise::Clock;
 use crate::documents::{Metrics, Status};
 use crate::ports::Ports;
 use crate::process::Process;
-use crate::{eventually, http};
+use crate::{http, wait};
 
 #[derive(Debug)]
 pub struct Node {
@@ -94,7 +94,7 @@ impl Node {
     /// process still runs after `within`.
     pub async fn exit(&self, within: Duration) -> Result<(ExitStatus, Duration), String> {
         let exited = async || self.exited().ok_or_else(|| format!("{} still runs", self.name));
-        eventually::poll(Clock::new(), within, exited).await
+        wait::poll(Clock::new(), within, exited).await
     }
 
     pub fn resident_bytes(&self) -> u64 {

@@ -99,7 +99,7 @@ async fn start_error_names_used_port() {
         {
             args.extend([name, if name == flag { &address } else { own }]);
         }
-        let output = cli::run(&args).await.expect_code(1);
+        let output = cli::run_async(&args).await.expect_code(1);
         assert!(output.stderr.contains(&address), "{flag}: {output:?}");
         assert!(!output.stderr.contains("panicked"), "{flag}: {output:?}");
     }

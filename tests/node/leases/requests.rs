@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
+use cluster_tests::caller::Caller;
+use cluster_tests::grpc::{Session, code};
+use cluster_tests::wait::within;
 use tonic::Code;
 use waxwing::proto::v1;
 use waxwing::proto::v1::lease_event::Kind;
 
 use super::{LeaseProof, Leases, TTL, acquire_request, now, session_request, single_node};
-use crate::cluster::within;
-use crate::rights::clients::{Session, TestClient, code};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lease_has_one_holder_until_release_or_expiry() {
     let node = single_node().await;
-    let mut leases = Leases::at(&node.handle()).await;
+    let mut leases = Leases::at(&node).await;
     let first = leases.granted(acquire_request("job")).await;
     assert_eq!(first.owner.len(), 16);
     assert_eq!(leases.rejected(acquire_request("job")).await, first.token);
@@ -42,7 +43,7 @@ async fn lease_has_one_holder_until_release_or_expiry() {
     assert_eq!(leases.list("o", 0).await.unwrap(), (vec!["other".to_owned()], 1));
 
     // A waiting client gets the lease as soon as it is free.
-    let mut waiting = Leases::at(&node.handle()).await;
+    let mut waiting = Leases::at(&node).await;
     let wait = Some(Duration::from_secs(20).try_into().unwrap());
     let waiter = async {
         let request =
@@ -90,14 +91,14 @@ async fn lease_has_one_holder_until_release_or_expiry() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_lease_of_a_node_expires_promptly() {
     let node = single_node().await;
-    let mut leases = Leases::at(&node.handle()).await;
+    let mut leases = Leases::at(&node).await;
     let mut times = Vec::new();
     // A busy machine delays some tries.
     while times.iter().filter(|time| **time < TTL + Duration::from_millis(500)).count() < 2 {
         assert!(times.len() < 8, "{times:?}");
         leases.granted(acquire_request("job")).await;
         let (clock, granted) = now();
-        leases.eventually("job", |info| info.is_none()).await;
+        leases.wait_for("job", |info| info.is_none()).await;
         times.push(clock.now().since(granted));
     }
 }
@@ -105,11 +106,11 @@ async fn only_lease_of_a_node_expires_promptly() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn invalid_lease_requests_are_rejected() {
     let node = single_node().await;
-    let mut leases = Leases::at(&node.handle()).await;
+    let mut leases = Leases::at(&node).await;
     let held = leases.granted(acquire_request("job")).await;
     let ttl = |seconds: i64| Some(prost_types::Duration { seconds, nanos: 0 });
     let timed = |ttl| v1::AcquireLeaseRequest { ttl, ..acquire_request("x") };
-    let session = Session::open(&TestClient::default(), &node.handle(), v1::Hello::default()).await;
+    let session = Session::open(&Caller::default(), &node, v1::Hello::default()).await;
     let session = session.unwrap();
     for (request, expected) in [
         (timed(None), "unlawful"),
@@ -171,7 +172,7 @@ async fn invalid_lease_requests_are_rejected() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lease_watcher_receives_current_leases_then_changes() {
     let node = single_node().await;
-    let mut leases = Leases::at(&node.handle()).await;
+    let mut leases = Leases::at(&node).await;
     let day = Some(Duration::from_secs(24 * 3_600).try_into().unwrap());
     let long_request = |name: &str| v1::AcquireLeaseRequest { ttl: day, ..acquire_request(name) };
     let (a, b) =
@@ -201,7 +202,7 @@ async fn lease_watcher_receives_current_leases_then_changes() {
     }
     while one.next().await.token() != Some(last.token) {}
     // A watch counts as a session and ends like one.
-    node.handle().broker().close_all("closed by a test");
+    node.broker().close_all("closed by a test");
     let ended = loop {
         match within("the stream ends", watch.0.message()).await {
             Ok(Some(_)) => {}

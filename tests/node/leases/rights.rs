@@ -1,16 +1,17 @@
 //! Tests of the rights to leases.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
+use cluster_tests::caller::Caller;
+use cluster_tests::grpc::{Session, code};
+use cluster_tests::in_process::{TestNode, wait_for_quorum};
+use cluster_tests::wait::{until, within};
 use tonic::Code;
 use waxwing::proto::v1;
 use waxwing::proto::v1::lease_event::Kind;
 
-use super::{LeaseProof, Leases, acquire_request, session_request, wait_for_quorum};
-use crate::cluster::within;
-use crate::rights::clients::{Session, TestClient, code};
-use crate::rights::{Keys, start};
+use super::{LeaseProof, Leases, acquire_request, session_request};
+use crate::rights::Keys;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leases_need_right_and_belong_to_namespace() {
@@ -20,11 +21,10 @@ async fn leases_need_right_and_belong_to_namespace() {
     let (other, none) =
         (keys.add("shop", "lease = [\"*\"]"), keys.add("acme", "publish = [\"*\"]"));
     let (watcher, admin) = (keys.add("acme", "observe = true"), keys.add("ops", "admin = true"));
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(keys.config("a")).await;
     wait_for_quorum(&node).await;
-    let mut leases = Leases::of(&TestClient::with_key(&key), &node).await;
-    let mut others = Leases::of(&TestClient::with_key(&other), &node).await;
+    let mut leases = Leases::of(&Caller::with_key(&key), &node).await;
+    let mut others = Leases::of(&Caller::with_key(&other), &node).await;
     let held = leases.granted(acquire_request("job:1")).await;
     let secret = others.granted(acquire_request("job:secret")).await;
     // Another namespace has its own lease with the same name.
@@ -41,7 +41,7 @@ async fn leases_need_right_and_belong_to_namespace() {
     let job = vec!["job:1".to_owned()];
     assert_eq!(leases.list("", 0).await.unwrap(), (job.clone(), 1));
     assert_eq!(others.list("", 0).await.unwrap().1, 2);
-    let mut without = Leases::of(&TestClient::with_key(&none), &node).await;
+    let mut without = Leases::of(&Caller::with_key(&none), &node).await;
     assert_eq!(code(&without.acquire(acquire_request("job:1")).await.unwrap_err()), "forbidden");
     assert_eq!(code(&without.list("", 0).await.unwrap_err()), "forbidden");
     let all = v1::WatchLeasesRequest::default;
@@ -49,17 +49,17 @@ async fn leases_need_right_and_belong_to_namespace() {
     let name = v1::WatchLeasesRequest { name: "job:secret".to_owned(), ..all() };
     assert_eq!(leases.watch(name).await.err().map(|e| code(&e)), Some("forbidden".into()));
     // A key with the right `observe` can list the leases of its namespace, but can't acquire one.
-    let mut observer = Leases::of(&TestClient::with_key(&watcher), &node).await;
+    let mut observer = Leases::of(&Caller::with_key(&watcher), &node).await;
     assert_eq!(observer.list("", 0).await.unwrap(), (job.clone(), 1));
     assert_eq!(code(&observer.acquire(acquire_request("job:1")).await.unwrap_err()), "forbidden");
-    let of_acme = TestClient { namespace: Some("acme"), ..TestClient::with_key(&admin) };
+    let of_acme = Caller { namespace: Some("acme"), ..Caller::with_key(&admin) };
     let mut admin = Leases::of(&of_acme, &node).await;
     assert_eq!(admin.list("", 0).await.unwrap(), (job, 1));
     assert_eq!(
         code(&admin.acquire(acquire_request("job:1")).await.unwrap_err()),
         "other_namespace"
     );
-    let other_client = TestClient { namespace: Some("acme"), ..TestClient::with_key(&other) };
+    let other_client = Caller { namespace: Some("acme"), ..Caller::with_key(&other) };
     let mut other_client = Leases::of(&other_client, &node).await;
     for rejected in [
         other_client.list("", 0).await.map(drop),
@@ -71,7 +71,7 @@ async fn leases_need_right_and_belong_to_namespace() {
 
     // A key can't use a session of another namespace.
     let session =
-        Session::open(&TestClient::with_key(&key), &node, v1::Hello::default()).await.unwrap();
+        Session::open(&Caller::with_key(&key), &node, v1::Hello::default()).await.unwrap();
     let by_other = others.acquire(session_request("job:2", &session)).await.unwrap_err();
     assert_eq!(code(&by_other), "session_not_here");
     let mut watch = leases.watch(all()).await.unwrap();
@@ -89,10 +89,8 @@ async fn leases_need_right_and_belong_to_namespace() {
         events.insert(format!("{:?}", event.kind));
     }
     let control = node.control();
-    within("the lease is free", async {
-        while control.state().leases().any(|(key, _)| &*key.name == "job:2") {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+    until("the lease is free", async || {
+        !control.state().leases().any(|(key, _)| &*key.name == "job:2")
     })
     .await;
     assert_eq!(code(&others.list("", 0).await.unwrap_err()), "unauthenticated");

@@ -2,19 +2,21 @@
 
 use std::time::Duration;
 
+use cluster_tests::caller::Caller;
+use cluster_tests::grpc::{Session, code};
+use cluster_tests::in_process::Cluster;
+use cluster_tests::wait::{TIMEOUT, within};
 use tonic::Code;
 use waxwing::config::Config;
 use waxwing::proto::v1;
 
 use super::{Leases, TTL, acquire_request, now, session_request, wait_for_voters};
-use crate::cluster::{Cluster, TIMEOUT, within};
-use crate::rights::clients::{Session, TestClient, code};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn session_keeps_its_leases_until_it_ends() {
     let mut cluster = Cluster::start(&["a", "b", "c"]).await;
     wait_for_voters(&cluster).await;
-    let client = TestClient::default();
+    let client = Caller::default();
     let (a, b, c) = (cluster.node("a"), cluster.node("b"), cluster.node("c"));
     let (mut at_a, mut at_b) = (Leases::at(&a).await, Leases::at(&b).await);
 
@@ -35,7 +37,7 @@ async fn session_keeps_its_leases_until_it_ends() {
     tokio::time::sleep(TTL + TTL / 2).await;
     assert_eq!(at_b.rejected(acquire_request("kept")).await, kept.token);
     session.bye().await;
-    at_b.eventually("bye", |lease| lease.is_none()).await;
+    at_b.wait_for("bye", |lease| lease.is_none()).await;
     at_b.granted(acquire_request("kept")).await;
 
     // Without a linger, the session ends with its attachment. The client may not know this, so the
@@ -44,9 +46,9 @@ async fn session_keeps_its_leases_until_it_ends() {
     at_a.granted(v1::AcquireLeaseRequest { ttl: day, ..session_request("long", &session) }).await;
     at_a.granted(session_request("short", &session)).await;
     drop(session);
-    at_b.eventually("short", |lease| lease.is_some_and(|lease| lease.state == "running")).await;
-    at_b.eventually("short", |lease| lease.is_none()).await;
-    at_b.eventually("long", |lease| lease.is_some_and(|lease| lease.state == "running")).await;
+    at_b.wait_for("short", |lease| lease.is_some_and(|lease| lease.state == "running")).await;
+    at_b.wait_for("short", |lease| lease.is_none()).await;
+    at_b.wait_for("long", |lease| lease.is_some_and(|lease| lease.state == "running")).await;
 
     // When the session resumes on another node, the lease keeps its token and the TTL stops.
     let session = Session::open(&client, &a, hello(TIMEOUT)).await.unwrap();
@@ -54,11 +56,11 @@ async fn session_keeps_its_leases_until_it_ends() {
     let lost = at_a.granted(session_request("lost", &session)).await;
     let v1::Welcome { resume_token, epoch, .. } = session.welcome.clone();
     drop(session);
-    at_b.eventually("moved", |lease| lease.is_some_and(|lease| lease.state == "running")).await;
+    at_b.wait_for("moved", |lease| lease.is_some_and(|lease| lease.state == "running")).await;
     let again = v1::Hello { resume_token, epoch, ..hello(TIMEOUT) };
     let session = Session::open(&client, &c, again).await.unwrap();
     assert!(session.welcome.resumed && session.welcome.epoch > epoch);
-    at_b.eventually("moved", |lease| {
+    at_b.wait_for("moved", |lease| {
         lease.is_some_and(|lease| lease.state == "attached" && lease.node == "c")
     })
     .await;
@@ -74,12 +76,12 @@ async fn session_keeps_its_leases_until_it_ends() {
     };
     // Any node accepts the release with the resume token.
     at_b.0.release_lease(release).await.unwrap();
-    at_a.eventually("moved", |lease| lease.is_none()).await;
+    at_a.wait_for("moved", |lease| lease.is_none()).await;
 
     // When the attachment is lost, the lease expires after its TTL.
     let (clock, began) = now();
     drop(session);
-    at_b.eventually("lost", |lease| lease.is_none()).await;
+    at_b.wait_for("lost", |lease| lease.is_none()).await;
     assert!(
         clock.now().since(began) >= TTL,
         "the lease was free after {:?}",
@@ -100,7 +102,7 @@ async fn session_keeps_its_leases_until_it_ends() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lease_released_without_quorum_is_free_later() {
     let dir = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::empty();
+    let mut cluster = Cluster::default();
     let config = |name: &str, seeds| {
         let mut config = Config::for_test(name);
         config.node.data_dir = Some(dir.path().join(name));
@@ -116,7 +118,7 @@ async fn lease_released_without_quorum_is_free_later() {
     let a = cluster.node("a");
     let mut leases = Leases::at(&a).await;
     let day = Some(Duration::from_secs(24 * 3_600).try_into().unwrap());
-    let session = Session::open(&TestClient::default(), &a, hello(TIMEOUT)).await.unwrap();
+    let session = Session::open(&Caller::default(), &a, hello(TIMEOUT)).await.unwrap();
     leases.granted(v1::AcquireLeaseRequest { ttl: day, ..session_request("job", &session) }).await;
     cluster.kill("b").await;
     cluster.kill("c").await;

@@ -2,21 +2,16 @@
 
 use std::time::Duration;
 
-use tokio::io::AsyncReadExt as _;
-use tokio::net::TcpStream;
+use cluster_tests::in_process::Cluster;
+use cluster_tests::redis::{Redis, Reply, array};
+use cluster_tests::wait::{until, within};
 use waxwing::node::NodeHandle;
-
-use super::{Redis, array};
-use crate::cluster::{Cluster, within};
 
 /// Returns the bulk string that `CLUSTER MYID` sends.
 async fn id(node: &NodeHandle) -> String {
-    let mut client = Redis::connect(node).await;
-    client.send_command(&[b"CLUSTER", b"MYID"]).await;
-    let mut reply = vec![0; "$40\r\n".len() + 40 + "\r\n".len()];
-    let read = client.io.read_exact(&mut reply);
-    within("the id arrives", read).await.expect("the connection is open");
-    String::from_utf8(reply).expect("the id is text")
+    let reply = Redis::connect(node).await.call(&[b"CLUSTER", b"MYID"]).await;
+    let Reply::Bulk(id) = reply else { panic!("{reply:?}") };
+    format!("$40\r\n{}\r\n", id.escape_ascii())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -53,9 +48,7 @@ async fn draining_node_closes_port_before_connections() {
         // An error reply would end the subscriptions of some clients.
         assert_eq!(subscriber.rest().await, b"");
         // A load balancer then leads the client's next connection to another node.
-        while TcpStream::connect(address).await.is_ok() {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        until("the port closes", async || Redis::open(address).await.is_err()).await;
         assert!(!handle.supervisor().shutdown().is_cancelled(), "the port closed with the node");
     };
     let drain = handle.drain(Duration::from_secs(20));

@@ -2,17 +2,15 @@
 
 use std::time::Duration;
 
-use tokio::io::AsyncReadExt as _;
+use cluster_tests::in_process::{Cluster, TestNode, publish};
+use cluster_tests::redis::{Redis, Reply, array, command};
+use cluster_tests::wait::within;
 use waxwing::config::{Config, OnGap, Secret};
-use waxwing::node::{Node, NodeHandle};
-use waxwing::telemetry::LogLevel;
-
-use super::{Redis, array, command, one_node};
-use crate::cluster::{Cluster, publish, within};
+use waxwing::node::NodeHandle;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn client_needs_password() {
-    let node = one_node(|config| {
+    let node = TestNode::with_config(|config| {
         config.redis.password = Some(Secret::new(b"secret".to_vec()));
         config.limits.handshake = Duration::from_millis(700);
     })
@@ -38,7 +36,7 @@ async fn client_needs_password() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn large_command_is_refused() {
-    let node = one_node(|_| {}).await;
+    let node = TestNode::start().await;
     let handle = node.handle();
     let mut subscriber = Redis::connect(&handle).await;
     subscriber
@@ -84,7 +82,7 @@ async fn large_command_is_refused() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_slow_client_is_disconnected() {
-    let node = one_node(|config| {
+    let node = TestNode::with_config(|config| {
         config.redis.output_hard = 4 << 20;
         config.redis.output_soft = 4 << 20;
     })
@@ -101,9 +99,7 @@ async fn only_slow_client_is_disconnected() {
     let mut sent = 0;
     // The kernel's buffers hold messages in addition to the node's.
     while handle.broker().attached() == 3 {
-        publisher.send_command(&[b"PUBLISH", b"c", &payload]).await;
-        publisher.expect(b":").await;
-        publisher.io.read_exact(&mut [0; 3]).await.expect("the reply has a count");
+        assert!(matches!(publisher.call(&[b"PUBLISH", b"c", &payload]).await, Reply::Number(_)));
         quick.expect(&message).await;
         sent += 1;
         assert!(
@@ -121,7 +117,7 @@ async fn only_slow_client_is_disconnected() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn closed_connections_receive_their_last_replies() {
-    let node = one_node(|config| config.limits.sessions = 2).await;
+    let node = TestNode::with_config(|config| config.limits.sessions = 2).await;
     let handle = node.handle();
     let mut first = Redis::connect(&handle).await;
     first.expect_reply(&[b"CLIENT", b"SETNAME", b"one"], b"+OK\r\n").await;
@@ -160,7 +156,7 @@ async fn rest_after_drain(mut client: Redis, handle: &NodeHandle) -> Vec<u8> {
     client.expect(b"+PONG\r\n").await;
     client.send_command(&[b"PING"]).await;
     // The node answers the command, because it arrives before the drain.
-    client.io.readable().await.expect("the reply arrives");
+    client.readable().await.expect("the reply arrives");
     let (rest, ()) = within("the node drains", async {
         tokio::join!(client.rest(), handle.drain(Duration::from_secs(10)))
     })
@@ -170,19 +166,9 @@ async fn rest_after_drain(mut client: Redis, handle: &NodeHandle) -> Vec<u8> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn gap_disconnects_client_if_configured() {
-    let mut cluster = Cluster::start(&["b"]).await;
-    let mut config = Config::for_test("a");
-    config.cluster.seeds = vec![cluster.node("b").bound().peer.to_string()];
-    config.redis.on_gap = OnGap::Disconnect;
-    let node = Node::start(config, LogLevel::detached()).await.expect("the node starts");
-    let handle = node.handle();
-    cluster
-        .eventually("b sees a", |_| {
-            handle.membership().members().live_peers().count() == 1
-                && handle.router().connected_to_all()
-                && handle.status().ready().is_ok()
-        })
-        .await;
+    let disconnect = |config: &mut Config| config.redis.on_gap = OnGap::Disconnect;
+    let mut cluster = Cluster::start_with(&["a", "b"], disconnect).await;
+    let handle = cluster.node("a");
     let mut client = Redis::connect(&handle).await;
     client.expect_reply(&[b"SUBSCRIBE", b"c"], &array(b'*', &[b"subscribe", b"c", b":1"])).await;
     let (publisher, _) = cluster.client("b").await;

@@ -1,11 +1,9 @@
 //! Tests of the subscriptions that nodes count for Redis clients, and of their limit.
 
-use tokio::io::AsyncReadExt as _;
-use waxwing::config::Config;
+use cluster_tests::in_process::{Cluster, TestNode};
+use cluster_tests::redis::{Redis, Reply, array, command};
+use cluster_tests::wait::TIMEOUT;
 use waxwing::metrics::Exporter;
-
-use super::{Redis, array, command, one_node};
-use crate::cluster::{Cluster, TIMEOUT};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_matching_subscription_receives_and_counts() {
@@ -130,16 +128,12 @@ async fn counted_publish_arrives_after_acknowledgement() {
                     [command(&[b"PING"]), command(&[subscribe.as_bytes(), channel.as_bytes()])];
                 subscriber.send(&commands.concat()).await;
                 let mut sent: u32 = 0;
-                loop {
-                    let text = sent.to_string();
-                    publisher
-                        .send_command(&[publish.as_bytes(), channel.as_bytes(), text.as_bytes()])
-                        .await;
-                    let mut answer = [0; 4];
-                    publisher.io.read_exact(&mut answer).await.expect("the reply arrives");
-                    if answer == *b":1\r\n" {
-                        break;
-                    }
+                let publish = publish.as_bytes();
+                while publisher
+                    .call(&[publish, channel.as_bytes(), sent.to_string().as_bytes()])
+                    .await
+                    != Reply::Number(1)
+                {
                     sent += 1;
                 }
                 let (channel, text) = (channel.as_bytes(), sent.to_string());
@@ -158,17 +152,8 @@ async fn counted_publish_arrives_after_acknowledgement() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn acknowledged_unsubscribe_is_not_counted() {
-    let mut cluster = Cluster::empty();
-    let mut seeds = Vec::new();
-    for name in ["a", "b"] {
-        let mut config = Config::for_test(name);
-        // After this time an unsubscribe is acknowledged even if the other node still counts it.
-        config.limits.confirm = TIMEOUT;
-        config.cluster.seeds.clone_from(&seeds);
-        cluster.add_with(config).await;
-        seeds.push(cluster.node(name).bound().peer.to_string());
-    }
-    cluster.converged(&["a", "b"]).await;
+    // After this time an unsubscribe is acknowledged even if the other node still counts it.
+    let cluster = Cluster::start_with(&["a", "b"], |config| config.limits.confirm = TIMEOUT).await;
     let mut subscriber = Redis::connect(&cluster.node("a")).await;
     let mut publisher = Redis::connect(&cluster.node("b")).await;
     for (kind, publish) in [("", "PUBLISH"), ("P", "PUBLISH"), ("S", "SPUBLISH")] {
@@ -193,7 +178,7 @@ async fn acknowledged_unsubscribe_is_not_counted() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn subscribe_over_limit_is_rejected_and_counted() {
-    let node = one_node(|config| config.limits.subscriptions = 2).await;
+    let node = TestNode::with_config(|config| config.limits.subscriptions = 2).await;
     let metrics = Exporter::install();
     let counted = || {
         let page = metrics.render(|| ());
@@ -202,7 +187,7 @@ async fn subscribe_over_limit_is_rejected_and_counted() {
         value.map_or(0, |value| value.parse::<u64>().expect("a number"))
     };
     let before = counted();
-    let mut client = Redis::connect(&node.handle()).await;
+    let mut client = Redis::connect(&node).await;
     let refused = b"-ERR a session may have at most 2 subscriptions; ";
     client.expect_reply(&[b"SUBSCRIBE", b"a", b"b", b"c"], refused).await;
     assert!(counted() > before);

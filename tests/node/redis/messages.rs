@@ -1,10 +1,10 @@
 //! Tests of the messages that Redis clients send and receive.
 
+use cluster_tests::in_process::{Cluster, TestNode, texts};
+use cluster_tests::redis::{Redis, Reply, array, command};
+use cluster_tests::wait::within;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use waxwing::client::{Event, Publish};
-
-use super::{Redis, array, command, one_node};
-use crate::cluster::{Cluster, texts, within};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn channels_and_payloads_can_have_any_bytes() {
@@ -37,19 +37,12 @@ async fn redis_and_grpc_share_their_topics() {
         .await
         .expect("the client subscribes");
     let mut three = Redis::connect(&cluster.node("a")).await;
-    three.send_command(&[b"HELLO", b"3"]).await;
-    three.expect(b"%7\r\n$6\r\nserver\r\n").await;
+    three.call(&[b"HELLO", b"3"]).await;
     let mut two = Redis::connect(&cluster.node("b")).await;
     two.expect_reply(&[b"PSUBSCRIBE", b"r*"], &array(b'*', &[b"psubscribe", b"r*", b":1"])).await;
-    three.send_command(&[b"SUBSCRIBE", b"room"]).await;
-    let mut replies = Vec::new();
-    let acknowledged = array(b'>', &[b"subscribe", b"room", b":1"]);
-    within("the subscription is acknowledged", async {
-        while !replies.ends_with(&acknowledged) {
-            replies.push(three.io.read_u8().await.expect("the reply arrives"));
-        }
-    })
-    .await;
+    three
+        .expect_reply(&[b"SUBSCRIBE", b"room"], &array(b'>', &[b"subscribe", b"room", b":1"]))
+        .await;
 
     for text in ["one", "two"] {
         within("the client publishes", publisher.publish(Publish::new("room", text.as_bytes())))
@@ -66,10 +59,7 @@ async fn redis_and_grpc_share_their_topics() {
     // A RESP3 client can publish while it is subscribed. gRPC clients receive no messages of a
     // channel whose name isn't valid UTF-8.
     for (channel, payload) in [(&b"\xff"[..], &b"bytes"[..]), (b"room", b"three")] {
-        three.send_command(&[b"PUBLISH", channel, payload]).await;
-        three.expect(b":").await;
-        let _count = three.io.read_u8().await;
-        three.expect(b"\r\n").await;
+        assert!(matches!(three.call(&[b"PUBLISH", channel, payload]).await, Reply::Number(_)));
     }
     three.expect(&array(b'>', &[b"message", b"room", b"three"])).await;
     assert_eq!(texts(&mut events, 1).await, ["three"]);
@@ -101,7 +91,7 @@ async fn pipelined_publishes_keep_order_and_get_replies() {
         .expect_reply(&[b"PSUBSCRIBE", b"*"], &array(b'*', &[b"psubscribe", b"*", b":1"]))
         .await;
     let publisher = Redis::connect(&cluster.node("a")).await;
-    let (mut answers, mut write_half) = publisher.io.into_split();
+    let (mut answers, mut write_half) = tokio::io::split(publisher.io);
     let (mut commands, mut expected) = (Vec::new(), Vec::new());
     for number in 0..EACH {
         // Successive publishes to one channel form batches of different lengths.
@@ -123,8 +113,8 @@ async fn pipelined_publishes_keep_order_and_get_replies() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn hello_switches_protocol_after_earlier_replies() {
-    let node = one_node(|_| {}).await;
-    let mut client = Redis::connect(&node.handle()).await;
+    let node = TestNode::start().await;
+    let mut client = Redis::connect(&node).await;
     let mut commands = command(&[b"HELLO", b"3"]);
     commands.extend(command(&[b"SUBSCRIBE", b"c"]));
     commands.extend(command(&[b"PUBLISH", b"c", b"1"]));

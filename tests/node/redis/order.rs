@@ -1,21 +1,12 @@
 //! Tests of the order in which Redis clients receive answers and messages.
 
-use tokio::io::AsyncReadExt as _;
+use cluster_tests::in_process::{Cluster, TestNode};
+use cluster_tests::redis::{Redis, array, command};
 use waxwing::node::NodeHandle;
-
-use super::{Redis, array, command, one_node};
-use crate::cluster::{Cluster, within};
 
 async fn connect_resp3(node: &NodeHandle) -> Redis {
     let mut client = Redis::connect(node).await;
-    client.send_command(&[b"HELLO", b"3"]).await;
-    let mut reply = Vec::new();
-    within("the node answers HELLO", async {
-        while !reply.ends_with(b"modules\r\n*0\r\n") {
-            reply.push(client.io.read_u8().await.expect("the reply arrives"));
-        }
-    })
-    .await;
+    client.call(&[b"HELLO", b"3"]).await;
     client
 }
 
@@ -44,8 +35,8 @@ async fn all_copies_of_message_come_before_next_message() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn own_message_follows_answer_to_publish() {
-    let node = one_node(|_| {}).await;
-    let mut client = connect_resp3(&node.handle()).await;
+    let node = TestNode::start().await;
+    let mut client = connect_resp3(&node).await;
     let message = |payload: &[u8]| array(b'>', &[b"message", b"c", payload]);
     let commands = [command(&[b"PUBLISH", b"c", b"1"]), command(&[b"PING"])].concat();
     let answers = [b":1\r\n".to_vec(), message(b"1"), b"+PONG\r\n".to_vec()].concat();
@@ -71,8 +62,8 @@ async fn own_message_follows_answer_to_publish() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn own_messages_follow_answer_to_transaction() {
-    let node = one_node(|_| {}).await;
-    let mut client = connect_resp3(&node.handle()).await;
+    let node = TestNode::start().await;
+    let mut client = connect_resp3(&node).await;
     let acknowledged = array(b'>', &[b"subscribe", b"c", b":1"]);
     client.expect_reply(&[b"SUBSCRIBE", b"c"], &acknowledged).await;
     let commands = [

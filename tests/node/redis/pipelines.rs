@@ -1,13 +1,14 @@
 //! Tests of publishes that a Redis client sends without waiting for their replies.
 
-use super::{Redis, array, command, one_node};
+use cluster_tests::in_process::TestNode;
+use cluster_tests::redis::{Redis, array, command};
 
 /// The node reads publishes to one channel faster if they start with the same bytes. No other
 /// command may be taken for one of them.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn similar_commands_in_pipeline_keep_their_replies() {
     const ONE: &str = ":1\r\n";
-    let node = one_node(|config| config.limits.payload = 500).await;
+    let node = TestNode::with_config(|config| config.limits.payload = 500).await;
     let handle = node.handle();
     let publish = |payload: &[u8]| command(&[b"PUBLISH", b"c", payload]);
     let too_large = |size: usize| {
@@ -59,7 +60,6 @@ async fn similar_commands_in_pipeline_keep_their_replies() {
     let acknowledged = array(b'*', &[b"subscribe", b"c", b":1"]);
     subscriber.expect_reply(&[b"SUBSCRIBE", b"c"], &acknowledged).await;
     let mut publisher = Redis::connect(&handle).await;
-    publisher.io.set_nodelay(true).expect("the socket has the option");
     let pieces = [7, 100, commands.len()];
     for size in pieces {
         for piece in commands.chunks(size) {

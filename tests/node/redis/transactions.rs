@@ -1,25 +1,10 @@
 //! Tests of Redis clients that publish in transactions and by scripts.
 
-use tokio::io::AsyncReadExt as _;
-
-use super::{Redis, array, command, one_node};
-use crate::cluster::{Cluster, within};
+use cluster_tests::in_process::{Cluster, TestNode};
+use cluster_tests::redis::{Redis, array, command};
 
 /// The script with which Laravel broadcasts an event.
 const LARAVEL: &[u8] = b"for i = 2, #ARGV do\n  redis.call('publish', ARGV[i], ARGV[1])\nend";
-
-impl Redis {
-    async fn line(&mut self) -> String {
-        let mut line = Vec::new();
-        within("a line arrives", async {
-            while !line.ends_with(b"\r\n") {
-                line.push(self.io.read_u8().await.expect("the connection is open"));
-            }
-        })
-        .await;
-        String::from_utf8(line).expect("the line is text")
-    }
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transaction_publishes_everything_or_nothing() {
@@ -65,7 +50,7 @@ async fn transaction_publishes_everything_or_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn scripts_of_laravel_publish_to_all_channels() {
-    let node = one_node(|_| {}).await;
+    let node = TestNode::start().await;
     let handle = node.handle();
     let mut subscriber = Redis::connect(&handle).await;
     subscriber.send_command(&[b"SUBSCRIBE", b"a", b"b"]).await;

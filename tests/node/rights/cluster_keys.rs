@@ -2,6 +2,10 @@
 
 use std::time::Duration;
 
+use cluster_tests::caller::{Action, Caller, Service};
+use cluster_tests::grpc::{Session, code};
+use cluster_tests::in_process::{Cluster, TestNode};
+use cluster_tests::wait::{eventually, until, within};
 use tonic::{Code, Status};
 use waxwing::config::{Config, StaleKeys};
 use waxwing::node::NodeHandle;
@@ -9,15 +13,9 @@ use waxwing::proto::v1;
 use waxwing::proto::v1::control_client::ControlClient;
 use waxwing::supervise::Clock;
 
-use super::clients::{Action, AuthHeaders, Session, TestClient, code};
-use super::{Keys, start};
-use crate::cluster::{Cluster, within};
+use super::Keys;
 
-type Control = ControlClient<
-    tonic::service::interceptor::InterceptedService<tonic::transport::Channel, AuthHeaders>,
->;
-
-async fn control(client: &TestClient, node: &NodeHandle) -> Control {
+async fn control(client: &Caller, node: &NodeHandle) -> ControlClient<Service> {
     ControlClient::new(client.service(node).await)
 }
 
@@ -41,16 +39,11 @@ fn key(namespace: &str) -> v1::CreateKeyRequest {
 }
 
 /// Opens a session as soon as the node knows the client's key.
-async fn open_session(client: &TestClient, node: &NodeHandle) -> Session {
-    within("the node knows the key", async {
-        loop {
-            match Session::open(client, node, v1::Hello::default()).await {
-                Ok(session) => return session,
-                Err(status) if status.code() == Code::Unauthenticated => {
-                    tokio::time::sleep(Duration::from_millis(5)).await;
-                }
-                Err(status) => panic!("{status:?}"),
-            }
+async fn open_session(client: &Caller, node: &NodeHandle) -> Session {
+    eventually("the node knows the key", async || {
+        match Session::open(client, node, v1::Hello::default()).await {
+            Err(status) if status.code() == Code::Unauthenticated => Err(code(&status)),
+            opened => Ok(opened.unwrap()),
         }
     })
     .await
@@ -64,19 +57,14 @@ fn error_of<T: std::fmt::Debug>(answer: Result<T, Status>) -> (Code, String) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cluster_keys_apply_to_all_nodes_without_quorum() {
     let mut keys = Keys::default();
-    let admin = TestClient::with_key(&keys.add("default", "admin = true"));
-    let file_client = TestClient::with_key(&keys.add("default", super::ALL));
-    let mut cluster = Cluster::empty();
-    for name in ["a", "b", "c"] {
-        let mut config = keys.config(name);
+    let admin = Caller::with_key(&keys.add("default", "admin = true"));
+    let file_client = Caller::with_key(&keys.add("default", super::ALL));
+    let mut cluster = Cluster::start_with(&["a", "b", "c"], |config| {
         config.cluster.expect = 3;
+        config.security.access = Some(keys.access());
         config.security.stale_keys = StaleKeys::Refuse;
-        if name != "a" {
-            config.cluster.seeds = vec![cluster.node("a").bound().peer.to_string()];
-        }
-        cluster.add_with(config).await;
-    }
-    cluster.converged(&["a", "b", "c"]).await;
+    })
+    .await;
     cluster.eventually("all nodes know the leader", |node| node.control().is_led()).await;
     let [a, b, c] = ["a", "b", "c"].map(|name| cluster.node(name));
 
@@ -86,17 +74,9 @@ async fn cluster_keys_apply_to_all_nodes_without_quorum() {
     assert_eq!((&*created.name, created.quota.unwrap().sessions), ("acme", Some(2)));
     let twice = at_a.create_namespace(namespace("acme", 2)).await;
     assert_eq!(error_of(twice), (Code::AlreadyExists, "namespace_exists".to_owned()));
-    within("b has the namespace", async {
-        while at_b
-            .list_namespaces(v1::ListNamespacesRequest::default())
-            .await
-            .unwrap()
-            .into_inner()
-            .namespaces
-            .is_empty()
-        {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+    until("b has the namespace", async || {
+        let listed = at_b.list_namespaces(v1::ListNamespacesRequest::default()).await;
+        !listed.unwrap().into_inner().namespaces.is_empty()
     })
     .await;
     let unlisted = at_b.create_key(key("shop")).await;
@@ -106,7 +86,7 @@ async fn cluster_keys_apply_to_all_nodes_without_quorum() {
     assert_eq!(error_of(not_allowed).0, Code::PermissionDenied);
 
     let created = at_b.create_key(key("acme")).await.unwrap().into_inner();
-    let (id, client) = (created.key.unwrap().id, TestClient::with_key(&created.text));
+    let (id, client) = (created.key.unwrap().id, Caller::with_key(&created.text));
     let mut sessions = vec![open_session(&client, &a).await, open_session(&client, &c).await];
     for session in &mut sessions {
         assert_eq!(session.run(Action::Track("room")).await, Ok(()));
@@ -152,7 +132,7 @@ async fn cluster_keys_apply_to_all_nodes_without_quorum() {
     let took = clock.now() - began;
     assert!(took < Duration::from_secs(4), "{took:?}");
     assert_eq!(file_client.http(&a, "POST", "/v1/topics/room/publish", "").await.0, 200);
-    let mut remaining = open_session(&TestClient::with_key(&remaining_key), &a).await;
+    let mut remaining = open_session(&Caller::with_key(&remaining_key), &a).await;
     assert_eq!(remaining.run(Action::Publish("room")).await, Ok(()));
     // The other nodes could revoke the key now, and this node wouldn't learn of it. It therefore
     // rejects all keys of the cluster after some time.
@@ -161,7 +141,7 @@ async fn cluster_keys_apply_to_all_nodes_without_quorum() {
             node.broker().authenticator().report().rejects_cluster_keys
         })
         .await;
-    let late = Session::open(&TestClient::with_key(&remaining_key), &a, v1::Hello::default()).await;
+    let late = Session::open(&Caller::with_key(&remaining_key), &a, v1::Hello::default()).await;
     assert_eq!(error_of(late.map(drop)).0, Code::Unauthenticated);
     assert_eq!(remaining.run(Action::Publish("room")).await, Ok(()), "an open session continues");
     drop(open_session(&file_client, &a).await);
@@ -176,9 +156,9 @@ async fn restored_backup_contains_keys_and_namespaces() {
         config.security.control_keys = true;
         config
     };
-    let node = start(with_authentication("a")).await;
+    let node = TestNode::ready(with_authentication("a")).await;
     let a = node.handle();
-    let without_key = TestClient::default();
+    let without_key = Caller::default();
     let problems = || a.status().report().problems;
     assert!(problems().iter().any(|problem| problem.code == "no_keys"), "{:?}", problems());
     let session = Session::open(&without_key, &a, v1::Hello::default()).await;
@@ -188,8 +168,8 @@ async fn restored_backup_contains_keys_and_namespaces() {
     assert_eq!(error_of(created).0, Code::Unauthenticated);
 
     // A node without authentication creates the key and the backup.
-    let open = start(Config::for_test("z")).await;
-    let mut at_z = control(&without_key, &open.handle()).await;
+    let open = TestNode::ready(Config::for_test("z")).await;
+    let mut at_z = control(&without_key, &open).await;
     let admin_key = v1::CreateKeyRequest {
         rights: Some(v1::Rights { admin: true, ..v1::Rights::default() }),
         ..key("")
@@ -217,18 +197,10 @@ async fn restored_backup_contains_keys_and_namespaces() {
     // No client can authenticate on node a yet, so the test restores the backup in the process.
     let bytes: Vec<u8> = backup.iter().flat_map(|part| part.data.to_vec()).collect();
     within("the backup is restored", a.control().restore("a test", &bytes)).await.unwrap();
-    let admin = TestClient::with_key(&admin.text);
+    let admin = Caller::with_key(&admin.text);
     let mut at_a = control(&admin, &a).await;
-    let list = within("the node accepts the key", async {
-        loop {
-            if let Ok(list) = at_a.list_keys(v1::ListKeysRequest::default()).await {
-                return list.into_inner();
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    })
-    .await;
-    assert_eq!(list.keys.len(), 1);
+    let list = async || at_a.list_keys(v1::ListKeysRequest::default()).await.map_err(|e| code(&e));
+    assert_eq!(eventually("the node accepts the key", list).await.into_inner().keys.len(), 1);
     assert!(!problems().iter().any(|problem| problem.code == "no_keys"), "{:?}", problems());
 
     let with_rate = |name: &str, rate: &str| {
@@ -257,7 +229,7 @@ async fn restored_backup_contains_keys_and_namespaces() {
     let in_use = v1::CreateNamespaceRequest { name: "acme-1".to_owned(), quota: None };
     at_a.create_namespace(in_use).await.unwrap();
     let acme_key = at_a.create_key(key("acme-1")).await.unwrap().into_inner().text;
-    let mut session = open_session(&TestClient::with_key(&acme_key), &a).await;
+    let mut session = open_session(&Caller::with_key(&acme_key), &a).await;
     let delete = |contents| v1::DeleteNamespaceRequest { name: "acme-1".to_owned(), contents };
     let answer = at_a.delete_namespace(delete(false)).await;
     assert_eq!(error_of(answer), (Code::FailedPrecondition, "namespace_in_use".to_owned()));
@@ -275,14 +247,13 @@ async fn restored_backup_contains_keys_and_namespaces() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn deleted_namespace_revokes_its_tokens() {
     let mut keys = super::tokens::keys();
-    let admin = TestClient::with_key(&keys.add("default", "admin = true"));
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
+    let admin = Caller::with_key(&keys.add("default", "admin = true"));
+    let node = TestNode::ready(keys.config("a")).await;
     let mut control = control(&admin, &node).await;
     let mut sessions = Vec::new();
     for name in ["acme-1", "acme-2"] {
         control.create_namespace(namespace(name, 9)).await.unwrap();
-        let client = TestClient::with_key(&super::tokens::with_rights(name, super::ALL));
+        let client = Caller::with_key(&super::tokens::with_rights(name, super::ALL));
         sessions.push(open_session(&client, &node).await);
     }
     let delete = v1::DeleteNamespaceRequest { name: "acme-1".to_owned(), contents: true };

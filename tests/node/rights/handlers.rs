@@ -2,17 +2,17 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use tokio::io::AsyncWriteExt as _;
+use cluster_tests::caller::{Action, Caller};
+use cluster_tests::grpc::{Session, code};
+use cluster_tests::in_process::TestNode;
+use cluster_tests::sse::EventSource;
 use waxwing::broker::{BrokerError, ClientEvent, TrackRequest, Verb};
 use waxwing::proto::v1;
 use waxwing::rights::development::HANDLER_SECRET;
 
-use super::clients::{
-    Action, Session, TestClient, code, connect_and_send, first_line, redis_command,
-};
 use super::renewal::{attach, authenticate, subscribe};
 use super::tokens::{self, with_claims};
-use super::{ALL, Keys, start};
+use super::{ALL, Keys};
 
 const RULE: &str = "[[namespace]]\nname = \"acme-*\"\n[[namespace.rule]]\npattern = \"room:*\"\njoin = \"handler\"\n";
 
@@ -54,12 +54,11 @@ const CASES: &[(&str, &[(Action, bool)])] = &[
 async fn only_right_serve_opens_topics_of_handlers() {
     let mut keys = Keys::default();
     keys.entries.push(RULE.to_owned());
-    let clients: Vec<TestClient> = CASES
+    let clients: Vec<Caller> = CASES
         .iter()
-        .map(|(serve, _)| TestClient::with_key(&keys.add("acme-1", &format!("{ALL}\n{serve}"))))
+        .map(|(serve, _)| Caller::with_key(&keys.add("acme-1", &format!("{ALL}\n{serve}"))))
         .collect();
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(keys.config("a")).await;
     for (client, (serve, actions)) in clients.iter().zip(CASES) {
         let mut session = Session::open(client, &node, v1::Hello::default()).await.unwrap();
         for (action, allowed) in *actions {
@@ -91,31 +90,26 @@ async fn event_streams_and_lists_show_no_topics_of_handlers() {
     let backend = keys.add("acme-1", "subscribe = [\"*\"]\nserve = [\"*\"]");
     let mut config = keys.config("a");
     config.listen.web = Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
-    let node = start(config).await;
-    let node = node.handle();
+    let node = TestNode::ready(config).await;
     let mut streams = Vec::new();
-    for (key, status, channels) in [(&backend, "200", "*1"), (&page, "403", "*0")] {
-        let request = format!(
-            "GET /v1/events?topic=room:1 HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {key}\r\n\r\n"
-        );
-        let mut stream = connect_and_send(node.bound().web.unwrap(), request.as_bytes()).await;
-        let line = first_line(&mut stream).await;
-        assert!(line.starts_with(&format!("HTTP/1.1 {status} ")), "{line}");
+    for (key, status, channels) in [(&backend, 200, "*1"), (&page, 403, "*0")] {
+        let (web, client) = (node.bound().web.unwrap(), Caller::with_key(key));
+        let stream =
+            EventSource::open(web, "/v1/events?topic=room:1", &client.http_headers()).await;
+        assert_eq!(stream.status, status);
         // The backend must stay subscribed, so that the list has its topic.
         streams.push(stream);
-        let mut redis = TestClient::with_key(key).redis(&node).await.unwrap();
-        redis.write_all(&redis_command(&["PUBSUB", "CHANNELS"])).await.unwrap();
-        assert_eq!(first_line(&mut redis).await, channels);
+        let mut redis = client.redis(&node).await.unwrap();
+        assert_eq!(redis.first_line(&["PUBSUB", "CHANNELS"]).await, channels);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn new_rule_disconnects_clients_in_its_topics() {
     let mut keys = Keys::default();
-    let client = TestClient::with_key(&keys.add("acme-1", ALL));
-    let backend = TestClient::with_key(&keys.add("acme-1", &format!("{ALL}\nserve = [\"*\"]")));
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
+    let client = Caller::with_key(&keys.add("acme-1", ALL));
+    let backend = Caller::with_key(&keys.add("acme-1", &format!("{ALL}\nserve = [\"*\"]")));
+    let node = TestNode::ready(keys.config("a")).await;
     let mut sessions = Vec::new();
     for (client, topic) in [(&client, "room:1"), (&client, "lobby"), (&backend, "room:1")] {
         let mut session = Session::open(client, &node, v1::Hello::default()).await.unwrap();
@@ -134,8 +128,7 @@ async fn new_rule_disconnects_clients_in_its_topics() {
 async fn admission_continues_after_renewal_of_token() {
     let mut keys = tokens::keys();
     keys.entries.push(RULE.to_owned());
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(keys.config("a")).await;
     let auth =
         |exp_s: u64| authenticate(&node, &with_claims(|it| it.exp = tokens::now_s() + exp_s));
     let mut admitted = attach(&node, auth(600)).await;
@@ -160,8 +153,7 @@ async fn admission_continues_after_renewal_of_token() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn handler_tracks_client_that_may_not_track_itself() {
-    let node = start(tokens::keys().config("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(tokens::keys().config("a")).await;
     let without_presence = with_claims(|it| it.rights.presence = Vec::new());
     let client = attach(&node, authenticate(&node, &without_presence)).await;
     let (topic, key) = ("room:1".to_owned(), "ann".to_owned());
@@ -181,8 +173,7 @@ async fn event_of_handler_never_reaches_its_topic() {
          handler = { url = \"http://localhost/\", secret_file = \"handler.secret\", events = [\"vote\"] }\n"
             .to_owned(),
     );
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(keys.config("a")).await;
     let client = attach(&node, authenticate(&node, &with_claims(|_| ()))).await;
     for (event, expected) in [("typing", None), ("vote", Some(BrokerError::HandlerOnly))] {
         let sent = ClientEvent { topic: "room:1", event, payload: b"1" };

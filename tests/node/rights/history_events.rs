@@ -1,18 +1,20 @@
 //! Tests of rules that name the events that history keeps.
 
+use cluster_tests::browser::Browser;
+use cluster_tests::caller::Caller;
+use cluster_tests::grpc::code;
+use cluster_tests::in_process::{Cluster, connect, options};
+use cluster_tests::wait::within;
 use serde_json::{Value, json};
 use tonic::Status;
-use waxwing::client::{Client, Confirm, Options, Outcome, Publish};
+use waxwing::client::{Confirm, Options, Outcome, Publish};
 use waxwing::config::Config;
 use waxwing::membership::RaftMembership;
 use waxwing::node::NodeHandle;
 use waxwing::proto::v1;
 use waxwing::proto::v1::control_client::ControlClient;
 
-use super::clients::{TestClient, code};
 use super::{ALL, Keys};
-use crate::cluster::{Cluster, within};
-use crate::web::browser::Browser;
 
 /// Two nodes with one Raft group and the namespace `default`, and a key that may do everything.
 async fn cluster() -> (Cluster, String) {
@@ -25,7 +27,7 @@ async fn cluster() -> (Cluster, String) {
     };
     let cluster = Cluster::start_with(&["a", "b"], change).await;
     cluster.eventually("all nodes know the leader", |node| node.control().is_led()).await;
-    let service = TestClient::with_key(&key).service(&cluster.node("a")).await;
+    let service = Caller::with_key(&key).service(&cluster.node("a")).await;
     let namespace = v1::CreateNamespaceRequest { name: "default".to_owned(), quota: None };
     ControlClient::new(service).create_namespace(namespace).await.unwrap();
     (cluster, key)
@@ -43,7 +45,7 @@ async fn set_rule(node: &NodeHandle, key: &str) -> Result<(), Status> {
         ..Default::default()
     });
     let request = v1::SetTopicRuleRequest { namespace: "default".to_owned(), rule, remove: false };
-    let service = TestClient::with_key(key).service(node).await;
+    let service = Caller::with_key(key).service(node).await;
     ControlClient::new(service).set_topic_rule(request).await.map(drop)
 }
 
@@ -80,10 +82,10 @@ async fn history_keeps_only_the_named_events() {
         .iter()
         .map(|(event, n)| json!({ "topic": "room", "event": event, "payload": payload(*n) }));
     let body = items.collect::<Value>().to_string();
-    let (status, answer) = TestClient::with_key(&key).http(&a, "POST", "/v1/publish", &body).await;
+    let (status, answer) = Caller::with_key(&key).http(&a, "POST", "/v1/publish", &body).await;
     assert_eq!((status, answer.matches(r#""copies":0"#).count()), (200, 1), "{answer}");
-    let options = Options { key: Some(key.clone()), ..Options::new([a.bound().grpc.to_string()]) };
-    let (client, _events) = within("it connects", Client::connect(options)).await.unwrap();
+    let options = Options { key: Some(key.clone()), ..options(&a) };
+    let (client, _events) = connect(options).await;
     let mut confirmations = Vec::new();
     for (event, n) in &sent[3..] {
         let payload = payload(*n);

@@ -1,10 +1,11 @@
 //! Tests of tokens whose issuer publishes its keys.
 
+use cluster_tests::caller::{Action, Caller};
+use cluster_tests::in_process::TestNode;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
-use super::clients::{Action, TestClient};
-use super::{Keys, start, tokens};
+use super::{Keys, tokens};
 
 /// Answers each connection with the keys of the login service.
 async fn serve_keys(listener: &TcpListener) {
@@ -28,9 +29,9 @@ async fn node_reads_keys_of_login_service() {
             "[[issuer]]\nname = \"{issuer}\"\njwks_url = \"{issuer}/keys\"\naudience = \"waxwing\"\n\
              namespaces = [\"acme\"]\npublish = [\"user:{{sub}}\"]\n"
         ));
-        let node = start(keys.config("a")).await;
+        let node = TestNode::ready(keys.config("a")).await;
         let node = node.handle();
-        let client = TestClient::with_key(&tokens::of_login_service(&issuer));
+        let client = Caller::with_key(&tokens::of_login_service(&issuer));
         let publish = async |topic| client.run_calls(&node, Action::Publish(topic)).await.unwrap();
         // A node that is ready has the keys. So clients can continue here after a restart.
         assert_eq!(publish("user:alice").await, [Ok(())]);

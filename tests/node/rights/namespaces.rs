@@ -1,25 +1,18 @@
 //! Tests of the separation between namespaces.
 
-use tokio::io::AsyncWriteExt as _;
+use cluster_tests::caller::{Action, Caller};
+use cluster_tests::grpc::Session;
+use cluster_tests::in_process::Cluster;
 use waxwing::proto::v1;
 
-use super::clients::{Action, Session, TestClient, first_line, redis_command};
 use super::{ALL, Keys};
-use crate::cluster::Cluster;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn namespaces_share_nothing() {
     let mut keys = Keys::default();
-    let (acme, shop) = (
-        TestClient::with_key(&keys.add("acme", ALL)),
-        TestClient::with_key(&keys.add("shop", ALL)),
-    );
-    let mut cluster = Cluster::empty();
-    cluster.add_with(keys.config("a")).await;
-    let mut b = keys.config("b");
-    b.cluster.seeds = vec![cluster.node("a").bound().peer.to_string()];
-    cluster.add_with(b).await;
-    cluster.converged(&["a", "b"]).await;
+    let (acme, shop) =
+        (Caller::with_key(&keys.add("acme", ALL)), Caller::with_key(&keys.add("shop", ALL)));
+    let cluster = Cluster::of(["a", "b"].map(|name| keys.config(name))).await;
     let (a, b) = (cluster.node("a"), cluster.node("b"));
 
     // Both namespaces use the same topics, on both nodes.
@@ -27,8 +20,8 @@ async fn namespaces_share_nothing() {
     assert_eq!(shop_session.run(Action::Subscribe("room")).await, Ok(()));
     assert_eq!(shop_session.run(Action::Pattern("*")).await, Ok(()));
     let mut redis = shop.redis(&b).await.unwrap();
-    redis.write_all(&redis_command(&["HELLO", "3"])).await.unwrap();
-    redis.write_all(&redis_command(&["SSUBSCRIBE", "room"])).await.unwrap();
+    redis.call(&[b"HELLO", b"3"]).await;
+    redis.call(&[b"SSUBSCRIBE", b"room"]).await;
     let mut acme_session = Session::open(&acme, &a, v1::Hello::default()).await.unwrap();
     assert_eq!(acme_session.run(Action::Track("room")).await, Ok(()));
     for node in [&a, &b] {
@@ -39,22 +32,17 @@ async fn namespaces_share_nothing() {
             assert!(status == 200 && response.contains("\"subscriptions\":0"), "{response}");
         }
         let mut sharded = acme.redis(node).await.unwrap();
-        sharded.write_all(&redis_command(&["SPUBLISH", "room", "acme"])).await.unwrap();
-        assert_eq!(first_line(&mut sharded).await, ":0");
-        sharded.write_all(&redis_command(&["PUBSUB", "CHANNELS"])).await.unwrap();
-        assert_eq!(first_line(&mut sharded).await, "*0");
-        sharded.write_all(&redis_command(&["PUBSUB", "SHARDCHANNELS"])).await.unwrap();
-        assert_eq!(first_line(&mut sharded).await, "*0");
-        sharded.write_all(&redis_command(&["PUBSUB", "NUMPAT"])).await.unwrap();
-        assert_eq!(first_line(&mut sharded).await, ":0");
+        assert_eq!(sharded.first_line(&["SPUBLISH", "room", "acme"]).await, ":0");
+        assert_eq!(sharded.first_line(&["PUBSUB", "CHANNELS"]).await, "*0");
+        assert_eq!(sharded.first_line(&["PUBSUB", "SHARDCHANNELS"]).await, "*0");
+        assert_eq!(sharded.first_line(&["PUBSUB", "NUMPAT"]).await, ":0");
     }
     let (_, response) =
         shop.http(&b, "POST", "/v1/topics/room/publish?confirm=cluster", "shop").await;
     assert!(response.contains("\"subscriptions\":1"), "{response}");
     assert_eq!(shop_session.texts_until("shop").await, ["shop"]);
     let mut sharded = shop.redis(&a).await.unwrap();
-    sharded.write_all(&redis_command(&["SPUBLISH", "room", "x"])).await.unwrap();
-    assert_eq!(first_line(&mut sharded).await, ":1");
+    assert_eq!(sharded.first_line(&["SPUBLISH", "room", "x"]).await, ":1");
 
     for (client, expected) in [(&acme, "\"presences\":1"), (&shop, "\"presences\":0")] {
         let (_, response) = client.http(&a, "GET", "/v1/topics/room/presence/count", "").await;

@@ -1,15 +1,14 @@
 //! Tests of the quotas of namespaces.
 
-use std::time::Duration;
-
-use tokio::io::AsyncWriteExt as _;
+use cluster_tests::caller::{Action, Caller};
+use cluster_tests::grpc::{Session, code};
+use cluster_tests::in_process::TestNode;
+use cluster_tests::wait::until;
 use waxwing::broker::Attachment;
 use waxwing::proto::v1;
 
-use super::clients::{Action, Session, TestClient, code, first_line, redis_command};
 use super::renewal::{attach, authenticate};
-use super::{ALL, Keys, start};
-use crate::cluster::within;
+use super::{ALL, Keys};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn quota_limits_each_namespace_separately() {
@@ -20,11 +19,10 @@ async fn quota_limits_each_namespace_separately() {
          [[namespace]]\nname = \"narrow\"\npublish_bytes = 10\npublish_bytes_burst = 100\n"
             .to_owned(),
     );
-    let clients = ["acme-1", "acme-2"].map(|name| TestClient::with_key(&keys.add(name, ALL)));
-    let slow = TestClient::with_key(&keys.add("slow", ALL));
-    let narrow = TestClient::with_key(&keys.add("narrow", ALL));
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
+    let clients = ["acme-1", "acme-2"].map(|name| Caller::with_key(&keys.add(name, ALL)));
+    let slow = Caller::with_key(&keys.add("slow", ALL));
+    let narrow = Caller::with_key(&keys.add("narrow", ALL));
+    let node = TestNode::ready(keys.config("a")).await;
     let rejected = |limit: &str| Err(limit.to_owned());
     // The usage of the first namespace doesn't reduce the quota of the second.
     let mut open = Vec::new();
@@ -56,8 +54,7 @@ async fn quota_limits_each_namespace_separately() {
             (&["PUBLISH", "a", "eleven bytes"][..], "larger than the limit of 10"),
             (&["PING"], "PONG"),
         ] {
-            third.write_all(&redis_command(command)).await.unwrap();
-            let reply = first_line(&mut third).await;
+            let reply = third.first_line(command).await;
             assert!(reply.contains(expected), "{reply}");
         }
         let fourth = Session::open(client, &node, v1::Hello::default()).await.map(drop);
@@ -72,23 +69,20 @@ async fn quota_limits_each_namespace_separately() {
     }
     let without_linger = v1::Hello { linger: Some(Default::default()), ..Default::default() };
     for i in 0..30 {
-        let again = async {
-            loop {
-                if let Ok(mut session) =
-                    Session::open(&clients[0], &node, without_linger.clone()).await
-                    && session.run(Action::Subscribe("c")).await.is_ok()
-                    && session.run(Action::Subscribe("d")).await.is_ok()
-                    && let Ok(redis) = clients[0].redis(&node).await
-                {
-                    if i % 2 == 0 {
-                        session.bye().await;
-                    }
-                    return drop(redis);
+        until("the quota has room", async || {
+            if let Ok(mut session) = Session::open(&clients[0], &node, without_linger.clone()).await
+                && session.run(Action::Subscribe("c")).await.is_ok()
+                && session.run(Action::Subscribe("d")).await.is_ok()
+                && let Ok(_redis) = clients[0].redis(&node).await
+            {
+                if i % 2 == 0 {
+                    session.bye().await;
                 }
-                tokio::time::sleep(Duration::from_millis(10)).await;
+                return true;
             }
-        };
-        within("the quota has room", again).await;
+            false
+        })
+        .await;
     }
 
     // All sessions and fronts of a namespace share its rate.
@@ -133,25 +127,16 @@ async fn quota_limits_each_namespace_separately() {
 async fn lingering_sessions_count_against_quota() {
     let mut keys = Keys::default();
     keys.entries.push("[[namespace]]\nname = \"*\"\nsessions = 2\n".to_owned());
-    let (acme, shop) = (
-        TestClient::with_key(&keys.add("acme", ALL)),
-        TestClient::with_key(&keys.add("shop", ALL)),
-    );
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
-    let open_new =
-        async |client: &TestClient| Session::open(client, &node, v1::Hello::default()).await;
+    let (acme, shop) =
+        (Caller::with_key(&keys.add("acme", ALL)), Caller::with_key(&keys.add("shop", ALL)));
+    let node = TestNode::ready(keys.config("a")).await;
+    let open_new = async |client: &Caller| Session::open(client, &node, v1::Hello::default()).await;
     let rejected = Err("namespace_sessions".to_owned());
     let first = open_new(&acme).await.unwrap();
     let v1::Welcome { resume_token, epoch, .. } = first.welcome.clone();
     let resume = v1::Hello { resume_token, epoch, ..Default::default() };
     drop((first, open_new(&acme).await.unwrap()));
-    within("both sessions linger", async {
-        while node.broker().session_counts().lingering < 2 {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    })
-    .await;
+    until("both sessions linger", async || node.broker().session_counts().lingering >= 2).await;
     let try_new = async || open_new(&acme).await.map(drop).map_err(|status| code(&status));
     assert_eq!(try_new().await, rejected);
     // A resumed session counts once, even if its previous attachment is still open. Other
@@ -166,12 +151,7 @@ async fn lingering_sessions_count_against_quota() {
     assert!(open_new(&shop).await.is_ok());
     // An ended session no longer counts.
     again.bye().await;
-    within("the quota has room", async {
-        while try_new().await.is_err() {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    })
-    .await;
+    until("the quota has room", async || try_new().await.is_ok()).await;
 }
 
 /// Many subscriptions end in steps, but a client that connects again can subscribe at once.
@@ -182,8 +162,7 @@ async fn closed_client_frees_its_subscriptions_at_once() {
     let quota = format!("subscriptions = {TOPICS}\ntopics = {TOPICS}\n");
     keys.entries.push(format!("[[namespace]]\nname = \"acme\"\n{quota}"));
     let key = keys.add("acme", ALL);
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(keys.config("a")).await;
     let first = attach(&node, authenticate(&node, &key)).await;
     let second = attach(&node, authenticate(&node, &key)).await;
     let topics: Vec<String> = (0..TOPICS).map(|i| format!("t{i}")).collect();

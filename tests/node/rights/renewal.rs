@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::future::poll_fn;
 
 use bytes::Bytes;
+use cluster_tests::in_process::TestNode;
+use cluster_tests::wait::within;
 use waxwing::broker::{
     Attachment, AuthContext, Authenticator, BrokerError, ConnectRequest, DisconnectReason,
     EventEncoder, GoAway, Welcome,
@@ -14,9 +16,8 @@ use waxwing::node::NodeHandle;
 use waxwing::rights::token::Claims;
 use waxwing::rights::{Right, development};
 
+use super::ALL;
 use super::tokens::{self, now_s, with_claims};
-use super::{ALL, start};
-use crate::cluster::within;
 
 /// A protocol without events.
 struct NoEvents;
@@ -62,8 +63,7 @@ async fn end_of(attachment: &Attachment) -> DisconnectReason {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn client_with_renewed_token_stays_connected() {
-    let node = start(tokens::keys().config("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(tokens::keys().config("a")).await;
     let short = authenticate(&node, &with_claims(|it| it.exp = now_s() + 2));
     let mut renewed = attach(&node, short.clone()).await;
     let expired = attach(&node, short).await;
@@ -80,8 +80,7 @@ type Change = fn(&mut Claims);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn renewal_keeps_client_and_needs_rights_in_use() {
-    let node = start(tokens::keys().config("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(tokens::keys().config("a")).await;
     let auth = |change: fn(&mut Claims)| authenticate(&node, &with_claims(change));
     let mut client = attach(&node, auth(|it| it.sub = String::new())).await;
     assert_eq!(client.renew_auth(auth(|_| ())), Ok(()));
@@ -103,8 +102,7 @@ async fn renewal_keeps_client_and_needs_rights_in_use() {
 async fn only_revocation_of_renewed_credential_ends_client() {
     let mut keys = tokens::keys();
     let key = keys.add("acme-1", ALL);
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(keys.config("a")).await;
     let mut client = attach(&node, authenticate(&node, &key)).await;
     let token = with_claims(|_| ());
     assert_eq!(client.renew_auth(authenticate(&node, &token)), Ok(()));
@@ -120,8 +118,7 @@ async fn only_revocation_of_renewed_credential_ends_client() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn development_token_expires_on_node_without_keys() {
-    let node = start(Config::for_test("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(Config::for_test("a")).await;
     let authenticator = Authenticator::new(Some(development::policy().into()), node.clock());
     let token = development::token("ann", now_s() + 2);
     let auth = authenticator.authenticate("web", Some(token.as_bytes()), None).unwrap();

@@ -2,28 +2,26 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use cluster_tests::caller::{Action, Caller};
+use cluster_tests::grpc::{Session, code};
+use cluster_tests::in_process::{Cluster, TestNode};
+use cluster_tests::wait::until;
 use tonic::Code;
 use waxwing::proto::v1;
 use waxwing::supervise::Clock;
 
-use super::clients::{Action, Session, TestClient, code, first_line, redis_command};
-use super::{ALL, Keys, start};
-use crate::cluster::{Cluster, within};
+use super::{ALL, Keys};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn revoked_or_expired_key_ends_its_sessions() {
     let mut keys = Keys::default();
-    let (valid, revoked) = (
-        TestClient::with_key(&keys.add("default", ALL)),
-        TestClient::with_key(&keys.add("default", ALL)),
-    );
-    let changed = TestClient::with_key(&keys.add("default", ALL));
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
+    let (valid, revoked) =
+        (Caller::with_key(&keys.add("default", ALL)), Caller::with_key(&keys.add("default", ALL)));
+    let changed = Caller::with_key(&keys.add("default", ALL));
+    let node = TestNode::ready(keys.config("a")).await;
     let soon = UNIX_EPOCH + Duration::from_millis(Clock::new().unix_ms() + 3_000);
     let rights = format!("{ALL}\nexpires = {}", humantime::format_rfc3339_seconds(soon));
-    let expiring = TestClient::with_key(&keys.add("default", &rights));
+    let expiring = Caller::with_key(&keys.add("default", &rights));
     assert_eq!(node.broker().set_access(&keys.access()), Some(0));
     let mut open = Vec::new();
     for client in [&valid, &revoked, &changed, &expiring] {
@@ -33,9 +31,9 @@ async fn revoked_or_expired_key_ends_its_sessions() {
     }
     let [
         (mut valid_session, mut valid_redis),
-        (mut revoked_session, mut revoked_redis),
+        (mut revoked_session, revoked_redis),
         (mut changed_session, _changed_redis),
-        (mut expired_session, mut expired_redis),
+        (mut expired_session, expired_redis),
     ] = <[_; 4]>::try_from(open).ok().unwrap();
     let count = async || valid.http(&node, "GET", "/v1/topics/room/presence/count", "").await.1;
     assert!(count().await.contains("\"presences\":4"));
@@ -43,12 +41,7 @@ async fn revoked_or_expired_key_ends_its_sessions() {
     let mut lingering = Session::open(&revoked, &node, v1::Hello::default()).await.unwrap();
     assert_eq!(lingering.run(Action::Track("room")).await, Ok(()));
     drop(lingering);
-    within("the session lingers", async {
-        while node.broker().session_counts().lingering == 0 {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    })
-    .await;
+    until("the session lingers", async || node.broker().session_counts().lingering > 0).await;
 
     let clock = Clock::new();
     let began = clock.now();
@@ -59,36 +52,31 @@ async fn revoked_or_expired_key_ends_its_sessions() {
         let status = session.end().await;
         assert_eq!((status.code(), code(&status)), (Code::Unauthenticated, "revoked".to_owned()));
     }
-    let mut rest = Vec::new();
-    let _ = within("the connection is closed", revoked_redis.read_to_end(&mut rest)).await;
+    revoked_redis.rest().await;
     assert!(clock.now() - began < Duration::from_secs(1));
     assert!(count().await.contains("\"presences\":2"), "{}", count().await);
     assert!(revoked.redis(&node).await.is_err());
     assert_eq!(valid_session.run(Action::Publish("room")).await, Ok(()));
-    valid_redis.write_all(&redis_command(&["PUBLISH", "room", "x"])).await.unwrap();
-    assert!(first_line(&mut valid_redis).await.starts_with(':'));
+    assert!(valid_redis.first_line(&["PUBLISH", "room", "x"]).await.starts_with(':'));
 
     let status = expired_session.end().await;
     assert_eq!((status.code(), code(&status)), (Code::Unauthenticated, "expired".to_owned()));
-    let _ = within("the connection is closed", expired_redis.read_to_end(&mut rest)).await;
+    expired_redis.rest().await;
     assert!(expiring.redis(&node).await.is_err());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn http_presences_leave_with_their_key() {
     let mut keys = Keys::default();
-    let (valid, revoked) = (
-        TestClient::with_key(&keys.add("default", ALL)),
-        TestClient::with_key(&keys.add("default", ALL)),
-    );
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
+    let (valid, revoked) =
+        (Caller::with_key(&keys.add("default", ALL)), Caller::with_key(&keys.add("default", ALL)));
+    let node = TestNode::ready(keys.config("a")).await;
     // The file has full seconds. This is at least one second ahead.
     let soon = UNIX_EPOCH + Duration::from_millis(Clock::new().unix_ms() + 2_000);
     let rights = format!("{ALL}\nexpires = {}", humantime::format_rfc3339_seconds(soon));
-    let expiring = TestClient::with_key(&keys.add("default", &rights));
+    let expiring = Caller::with_key(&keys.add("default", &rights));
     assert_eq!(node.broker().set_access(&keys.access()), Some(0));
-    let put = async |client: &TestClient, key: &str| {
+    let put = async |client: &Caller, key: &str| {
         let path = format!("/v1/topics/room/presence/{key}/i?ttl=1h");
         let (status, response) = client.http(&node, "PUT", &path, "").await;
         assert_eq!(status, 200, "{response}");
@@ -112,38 +100,23 @@ async fn http_presences_leave_with_their_key() {
     keys.entries.remove(1);
     assert_eq!(node.broker().set_access(&keys.access()), Some(0));
     assert_eq!(listed().await, ["s", "taken-over", "e"]);
-    within("the presence of the expired key leaves", async {
-        while listed().await != ["s", "taken-over"] {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    })
-    .await;
+    until("the presence of the expired key leaves", async || listed().await == ["s", "taken-over"])
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn presence_renewed_with_other_key_survives_revocation() {
     let mut keys = Keys::default();
-    let (valid, revoked) = (
-        TestClient::with_key(&keys.add("default", ALL)),
-        TestClient::with_key(&keys.add("default", ALL)),
-    );
-    let mut cluster = Cluster::empty();
-    cluster.add_with(keys.config("a")).await;
-    let mut config = keys.config("b");
-    config.cluster.seeds = vec![cluster.node("a").bound().peer.to_string()];
-    cluster.add_with(config).await;
-    cluster.converged(&["a", "b"]).await;
+    let (valid, revoked) =
+        (Caller::with_key(&keys.add("default", ALL)), Caller::with_key(&keys.add("default", ALL)));
+    let cluster = Cluster::of(["a", "b"].map(|name| keys.config(name))).await;
     let (a, b) = (cluster.node("a"), cluster.node("b"));
     let is_owned_by = async |owner: &str| {
-        within("both nodes know the owner", async {
-            for node in [&a, &b] {
-                let expected = format!("\"node\":\"{owner}\"");
-                while !valid.http(node, "GET", LIST, "").await.1.contains(&expected) {
-                    tokio::time::sleep(Duration::from_millis(5)).await;
-                }
-            }
-        })
-        .await;
+        let expected = format!("\"node\":\"{owner}\"");
+        for node in [&a, &b] {
+            let knows = async || valid.http(node, "GET", LIST, "").await.1.contains(&expected);
+            until("the node knows the owner", knows).await;
+        }
     };
     let entry = format!("{LIST}/k/i?ttl=1h");
     assert_eq!(revoked.http(&b, "PUT", &entry, "").await.0, 200);

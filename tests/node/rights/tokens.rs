@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
+use cluster_tests::caller::{Action, Caller};
+use cluster_tests::grpc::{Session, code};
+use cluster_tests::in_process::TestNode;
 use tonic::Code;
 use waxwing::proto::v1;
 use waxwing::rights::raw::RawRights;
 use waxwing::rights::token::{Audience, Claims, Signer};
 use waxwing::supervise::Clock;
 
-use super::clients::{Action, Session, TestClient, code};
-use super::{Keys, start};
+use super::Keys;
 
 /// Key pair made with `openssl genpkey -algorithm ed25519` and `openssl pkey -pubout`.
 const PRIVATE: &str = "-----BEGIN PRIVATE KEY-----\nMC4CAQAwBQYDK2VwBCIEIKptd93cYwi0o3awGXjACvzu95pybCTqzjIIe+1KuiJg\n-----END PRIVATE KEY-----\n";
@@ -93,15 +95,14 @@ fn mint(text: &str, kid: &str, claims: &Claims) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_token_signed_by_its_issuer_is_accepted() {
-    let node = start(keys().config("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(keys().config("a")).await;
     let good = claims(|_| ());
     for token in [
         mint(SECRET, "1", &good),
         mint(PRIVATE, "ed", &good),
         mint(SECRET, "1", &claims(|it| it.aud = Audience::Any(vec!["x".into(), "waxwing".into()]))),
     ] {
-        let client = TestClient::with_key(&token);
+        let client = Caller::with_key(&token);
         let mut session = Session::open(&client, &node, v1::Hello::default()).await.unwrap();
         for (action, result) in [
             (Action::Publish("room:1"), Ok(())),
@@ -115,9 +116,9 @@ async fn only_token_signed_by_its_issuer_is_accepted() {
         let published = client.run_http(&node, Action::Publish("room:1")).await.unwrap();
         assert_eq!(published, [Ok(()), Ok(())]);
         assert_eq!(client.http(&node, "GET", "/status", "").await.0, 403);
-        let named = TestClient { namespace: Some("acme-1"), ..client.clone() };
+        let named = Caller { namespace: Some("acme-1"), ..client.clone() };
         assert!(named.redis(&node).await.is_ok());
-        let other = TestClient { namespace: Some("acme-2"), ..client };
+        let other = Caller { namespace: Some("acme-2"), ..client };
         assert!(other.redis(&node).await.is_err());
     }
     // These tokens combine parts of valid tokens or have wrong claims.
@@ -156,27 +157,25 @@ async fn only_token_signed_by_its_issuer_is_accepted() {
         (format!("{header}.{}.{signature}", "x".repeat(9 << 10)), "unauthenticated"),
     ] {
         let result =
-            TestClient::with_key(&token).run_calls(&node, Action::Publish("room:1")).await.unwrap();
+            Caller::with_key(&token).run_calls(&node, Action::Publish("room:1")).await.unwrap();
         assert_eq!(result, [Err(expected.to_owned())], "{token}");
     }
     // The node tolerates small differences between clocks.
     let soon = mint(SECRET, "1", &claims(|it| it.nbf = Some(now_s() + 30)));
-    let result =
-        TestClient::with_key(&soon).run_calls(&node, Action::Publish("room:1")).await.unwrap();
+    let result = Caller::with_key(&soon).run_calls(&node, Action::Publish("room:1")).await.unwrap();
     assert_eq!(result, [Ok(())]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn expired_or_revoked_token_ends_its_sessions() {
     let mut keys = keys();
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(keys.config("a")).await;
     let short = mint(SECRET, "1", &claims(|it| it.exp = now_s() + 2));
     let mut expiring =
-        Session::open(&TestClient::with_key(&short), &node, v1::Hello::default()).await.unwrap();
-    let long = TestClient::with_key(&mint(SECRET, "1", &claims(|_| ())));
+        Session::open(&Caller::with_key(&short), &node, v1::Hello::default()).await.unwrap();
+    let long = Caller::with_key(&mint(SECRET, "1", &claims(|_| ())));
     let mut revoked = Session::open(&long, &node, v1::Hello::default()).await.unwrap();
-    let ed_token = TestClient::with_key(&mint(PRIVATE, "ed", &claims(|_| ())));
+    let ed_token = Caller::with_key(&mint(PRIVATE, "ed", &claims(|_| ())));
     let mut valid = Session::open(&ed_token, &node, v1::Hello::default()).await.unwrap();
     let status = expiring.end().await;
     assert_eq!((status.code(), code(&status)), (Code::Unauthenticated, "expired".to_owned()));
@@ -197,11 +196,10 @@ async fn removed_namespace_revokes_its_tokens() {
     for name in ["acme-2", "acme-1"] {
         keys.entries.push(format!("[[namespace]]\nname = \"{name}\"\n"));
     }
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(keys.config("a")).await;
     let client_of = |namespace: &str| {
         let claims = claims(|it| it.namespace = Some(namespace.to_owned()));
-        TestClient::with_key(&mint(SECRET, "1", &claims))
+        Caller::with_key(&mint(SECRET, "1", &claims))
     };
     let mut revoked =
         Session::open(&client_of("acme-1"), &node, v1::Hello::default()).await.unwrap();

@@ -1,33 +1,24 @@
 //! Tests of topic rules and disconnected users, which the cluster stores.
 
+use cluster_tests::caller::{Action, Caller, Service};
+use cluster_tests::grpc::{Session, code};
+use cluster_tests::in_process::{Cluster, TestNode};
 use tonic::{Code, Status};
 use waxwing::control::model::State;
 use waxwing::node::NodeHandle;
 use waxwing::proto::v1;
 use waxwing::proto::v1::control_client::ControlClient;
 
-use super::clients::{Action, AuthHeaders, Session, TestClient, code};
-use super::{ALL, Keys, start, tokens};
-use crate::cluster::Cluster;
-
-type Control = ControlClient<
-    tonic::service::interceptor::InterceptedService<tonic::transport::Channel, AuthHeaders>,
->;
+use super::{ALL, Keys, tokens};
 
 /// Two nodes with one Raft group and the namespaces `acme-*`, and the control service of node `a`.
-async fn cluster() -> (Cluster, Control) {
+async fn cluster() -> (Cluster, ControlClient<Service>) {
     let mut keys = tokens::keys();
-    let admin = TestClient::with_key(&keys.add("default", "admin = true"));
-    let mut cluster = Cluster::empty();
-    for name in ["a", "b"] {
-        let mut config = keys.config(name);
-        config.cluster.expect = 2;
-        if name == "b" {
-            config.cluster.seeds = vec![cluster.node("a").bound().peer.to_string()];
-        }
-        cluster.add_with(config).await;
-    }
-    cluster.converged(&["a", "b"]).await;
+    let admin = Caller::with_key(&keys.add("default", "admin = true"));
+    let cluster = Cluster::start_with(&["a", "b"], |config| {
+        (config.security.access, config.cluster.expect) = (Some(keys.access()), 2);
+    })
+    .await;
     cluster.eventually("all nodes know the leader", |node| node.control().is_led()).await;
     let mut control = ControlClient::new(admin.service(&cluster.node("a")).await);
     let namespace = v1::CreateNamespaceRequest { name: "acme-*".to_owned(), quota: None };
@@ -35,7 +26,7 @@ async fn cluster() -> (Cluster, Control) {
     (cluster, control)
 }
 
-async fn open(client: &TestClient, node: &NodeHandle) -> Result<Session, Status> {
+async fn open(client: &Caller, node: &NodeHandle) -> Result<Session, Status> {
     Session::open(client, node, v1::Hello::default()).await
 }
 
@@ -49,7 +40,7 @@ fn request(pattern: &str, join: Option<&str>, remove: bool) -> v1::SetTopicRuleR
 async fn rule_closes_topic_on_all_nodes() {
     let (cluster, mut control) = cluster().await;
     let (a, b) = (cluster.node("a"), cluster.node("b"));
-    let client = TestClient::with_key(&tokens::with_rights("acme-1", ALL));
+    let client = Caller::with_key(&tokens::with_rights("acme-1", ALL));
     let mut in_room = open(&client, &b).await.unwrap();
     let mut in_lobby = open(&client, &b).await.unwrap();
     for (session, topic) in [(&mut in_room, "room:1"), (&mut in_lobby, "lobby")] {
@@ -83,10 +74,10 @@ async fn rule_closes_topic_on_all_nodes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn access_file_overrides_rules_of_the_cluster() {
     let mut keys = Keys::default();
-    let admin = TestClient::with_key(&keys.add("default", "admin = true"));
+    let admin = Caller::with_key(&keys.add("default", "admin = true"));
     keys.entries.push("[[namespace]]\nname = \"default\"\n".to_owned());
-    let node = start(keys.config("a")).await;
-    let mut control = ControlClient::new(admin.service(&node.handle()).await);
+    let node = TestNode::ready(keys.config("a")).await;
+    let mut control = ControlClient::new(admin.service(&node).await);
     let name = "default".to_owned();
     let missing = control.get_namespace(v1::GetNamespaceRequest { name: name.clone() }).await;
     let missing = missing.unwrap_err();
@@ -107,7 +98,7 @@ async fn disconnected_user_returns_with_a_new_token_only() {
     let b = cluster.node("b");
     let client = |user: &str, iat: u64| {
         let token = tokens::with_claims(|it| (it.sub, it.iat) = (user.to_owned(), Some(iat)));
-        TestClient::with_key(&token)
+        Caller::with_key(&token)
     };
     let now_s = tokens::now_s();
     let (ann, bob) = (client("ann", now_s - 100), client("bob", now_s - 100));

@@ -2,29 +2,32 @@
 
 use std::time::Duration;
 
+use cluster_tests::caller::{Action, Caller};
+use cluster_tests::grpc::{Session, code};
+use cluster_tests::in_process::TestNode;
+use cluster_tests::redis::Redis;
+use cluster_tests::wait::within;
 use tokio::io::AsyncReadExt as _;
 use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpStream;
 use waxwing::proto::v1;
 use waxwing::supervise::Clock;
 
-use super::clients::{Action, Session, TestClient, code, connect_and_send, first_line};
-use super::{ALL, Keys, start};
-use crate::cluster::within;
+use super::{ALL, Keys};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn invalid_keys_are_rejected_on_all_fronts() {
     let mut keys = Keys::default();
     let key = keys.add("acme", ALL);
     let expired = keys.add("acme", &format!("{ALL}\nexpires = 2020-01-01T00:00:00Z"));
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
-    let wrong = TestClient::with_key(&format!("{}x", &key[..key.len() - 1]));
-    let other_namespace = TestClient { key: Some(key.clone()), namespace: Some("shop") };
+    let node = TestNode::ready(keys.config("a")).await;
+    let wrong = Caller::with_key(&format!("{}x", &key[..key.len() - 1]));
+    let other_namespace = Caller { key: Some(key.clone()), namespace: Some("shop") };
     for (client, expected) in [
-        (TestClient::default(), "unauthenticated"),
-        (TestClient::with_key(""), "unauthenticated"),
+        (Caller::default(), "unauthenticated"),
+        (Caller::with_key(""), "unauthenticated"),
         (wrong, "unauthenticated"),
-        (TestClient::with_key(&expired), "key_expired"),
+        (Caller::with_key(&expired), "key_expired"),
         (other_namespace, "other_namespace"),
     ] {
         let rejected = Session::open(&client, &node, v1::Hello::default()).await.map(drop);
@@ -41,17 +44,16 @@ async fn invalid_keys_are_rejected_on_all_fronts() {
         let reply = client.redis(&node).await.map(drop).unwrap_err();
         assert!(reply.starts_with("-WRONGPASS"), "{reply}");
     }
-    let mut without_key = connect_and_send(node.bound().redis.unwrap(), b"PUBLISH t x\r\n").await;
-    assert_eq!(first_line(&mut without_key).await, "-NOAUTH Authentication required.");
+    let mut without_key = Redis::connect(&node).await;
+    without_key.send(b"PUBLISH t x\r\n").await;
+    assert_eq!(without_key.line().await, "-NOAUTH Authentication required.");
     // Health checks need no key.
-    let endpoint = format!("http://{}", node.bound().grpc);
-    let channel =
-        tonic::transport::Endpoint::from_shared(endpoint).unwrap().connect().await.unwrap();
+    let channel = node.channel().await;
     let mut health = tonic_health::pb::health_client::HealthClient::new(channel);
     let serving = health.check(tonic_health::pb::HealthCheckRequest::default()).await.unwrap();
     assert_eq!(serving.into_inner().status, 1);
     assert_eq!(
-        TestClient::with_key(&key).run_http(&node, Action::Publish("t")).await,
+        Caller::with_key(&key).run_http(&node, Action::Publish("t")).await,
         Some(vec![Ok(()), Ok(())])
     );
 }
@@ -59,11 +61,10 @@ async fn invalid_keys_are_rejected_on_all_fronts() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unauthenticated_connections_are_closed_after_timeout() {
     let mut keys = Keys::default();
-    let client = TestClient::with_key(&keys.add("default", ALL));
+    let client = Caller::with_key(&keys.add("default", ALL));
     let mut config = keys.config("a");
     config.limits.handshake = Duration::from_millis(500);
-    let node = start(config).await;
-    let node = node.handle();
+    let node = TestNode::ready(config).await;
     // The client sends valid HTTP/2 pings. They must not keep the connection open.
     let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
     let ping = b"\0\0\x08\x06\0\0\0\0\0waxwings";
@@ -71,7 +72,8 @@ async fn unauthenticated_connections_are_closed_after_timeout() {
     let began = clock.now();
     for port in [node.bound().grpc, node.bound().http.unwrap(), node.bound().redis.unwrap()] {
         let first: &[u8] = if port == node.bound().grpc { preface } else { b"" };
-        let mut io = connect_and_send(port, first).await;
+        let mut io = TcpStream::connect(port).await.unwrap();
+        io.write_all(first).await.unwrap();
         let (mut read, mut write) = io.split();
         let writing = async {
             while write.write_all(ping).await.is_ok() {

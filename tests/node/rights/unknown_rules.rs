@@ -3,20 +3,22 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
+use cluster_tests::browser::Browser;
+use cluster_tests::caller::{Action, ActionResult, Caller};
+use cluster_tests::grpc::{Session, code};
+use cluster_tests::in_process::{Cluster, connect};
+use cluster_tests::websocket::UPGRADE;
 use serde_json::json;
-use tokio::io::AsyncReadExt as _;
-use tokio::net::{TcpStream, UdpSocket};
+use tokio::net::UdpSocket;
 use tonic::Code;
-use waxwing::client::{Client, Options};
+use waxwing::client::Options;
 use waxwing::config::Config;
 use waxwing::node::NodeHandle;
 use waxwing::proto::v1;
 use waxwing::proto::v1::control_client::ControlClient;
 
-use super::clients::{Action, ActionResult, Session, TestClient, code, connect_and_send};
 use super::{ALL, Keys, tokens};
-use crate::cluster::{Cluster, within};
-use crate::web::browser::{Browser, UPGRADE};
+use crate::web;
 
 const UNKNOWN: &str = "rules_unknown";
 
@@ -24,19 +26,19 @@ const UNKNOWN: &str = "rules_unknown";
 struct Setup {
     cluster: Cluster,
     keys: Keys,
-    admin: TestClient,
-    local: TestClient,
+    admin: Caller,
+    local: Caller,
     token: String,
 }
 
 impl Setup {
     fn new() -> Self {
         let mut keys = tokens::keys();
-        let admin = TestClient::with_key(&keys.add("default", "admin = true"));
-        let local = TestClient::with_key(&keys.add("local", ALL));
+        let admin = Caller::with_key(&keys.add("default", "admin = true"));
+        let local = Caller::with_key(&keys.add("local", ALL));
         keys.entries.push("[[namespace]]\nname = \"local\"\n[[namespace]]\nname = \"*\"\n".into());
         let token = tokens::with_rights("acme-1", ALL);
-        Self { cluster: Cluster::empty(), keys, admin, local, token }
+        Self { cluster: Cluster::default(), keys, admin, local, token }
     }
 
     async fn add(&mut self, name: &str, change: impl FnOnce(&mut Config)) -> NodeHandle {
@@ -78,8 +80,8 @@ impl Setup {
         setup
     }
 
-    fn stranger(&self) -> TestClient {
-        TestClient::with_key(&self.token)
+    fn stranger(&self) -> Caller {
+        Caller::with_key(&self.token)
     }
 }
 
@@ -87,19 +89,9 @@ fn has_problem(node: &NodeHandle, code: &str) -> bool {
     node.status().report().problems.iter().any(|problem| problem.code == code)
 }
 
-async fn subscribe(client: &TestClient, node: &NodeHandle) -> ActionResult {
+async fn subscribe(client: &Caller, node: &NodeHandle) -> ActionResult {
     let opened = Session::open(client, node, v1::Hello::default()).await;
     opened.map_err(|status| code(&status))?.run(Action::Subscribe("room:1")).await
-}
-
-/// Returns the response of the port for browsers.
-async fn web(node: &NodeHandle, request: &str, headers: &str) -> String {
-    let head =
-        format!("{request} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n{headers}\r\n");
-    let mut io = connect_and_send(node.bound().web.unwrap(), head.as_bytes()).await;
-    let mut response = String::new();
-    within("the response arrives", io.read_to_string(&mut response)).await.unwrap();
-    response
 }
 
 async fn expect_browsers_refused(node: &NodeHandle, token: &str) {
@@ -115,13 +107,12 @@ async fn expect_browsers_refused(node: &NodeHandle, token: &str) {
         ("GET /socket/longpoll?vsn=2.0.0", &key, "\"status\":500"),
     ];
     let requests = requests.map(async |(request, headers, expected)| {
-        let response = web(node, request, headers).await;
+        let (_, response) = web::request(node, request, headers, "").await;
         assert!(response.contains(expected), "{request}: {response}");
         assert!(response.contains("does not know the topic rules"), "{request}: {response}");
     });
     let upgrade = async {
-        let io = TcpStream::connect(node.bound().web.unwrap()).await.unwrap();
-        let (head, _) = Browser::request(io, &format!("vsn=2.0.0&token={token}"), UPGRADE).await;
+        let (head, _) = Browser::request(node, &format!("vsn=2.0.0&token={token}"), UPGRADE).await;
         assert!(head.starts_with("HTTP/1.1 503 "), "{head}");
     };
     let join = async {
@@ -148,7 +139,7 @@ async fn new_node_without_quorum_refuses_until_repaired() {
 
     let refused = Session::open(&stranger, &new, v1::Hello::default()).await.map(drop);
     assert_eq!(refused.unwrap_err().code(), Code::Unavailable);
-    let of_cluster = TestClient::with_key(&Keys { count: 9, ..Keys::default() }.add("acme-1", ALL));
+    let of_cluster = Caller::with_key(&Keys { count: 9, ..Keys::default() }.add("acme-1", ALL));
     let topic = "room:1";
     let actions =
         [Action::Publish, Action::Subscribe, Action::Pattern, Action::Track, Action::Watch];
@@ -175,7 +166,7 @@ async fn new_node_without_quorum_refuses_until_repaired() {
     let addresses = [&new, &setup.cluster.node("b")].map(|node| node.bound().grpc.to_string());
     let mut options = Options::new(addresses);
     options.key = Some(setup.token.clone());
-    within("the client connects", Client::connect(options)).await.unwrap();
+    connect(options).await;
 
     setup.cluster.node("b").control().init_from_copy("test").await.unwrap();
     setup.cluster.converged(&["b", "c"]).await;
@@ -218,7 +209,7 @@ async fn silent_seeds_close_only_nodes_with_cluster_rules() {
     let seeds = vec![silent.local_addr().unwrap().to_string()];
     let mut setup = Setup::new();
     let mut named = Keys::default();
-    let client = TestClient::with_key(&named.add("shop", ALL));
+    let client = Caller::with_key(&named.add("shop", ALL));
     named.entries.push("[[namespace]]\nname = \"shop\"\n".to_owned());
     let mut nodes = Vec::new();
     for (name, access) in
@@ -237,7 +228,7 @@ async fn silent_seeds_close_only_nodes_with_cluster_rules() {
     assert_eq!(ready, [false, true, true]);
     assert_eq!(subscribe(&setup.stranger(), &nodes[0]).await, Err(UNKNOWN.to_owned()));
     assert_eq!(subscribe(&client, &nodes[1]).await, Ok(()));
-    assert_eq!(subscribe(&TestClient::default(), &nodes[2]).await, Ok(()));
+    assert_eq!(subscribe(&Caller::default(), &nodes[2]).await, Ok(()));
 
     // Two nodes without a Raft group have no rules to wait for.
     setup.join("d", "a").await;

@@ -1,11 +1,10 @@
 //! Tests of broadcasts over HTTP, with the requests of supabase-js.
 
+use cluster_tests::browser::Browser;
+use cluster_tests::websocket::Message;
 use serde_json::{Value, json};
-use tungstenite::protocol::Message;
 
-use super::browser::Browser;
-use super::requests::request;
-use super::{start, token};
+use super::{request, start, token};
 use crate::rights::Keys;
 
 const MANY: &str = "/realtime/v1/api/broadcast";
@@ -19,7 +18,6 @@ fn body(response: &str) -> &str {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn broadcasts_reach_channels_of_the_topic() {
     let node = start(|_| ()).await;
-    let node = node.handle();
     let mut browser = Browser::connect(&node, &token("ann")).await;
     browser.join("realtime:game:9").await;
     let messages = json!({ "messages": [
@@ -49,7 +47,6 @@ async fn broadcasts_reach_channels_of_the_topic() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn refused_broadcast_has_a_text_for_the_application() {
     let node = start(|config| config.limits.web_events = 2).await;
-    let node = node.handle();
     let (token, one) = (token("ann"), format!("{MANY}/room/events/cur"));
     let messages = |count: usize, event: &str| {
         let message = json!({ "topic": "room", "event": event, "payload": {} });
@@ -86,7 +83,6 @@ async fn user_needs_rule_and_backend_right_to_publish() {
     let backend = keys.add("default", &format!("publish = [\"room\"]\n{rule}"));
     let all = keys.add("default", "publish = [\"*\"]\nsubscribe = [\"*\"]");
     let node = start(|config| config.security.access = Some(keys.access())).await;
-    let node = node.handle();
     for (key, topic, event, expected) in [
         (&page, "room", "typing", 202),
         (&page, "room", "order", 403),

@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
+use cluster_tests::browser::Browser;
+use cluster_tests::in_process::Cluster;
 use serde_json::{Value, json};
 use waxwing::node::NodeHandle;
 
-use super::browser::Browser;
 use super::{config, start, token};
-use crate::cluster::Cluster;
 use crate::rights::Keys;
 
 /// A page keeps such a secret, and sends it with each connection.
@@ -53,7 +53,6 @@ pub(super) async fn change(watcher: &mut Browser, key: &str) -> (Value, Value) {
 async fn event_reaches_others_and_gets_a_reply() {
     const EVENTS: usize = 200;
     let node = start(|config| config.limits.web_events = 20).await;
-    let node = node.handle();
     let mut ann = Browser::connect(&node, &token("ann")).await;
     let mut bob = Browser::connect(&node, &token("bob")).await;
     ann.join("room").await;
@@ -89,7 +88,7 @@ async fn event_reaches_others_and_gets_a_reply() {
 async fn repeated_token_is_no_event() {
     let node = start(|config| config.limits.web_events = 1).await;
     let query = token("ann");
-    let mut page = Browser::connect(&node.handle(), &query).await;
+    let mut page = Browser::connect(&node, &query).await;
     page.join("room").await;
     for reference in ["2", "3", "4"] {
         let renewal = json!({ "access_token": query.replace("token=", "") });
@@ -101,7 +100,6 @@ async fn repeated_token_is_no_event() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn reloaded_page_keeps_presence_in_same_room() {
     let node = start(|config| config.limits.linger = Duration::from_secs(2)).await;
-    let node = node.handle();
     let mut watcher = watcher(&node).await;
     let query = format!("{}{TAB}", token("ann"));
     let mut page = Browser::connect(&node, &query).await;
@@ -128,16 +126,12 @@ async fn reloaded_page_keeps_presence_in_same_room() {
 /// The page doesn't know how often it was loaded, and the node that knows it is gone.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn reloaded_page_stays_present_when_its_node_is_killed() {
-    let mut cluster = Cluster::empty();
-    for name in ["a", "b"] {
+    let mut cluster = Cluster::of(["a", "b"].map(|name| {
         let mut config = config(name);
         config.limits.linger = Duration::from_secs(600);
-        if name == "b" {
-            config.cluster.seeds = vec![cluster.node("a").bound().peer.to_string()];
-        }
-        cluster.add_with(config).await;
-    }
-    cluster.converged(&["a", "b"]).await;
+        config
+    }))
+    .await;
     let mut watcher = watcher(&cluster.node("b")).await;
     let query = format!("{}{TAB}", token("ann"));
     let wishes = |n: u32| json!({ "watch": "none", "presence": { "n": n } });
@@ -159,7 +153,6 @@ async fn reloaded_page_stays_present_when_its_node_is_killed() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn user_who_logs_out_leaves_at_once() {
     let node = start(|config| config.limits.linger = Duration::from_secs(600)).await;
-    let node = node.handle();
     let mut watcher = watcher(&node).await;
     let mut page = Browser::connect(&node, &format!("{}{TAB}", token("ann"))).await;
     let wishes = json!({ "watch": "none", "presence": {} });
@@ -180,7 +173,7 @@ async fn user_who_logs_out_leaves_at_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn join_of_second_user_is_refused() {
     let node = start(|_| ()).await;
-    let mut page = Browser::connect(&node.handle(), &token("ann")).await;
+    let mut page = Browser::connect(&node, &token("ann")).await;
     join(&mut page, "1", json!({ "watch": "none" })).await;
     let bob = json!({ "access_token": token("bob").replace("token=", "") });
     page.send(json!(["2", "2", "lobby", "phx_join", bob]).to_string()).await;
@@ -202,7 +195,6 @@ async fn page_continues_when_its_key_gets_other_rights() {
         (keys.access(), key)
     });
     let node = start(|config| config.security.access = Some(before.0)).await;
-    let node = node.handle();
     let mut page = Browser::connect(&node, &format!("apikey={}", after.1)).await;
     page.join("room").await;
     node.broker().set_access(&after.0);

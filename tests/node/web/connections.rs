@@ -1,29 +1,21 @@
 //! Tests of connections: clients that stop halfway, clients that take too many, and the drain.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_tests::browser::Browser;
+use cluster_tests::http::closed_after;
+use cluster_tests::in_process::Cluster;
+use cluster_tests::wait::{until, within};
 use futures_util::future::join_all;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpSocket;
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::{TcpSocket, TcpStream};
 use waxwing::supervise::Clock;
 use waxwing::tls::WebMaterial;
 use waxwing::tls::issue::{Authority, authority};
 
-use super::browser::Browser;
-use super::requests::request;
-use super::{config, start, token};
-use crate::cluster::{Cluster, within};
-use crate::rights::clients::connect_and_send;
+use super::{config, request, start, token};
 use crate::tls::valid;
-
-/// Waits until the node has closed a connection on which it received only these bytes.
-async fn closed_after(port: SocketAddr, sent: &[u8]) {
-    let mut io = connect_and_send(port, sent).await;
-    // A reset also ends the connection.
-    let _ = within("the node closes the connection", io.read_to_end(&mut Vec::new())).await;
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn half_open_connections_are_closed() {
@@ -36,7 +28,6 @@ async fn half_open_connections_are_closed() {
         config.limits.idle = Duration::from_millis(500);
     })
     .await;
-    let node = node.handle();
     let path = format!("/v1/topics/room/publish?{}", token("ann"));
     let half_body = format!("POST {path} HTTP/1.1\r\ncontent-length: 10\r\n\r\nhalf");
     let half_hello = &[0x16, 3, 1, 2, 0, 1];
@@ -52,7 +43,6 @@ async fn client_that_reads_no_responses_is_disconnected() {
         config.limits.web_requests = 1_000_000;
     })
     .await;
-    let node = node.handle();
     let (token, metadata) = (token("ann"), format!("\"{}\"", "x".repeat(4_000)));
     let line = format!("PUT /v1/topics/room/presence/ann/1?{token}");
     let (status, response) = request(&node, &line, "", &metadata).await;
@@ -73,21 +63,18 @@ async fn address_can_open_a_limited_number_of_sockets() {
         config.limits.handshake = Duration::from_secs(300);
     })
     .await;
-    let node = node.handle();
     let port = node.bound().web.unwrap();
     // Twice as many sockets as lasting connections.
     let mut open = Vec::new();
     for _ in 0..4 {
-        open.push(connect_and_send(port, b"").await);
+        open.push(TcpStream::connect(port).await.unwrap());
     }
     closed_after(port, b"").await;
     open.pop();
-    let accepted = async {
-        while request(&node, "GET /healthz", "", "").await.0 != 200 {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    within("the node accepts another socket", accepted).await;
+    until("the node accepts another socket", async || {
+        request(&node, "GET /healthz", "", "").await.0 == 200
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -95,10 +82,7 @@ async fn browsers_leave_draining_node_spread_over_time() {
     // Ports close after 1.5 s, and the last browser leaves after two thirds of this time.
     const GRACE: Duration = Duration::from_millis(4_500);
     const JOINED: u64 = 20;
-    let mut cluster = Cluster::empty();
-    cluster.add_with(config("a")).await;
-    cluster.add("b").await;
-    cluster.converged(&["a", "b"]).await;
+    let mut cluster = Cluster::of(["a", "b"].map(config)).await;
     let node = cluster.node("a");
     let mut browsers = Vec::new();
     for n in 0..2 * JOINED {

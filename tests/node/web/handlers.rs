@@ -8,12 +8,12 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_tests::browser::Browser;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 use waxwing::supervise::Clock;
 use waxwing::types::SessionId;
 
-use super::browser::Browser;
 use super::channels::{TAB, change, join, push, reply, watcher};
 use super::{backend, publish, start, token};
 use crate::backend::Backend;
@@ -65,7 +65,6 @@ async fn handler_decides_who_joins() {
         json!({ "status": "error", "response": { "why": "a stranger" } })
     });
     let node = start(|config| handler.use_in(config)).await;
-    let node = node.handle();
     let mut ann = Browser::connect(&node, &token("ann")).await;
     let wishes = json!({ "watch": "none", "code": 1.5 });
     push(&mut ann, "1", "phx_join", wishes.clone()).await;
@@ -95,7 +94,7 @@ async fn client_repeats_join_after_temporary_refusal() {
         json!({})
     });
     let node = start(|config| handler.use_in(config)).await;
-    let mut page = Browser::connect(&node.handle(), &token("ann")).await;
+    let mut page = Browser::connect(&node, &token("ann")).await;
     let clock = Clock::new();
     let before = clock.now();
     push(&mut page, "1", "phx_join", json!({ "try": 1 })).await;
@@ -110,7 +109,7 @@ async fn client_can_leave_before_handler_decides() {
     let gate = Arc::new(Semaphore::new(0));
     let handler = held(&gate, "join", |_| json!({}));
     let node = start(|config| handler.use_in(config)).await;
-    let mut page = Browser::connect(&node.handle(), &token("ann")).await;
+    let mut page = Browser::connect(&node, &token("ann")).await;
     push(&mut page, "1", "phx_join", json!({})).await;
     let joins = handler.until("join", 1).await;
     push(&mut page, "2", "phx_leave", json!({})).await;
@@ -142,7 +141,6 @@ async fn client_that_lost_its_session_is_announced_once() {
     let gate = Arc::new(Semaphore::new(1));
     let handler = held(&gate, "join", announce);
     let node = start(|config| handler.use_in(config)).await;
-    let node = node.handle();
     let mut bob = Browser::connect(&node, &token("bob")).await;
     join(&mut bob, "1", json!({ "watch": "none" })).await;
     assert_eq!(bob.json().await, came("bob"));
@@ -170,7 +168,7 @@ async fn client_continues_its_stay_after_temporary_refusal() {
         config.limits.subscriptions = 1;
     })
     .await;
-    let mut page = Browser::connect(&node.handle(), &token("ann")).await;
+    let mut page = Browser::connect(&node, &token("ann")).await;
     join(&mut page, "1", json!({ "watch": "none" })).await;
     let lobby =
         |reference: &str| json!([reference, reference, "lobby", "phx_join", {}]).to_string();
@@ -186,7 +184,6 @@ async fn second_join_continues_stay_of_first() {
     let gate = Arc::new(Semaphore::new(1));
     let handler = held(&gate, "join", announce);
     let node = start(|config| handler.use_in(config)).await;
-    let node = node.handle();
     let mut bob = Browser::connect(&node, &token("bob")).await;
     join(&mut bob, "1", json!({ "watch": "none" })).await;
     assert_eq!(bob.json().await, came("bob"), "a client sees its own arrival");
@@ -216,7 +213,6 @@ async fn reloaded_page_returns_without_a_leave() {
         config.limits.linger = Duration::from_secs(600);
     })
     .await;
-    let node = node.handle();
     let mut watcher = watcher(&node).await;
     let query = format!("{}{TAB}", token("ann"));
     let mut page = Browser::connect(&node, &query).await;
@@ -247,7 +243,7 @@ async fn user_who_logs_out_leaves_all_topics() {
         config.limits.linger = Duration::from_secs(1);
     })
     .await;
-    let mut page = Browser::connect(&node.handle(), &token("ann")).await;
+    let mut page = Browser::connect(&node, &token("ann")).await;
     join(&mut page, "1", json!({ "watch": "none" })).await;
     page.send(json!(["2", "2", "lobby", "phx_join", {}]).to_string()).await;
     handler.until("join", 2).await;

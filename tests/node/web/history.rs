@@ -1,26 +1,15 @@
 //! Browsers that return to topics with history, over channels and Server-Sent Events.
 
+use cluster_tests::browser::Browser;
+use cluster_tests::in_process::Cluster;
+use cluster_tests::websocket::Message;
 use serde_json::{Value, json};
-use tungstenite::protocol::Message;
 
-use super::browser::Browser;
-use super::events::EventSource;
+use super::events::{open_stream, reopen_stream};
 use super::{backend, config, publish, start, token};
-use crate::cluster::Cluster;
 
 /// Topics with this beginning have history on a node for development.
 const ROOM: &str = "history:room";
-
-/// Two nodes with a port for browsers.
-async fn cluster() -> Cluster {
-    let mut cluster = Cluster::empty();
-    cluster.add_with(config("a")).await;
-    let mut second = config("b");
-    second.cluster.seeds = vec![cluster.node("a").bound().peer.to_string()];
-    cluster.add_with(second).await;
-    cluster.converged(&["a", "b"]).await;
-    cluster
-}
 
 /// Joins a topic, and returns the response.
 async fn join(page: &mut Browser, topic: &str, wishes: Value) -> Value {
@@ -32,7 +21,7 @@ async fn join(page: &mut Browser, topic: &str, wishes: Value) -> Value {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn channel_continues_on_another_node() {
-    let cluster = cluster().await;
+    let cluster = Cluster::of(["a", "b"].map(config)).await;
     let (a, b) = (cluster.node("a"), cluster.node("b"));
     let backend = backend(&a).await;
     let mut page = Browser::connect(&a, &token("ann")).await;
@@ -61,7 +50,6 @@ async fn channel_continues_on_another_node() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn supabase_client_requests_earlier_messages() {
     let node = start(|_| ()).await;
-    let node = node.handle();
     publish(&backend(&node).await, ROOM, "moved", &[br#"{"n":1}"#, br#"{"n":2}"#]).await;
     for (since, expected) in [(json!(1), &[2][..]), (json!("5m"), &[1, 2])] {
         let mut page = Browser::connect(&node, &token("ann")).await;
@@ -85,7 +73,6 @@ async fn supabase_client_requests_earlier_messages() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn missed_message_arrives_once_after_two_joins() {
     let node = start(|_| ()).await;
-    let node = node.handle();
     let backend = backend(&node).await;
     publish(&backend, ROOM, "moved", &[br#"{"n":1}"#]).await;
     let mut page = Browser::connect(&node, &token("ann")).await;
@@ -109,7 +96,7 @@ async fn missed_message_arrives_once_after_two_joins() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn event_stream_continues_on_another_node() {
-    let cluster = cluster().await;
+    let cluster = Cluster::of(["a", "b"].map(config)).await;
     let (a, b) = (cluster.node("a"), cluster.node("b"));
     let backend = backend(&a).await;
     for (topics, missed) in [
@@ -118,7 +105,7 @@ async fn event_stream_continues_on_another_node() {
     ] {
         let query = topics.iter().map(|topic| format!("topic={topic}&")).collect::<String>();
         let query = query + &token("ann");
-        let mut source = EventSource::open(&a, &query).await;
+        let mut source = open_stream(&a, &query).await;
         publish(&backend, topics[0], "", &[b"first"]).await;
         assert_eq!(source.next().await, Some(("message".to_owned(), "first".to_owned())));
         assert_eq!(source.last_id.split(',').count(), topics.len());
@@ -128,7 +115,7 @@ async fn event_stream_continues_on_another_node() {
         for topic in missed {
             publish(&backend, topic, "", &[topic.as_bytes()]).await;
         }
-        let mut source = EventSource::reopen(&b, &query, &last_id).await;
+        let mut source = reopen_stream(&b, &query, &last_id).await;
         let mut received = Vec::new();
         for _ in missed {
             received.push(source.next().await.unwrap().1);
@@ -146,15 +133,14 @@ async fn event_stream_continues_on_another_node() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn event_stream_reports_what_it_can_not_prove() {
     let node = start(|_| ()).await;
-    let node = node.handle();
     let backend = backend(&node).await;
     publish(&backend, "history:news", "", &[b"1", b"2", b"3"]).await;
     let query = format!("topic=history:news&{}", token("ann"));
-    let mut source = EventSource::open(&node, &format!("{query}&since=2")).await;
+    let mut source = open_stream(&node, &format!("{query}&since=2")).await;
     for expected in ["2", "3"] {
         assert_eq!(source.next().await.unwrap().1, expected);
     }
-    let mut source = EventSource::reopen(&node, &query, "of-another-server").await;
+    let mut source = reopen_stream(&node, &query, "of-another-server").await;
     let (name, data) = source.next().await.unwrap();
     let data: Value = serde_json::from_str(&data).unwrap();
     assert_eq!((&*name, &data["topic"]), ("gap", &json!("history:news")));

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use cluster_tests::browser::Browser;
 use serde_json::{Value, json};
 use waxwing::supervise::Clock;
 
-use super::browser::Browser;
 use super::start;
 use crate::rights::Keys;
 use crate::rights::tokens::{self, now_s, with_claims};
@@ -22,7 +22,6 @@ async fn join(browser: &mut Browser, reference: &str, payload: Value) -> Value {
 async fn revoked_user_keeps_the_socket_and_joins_nothing() {
     let keys = tokens::keys();
     let node = start(|config| config.security.access = Some(keys.access())).await;
-    let node = node.handle();
     let token = with_claims(|_| ());
     let mut browser = Browser::connect(&node, &format!("token={token}")).await;
     browser.join("room:1").await;
@@ -46,7 +45,7 @@ async fn revoked_user_keeps_the_socket_and_joins_nothing() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn page_with_foreign_key_joins_with_its_token() {
     let node = start(|config| config.security.access = Some(tokens::keys().access())).await;
-    let mut browser = Browser::connect(&node.handle(), "apikey=sb_publishable_x").await;
+    let mut browser = Browser::connect(&node, "apikey=sb_publishable_x").await;
     let reply = join(&mut browser, "1", json!({})).await;
     assert_eq!(reply["response"]["reason"], "unauthenticated", "{reply}");
     let wishes = json!({ "access_token": with_claims(|_| ()), "watch": "none" });
@@ -56,7 +55,6 @@ async fn page_with_foreign_key_joins_with_its_token() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn page_joins_again_with_a_new_token() {
     let node = start(|config| config.security.access = Some(tokens::keys().access())).await;
-    let node = node.handle();
     let until = |exp| with_claims(|it| it.exp = exp);
     let old = until(now_s() - 1);
     let mut late = Browser::connect(&node, &format!("token={old}")).await;

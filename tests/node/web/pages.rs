@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
+use cluster_tests::browser::Browser;
+use cluster_tests::in_process::{Cluster, topic};
+use cluster_tests::wait::within;
 use serde_json::{Value, json};
 use waxwing::config::Config;
 use waxwing::node::NodeHandle;
 use waxwing::presence::{Owner, VisiblePresence};
 use waxwing::replicator::Query;
-use waxwing::types::Namespace;
 
-use super::browser::Browser;
 use super::channels::{TAB, join, push};
 use super::polling::Poller;
 use super::{backend, config, publish, token};
-use crate::cluster::{Cluster, within};
 
 async fn cluster(names: &[&str], linger: Duration) -> Cluster {
     let change = |it: &mut Config| {
@@ -35,8 +35,7 @@ async fn page(node: &NodeHandle) -> Browser {
 }
 
 fn listed(node: &NodeHandle) -> Vec<VisiblePresence> {
-    let room = node.router().hasher().topic(&Namespace::default(), "room", 100).unwrap();
-    let entries = node.replicator().list(&room, &Query::default()).entries;
+    let entries = node.replicator().list(&topic(node, "room"), &Query::default()).entries;
     entries.into_iter().map(|entry| entry.shown).collect()
 }
 
@@ -113,9 +112,7 @@ async fn page_is_listed_on_starting_node() {
     for _ in 0..3 {
         page(&cluster.node("a")).await;
     }
-    let mut starting = config("b");
-    starting.cluster.seeds = vec![cluster.node("a").bound().peer.to_string()];
-    cluster.add_with(starting).await;
+    cluster.join(config("b")).await;
     let _page = page(&cluster.node("b")).await;
     let is_of_b =
         |node: &NodeHandle| matches!(&listed(node)[..], [it] if it.node().as_str() == "b");

@@ -1,11 +1,10 @@
 //! Tests of what pages see of each other, and of the demo page.
 
+use cluster_tests::browser::Browser;
 use serde_json::{Value, json};
 
-use super::browser::Browser;
 use super::channels::watcher;
-use super::requests::request;
-use super::{start, token};
+use super::{request, start, token};
 use crate::rights::Keys;
 use crate::rights::tokens::{self, with_claims};
 
@@ -24,7 +23,6 @@ async fn event(page: &mut Browser) -> (Value, Value) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn crowded_topic_has_counts_but_no_list() {
     let node = start(|config| config.limits.web_presences = 1).await;
-    let node = node.handle();
     let mut watcher = Browser::connect(&node, &token("watcher")).await;
     join(&mut watcher, "room", json!({})).await;
     let empty = (json!("presence_state"), json!({}));
@@ -51,7 +49,7 @@ async fn user_data_comes_only_from_issuer() {
         claims.info = Some(json!({ "name": "Alice" }));
         claims.rights.presence = vec!["room:*".to_owned()];
     });
-    let mut page = Browser::connect(&node.handle(), &format!("token={token}")).await;
+    let mut page = Browser::connect(&node, &format!("token={token}")).await;
     join(&mut page, "room:1", json!({ "presence": { "info": "the boss", "n": 1 } })).await;
     let mut meta = Value::Null;
     while meta.is_null() {
@@ -66,7 +64,6 @@ async fn user_data_comes_only_from_issuer() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn metadata_keeps_its_bytes_until_the_leave() {
     let node = start(|_| ()).await;
-    let node = node.handle();
     let mut watcher = watcher(&node).await;
     let mut page = Browser::connect(&node, &token("ann")).await;
     page.join("room").await;
@@ -94,7 +91,6 @@ async fn metadata_keeps_its_bytes_until_the_leave() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn demo_is_on_development_nodes_only() {
     let node = start(|_| ()).await;
-    let node = node.handle();
     for path in ["/", "/demo/phoenix.js"] {
         let (status, response) = request(&node, &format!("GET {path}"), "", "").await;
         assert!(status == 200 && response.contains("Socket"), "{path}: {response}");
@@ -112,7 +108,7 @@ async fn demo_is_on_development_nodes_only() {
         });
         let node = node.await;
         for path in ["/", "/demo/phoenix.js", "/demo/token?user=ann"] {
-            let (status, response) = request(&node.handle(), &format!("GET {path}"), "", "").await;
+            let (status, response) = request(&node, &format!("GET {path}"), "", "").await;
             assert_eq!(status, 404, "{path}: {response}");
         }
     }

@@ -5,12 +5,11 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use cluster_tests::wait::until;
 use serde_json::{Value, json};
 use waxwing::node::NodeHandle;
 
-use super::requests::request;
-use super::{backend, publish, start, token};
-use crate::cluster::within;
+use super::{backend, publish, request, start, token};
 
 /// A client that polls.
 pub(super) struct Poller<'a> {
@@ -72,7 +71,6 @@ impl<'a> Poller<'a> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn channel_works_over_long_polling() {
     let node = start(|config| config.limits.web_events = 1_000).await;
-    let node = node.handle();
     let client = Poller::connect(&node, &token("ann")).await;
     client.join("room").await;
     let payloads = [br#"{"n":1}"#.as_slice(), b"\xff", br#"{"n":2}"#];
@@ -100,7 +98,6 @@ async fn channel_works_over_long_polling() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn returning_client_polls_what_it_missed() {
     let node = start(|_| ()).await;
-    let node = node.handle();
     publish(&backend(&node).await, "history:room", "moved", &[b"{}"]).await;
     let client = Poller::connect(&node, &token("ann")).await;
     let wishes = json!({ "watch": "none", "since": "5m" });
@@ -135,7 +132,6 @@ async fn ended_and_foreign_sessions_are_unknown() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn client_without_token_sends_only_short_requests() {
     let node = start(|_| ()).await;
-    let node = node.handle();
     let more = "x".repeat(100_000);
     let long = json!([null, "1", "phoenix", "heartbeat", { "more": more }]).to_string();
     for (query, expected) in [(String::new(), 410), (token("ann"), 200)] {
@@ -149,7 +145,6 @@ async fn client_that_takes_no_answers_has_to_wait() {
     // More answers than one request takes.
     const HEARTBEATS: usize = 5_000;
     let node = start(|_| ()).await;
-    let node = node.handle();
     let client = Poller::connect(&node, &token("ann")).await;
     let heartbeat = |n: usize| json!([null, n.to_string(), "phoenix", "heartbeat", {}]).to_string();
     let lines: Vec<String> = (0..HEARTBEATS).map(heartbeat).collect();
@@ -162,13 +157,7 @@ async fn client_that_takes_no_answers_has_to_wait() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn client_that_stops_polling_leaves() {
     let node = start(|_| ()).await;
-    let node = node.handle();
     Poller::connect(&node, &token("ann")).await.join("room").await;
     assert_eq!(node.broker().attached(), 1);
-    let left = async {
-        while node.broker().attached() > 0 {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    within("the session ends", left).await;
+    until("the session ends", async || node.broker().attached() == 0).await;
 }

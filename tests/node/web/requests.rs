@@ -2,47 +2,22 @@
 
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+use cluster_tests::caller::{Action, Caller};
+use cluster_tests::grpc::Session;
+use cluster_tests::in_process::TestNode;
 use waxwing::config::{Config, Sources};
-use waxwing::node::{Node, NodeHandle};
+use waxwing::node::NodeHandle;
 use waxwing::proto::v1;
 use waxwing::supervise::Clock;
 
-use super::{start, token};
-use crate::cluster::within;
+use super::{request, start, token};
 use crate::rights::Keys;
-use crate::rights::clients::{Action, Session, TestClient};
-
-/// Sends a request. Returns the status code and the complete response, or 0 if there is none.
-pub(super) async fn request(
-    node: &NodeHandle,
-    line: &str,
-    headers: &str,
-    body: &str,
-) -> (u16, String) {
-    let mut io = TcpStream::connect(node.bound().web.unwrap()).await.unwrap();
-    let length = body.len();
-    let request = format!(
-        "{line} HTTP/1.1\r\nconnection: close\r\ncontent-length: {length}\r\n{headers}\r\n{body}"
-    );
-    let mut response = Vec::new();
-    let exchange = async {
-        // The node may close the connection at once.
-        let _ = io.write_all(request.as_bytes()).await;
-        let _ = io.read_to_end(&mut response).await;
-    };
-    within("the node responds", exchange).await;
-    let response = String::from_utf8_lossy(&response).into_owned();
-    (response.split(' ').nth(1).and_then(|code| code.parse().ok()).unwrap_or(0), response)
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_request_reaches_the_pages_of_operators() {
     let mut keys = Keys::default();
     let key = keys.add("default", "admin = true");
     let node = start(|config| config.security.access = Some(keys.access())).await;
-    let node = node.handle();
     let headers = format!("authorization: Bearer {key}\r\n");
     let http = node.bound().http.unwrap();
     let mut lines = vec![format!("CONNECT {http}"), format!("GET http://{http}/status")];
@@ -86,10 +61,9 @@ async fn key_reaches_only_its_own_namespace() {
     let rights = "publish = [\"*\"]\nsubscribe = [\"*\"]";
     let [acme, shop] = ["acme", "shop"].map(|namespace| keys.add(namespace, rights));
     let node = start(|config| config.security.access = Some(keys.access())).await;
-    let node = node.handle();
     let mut sessions = Vec::new();
     for key in [&acme, &shop] {
-        let client = TestClient::with_key(key);
+        let client = Caller::with_key(key);
         let mut session = Session::open(&client, &node, v1::Hello::default()).await.unwrap();
         session.run(Action::Subscribe("room")).await.unwrap();
         sessions.push(session);
@@ -116,7 +90,7 @@ async fn foreign_page_is_refused_after_a_delay() {
     let list = format!("GET /v1/topics/room/presence?{}", token("ann"));
     let foreign = "host: localhost\r\norigin: https://evil.test\r\n";
     let local = "host: localhost\r\norigin: http://localhost:3000\r\n";
-    for node in [&open, &development].map(Node::handle) {
+    for node in [&open, &development].map(TestNode::handle) {
         let clock = Clock::new();
         let began = clock.now();
         let (status, response) = request(&node, &list, foreign, "").await;
@@ -149,7 +123,7 @@ async fn open_development_node_accepts_every_page() {
     let node = start(|config| config.web.open_development = true).await;
     let list = format!("GET /v1/topics/room/presence?{}", token("ann"));
     let headers = "host: waxwing:7404\r\norigin: http://app:3000\r\n";
-    let (status, response) = request(&node.handle(), &list, headers, "").await;
+    let (status, response) = request(&node, &list, headers, "").await;
     assert_eq!(status, 200, "{response}");
 }
 

@@ -1,11 +1,10 @@
 //! Tests of presences and history that clients of the port for browsers use over HTTP.
 
+use cluster_tests::wait::within;
 use futures_util::future::join_all;
 use waxwing::client::{Confirm, Publish};
 
-use super::requests::request;
-use super::{backend, start, token};
-use crate::cluster::within;
+use super::{backend, request, start, token};
 use crate::rights::Keys;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -14,7 +13,6 @@ async fn page_cannot_choose_info_over_http() {
     let page = keys.add("default", "presence = [\"*\"]");
     let backend = keys.add("default", "publish = [\"*\"]\npresence = [\"*\"]");
     let node = start(|config| config.security.access = Some(keys.access())).await;
-    let node = node.handle();
     for (key, expected) in [(page, r#"{"n":1}"#), (backend, r#"{"info":"the boss","n":1}"#)] {
         let line = format!("PUT /v1/topics/room/presence/~ann/1?apikey={key}");
         let (status, response) = request(&node, &line, "", r#"{"info":"the boss","n":1}"#).await;
@@ -72,7 +70,6 @@ async fn users_read_history_and_backends_delete_it() {
     let server = keys.add("default", "publish = [\"*\"]");
     let admin = keys.add("default", "admin = true");
     let node = start(|config| config.security.access = Some(keys.access())).await;
-    let node = node.handle();
     let [reader, server, admin] = [reader, server, admin].map(|key| format!("apikey={key}"));
     for (node, path, credential, expected) in [
         (&users, "topics/history:1/history", &ann, 403),

@@ -5,17 +5,17 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+use cluster_tests::browser::Browser;
+use cluster_tests::wait::{until, within};
+use cluster_tests::websocket::{Message, UPGRADE};
 use rustls::pki_types::ServerName;
 use serde_json::json;
 use tokio::net::{TcpSocket, TcpStream};
-use tungstenite::protocol::Message;
 use waxwing::supervise::Clock;
 use waxwing::tls::WebMaterial;
 use waxwing::tls::issue::{Authority, authority};
 
-use super::browser::{Browser, UPGRADE};
 use super::{backend, publish, start, token};
-use crate::cluster::within;
 use crate::tls::{connector, valid};
 
 /// A frame of a client, whose mask changes nothing. `first` has the opcode.
@@ -27,8 +27,6 @@ fn frame(first: u8, payload: &[u8]) -> Vec<u8> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn request_decides_version_and_protocol() {
     let node = start(|_| ()).await;
-    let web = node.handle().bound().web.unwrap();
-    let connect = async || TcpStream::connect(web).await.unwrap();
     let version_1 = json!({
         "topic": "phoenix",
         "event": "phx_reply",
@@ -45,7 +43,7 @@ async fn request_decides_version_and_protocol() {
         ("vsn=2.0.0", &*offer, &version_2),
     ] {
         let headers = format!("{UPGRADE}{offer}");
-        let (head, mut browser) = Browser::request(connect().await, query, &headers).await;
+        let (head, mut browser) = Browser::request(&node, query, &headers).await;
         let head = head.to_ascii_lowercase();
         assert!(head.starts_with("http/1.1 101 "), "{head}");
         assert_eq!(head.contains("sec-websocket-protocol: phoenix\r\n"), !offer.is_empty());
@@ -58,7 +56,7 @@ async fn request_decides_version_and_protocol() {
         [("vsn=3.0.0", UPGRADE, "403"), ("vsn=2.0.0", "", "400"), (&*long, UPGRADE, "414")]
     {
         let before = clock.now();
-        let (head, _) = Browser::request(connect().await, query, headers).await;
+        let (head, _) = Browser::request(&node, query, headers).await;
         assert_eq!(head.split(' ').nth(1), Some(status), "{head}");
         assert!(clock.now() - before >= Duration::from_millis(500), "the client would try again");
     }
@@ -73,7 +71,6 @@ async fn each_frame_has_one_message_in_client_dialect() {
         config.web.material = Some(Arc::new(WebMaterial::validate(&own.cert, &own.key).unwrap()));
     })
     .await;
-    let node = node.handle();
     let mut phoenix = Browser::connect(&node, &token("ann")).await;
     phoenix.join("room").await;
     let tcp = TcpStream::connect(node.bound().web.unwrap()).await.unwrap();
@@ -108,7 +105,7 @@ async fn each_frame_has_one_message_in_client_dialect() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn message_may_arrive_in_pieces_and_fragments() {
     let node = start(|_| ()).await;
-    let mut browser = Browser::connect(&node.handle(), &token("ann")).await;
+    let mut browser = Browser::connect(&node, &token("ann")).await;
     let heartbeat = br#"[null,"1","phoenix","heartbeat",{}]"#;
     let (start, end) = heartbeat.split_at(10);
     let fragments = [frame(0x01, start), frame(0x89, b"there?"), frame(0x80, end)].concat();
@@ -125,7 +122,6 @@ async fn message_may_arrive_in_pieces_and_fragments() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn invalid_frame_closes_only_its_connection() {
     let node = start(|_| ()).await;
-    let node = node.handle();
     let mut other = Browser::connect(&node, "").await;
     let too_large = [[0x82_u8, 0xFF].as_slice(), &(1_u64 << 40).to_be_bytes(), &[0; 4]].concat();
     for (bytes, expected) in [
@@ -154,7 +150,6 @@ async fn client_that_reads_nothing_gets_a_gap() {
     const MESSAGES: u64 = 250;
     let text = "x".repeat(64 << 10);
     let node = start(|config| config.limits.mailbox_stall = Duration::from_secs(600)).await;
-    let node = node.handle();
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_recv_buffer_size(16 << 10).unwrap();
     let io = socket.connect(node.bound().web.unwrap()).await.unwrap();
@@ -189,7 +184,6 @@ async fn client_that_reads_nothing_gets_a_gap() {
 async fn client_that_sends_too_fast_waits() {
     const BYTES: usize = 60 << 10;
     let node = start(|config| config.limits.web_bytes = BYTES).await;
-    let node = node.handle();
     let mut fast = Browser::connect(&node, &token("ann")).await;
     let mut other = Browser::connect(&node, &token("bob")).await;
     let clock = Clock::new();
@@ -209,31 +203,22 @@ async fn client_that_sends_too_fast_waits() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn address_has_limited_connections_while_they_are_open() {
     let node = start(|config| config.limits.web_connections = 3).await;
-    let node = node.handle();
     let mut browsers = Vec::new();
     for _ in 0..3 {
         browsers.push(Browser::connect(&node, &token("ann")).await);
     }
-    let io = TcpStream::connect(node.bound().web.unwrap()).await.unwrap();
-    let (head, _) = Browser::request(io, "vsn=2.0.0", UPGRADE).await;
+    let (head, _) = Browser::request(&node, "vsn=2.0.0", UPGRADE).await;
     assert!(head.starts_with("HTTP/1.1 429 "), "{head}");
     browsers.pop();
-    let connecting = async {
-        loop {
-            let io = TcpStream::connect(node.bound().web.unwrap()).await.unwrap();
-            let (head, _browser) = Browser::request(io, "vsn=2.0.0", UPGRADE).await;
-            if head.starts_with("HTTP/1.1 101 ") {
-                return;
-            }
-        }
-    };
-    within("the place of the closed connection is free", connecting).await;
+    until("the place of the closed connection is free", async || {
+        Browser::request(&node, "vsn=2.0.0", UPGRADE).await.0.starts_with("HTTP/1.1 101 ")
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn drain_closes_connections_with_and_without_channels() {
     let node = start(|_| ()).await;
-    let node = node.handle();
     let mut joined = Browser::connect(&node, &token("ann")).await;
     joined.join("room").await;
     let mut idle = Browser::connect(&node, "").await;

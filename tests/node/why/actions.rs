@@ -3,19 +3,16 @@
 
 use std::collections::BTreeSet;
 
+use cluster_tests::caller::Caller;
+use cluster_tests::grpc::{Session, code};
+use cluster_tests::in_process::{Cluster, publish, texts, topic};
+use cluster_tests::wait::within;
 use waxwing::broker::{AuthContext, BrokerError, View};
-use waxwing::node::NodeHandle;
 use waxwing::proto::v1;
 use waxwing::status::{Answer, TopicName};
-use waxwing::types::{Namespace, Topic};
+use waxwing::types::Namespace;
 
 use super::{ask, until_answer};
-use crate::cluster::{Cluster, publish, texts, within};
-use crate::rights::clients::{Session, TestClient, code};
-
-fn topic(node: &NodeHandle, name: &str) -> Topic {
-    node.router().hasher().topic(&Namespace::default(), name, 100).unwrap()
-}
 
 /// Waits until all nodes know of this many subscriptions.
 async fn until_subscribed(cluster: &Cluster, name: &str, subscriptions: u64) {
@@ -79,7 +76,7 @@ async fn answer_lists_kept_messages_without_content() {
 async fn operator_disconnects_client_of_another_node() {
     let cluster = Cluster::start(&["a", "b"]).await;
     let (a, b) = (cluster.node("a"), cluster.node("b"));
-    let opened = Session::open(&TestClient::default(), &b, v1::Hello::default()).await;
+    let opened = Session::open(&Caller::default(), &b, v1::Hello::default()).await;
     let mut session = opened.expect("the node requires no key");
     let id = session.welcome.session_id.clone();
     assert_eq!(ask(&a, &id, "", &View::All).await.total, 1);

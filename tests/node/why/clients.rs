@@ -1,5 +1,10 @@
 //! Troubles of a client: its topic, its token, its namespace and its speed.
 
+use cluster_tests::browser::Browser;
+use cluster_tests::caller::{Action, Caller};
+use cluster_tests::grpc::Session;
+use cluster_tests::in_process::{Cluster, connect, options, publish};
+use cluster_tests::wait::within;
 use serde_json::json;
 use waxwing::broker::View;
 use waxwing::client::{Client, Events, Options};
@@ -11,29 +16,21 @@ use waxwing::types::Namespace;
 
 use super::{all_name, ask, start_with_tokens};
 use crate::backend::Backend;
-use crate::cluster::{Cluster, publish, within};
-use crate::rights::clients::{Action, Session, TestClient};
 use crate::rights::tokens::{self, now_s, with_claims};
-use crate::web::browser::Browser;
 use crate::web::token;
 
 async fn open(node: &NodeHandle, token: &str) -> Session {
-    let client = TestClient::with_key(token);
+    let client = Caller::with_key(token);
     Session::open(&client, node, v1::Hello::default()).await.expect("the node accepts the token")
 }
 
 /// Connects a client that takes few events before its program reads them.
-async fn connect(node: &NodeHandle, key: String) -> (Client, Events) {
-    let options = Options {
-        key: Some(key),
-        inbox_bytes: 10_000,
-        ..Options::new([node.bound().grpc.to_string()])
-    };
-    within("the client connects", Client::connect(options)).await.expect("the key is valid")
+async fn connect_with_small_inbox(node: &NodeHandle, key: String) -> (Client, Events) {
+    connect(Options { key: Some(key), inbox_bytes: 10_000, ..options(node) }).await
 }
 
 async fn is_refused(node: &NodeHandle, token: &str) -> bool {
-    let client = TestClient::with_key(token);
+    let client = Caller::with_key(token);
     Session::open(&client, node, v1::Hello::default()).await.is_err()
 }
 
@@ -115,9 +112,9 @@ async fn slow_client_is_named() {
     let cluster = cluster.await;
     let nodes = [cluster.node("a"), cluster.node("b")];
     // The program never reads its events.
-    let (alice, _events) = connect(&nodes[1], with_claims(|_| ())).await;
+    let (alice, _events) = connect_with_small_inbox(&nodes[1], with_claims(|_| ())).await;
     within("a subscribe is answered", alice.subscribe(["room:7"], [""; 0])).await.unwrap();
-    let (publisher, _) = connect(&nodes[0], backend).await;
+    let (publisher, _) = connect_with_small_inbox(&nodes[0], backend).await;
     // More than all buffers on the way to the client.
     let text = "x".repeat(32 << 10);
     for _ in 0..300 {

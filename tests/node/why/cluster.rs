@@ -2,43 +2,31 @@
 
 use std::time::Duration;
 
+use cluster_tests::browser::Browser;
+use cluster_tests::caller::{Action, Caller};
+use cluster_tests::grpc::Session;
+use cluster_tests::in_process::Cluster;
 use waxwing::proto::v1;
-use waxwing::proxy::{FaultTarget, Proxy};
-use waxwing::supervise::{Clock, Shutdown, Supervisor};
-use waxwing::types::NodeName;
 
 use super::{all_name, start_with_tokens};
-use crate::cluster::Cluster;
-use crate::rights::clients::{Action, Session, TestClient};
 use crate::rights::tokens::with_claims;
-use crate::web::browser::Browser;
 use crate::web::{self, token};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cut_link_is_named() {
-    let supervisor = Supervisor::new(Shutdown::new());
-    let mut cluster = Cluster::empty();
-    cluster.add_with(web::config("b")).await;
-    let peer = cluster.node("b").bound().peer;
-    let proxy = Proxy::start(&supervisor, Clock::new(), peer).unwrap();
-    let mut config = web::config("a");
-    config.cluster.seeds = vec![peer.to_string()];
-    config.cluster.dial = vec![(NodeName::parse("b").unwrap(), proxy.addr())];
-    cluster.add_with(config).await;
-    cluster.converged(&["a", "b"]).await;
+    let cluster = Cluster::proxied(["b", "a"].map(web::config)).await;
     let nodes = [cluster.node("a"), cluster.node("b")];
     let mut page = Browser::connect(&nodes[1], &token("ann")).await;
     page.join("room").await;
     all_name(&nodes, ("ann", "room"), "no_messages", "ann receives `room`").await;
 
-    let connections = proxy.only(&[FaultTarget::Upstream, FaultTarget::Downstream]);
+    let connections = cluster.connections("a", "b");
     connections.cut();
     // Node `a` can't ask `b` any more.
     all_name(&nodes[..1], ("ann", "room"), "link_down", "ann may be connected to b").await;
     all_name(&nodes[1..], ("ann", "room"), "link_down", "ann is connected to b").await;
     connections.heal();
     all_name(&nodes, ("ann", "room"), "no_messages", "ann receives `room`").await;
-    supervisor.shutdown().cancel();
 }
 
 /// The client ignores the request to move.
@@ -47,7 +35,7 @@ async fn client_that_stays_on_draining_node_is_named() {
     let mut cluster = start_with_tokens(&["a", "b"]).await;
     let draining = cluster.take("b");
     let nodes = [cluster.node("a"), draining.handle()];
-    let client = TestClient::with_key(&with_claims(|_| ()));
+    let client = Caller::with_key(&with_claims(|_| ()));
     let opened = Session::open(&client, &nodes[1], v1::Hello::default()).await;
     let mut alice = opened.expect("the node accepts the token");
     alice.run(Action::Subscribe("room:7")).await.unwrap();

@@ -3,6 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_tests::browser::Browser;
+use cluster_tests::in_process::Cluster;
+use cluster_tests::wait::{until, within};
 use serde_json::{Value, json};
 use tokio::sync::{Semaphore, mpsc};
 use waxwing::node::NodeHandle;
@@ -10,8 +13,6 @@ use waxwing::supervise::DrainStep;
 
 use super::{announce, came, held};
 use crate::backend::Backend;
-use crate::cluster::{Cluster, within};
-use crate::web::browser::Browser;
 use crate::web::channels::{join, push, reply};
 use crate::web::polling::Poller;
 use crate::web::{start, token};
@@ -44,9 +45,7 @@ fn last_answer() -> [Value; 4] {
 /// Drains the node. The handler answers when the page is due to leave.
 async fn drain(node: &NodeHandle, gate: &Semaphore) {
     let answer = async {
-        while node.broker().finishing() == 0 {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        until("the page is due to leave", async || node.broker().finishing() > 0).await;
         gate.add_permits(1);
     };
     within("the node drains", async { tokio::join!(node.drain(GRACE), answer) }).await;
@@ -57,7 +56,6 @@ async fn drain_answers_open_event_before_it_closes() {
     let gate = Arc::new(Semaphore::new(0));
     let handler = slow_handler(&gate);
     let node = start(|config| handler.use_in(config)).await;
-    let node = node.handle();
     let mut page = Browser::connect(&node, &token("ann")).await;
     join(&mut page, "1", json!({ "watch": "none" })).await;
     push(&mut page, "2", "move", json!({})).await;
@@ -74,7 +72,6 @@ async fn drain_answers_open_join_before_it_closes() {
     let gate = Arc::new(Semaphore::new(0));
     let handler = held(&gate, "join", announce);
     let node = start(|config| handler.use_in(config)).await;
-    let node = node.handle();
     let mut page = Browser::connect(&node, &token("ann")).await;
     push(&mut page, "1", "phx_join", json!({ "watch": "none" })).await;
     handler.until("join", 1).await;
@@ -91,7 +88,6 @@ async fn last_poll_receives_the_complete_answer() {
     let gate = Arc::new(Semaphore::new(0));
     let handler = slow_handler(&gate);
     let node = start(|config| handler.use_in(config)).await;
-    let node = node.handle();
     let poller = Poller::connect(&node, &token("ann")).await;
     let sent = [
         json!(["1", "1", "room", "phx_join", { "watch": "none" }]),

@@ -2,22 +2,20 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
+use cluster_tests::browser::Browser;
+use cluster_tests::wait::until;
+use cluster_tests::websocket::UPGRADE;
 use serde_json::{Value, json};
-use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use waxwing::rights::AccessPolicy;
 use waxwing::rights::development::HANDLER_SECRET;
 use waxwing::rights::key::{KeyHash, RANDOM_LEN, generate};
 
 use super::{answer, answering, expect_nothing, held};
-use crate::cluster::within;
-use crate::web::browser::{Browser, UPGRADE};
 use crate::web::channels::{change, join, push, reply, watcher};
 use crate::web::polling::Poller;
-use crate::web::requests::request;
-use crate::web::{start, token};
+use crate::web::{request, start, token};
 
 /// The effect that publishes the payload of the event as `said`.
 fn said(call: &Value) -> Value {
@@ -39,7 +37,6 @@ async fn answers_to_events_arrive_in_order() {
         }
     });
     let node = start(|config| handler.use_in(config)).await;
-    let node = node.handle();
     let [mut ann, mut bob, mut mallory] = [
         Browser::connect(&node, &token("ann")).await,
         Browser::connect(&node, &token("bob")).await,
@@ -85,7 +82,6 @@ async fn answer_is_published_after_client_disconnects() {
         _ => json!({}),
     });
     let node = start(|config| handler.use_in(config)).await;
-    let node = node.handle();
     let mut ann = Browser::connect(&node, &token("ann")).await;
     let mut bob = Browser::connect(&node, &token("bob")).await;
     for page in [&mut ann, &mut bob] {
@@ -94,12 +90,8 @@ async fn answer_is_published_after_client_disconnects() {
     push(&mut ann, "2", "say", json!({ "last": true })).await;
     handler.until("event", 1).await;
     drop(ann);
-    let gone = async {
-        while node.broker().attached() > 1 {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    within("the node notices the end of the connection", gone).await;
+    until("the node notices the end of the connection", async || node.broker().attached() <= 1)
+        .await;
     gate.add_permits(1);
     assert_eq!(bob.json().await, json!([null, null, "room", "said", { "last": true }]));
 }
@@ -111,7 +103,7 @@ async fn client_continues_while_its_events_wait() {
     let gate = Arc::new(Semaphore::new(0));
     let handler = held(&gate, "event", |_| json!({}));
     let node = start(|config| handler.use_in(config)).await;
-    let mut page = Browser::connect(&node.handle(), &token("ann")).await;
+    let mut page = Browser::connect(&node, &token("ann")).await;
     join(&mut page, "1", json!({ "watch": "none" })).await;
     for n in 0..=WAITING {
         push(&mut page, &n.to_string(), "say", json!({})).await;
@@ -140,7 +132,6 @@ async fn handler_tracks_client_and_closes_its_channel() {
         _ => json!({}),
     });
     let node = start(|config| handler.use_in(config)).await;
-    let node = node.handle();
     let mut watcher = watcher(&node).await;
     let mut page = Browser::connect(&node, &token("ann")).await;
     join(&mut page, "1", json!({ "watch": "none" })).await;
@@ -170,7 +161,6 @@ async fn answers_have_the_form_of_each_client() {
         }
     });
     let node = start(|config| handler.use_in(config)).await;
-    let node = node.handle();
     let ok = |response: Value| json!({ "status": "ok", "response": response });
     let payload = json!({ "n": 1 });
     let broadcast =
@@ -189,9 +179,8 @@ async fn answers_have_the_form_of_each_client() {
             ("broadcast", broadcast("hint")),
         ),
     ] {
-        let io = TcpStream::connect(node.bound().web.unwrap()).await.unwrap();
         let query = format!("vsn={vsn}&{}", token("ann"));
-        let (_, mut page) = Browser::request(io, &query, UPGRADE).await;
+        let (_, mut page) = Browser::request(&node, &query, UPGRADE).await;
         page.send(json!(["1", "1", topic, "phx_join", wishes]).to_string()).await;
         page.send(json!(["1", "2", topic, sent.0, sent.1]).to_string()).await;
         for (event, payload) in [
@@ -237,7 +226,6 @@ async fn http_requests_cannot_bypass_handler() {
     );
     let access = AccessPolicy::parse(&file, &|_, _| Ok(HANDLER_SECRET.to_owned())).unwrap();
     let node = start(|config| config.security.access = Some(Arc::new(access))).await;
-    let node = node.handle();
     let headers = format!("content-type: application/json\r\napikey: {key}\r\n");
     for (line, expected, code) in [
         ("POST /api/broadcast/room/events/typing", 202, ""),
@@ -259,7 +247,6 @@ async fn handler_receives_but_never_repeats_reserved_event() {
         None => json!({}),
     });
     let node = start(|config| handler.use_in(config)).await;
-    let node = node.handle();
     let mut ann = Browser::connect(&node, &token("ann")).await;
     join(&mut ann, "1", json!({ "watch": "none" })).await;
     for (sent, published, is_allowed) in

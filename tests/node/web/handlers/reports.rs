@@ -1,9 +1,9 @@
 //! Tests of refused events whose sender has requested no reply.
 
+use cluster_tests::browser::Browser;
 use serde_json::{Value, json};
 
 use super::answering;
-use crate::web::browser::Browser;
 use crate::web::{start, token};
 
 /// A Supabase client without `ack`.
@@ -18,7 +18,7 @@ fn broadcast(event: &str, payload: &Value) -> String {
 async fn few_reports_count_all_events_over_rate() {
     const SENT: u64 = 300;
     let node = start(|config| config.limits.web_events = 10).await;
-    let mut page = Browser::connect(&node.handle(), &token("ann")).await;
+    let mut page = Browser::connect(&node, &token("ann")).await;
     let wishes =
         json!({ "config": { "broadcast": { "self": true }, "presence": { "enabled": false } } });
     page.send(json!(["1", "1", CHANNEL, "phx_join", wishes]).to_string()).await;
@@ -64,7 +64,7 @@ async fn each_kind_of_refusal_is_reported() {
             (CHANNEL, broadcast(event, &payload), "system"),
             ("room", json!(["1", null, "room", event, payload]).to_string(), "phx_refused"),
         ] {
-            let mut page = Browser::connect(&node.handle(), &token("ann")).await;
+            let mut page = Browser::connect(&node, &token("ann")).await;
             page.join(topic).await;
             page.send(sent).await;
             let mut report = page.json().await;

@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use cluster_tests::grpc::{Session, confirmed, names, pairs, publish, to};
+use cluster_tests::http::closed_after;
+use cluster_tests::in_process::TestNode;
+use cluster_tests::wait::{until, within};
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::{Code, Request, Status};
 use tonic_health::pb::HealthCheckRequest;
@@ -13,17 +15,15 @@ use waxwing::config::Limits;
 use waxwing::proto::v1;
 use waxwing::proto::v1::request::Kind;
 
-use crate::node::{SessionStream, TestNode, confirmed, names, pairs, publish, to, within};
-
 #[tokio::test]
 async fn first_request_must_be_hello() {
     let node = TestNode::start().await;
     let mut client = node.stream().await;
     client.send(vec![(1, publish("t", "x"))]).await;
-    assert_eq!(client.end().await, (Code::FailedPrecondition, "no_hello".to_owned()));
+    assert_eq!(client.end_codes().await, (Code::FailedPrecondition, "no_hello".to_owned()));
     let mut silent = node.stream().await;
     silent.half_close();
-    assert_eq!(silent.end().await, (Code::FailedPrecondition, "no_hello".to_owned()));
+    assert_eq!(silent.end_codes().await, (Code::FailedPrecondition, "no_hello".to_owned()));
 }
 
 #[tokio::test]
@@ -31,14 +31,10 @@ async fn connection_without_hello_is_closed() {
     let limits = Limits { handshake: Duration::from_millis(200), ..Limits::default() };
     let node = TestNode::with_limits(limits).await;
     let mut client = node.stream().await;
-    assert_eq!(client.end().await, (Code::FailedPrecondition, "no_hello".to_owned()));
+    assert_eq!(client.end_codes().await, (Code::FailedPrecondition, "no_hello".to_owned()));
     // No byte, an incomplete preface, and another protocol.
     for sent in [&b""[..], b"PRI * HTTP/2.0\r\n", b"GET / HTTP/1.1\r\nHost: a\r\n\r\n"] {
-        let mut tcp = TcpStream::connect(node.address()).await.unwrap();
-        tcp.write_all(sent).await.unwrap();
-        let mut answer = Vec::new();
-        // The node may close or reset the connection.
-        let _ = within("the connection ends", tcp.read_to_end(&mut answer)).await;
+        closed_after(node.bound().grpc, sent).await;
     }
     // The limit doesn't apply after the hello.
     let mut idle = node.session().await;
@@ -52,7 +48,7 @@ async fn invalid_hello_is_rejected() {
     let check = async |hello: v1::Hello, code: &str| {
         let mut client = node.stream().await;
         client.send_one(1, Kind::Hello(hello)).await;
-        assert_eq!(client.end().await, (Code::InvalidArgument, code.to_owned()));
+        assert_eq!(client.end_codes().await, (Code::InvalidArgument, code.to_owned()));
     };
     let hello = v1::Hello::default;
     check(v1::Hello { resume_token: vec![1; 15].into(), ..hello() }, "bad_resume_token").await;
@@ -102,7 +98,7 @@ async fn subscribe_reply_has_result_for_each_topic() {
     let limits = Limits { subscriptions: 4, patterns: 1, ..Limits::default() };
     let node = TestNode::with_limits(limits).await;
     let mut client = node.session().await;
-    let codes = async |client: &mut SessionStream| -> Vec<String> {
+    let codes = async |client: &mut Session| -> Vec<String> {
         let reply = client.reply().await;
         assert!(reply.error.is_none(), "{reply:?}");
         reply.topics.into_iter().map(|topic| topic.error.unwrap_or_default().code).collect()
@@ -129,10 +125,9 @@ async fn session_beyond_limit_is_rejected() {
     let _second = node.session().await;
     let mut third = node.stream().await;
     third.send_one(0, Kind::Hello(v1::Hello::default())).await;
-    assert_eq!(third.end().await, (Code::ResourceExhausted, "too_many_sessions".to_owned()));
+    assert_eq!(third.end_codes().await, (Code::ResourceExhausted, "too_many_sessions".to_owned()));
     drop(first);
-    node.eventually("the first session is gone", || node.node.handle().broker().attached() == 1)
-        .await;
+    until("the first session is gone", async || node.broker().attached() == 1).await;
     node.session().await;
 }
 
@@ -232,7 +227,7 @@ async fn stalled_client_is_disconnected() {
     stalled.subscribe(&["t"], &[]).await;
     let mut reader = node.session().await;
     reader.subscribe(&["t"], &[]).await;
-    let broker = node.node.handle().broker().clone();
+    let broker = node.broker().clone();
     // `stalled` isn't polled, so its HTTP/2 windows and its mailbox fill up.
     let text = "x".repeat(100_000);
     let mut sent = 0_u64;
@@ -249,7 +244,7 @@ async fn stalled_client_is_disconnected() {
         }
         assert!(sent < 100_000, "the stalled client is still connected");
     }
-    assert_eq!(stalled.end().await, (Code::Aborted, "stalled".to_owned()));
+    assert_eq!(stalled.end_codes().await, (Code::Aborted, "stalled".to_owned()));
 }
 
 #[tokio::test]

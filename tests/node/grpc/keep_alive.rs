@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use cluster_tests::grpc::names;
+use cluster_tests::in_process::TestNode;
+use cluster_tests::wait::within;
 use tonic::Streaming;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
@@ -11,8 +14,6 @@ use waxwing::proto::v1;
 use waxwing::proto::v1::control_client::ControlClient;
 use waxwing::proto::v1::presence_client::PresenceClient;
 use waxwing::proto::v1::pub_sub_client::PubSubClient;
-
-use crate::node::{TestNode, names, within};
 
 async fn next<T>(stream: &mut Streaming<T>) -> T {
     let message = within("a message arrives", stream.message()).await;

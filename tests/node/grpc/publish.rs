@@ -1,10 +1,10 @@
 //! Tests of publishes and subscriptions: order, replies, options and credit.
 
+use cluster_tests::grpc::{confirmed, names, pairs, publish, to};
+use cluster_tests::in_process::TestNode;
 use waxwing::proto::v1;
 use waxwing::proto::v1::event::Kind as EventKind;
 use waxwing::proto::v1::request::Kind;
-
-use crate::node::{TestNode, confirmed, names, pairs, publish, to};
 
 #[tokio::test]
 async fn messages_keep_order_across_topics_and_frames() {

@@ -1,12 +1,13 @@
 //! Tests of topics with history: returning clients, reading and deleting.
 
+use cluster_tests::grpc::{names, pairs, publish, to};
+use cluster_tests::in_process::TestNode;
+use cluster_tests::wait::within;
 use tonic::Code;
 use waxwing::proto::v1;
 use waxwing::proto::v1::event::Kind as EventKind;
 use waxwing::proto::v1::pub_sub_client::PubSubClient;
 use waxwing::proto::v1::request::Kind;
-
-use crate::node::{TestNode, names, pairs, publish, to, within};
 
 /// A topic whose messages the node keeps.
 const KEPT: &str = "history:a";

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
+use cluster_tests::in_process::TestNode;
+use cluster_tests::wait::until;
 use waxwing::proto::v1;
 use waxwing::proto::v1::request::Kind;
-
-use crate::node::TestNode;
 
 const LINGER: prost_types::Duration = prost_types::Duration { seconds: 0, nanos: 50_000_000 };
 
 /// Repeats `linger` until it takes much less than a second, because a busy machine delays some
 /// tries. If the node only ended it in its next round, each try but the first would take a second.
 async fn expect_prompt_end(node: &TestNode, mut linger: impl AsyncFnMut()) {
-    let clock = node.node.handle().clock();
+    let clock = node.clock();
     linger().await;
     let mut times = Vec::new();
     while times.iter().filter(|time| **time < Duration::from_millis(400)).count() < 5 {
@@ -26,12 +26,12 @@ async fn expect_prompt_end(node: &TestNode, mut linger: impl AsyncFnMut()) {
 #[tokio::test]
 async fn lingering_session_ends_promptly() {
     let node = TestNode::start().await;
-    let handle = node.node.handle();
+    let handle = node.handle();
     expect_prompt_end(&node, async || {
         let mut stream = node.stream().await;
         stream.hello(v1::Hello { linger: Some(LINGER), ..v1::Hello::default() }).await;
         drop(stream);
-        node.eventually("the session has ended", || {
+        until("the session has ended", async || {
             let counts = handle.broker().session_counts();
             counts.attached + counts.lingering == 0
         })
@@ -43,7 +43,7 @@ async fn lingering_session_ends_promptly() {
 #[tokio::test]
 async fn lingering_presence_ends_promptly() {
     let node = TestNode::start().await;
-    let (handle, mut session) = (node.node.handle(), node.session().await);
+    let (handle, mut session) = (node.handle(), node.session().await);
     expect_prompt_end(&node, async || {
         let (topic, key) = ("room:1".to_owned(), "ann".to_owned());
         let track =
@@ -53,8 +53,8 @@ async fn lingering_presence_ends_promptly() {
         for id in [1, 2] {
             assert_eq!(session.error_code().await, (id, String::new()));
         }
-        let has_ended = || handle.replicator().report().presences == 0;
-        node.eventually("the presence has ended", has_ended).await;
+        let has_ended = async || handle.replicator().report().presences == 0;
+        until("the presence has ended", has_ended).await;
     })
     .await;
 }

@@ -1,13 +1,15 @@
 //! Tests of sessions: hello, resume, overlap and bye.
 
+use cluster_tests::caller::Caller;
+use cluster_tests::grpc::{Session, confirmed, names, pairs, publish, to};
+use cluster_tests::in_process::TestNode;
+use cluster_tests::wait::until;
 use tonic::Code;
 use waxwing::proto::v1;
 use waxwing::proto::v1::event::Kind as EventKind;
 use waxwing::proto::v1::request::Kind;
 use waxwing::supervise::Clock;
 use waxwing::types::Time;
-
-use crate::node::{SessionStream, TestNode, confirmed, names, pairs, publish};
 
 fn resume(welcome: &v1::Welcome, overlap: bool) -> v1::Hello {
     v1::Hello {
@@ -29,7 +31,7 @@ async fn welcome_has_session_and_endpoints() {
     let welcome = client.hello(v1::Hello::default()).await;
     assert_eq!((welcome.session_id.len(), welcome.resume_token.len()), (32, 16));
     assert_eq!((welcome.resumed, welcome.epoch, &*welcome.node), (false, 1, "a"));
-    assert_eq!(welcome.endpoints, [node.address()]);
+    assert_eq!(welcome.endpoints, [node.bound().grpc.to_string()]);
 }
 
 #[tokio::test]
@@ -52,10 +54,7 @@ async fn resumed_session_receives_one_gap() {
     let mut first = node.stream().await;
     let welcome = first.hello(v1::Hello::default()).await;
     drop(first);
-    node.eventually("the attachment is lost", || {
-        node.node.handle().broker().session_counts().lingering == 1
-    })
-    .await;
+    until("the attachment is lost", async || node.broker().session_counts().lingering == 1).await;
     let mut second = node.stream().await;
     let again = second.hello(resume(&welcome, false)).await;
     assert_eq!((again.resumed, again.epoch), (true, 2));
@@ -76,8 +75,8 @@ async fn second_attachment_replaces_first() {
     let mut second = node.stream().await;
     let again = second.hello(resume(&welcome, false)).await;
     assert!(again.resumed);
-    assert_eq!(first.end().await, (Code::Aborted, "superseded".to_owned()));
-    assert_eq!(node.node.handle().broker().session_counts().lingering, 0);
+    assert_eq!(first.end_codes().await, (Code::Aborted, "superseded".to_owned()));
+    assert_eq!(node.broker().session_counts().lingering, 0);
 }
 
 #[tokio::test]
@@ -101,7 +100,7 @@ async fn overlapped_attachment_can_only_receive() {
     // The older attachment's bye doesn't end the session.
     older.send_one(8, Kind::Bye(v1::Bye { keep_session: false })).await;
     assert_eq!(older.error_code().await, (8, String::new()));
-    assert_eq!(older.end().await, (Code::Ok, String::new()));
+    assert_eq!(older.end_codes().await, (Code::Ok, String::new()));
     newer.send(vec![(0, publish("t", "one"))]).await;
     assert_eq!(newer.messages(1).await, pairs(&[("t", "one")]));
 }
@@ -113,7 +112,7 @@ async fn bye_ends_session_unless_kept() {
         let mut client = node.stream().await;
         let welcome = client.hello(v1::Hello::default()).await;
         client.send_one(0, Kind::Bye(v1::Bye { keep_session })).await;
-        assert_eq!(client.end().await.0, Code::Ok);
+        assert_eq!(client.end_codes().await.0, Code::Ok);
         let mut again = node.stream().await;
         let resumed = again.hello(resume(&welcome, false)).await.resumed;
         assert_eq!(resumed, keep_session);
@@ -126,7 +125,7 @@ async fn node_waits_for_half_close_after_bye() {
     let mut client = node.session().await;
     let clock = Clock::new();
     client.send_one(0, Kind::Bye(v1::Bye::default())).await;
-    assert_eq!(client.end().await.0, Code::Ok);
+    assert_eq!(client.end_codes().await.0, Code::Ok);
     assert!(clock.now() >= Time::from_millis(100), "{:?}", clock.now());
 }
 
@@ -134,13 +133,12 @@ async fn node_waits_for_half_close_after_bye() {
 async fn half_closed_stream_receives_replies() {
     let node = TestNode::start().await;
     let mut client = node.session().await;
-    let cluster =
-        v1::PublishRequest { confirm: v1::Confirm::Cluster.into(), ..crate::node::to("t", "y") };
+    let cluster = v1::PublishRequest { confirm: v1::Confirm::Cluster.into(), ..to("t", "y") };
     client.send(vec![(1, confirmed("t", "x")), (2, Kind::Publish(cluster))]).await;
     client.half_close();
     assert_eq!(client.reply().await.id, 1);
     assert_eq!(client.reply().await.id, 2);
-    assert_eq!(client.end().await, (Code::Ok, String::new()));
+    assert_eq!(client.end_codes().await, (Code::Ok, String::new()));
 }
 
 #[tokio::test]
@@ -172,7 +170,7 @@ async fn requests_in_frame_of_hello_are_answered() {
 async fn namespaces_are_separate() {
     let node = TestNode::start().await;
     let mut first = node.session().await;
-    let mut second = SessionStream::open(node.channel().await, "other").await.unwrap();
+    let mut second = Session::without_hello(&Caller::in_namespace("other"), &node).await.unwrap();
     let _ = second.hello(v1::Hello::default()).await;
     first.subscribe(&["t"], &["*"]).await;
     second.subscribe(&["t"], &[]).await;
@@ -180,6 +178,6 @@ async fn namespaces_are_separate() {
     first.send(vec![(0, publish("t", "first"))]).await;
     assert_eq!(first.messages(1).await, pairs(&[("t", "first")]));
     assert_eq!(second.messages(1).await, pairs(&[("t", "second")]));
-    let refused = SessionStream::open(node.channel().await, "a b").await.err().unwrap();
+    let refused = Session::without_hello(&Caller::in_namespace("a b"), &node).await.err().unwrap();
     assert_eq!(refused.code(), Code::InvalidArgument);
 }

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use cluster_tests::grpc::names;
+use cluster_tests::in_process::TestNode;
+use cluster_tests::wait::until;
 use waxwing::broker::SessionFilter;
 use waxwing::config::Limits;
 use waxwing::proto::v1;
 use waxwing::proto::v1::request::Kind;
-
-use crate::node::{TestNode, names};
 
 /// Returns a subscribe request with 1,000 invalid topics. Its reply has an error for each.
 fn subscribe_with_long_reply() -> Kind {
@@ -33,7 +34,7 @@ async fn node_stops_reading_if_client_does_not_read() {
         sent += 1;
         assert!(sent < 5_000, "the node still reads after {sent} requests");
     }
-    let broker = node.node.handle().broker().clone();
+    let broker = node.broker().clone();
     let (sessions, _) = broker.list(&SessionFilter { limit: 1, ..SessionFilter::default() });
     let waiting = sessions[0].mailbox.bytes;
     assert!(waiting < mailbox + (1 << 20), "{waiting} bytes wait after {sent} requests");
@@ -71,8 +72,8 @@ async fn linger_is_limited_to_linger_max() {
         })
         .await;
     drop(client);
-    let broker = node.node.handle().broker().clone();
-    node.eventually("the session is gone", || {
+    let broker = node.broker().clone();
+    until("the session is gone", async || {
         let counts = broker.session_counts();
         counts.attached + counts.lingering == 0
     })

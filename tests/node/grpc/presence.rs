@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use cluster_tests::in_process::TestNode;
+use cluster_tests::wait::{until, within};
 use tonic::Code;
 use waxwing::config::Limits;
 use waxwing::proto::v1;
-use waxwing::proto::v1::event::Kind as EventKind;
 use waxwing::proto::v1::presence_client::PresenceClient;
 use waxwing::proto::v1::request::Kind;
-
-use crate::node::{SessionStream, TestNode, within};
 
 fn track(key: &str, meta: &str, revision: u64) -> v1::TrackRequest {
     v1::TrackRequest {
@@ -32,22 +31,6 @@ fn untrack(key: &str) -> Kind {
 
 fn watch(topic: &str, counts_only: bool) -> v1::WatchRequest {
     v1::WatchRequest { topic: topic.to_owned(), counts_only }
-}
-
-impl SessionStream {
-    async fn tracked(&mut self, kind: Kind) -> String {
-        self.send_one(9, kind).await;
-        let reply = self.reply().await;
-        assert_eq!((reply.id, reply.error), (9, None));
-        reply.r#ref
-    }
-
-    async fn presence(&mut self) -> v1::PresenceEvent {
-        match self.event().await {
-            EventKind::Presence(event) => event,
-            other => panic!("{other:?} instead of presence"),
-        }
-    }
 }
 
 /// Returns the changes of an event as text: `+` joins, `~` updates, `-` leaves. `!` marks the first
@@ -262,7 +245,7 @@ async fn watcher_sees_ended_sessions_but_no_resumes() {
     let bad = v1::Hello { resume_token: vec![1; 15].into(), ..v1::Hello::default() };
     let mut client = node.stream().await;
     client.send_one(1, Kind::Hello(bad)).await;
-    assert_eq!(client.end().await, (Code::InvalidArgument, "bad_resume_token".to_owned()));
+    assert_eq!(client.end_codes().await, (Code::InvalidArgument, "bad_resume_token".to_owned()));
     let unknown = v1::Hello { resume_token: vec![1; 16].into(), ..v1::Hello::default() };
     let mut client = node.stream().await;
     assert!(!client.hello(unknown).await.resumed, "an unknown token starts a new session");
@@ -325,10 +308,8 @@ async fn presence_service_lists_pages_and_watches() {
     let change = within("the change arrives", events.message()).await.unwrap().unwrap();
     assert_eq!(summary(&change), ["+new!"]);
     drop(events);
-    node.eventually("the watcher's session is gone", || {
-        node.node.handle().broker().session_counts().attached == 1
-    })
-    .await;
+    until("the watcher's session is gone", async || node.broker().session_counts().attached == 1)
+        .await;
 }
 
 #[tokio::test]

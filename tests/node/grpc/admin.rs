@@ -1,15 +1,15 @@
 //! Tests of the `Admin` service.
 
-use std::time::Duration;
-
+use cluster_tests::caller::Caller;
+use cluster_tests::grpc::{Session, confirmed};
+use cluster_tests::in_process::TestNode;
+use cluster_tests::wait::{eventually, until, within};
 use tonic::{Code, Request, Status};
 use waxwing::proto::v1;
 use waxwing::proto::v1::admin_client::AdminClient;
 use waxwing::rights::AccessPolicy;
 use waxwing::rights::key::{KeyHash, RANDOM_LEN, generate};
 use waxwing::status::{Answer, Overview};
-
-use crate::node::{SessionStream, TestNode, confirmed, within};
 
 #[tokio::test]
 async fn admin_lists_describes_and_kills_sessions() {
@@ -37,8 +37,8 @@ async fn admin_lists_describes_and_kills_sessions() {
     assert_eq!((&*session.namespace, &*session.front, session.epoch), ("default", "grpc", 1));
 
     admin.kill_session(v1::KillSessionRequest { id: id.clone() }).await.unwrap();
-    assert_eq!(client.end().await, (Code::Aborted, "killed".to_owned()));
-    node.eventually("the session is gone", || node.node.handle().broker().attached() == 0).await;
+    assert_eq!(client.end_codes().await, (Code::Aborted, "killed".to_owned()));
+    until("the session is gone", async || node.broker().attached() == 0).await;
     let again = admin.kill_session(v1::KillSessionRequest { id }).await.unwrap_err();
     assert_eq!(again.code(), Code::NotFound);
     let invalid = v1::DescribeSessionRequest { id: "x".repeat(1_000) };
@@ -78,7 +78,7 @@ async fn node_reports_status_and_rejects_invalid_commands() {
     let no_seeds = admin.join(v1::JoinRequest { seeds: vec![] }).await.unwrap_err();
     assert_eq!(no_seeds.code(), Code::InvalidArgument);
     // The C library reads this as the node's own address.
-    let misread = format!("0x7f.1:{}", node.node.handle().bound().peer.port());
+    let misread = format!("0x7f.1:{}", node.bound().peer.port());
     let misread = admin.join(v1::JoinRequest { seeds: vec![misread] }).await.unwrap_err();
     assert_eq!(misread.code(), Code::InvalidArgument, "{misread}");
     let level = v1::SetLogLevelRequest { level: "no=such=level".to_owned(), for_time: None };
@@ -94,25 +94,25 @@ async fn drain_sends_goaway_and_reports_steps() {
     let grace = Some(prost_types::Duration { seconds: 2, nanos: 0 });
     let request = v1::DrainRequest { node: "a".to_owned(), grace };
     let mut steps = admin.drain(request).await.unwrap().into_inner();
-    node.eventually("the drain begins", || node.node.handle().broker().is_draining()).await;
+    until("the drain begins", async || node.broker().is_draining()).await;
     // A load balancer may still lead clients here. Those that leave another node try again.
     late.hello(v1::Hello::default()).await;
     let hello = v1::Hello { overlap: true, ..v1::Hello::default() };
     moving.send_one(0, v1::request::Kind::Hello(hello)).await;
-    assert_eq!(moving.end().await, (Code::Unavailable, "draining".to_owned()));
+    assert_eq!(moving.end_codes().await, (Code::Unavailable, "draining".to_owned()));
     drop(late);
     match client.event().await {
         v1::event::Kind::GoAway(away) => assert!(!away.reason.is_empty()),
         other => panic!("{other:?}"),
     }
     client.send_one(0, v1::request::Kind::Bye(v1::Bye { keep_session: true })).await;
-    assert_eq!(client.end().await.0, Code::Ok);
+    assert_eq!(client.end_codes().await.0, Code::Ok);
     let mut last = None;
     while let Ok(Some(step)) = steps.message().await {
         last = Some(step);
     }
     assert!(last.is_some(), "the drain reported no step");
-    node.node.handle().ended().await;
+    node.ended().await;
 }
 
 #[tokio::test]
@@ -158,7 +158,7 @@ async fn operators_see_what_their_key_allows() {
     let watch = with_key(&admin, v1::WatchClusterRequest::default());
     let mut documents = client.watch_cluster(watch).await.unwrap().into_inner();
     let nobody = AccessPolicy::parse("", &|_, _| Err(String::new())).unwrap();
-    node.node.handle().broker().set_access(&nobody.into());
+    node.broker().set_access(&nobody.into());
     let end = async {
         while documents.message().await?.is_some() {}
         Ok::<_, Status>(())
@@ -177,21 +177,16 @@ fn with_key<T>(key: &str, message: T) -> Request<T> {
 async fn followed_topic_is_in_namespace_of_client() {
     let node = TestNode::start().await;
     let mut admin = AdminClient::new(node.channel().await);
-    let mut client = SessionStream::open(node.channel().await, "team").await.unwrap();
+    let mut client = Session::without_hello(&Caller::in_namespace("team"), &node).await.unwrap();
     let about = client.hello(v1::Hello::default()).await.session_id;
     client.subscribe(&["t"], &[]).await;
     let question = v1::WhyRequest { about, topic: "t".to_owned(), ..Default::default() };
     admin.why(v1::WhyRequest { follow: true, ..question.clone() }).await.unwrap();
     client.send(vec![(1, confirmed("t", "x"))]).await;
-    let recorded = async {
-        loop {
-            let answer = admin.why(question.clone()).await.unwrap().into_inner();
-            let answer: Answer = serde_json::from_str(&answer.json).unwrap();
-            if let Some(message) = answer.messages.into_iter().next() {
-                return message.node;
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+    let recorded = async || {
+        let json = admin.why(question.clone()).await.unwrap().into_inner().json;
+        let answer: Answer = serde_json::from_str(&json).unwrap();
+        answer.messages.into_iter().next().map(|message| message.node).ok_or(json)
     };
-    assert_eq!(within("the message is recorded", recorded).await, "a");
+    assert_eq!(eventually("the message is recorded", recorded).await, "a");
 }

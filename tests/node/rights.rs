@@ -1,6 +1,5 @@
 //! Tests of keys, tokens, rights and quotas.
 
-pub(crate) mod clients;
 mod cluster_keys;
 mod handlers;
 mod history_events;
@@ -17,19 +16,16 @@ mod unknown_rules;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
-use tokio::io::AsyncWriteExt as _;
+use cluster_tests::caller::{Action, Caller};
+use cluster_tests::grpc::Session;
+use cluster_tests::in_process::TestNode;
 use tonic::Code;
 use waxwing::config::Config;
-use waxwing::node::{Node, NodeHandle};
+use waxwing::node::NodeHandle;
 use waxwing::proto::v1;
 use waxwing::rights::AccessPolicy;
 use waxwing::rights::key::{KeyHash, RANDOM_LEN, generate};
-use waxwing::telemetry::LogLevel;
-
-use crate::cluster::within;
-use clients::{Action, Session, TestClient, first_line, redis_command};
 
 /// Builder for an access file.
 #[derive(Default)]
@@ -67,18 +63,6 @@ impl Keys {
 
 const ALL: &str = "publish = [\"*\"]\nsubscribe = [\"*\"]\npresence = [\"*\"]";
 
-pub(crate) async fn start(config: Config) -> Node {
-    let node = Node::start(config, LogLevel::detached()).await.expect("the node starts");
-    let handle = node.handle();
-    let ready = async {
-        while handle.status().ready().is_err() {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    within("the node is ready", ready).await;
-    node
-}
-
 /// Actions, and whether a key with the rights `RIGHTS` may perform them.
 const ACTIONS: &[(Action, bool)] = &[
     (Action::Publish("room:1"), true),
@@ -113,13 +97,13 @@ async fn rights_are_equal_on_all_fronts() {
     let mut keys = tokens::keys();
     let key = keys.add("acme-1", RIGHTS);
     let token = tokens::with_rights("acme-2", RIGHTS);
-    let node = start(keys.config("a")).await;
+    let node = TestNode::ready(keys.config("a")).await;
     for credential in [key, token] {
-        check_rights(&TestClient::with_key(&credential), &node.handle()).await;
+        check_rights(&Caller::with_key(&credential), &node).await;
     }
 }
 
-async fn check_rights(client: &TestClient, node: &NodeHandle) {
+async fn check_rights(client: &Caller, node: &NodeHandle) {
     let mut session = Session::open(client, node, v1::Hello::default()).await.unwrap();
     let mut checked = 0;
     for (action, allowed) in ACTIONS {
@@ -157,15 +141,14 @@ async fn admin_calls_need_observe_or_admin_right() {
         keys.add("default", "observe = true"),
         keys.add("default", "admin = true"),
     );
-    let node = start(keys.config("a")).await;
-    let node = node.handle();
+    let node = TestNode::ready(keys.config("a")).await;
     for (key, may_observe, may_admin) in [
         (None, false, false),
         (Some(&client_key), false, false),
         (Some(&observer_key), true, false),
         (Some(&admin_key), true, true),
     ] {
-        let client = TestClient { key: key.cloned(), namespace: None };
+        let client = Caller { key: key.cloned(), namespace: None };
         let mut admin = v1::admin_client::AdminClient::new(client.service(&node).await);
         let results = [
             (admin.status(v1::StatusRequest {}).await.map(drop), may_observe),
@@ -224,8 +207,7 @@ async fn admin_calls_need_observe_or_admin_right() {
                 if command == "KILL" {
                     arguments.extend(["ID", "999"]);
                 }
-                redis.write_all(&redis_command(&arguments)).await.unwrap();
-                let reply = first_line(&mut redis).await;
+                let reply = redis.first_line(&arguments).await;
                 assert_eq!(
                     !reply.starts_with("-NOPERM"),
                     allowed,

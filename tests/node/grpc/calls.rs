@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use cluster_tests::grpc::{names, to};
+use cluster_tests::in_process::TestNode;
+use cluster_tests::wait::{until, within};
 use tonic::{Code, Request};
 use tonic_health::pb::health_client::HealthClient;
 use tonic_health::pb::{HealthCheckRequest, health_check_response::ServingStatus};
@@ -9,8 +12,6 @@ use waxwing::broker::GoAway;
 use waxwing::proto::v1;
 use waxwing::proto::v1::event::Kind as EventKind;
 use waxwing::proto::v1::pub_sub_client::PubSubClient;
-
-use crate::node::{TestNode, names, to, within};
 
 #[tokio::test]
 async fn subscribe_call_receives_published_message() {
@@ -37,8 +38,8 @@ async fn subscribe_call_receives_published_message() {
     };
     assert_eq!((&*batch.topic, &*batch.messages[0].id), ("t", &*published.id));
     drop(events);
-    node.eventually("the subscriber's session is gone", || {
-        let counts = node.node.handle().broker().session_counts();
+    until("the subscriber's session is gone", async || {
+        let counts = node.broker().session_counts();
         (counts.attached, counts.lingering) == (0, 0)
     })
     .await;
@@ -87,7 +88,7 @@ async fn health_reports_a_drain_to_watchers_and_checks() {
 
     let grace = Duration::from_secs(30);
     let away = GoAway { reason: "a test".to_owned(), grace, endpoints: Vec::new() };
-    node.node.handle().broker().drain(away);
+    node.broker().drain(away);
     assert_eq!(watched.message().await.unwrap().unwrap().status(), ServingStatus::NotServing);
     let checked = health.check(request()).await.unwrap().into_inner();
     assert_eq!(checked.status(), ServingStatus::NotServing);
