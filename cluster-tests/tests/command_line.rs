@@ -1,11 +1,9 @@
-//! Commands with running nodes and without nodes.
+//! Commands with running nodes.
 
 use std::time::Duration;
 
-use cluster_tests::cli;
 use cluster_tests::client::TIMEOUT;
 use cluster_tests::cluster::{Cluster, Options};
-use cluster_tests::ports::Ports;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn status_commands_describe_the_cluster() {
@@ -128,58 +126,4 @@ async fn join_command_connects_separate_nodes() {
             Ok(())
         })
         .await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn usage_errors_exit_with_code_64() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = |name: &str, text: &str| {
-        let path = dir.path().join(name);
-        std::fs::write(&path, text).unwrap();
-        path.to_str().unwrap().to_owned()
-    };
-    let unknown_key = file("unknown.toml", "[limits]\npayloat = \"1MiB\"\n");
-    let wrong_type = file("type.toml", "[limits]\npayload = \"a lot\"\n[log]\nlevel = 7\n");
-    let not_toml = file("not.toml", "limits = [\n");
-    let cases: [(&[&str], &str); 11] = [
-        (&["start", "--no-such-flag"], "--no-such-flag"),
-        (&["frobnicate"], "frobnicate"),
-        (&["start", "--listen-grpc", "not an address"], "not an address"),
-        (&["start", "--name", "with space"], "with space"),
-        (&["start", "--config", &unknown_key], "payload"),
-        (&["check-config", &unknown_key], "payloat"),
-        (&["check-config", &wrong_type], "log.level"),
-        (&["check-config", &not_toml], "not.toml"),
-        (&["check-config", "/no/such/file.toml"], "/no/such/file.toml"),
-        (&["publish"], "TOPIC"),
-        (&["check-config", "--listen-grpc", "0.0.0.0:0"], "insecure"),
-    ];
-    for (args, expected) in cases {
-        let output = cli::run_async(args).await;
-        assert_eq!(output.code, 64, "{args:?}: {output:?}");
-        assert!(output.stdout.is_empty(), "{args:?}: {output:?}");
-        let stderr = output.stderr.to_lowercase();
-        assert!(
-            stderr.contains(&expected.to_lowercase()),
-            "{args:?} does not mention {expected}: {output:?}"
-        );
-    }
-    // All errors of a file are reported together.
-    let both = cli::run_async(&["check-config", &wrong_type]).await;
-    assert!(both.stderr.contains("limits.payload"), "{both:?}");
-    let sound = file("sound.toml", "[node]\nname = \"a\"\n");
-    let _ = cli::run_async(&["check-config", &sound]).await.expect_code(0);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn error_for_unreachable_node_has_hint() {
-    let address = Ports::reserve().grpc.to_string();
-    for command in [&["members"][..], &["publish", "t", "x"], &["health"], &["drain", "--self"]] {
-        let mut args = vec!["--node", address.as_str(), "--timeout", "2s"];
-        args.extend_from_slice(command);
-        let output = cli::run_async(&args).await.expect_code(1);
-        assert!(output.stdout.is_empty(), "{output:?}");
-        assert!(output.stderr.contains(&address), "{output:?}");
-        assert!(output.stderr.contains("hint:"), "{output:?}");
-    }
 }

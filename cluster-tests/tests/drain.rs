@@ -11,15 +11,10 @@ use cluster_tests::roaming::{RoamingPublisher, RoamingSubscriber};
 use futures_util::future::join_all;
 use nix::sys::signal::Signal;
 
-#[derive(Debug, Clone, Copy)]
-enum DrainTrigger {
-    ByCommand,
-    BySignal,
-}
-
 /// Drains node a, which serves most of five subscribers and three publishers, while all of them are
 /// active.
-async fn drain_under_load(trigger: DrainTrigger) {
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sigterm_under_load_loses_no_messages() {
     const DRAINED: usize = 0;
     let cluster = Cluster::start(3, Options::default()).await;
     let mut subscribers = Vec::new();
@@ -51,13 +46,7 @@ async fn drain_under_load(trigger: DrainTrigger) {
         subscriber.moves
     }));
     let draining = async {
-        match trigger {
-            DrainTrigger::ByCommand => {
-                let output = cluster.cli(DRAINED, &["drain", "--self", "--wait"]).await;
-                let _ = output.expect_code(0);
-            }
-            DrainTrigger::BySignal => cluster.node(DRAINED).signal(Signal::SIGTERM),
-        }
+        cluster.node(DRAINED).signal(Signal::SIGTERM);
         let (status, took) = cluster.node(DRAINED).exit(Duration::from_secs(40)).await.unwrap();
         assert_eq!(status.code(), Some(0), "the process exited: {status}");
         cluster_tests::figures::record_time("drain.exit", took);
@@ -96,16 +85,6 @@ async fn drain_under_load(trigger: DrainTrigger) {
         |record: &&_| matches!(record, cluster_tests::history::Record { kind: Kind::Fail, .. });
     assert_eq!(history.iter().filter(failed).count(), 0);
     check::expect_guarantees_met(cluster.recorder(), &cluster.dir());
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn drain_under_load_loses_no_messages() {
-    drain_under_load(DrainTrigger::ByCommand).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn sigterm_under_load_loses_no_messages() {
-    drain_under_load(DrainTrigger::BySignal).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -45,6 +45,11 @@ fn wrong_arguments_exit_with_64() {
         (vec!["start", "--threads", "0"], "must be 1 to 1024"),
         (vec!["subscribe", "room:1", "--count", "0"], "0 is not in 1.."),
         (vec!["log-level", "inof"], "did you mean info?"),
+        (vec!["start", "--listen-grpc", "not an address"], "not an address"),
+        (vec!["start", "--name", "with space"], "with space"),
+        (vec!["check-config", "/no/such/file.toml"], "/no/such/file.toml"),
+        (vec!["check-config", "--listen-grpc", "0.0.0.0:0"], "insecure"),
+        (vec!["publish"], "TOPIC"),
         (vec![], "Usage: waxwing"),
     ] {
         let ran = run(&args);

@@ -12,7 +12,14 @@ use crate::mock_nodes::MockNodes;
 #[test]
 fn unreachable_node_reports_each_attempt_and_a_hint() {
     let port = reserve_tcp().port();
-    for command in [vec!["members"], vec!["status"], vec!["health"], vec!["leave", "--self"]] {
+    for command in [
+        vec!["members"],
+        vec!["status"],
+        vec!["health"],
+        vec!["leave", "--self"],
+        vec!["drain", "--self"],
+        vec!["publish", "t", "x"],
+    ] {
         let nodes = format!("127.0.0.1:{port},localhost:{port}");
         let ran = run(&[command.as_slice(), &["--node", &nodes]].concat());
         assert_eq!((ran.code, ran.stdout.as_str()), (1, ""), "{command:?}");

@@ -39,6 +39,10 @@ fn check_config_reports_faults_with_their_lines() {
             assert!(bad.stderr.contains(expected), "wanted {expected}\n{}", bad.stderr);
         }
     }
+    for (text, expected) in [("[log]\nlevel = 7\n", "log.level"), ("limits = [\n", file)] {
+        std::fs::write(&path, text).expect("write");
+        run(&["check-config", file]).expect_error(64, expected);
+    }
 }
 
 #[test]

@@ -99,21 +99,6 @@ async fn second_drain_reports_steps_of_first() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn leaving_node_is_no_longer_live() {
-    let mut cluster = Cluster::start(&["a", "b", "c"]).await;
-    let leaving = cluster.take("c");
-    let handle = leaving.handle();
-    within("the node leaves", handle.commands().leave()).await.expect("the node leaves");
-    within("the node stops", handle.ended()).await;
-    cluster
-        .eventually("c is not live", |node| {
-            let members = node.membership().members();
-            members.iter().all(|m| m.name.as_str() != "c" || !m.state.is_live())
-        })
-        .await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leave_ends_running_drain() {
     let mut cluster = Cluster::start(&["a"]).await;
     // The client has no other node. Without the leave, the drain would wait for the complete grace

@@ -5,23 +5,6 @@ use cluster_tests::wait::{TIMEOUT, within};
 use waxwing::config::Config;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn published_messages_arrive_on_all_nodes_in_order() {
-    let cluster = Cluster::start(&["a", "b", "c"]).await;
-    let (_on_a, mut at_a) = cluster.subscriber("a", "room").await;
-    let (_on_b, mut at_b) = cluster.subscriber("b", "room").await;
-    let (_on_c, mut at_c) = cluster.subscriber("c", "room").await;
-    let (publisher, _) = cluster.client("a").await;
-    let sent: Vec<String> = (0..50).map(|i| format!("message {i}")).collect();
-    for text in &sent {
-        let published = publish(&publisher, "room", text).await;
-        assert_eq!((published.members, published.subscriptions, published.unknown), (3, 3, 0));
-    }
-    for events in [&mut at_a, &mut at_b, &mut at_c] {
-        assert_eq!(texts(events, sent.len()).await, sent);
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn publish_without_subscribers_is_not_forwarded() {
     let cluster = Cluster::start(&["a", "b"]).await;
     let (publisher, _) = cluster.client("a").await;

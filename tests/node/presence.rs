@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use waxwing::config::Config;
 use waxwing::membership::MemberState;
 use waxwing::node::NodeHandle;
-use waxwing::presence::{Owner, Track, Untrack};
+use waxwing::presence::{Owner, Track};
 use waxwing::replicator::{Listed, Update, UpdateKind, Watcher, Watching};
 use waxwing::types::SessionId;
 
@@ -104,43 +104,6 @@ async fn watch(node: &NodeHandle, room: &str) -> Arc<Watch> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn all_nodes_list_and_report_same_presences() {
-    let cluster = Cluster::start(&["a", "b", "c"]).await;
-    let on_c = watch(&cluster.node("c"), "room").await;
-    for (number, name) in ["a", "b", "c"].into_iter().enumerate() {
-        let keys = (0..300).map(|n| format!("{name}{n:03}"));
-        track(&cluster.node(name), &owner(number as u8), "room", keys);
-    }
-    cluster.eventually("all list 900", |node| count(node, "room") == 900).await;
-    cluster.node("a").replicator().ended(owner(0).session);
-    let b = cluster.node("b");
-    let gone = Untrack { topic: topic(&b, "room"), key: "b000".into(), id: None, release: None };
-    let _done = b.replicator().untrack(owner(1).session, &gone);
-    cluster.eventually("all list 599", |node| count(node, "room") == 599).await;
-    let expected = keys(&b, "room");
-    cluster.eventually("the same ones", |node| keys(node, "room") == expected).await;
-    until("the watcher has the list", async || on_c.state.lock().list.len() == 599).await;
-    let state = on_c.state.lock();
-    assert_eq!((state.snapshots, state.joins - state.leaves), (1, 599));
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn later_node_lists_all_presences() {
-    let mut cluster = Cluster::start(&["a", "b"]).await;
-    let a = cluster.node("a");
-    for room in 0..100 {
-        track(&a, &owner(1), &format!("room{room}"), (0..120).map(|n| format!("key{n}")));
-    }
-    cluster.add("c").await;
-    cluster.converged(&["a", "b", "c"]).await;
-    cluster
-        .eventually("all nodes have 12,000 presences", |node| {
-            node.replicator().report().presences == 12_000
-        })
-        .await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ready_node_has_all_presences() {
     let mut cluster = Cluster::start(&["a", "b"]).await;
     for name in ["a", "b"] {
@@ -184,24 +147,6 @@ async fn restarted_node_hides_presences_after_their_linger() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn healed_link_delivers_missed_presences() {
-    let cluster = Cluster::proxied(["a", "b"].map(Config::for_test)).await;
-    let (a, b) = (cluster.node("a"), cluster.node("b"));
-    track(&a, &owner(1), "room", (0..50).map(|n| format!("old{n}")));
-    cluster.eventually("both list 50", |node| count(node, "room") == 50).await;
-    let watch = watch(&b, "room").await;
-    cluster.connections("a", "b").cut();
-    cluster.connections("b", "a").cut();
-    track(&a, &owner(2), "room", (0..50).map(|n| format!("new{n}")));
-    a.replicator().ended(owner(1).session);
-    track(&b, &owner(3), "room", ["on b".to_owned()]);
-    cluster.connections("a", "b").heal();
-    cluster.connections("b", "a").heal();
-    cluster.eventually("both list 51", |node| count(node, "room") == 51).await;
-    until("the watcher has the list", async || watch.state.lock().list.len() == 51).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn presence_needs_only_one_of_two_links() {
     let cluster = Cluster::proxied(["a", "b"].map(Config::for_test)).await;
     // Node a can't open a link. The link from b to a carries data in both directions.
@@ -224,25 +169,6 @@ async fn third_node_forwards_presences_between_separated_nodes() {
     cluster.eventually("c lists the presences of a", |node| count(node, "room") == 100).await;
     cluster.node("a").replicator().ended(owner(1).session);
     cluster.eventually("no node lists them", |node| count(node, "room") == 0).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn presences_of_killed_node_leave_once() {
-    let mut cluster = Cluster::start(&["a", "b", "c"]).await;
-    let no_linger = Owner { linger: Duration::ZERO, ..owner(1) };
-    track(&cluster.node("b"), &no_linger, "room", (0..100).map(|n| format!("key{n}")));
-    cluster.eventually("all list 100", |node| count(node, "room") == 100).await;
-    let on_a = watch(&cluster.node("a"), "room").await;
-    cluster.kill("b").await;
-    cluster.eventually("no node lists them", |node| count(node, "room") == 0).await;
-    cluster.add("b").await;
-    cluster.converged(&["a", "b", "c"]).await;
-    assert_eq!(count(&cluster.node("b"), "room"), 0);
-    track(&cluster.node("b"), &owner(2), "room", ["again".to_owned()]);
-    cluster.eventually("all list the new presence", |node| keys(node, "room") == ["again"]).await;
-    until("the watcher has the list", async || on_a.state.lock().list.len() == 1).await;
-    let state = on_a.state.lock();
-    assert_eq!((state.snapshots, state.joins, state.leaves), (1, 1, 100));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

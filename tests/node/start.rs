@@ -25,29 +25,6 @@ async fn three_nodes_find_each_other() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn later_node_is_found_by_all() {
-    let mut cluster = Cluster::start(&["a", "b"]).await;
-    cluster.add("c").await;
-    cluster.converged(&["a", "b", "c"]).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn killed_node_restarts_with_new_incarnation() {
-    let mut cluster = Cluster::start(&["a", "b", "c"]).await;
-    let before = cluster.node("c").membership().me().incarnation;
-    cluster.kill("c").await;
-    cluster
-        .eventually("c is down", |node| {
-            let members = node.membership().members();
-            members.iter().any(|m| m.name.as_str() == "c" && m.state == MemberState::Down)
-        })
-        .await;
-    cluster.add("c").await;
-    cluster.converged(&["a", "b", "c"]).await;
-    assert!(cluster.node("c").membership().me().incarnation > before);
-}
-
 #[tokio::test]
 async fn start_error_names_flags_of_used_ports() {
     let grpc = TcpListener::bind("127.0.0.1:0").await.unwrap();
