@@ -23,8 +23,8 @@ const hash = text => `'sha256-${createHash("sha256").update(text).digest("base64
 
 // Reads the files again for each request, so that a reload shows a change.
 function page() {
-  const code = read("mod.rs");
-  const script = [...code.matchAll(/include_str!\("(\w+\.js)"\)/g)].map(([, name]) => read(name)).join("");
+  const code = read("../page.rs");
+  const script = [...code.matchAll(/include_str!\("page\/(\w+\.js)"\)/g)].map(([, name]) => read(name)).join("");
   const [style, format] = [read("style.css"), /let policy = format!\(\s*"((?:[^"\\]|\\\s)*)"/.exec(code)[1]];
   const hashes = [hash(style), hash(script)];
   const policy = format.replace(/\\\s+/g, "").replace(/\{\}/g, () => hashes.shift());
