@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Socket.IO server that scripts/compare.sh measures. Other processes publish to its clients through
+// Socket.IO server for `cargo xtask bench compare`. Other processes publish to its clients through
 // Redis.
 //
 //     socketio_load.js PORT REDIS_PORT

@@ -2,7 +2,7 @@
 // after the same times as phoenix.js.
 import { randomUUID } from "node:crypto";
 import { sign } from "../../examples/web/token.mjs";
-import { until } from "../web-clients/nodes.mjs";
+import { until } from "../nodes.mjs";
 import WebSocket from "../web-clients/node_modules/ws/wrapper.mjs";
 import { ALL } from "./phoenix.mjs";
 

@@ -1,6 +1,6 @@
 // A node is killed. Half of its clients return to other nodes.
 import assert from "node:assert/strict";
-import { sleep, until } from "../web-clients/nodes.mjs";
+import { sleep, until } from "../nodes.mjs";
 import { Client, joinAll } from "./crowd.mjs";
 import { Backend } from "./processes.mjs";
 
@@ -10,7 +10,7 @@ const REPORT_MS = LINGER_MS + 5000;
 
 export async function testDeath(tests, { cluster, url }) {
   const [killed, ...others] = cluster.nodes;
-  const addresses = [killed, ...others].map(node => node.address("web"));
+  const addresses = [killed, ...others].map(node => node.web);
   const clients = Array.from({ length: 200 }, (_, at) => new Client(addresses, `member${at}`, `room:${at % 20}`));
   const backend = await Backend.start(url);
   try {

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { until } from "../web-clients/nodes.mjs";
+import { until } from "../nodes.mjs";
 import { findChromium, testDemo } from "./browser.mjs";
 import { openPage, result } from "./phoenix.mjs";
 

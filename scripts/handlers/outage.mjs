@@ -1,6 +1,6 @@
 // The handler fails while clients send events.
 import assert from "node:assert/strict";
-import { sleep } from "../web-clients/nodes.mjs";
+import { sleep } from "../nodes.mjs";
 import { Client, TEMPORARY, joinAll } from "./crowd.mjs";
 import { Backend } from "./processes.mjs";
 
@@ -15,7 +15,7 @@ const BEFORE_MS = 1000;
 const TOLERANCE_MS = 300;
 
 export async function testOutage(tests, { cluster, url, clients: count }) {
-  const addresses = cluster.nodes.map(node => node.address("web"));
+  const addresses = cluster.nodes.map(node => node.web);
   const clients = Array.from({ length: count }, (_, at) =>
     new Client([addresses[at % addresses.length]], `user${at}`, `room:${at % (count / 10)}`));
   let backend = await Backend.start(url);

@@ -1,12 +1,9 @@
-// The processes of the tests: a handler that can fail, and nodes that use it.
+// The process of a handler that the tests can kill and suspend.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
-import { createServer } from "node:net";
-import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { until } from "../web-clients/nodes.mjs";
+import { until } from "../nodes.mjs";
 
 const BACKEND = fileURLToPath(new URL("backend.mjs", import.meta.url));
 
@@ -38,25 +35,4 @@ export class Backend {
     this.signal("SIGKILL");
     await this.ended;
   }
-}
-
-// A free port that no outgoing connection uses, so that the handler can use it again after a restart.
-export async function freePort() {
-  for (let port = 20000 + (process.pid % 3000); port < 24000; port += 1) {
-    const server = createServer().listen(port, "127.0.0.1");
-    if (await once(server, "listening").then(() => true, () => false)) {
-      server.close();
-      await once(server, "close");
-      return port;
-    }
-  }
-  throw new Error("there is no free port");
-}
-
-// Writes a program that starts a node with these flags, too.
-export function withFlags(program, flags, folder) {
-  const quote = text => `'${text.replaceAll("'", "'\\''")}'`;
-  const file = join(folder, "waxwing");
-  writeFileSync(file, `#!/bin/sh\nexec ${quote(program)} "$@" ${flags.map(quote).join(" ")}\n`, { mode: 0o755 });
-  return file;
 }

@@ -35,8 +35,8 @@ await import("../web-clients/node_modules/phoenix/priv/static/phoenix.mjs").catc
   fail("handlers: missing npm packages: npm ci --prefix scripts/web-clients"));
 
 const { Tests } = await import("../web-clients/check.mjs");
-const { Cluster } = await import("../web-clients/nodes.mjs");
-const { freePort, withFlags } = await import("./processes.mjs");
+const { Cluster } = await import("../web-clients/cluster.mjs");
+const { freePorts } = await import("../nodes.mjs");
 const groups = {
   examples: (await import("./examples.mjs")).testExamples,
   outage: (await import("./outage.mjs")).testOutage,
@@ -46,10 +46,11 @@ const groups = {
 const chosen = values.only ? [groups[values.only] ?? fail(`${usage}\nNAME must be one of ${Object.keys(groups).join(", ")}`)] : Object.values(groups);
 
 const folder = mkdtempSync(join(tmpdir(), "waxwing-handlers-"));
-const url = `http://127.0.0.1:${await freePort()}/waxwing`;
+const ports = await freePorts(Cluster.PORTS + 1);
+const url = `http://127.0.0.1:${ports + Cluster.PORTS}/waxwing`;
 // All clients have the same address, so its limits must be high.
 const flags = ["--development-handler", url, "--limits-web-connections", "20000", "--limits-web-requests", "20000"];
-const cluster = await Cluster.start(withFlags(resolve(program), flags, folder), folder)
+const cluster = await Cluster.start(resolve(program), folder, ports, flags)
   .catch(error => fail(`handlers: ${error.message}`));
 // Nodes and the handler end with this process. The load balancer does not.
 process.on("exit", () => cluster.balancer.kill());

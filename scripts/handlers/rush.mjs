@@ -1,7 +1,7 @@
 // More clients join than the handler can answer in time.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { sleep, until } from "../web-clients/nodes.mjs";
+import { sleep, until } from "../nodes.mjs";
 import { Client, TEMPORARY, connectAll } from "./crowd.mjs";
 import { Backend } from "./processes.mjs";
 
@@ -11,7 +11,7 @@ const MEMORY_MB = 200;
 
 export async function testRush(tests, { cluster, url, joins: count }) {
   const [node] = cluster.nodes;
-  const clients = Array.from({ length: count }, (_, at) => new Client([node.address("web")], `guest${at}`, `room:${at % 100}`));
+  const clients = Array.from({ length: count }, (_, at) => new Client([node.web], `guest${at}`, `room:${at % 100}`));
   const rate = count / 10;
   const backend = await Backend.start(url, rate);
   const memory = () => memoryOf(node.process.pid);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { chromium } from "playwright-core";
-import { sleep, until } from "./nodes.mjs";
+import { sleep, until } from "../nodes.mjs";
 
 // The time after which others see that a client has left.
 const LINGER_MS = 5000;

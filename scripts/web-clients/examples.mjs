@@ -5,7 +5,7 @@ import { cpSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
-import { until } from "./nodes.mjs";
+import { until } from "../nodes.mjs";
 
 const EXAMPLES = fileURLToPath(new URL("../../examples/web", import.meta.url));
 const MODULES = fileURLToPath(new URL("node_modules", import.meta.url));
@@ -16,7 +16,7 @@ export async function testExamples(tests, cluster, executablePath, folder) {
   rmSync(copy, { recursive: true, force: true });
   cpSync(EXAMPLES, copy, { recursive: true, filter: path => !path.includes("node_modules") });
   symlinkSync(MODULES, join(copy, "node_modules"));
-  const env = { ...process.env, PORT: "0", WAXWING_HTTP: cluster.nodes[0].address("http"), WAXWING_WEB: cluster.web };
+  const env = { ...process.env, PORT: "0", WAXWING_HTTP: cluster.nodes[0].http, WAXWING_WEB: cluster.web };
   const server = spawn(process.execPath, [join(copy, "server.mjs")], { env, stdio: ["ignore", "pipe", "inherit"] });
   const browser = await chromium.launch({ executablePath });
   try {

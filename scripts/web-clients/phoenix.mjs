@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import WebSocket from "ws";
 import { sign } from "../../examples/web/token.mjs";
-import { sleep, until } from "./nodes.mjs";
+import { sleep, until } from "../nodes.mjs";
 
 const ALL = { publish: ["*"], subscribe: ["*"], presence: ["*"] };
 // The time after which others see that a client has left.
@@ -106,7 +106,7 @@ export async function testPhoenix(tests, name, { Socket, Presence, LongPoll }, {
     let joins = 0;
     const ann = socket.room(topic, { presence: { seat: "n" } });
     ann.join().receive("ok", () => { joins += 1; });
-    await until("ann is there", () => seen.list().length === 1);
+    await until("ann is there", () => joins === 1 && seen.list().length === 1);
     const before = seen.events.length;
     socket.conn.terminate();
     await until("ann has joined again", () => joins === 2);

@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 // Subscribers of topics with history: phoenix.js, and Server-Sent Events as browsers read them.
-// After a lost connection, they send their positions. `scripts/recovery.sh restart` uses them.
+// After a lost connection, they send their positions.
+// `cargo xtask soak recovery restart` uses them.
 //
 //   scripts/web-clients/returning.mjs HOST:PORT,HOST:PORT.. TOPICS
 //

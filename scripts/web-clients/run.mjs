@@ -35,7 +35,8 @@ const missing = [
 if (missing.length) fail(`web-clients: missing ${missing.join("\nweb-clients: missing ")}`);
 
 const { Tests } = await import("./check.mjs");
-const { Cluster } = await import("./nodes.mjs");
+const { freePorts } = await import("../nodes.mjs");
+const { Cluster } = await import("./cluster.mjs");
 const { testPhoenix } = await import("./phoenix.mjs");
 const { testSupabase } = await import("./supabase.mjs");
 const { testDemo } = await import("./browser.mjs");
@@ -45,9 +46,10 @@ const { testStatus } = await import("./status.mjs");
 const folder = given ? resolve(given) : mkdtempSync(join(tmpdir(), "waxwing-web-"));
 mkdirSync(folder, { recursive: true });
 const tests = new Tests();
-const cluster = await Cluster.start(resolve(program), folder).catch(error => fail(`web-clients: ${error.message}`));
+const cluster = await Cluster.start(resolve(program), folder, await freePorts(Cluster.PORTS))
+  .catch(error => fail(`web-clients: ${error.message}`));
 try {
-  const at = { web: cluster.web, http: cluster.nodes[0].address("http") };
+  const at = { web: cluster.web, http: cluster.nodes[0].http };
   // They run at the same time. Each test has its own topic.
   await Promise.all([
     [testPhoenix, "phoenix"], [testPhoenix, "phoenix-year-old"],

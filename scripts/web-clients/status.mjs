@@ -12,7 +12,7 @@ import { chromium } from "playwright-core";
 import WebSocket from "ws";
 import { sign } from "../../examples/web/token.mjs";
 import { Tests } from "./check.mjs";
-import { until } from "./nodes.mjs";
+import { until } from "../nodes.mjs";
 import { KEYS, startMock } from "./status-mock.mjs";
 
 const DESKTOP = { viewport: { width: 1280, height: 900 } };
@@ -180,7 +180,7 @@ async function testNodes(tests, cluster, open, folder) {
   let page;
 
   await run("all is well", async () => {
-    page = await open(`http://${a.address("http")}/`);
+    page = await open(`http://${a.http}/`);
     for (const node of cluster.nodes) await state(page, node, "ready").waitFor({ timeout: 20_000 });
     // The nodes may still choose their Raft voters.
     await headline(page, "All well", 40_000);
@@ -203,7 +203,7 @@ async function testNodes(tests, cluster, open, folder) {
   });
 
   await run("a refused client is explained", async () => {
-    const { socket, channel, answer } = await connect(b.address("web"), "ann", "room:7", ["room:8"]);
+    const { socket, channel, answer } = await connect(b.web, "ann", "room:7", ["room:8"]);
     sockets.push(socket);
     assert.equal(answer.reason, "forbidden");
     channel.leave();
@@ -220,12 +220,12 @@ async function testNodes(tests, cluster, open, folder) {
 
   await run("a slow client is listed", async () => {
     const topic = `busy:${randomUUID()}`;
-    const { socket, answer } = await connect(b.address("web"), "bob", topic, ["busy:*"]);
+    const { socket, answer } = await connect(b.web, "bob", topic, ["busy:*"]);
     sockets.push(socket);
     assert.equal(answer, "ok");
     socket.conn.pause();
     const payload = JSON.stringify("x".repeat(60_000));
-    const publish = () => fetch(`http://${b.address("http")}/v1/topics/${topic}/publish`, { method: "POST", body: payload });
+    const publish = () => fetch(`http://${b.http}/v1/topics/${topic}/publish`, { method: "POST", body: payload });
     const row = page.locator("#slow td", { hasText: "bob" }).first();
     // The buffers of the system take some megabytes first.
     await until("bob is slow", async () => {

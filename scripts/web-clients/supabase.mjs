@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import WebSocket from "ws";
 import { sign } from "../../examples/web/token.mjs";
-import { until } from "./nodes.mjs";
+import { until } from "../nodes.mjs";
 
 const ALL = { publish: ["*"], subscribe: ["*"], presence: ["*"] };
 
