@@ -1,27 +1,36 @@
-"""Runs Waxwing nodes on loopback, for the scripts in this folder."""
+"""Starts Waxwing nodes on loopback, finds ports and waits, for all Python scripts here."""
+
 from __future__ import annotations
 
 import json
 import os
 import signal
+import socket
+import ssl
 import subprocess
+import tempfile
 import time
 import urllib.request
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, TypeVar
-
-from redis_nodes import free_base
+from typing import IO, Any, TypeVar
 
 T = TypeVar("T")
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("WAXWING")}
+PORTS_PER_NODE = 10
 
 
 class Failed(Exception):
     """A command or a node did not do what the script needs."""
 
 
-def wait_until(what: str | Callable[[], str], seconds: float, condition: Callable[[], T | None], pause: float = 0.05) -> T:
+def wait_until(
+    what: str | Callable[[], str],
+    seconds: float,
+    condition: Callable[[], T | None],
+    pause: float = 0.05,
+) -> T:
     """Returns the first true value of `condition`. Raises `Failed` with `what` if time is up."""
     end = time.monotonic() + seconds
     while True:
@@ -33,39 +42,127 @@ def wait_until(what: str | Callable[[], str], seconds: float, condition: Callabl
         time.sleep(pause)
 
 
+def free_base(count: int) -> int:
+    """Returns the first of `count` consecutive ports that are free for TCP and UDP."""
+    # Scripts that start at the same time must not choose the same ports. nodes.mjs uses those from
+    # 28000 on.
+    for base in range(23000 + os.getpid() * 50 % 5000, 60000, 50):
+        try:
+            for port in range(base, base + count):
+                for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
+                    with socket.socket(socket.AF_INET, kind) as one:
+                        one.bind(("127.0.0.1", port))
+            return base
+        except OSError:
+            continue
+    raise Failed("there are not enough consecutive free ports")
+
+
+def environment(key: str) -> dict[str, str]:
+    return {**ENVIRONMENT, "WAXWING_KEY": key} if key else ENVIRONMENT
+
+
+def run(
+    program: Path, *arguments: object, cwd: Path | None = None, key: str = "", timeout: float = 60
+) -> str:
+    """The output of a command of the product. Raises `Failed` with its errors."""
+    command = [str(program), *map(str, arguments)]
+    done = subprocess.run(
+        command,
+        capture_output=True,
+        text=True,
+        timeout=timeout,
+        cwd=cwd,
+        stdin=subprocess.DEVNULL,
+        env=environment(key),
+    )
+    if done.returncode != 0:
+        raise Failed(f"{' '.join(command[1:])}: {done.stderr.strip() or done.returncode}")
+    return done.stdout
+
+
 class Node:
     """A node with a data directory. Each start may use another program."""
 
     def __init__(self, name: str, ports: int, folder: Path):
-        self.name, self.data, self.log = name, folder / name, folder / f"{name}.log"
+        self.name, self.folder, self.ports = name, folder, ports
+        self.data, self.log = folder / name, folder / f"{name}.log"
         self.grpc, self.peer, self.http, self.redis = (f"127.0.0.1:{ports + i}" for i in range(4))
         self.program = Path()
+        self.flags: tuple[object, ...] = ()
         self.process: subprocess.Popen[bytes] | None = None
+        #: The key for commands and HTTP requests, if the node requires keys.
+        self.key = ""
+        #: The certificate authority, after `use_tls`.
+        self.ca: Path | None = None
 
-    def start(self, program: Path, *flags: str) -> None:
-        self.program = program
-        command = [str(program), "start", "--name", self.name, "--data-dir", str(self.data), *flags,
-                   "--listen-grpc", self.grpc, "--listen-peer", self.peer,
-                   "--listen-http", self.http, "--listen-redis", self.redis]
+    def start(self, program: Path, *flags: object) -> None:
+        self.program, self.flags = program, flags
+        command = [program, "start", "--name", self.name, "--data-dir", self.data, *flags]
+        for port in ("grpc", "peer", "http", "redis"):
+            command += [f"--listen-{port}", getattr(self, port)]
+        if self.ca:
+            command += ["--tls-cert", f"{self.data}.pem", "--tls-key", f"{self.data}.key"]
+            command += ["--tls-peer-ca", self.ca]
+        self.process = self.launch(list(map(str, command)))
+
+    def launch(self, command: list[str]) -> subprocess.Popen[bytes]:
         with self.log.open("ab") as log:
-            self.process = subprocess.Popen(
-                command, stdout=log, stderr=log, stdin=subprocess.DEVNULL, env=ENVIRONMENT)
+            return subprocess.Popen(
+                command, stdout=log, stderr=log, stdin=subprocess.DEVNULL, env=ENVIRONMENT
+            )
+
+    def start_again(self) -> None:
+        self.start(self.program, *self.flags)
+
+    @property
+    def pid(self) -> int:
+        assert self.process, "the node was never started"
+        return self.process.pid
+
+    def is_running(self) -> bool:
+        return self.process is not None and self.process.poll() is None
 
     def end(self, number: signal.Signals = signal.SIGTERM) -> None:
         """Sends a signal, SIGTERM for a graceful stop, and waits until the process has ended."""
-        if self.process and self.process.poll() is None:
+        if self.process and self.is_running():
             self.process.send_signal(number)
             code = self.process.wait(60)
             if number == signal.SIGTERM and code != 0:
                 raise Failed(f"node {self.name} ended with {code}:\n{self.log_end()}")
 
+    def kill(self) -> None:
+        self.end(signal.SIGKILL)
+
+    def reload(self) -> None:
+        """Sends SIGHUP, and waits until the node has read its files again."""
+        line = "settings read again"
+        before = self.log_text().count(line)
+        os.kill(self.pid, signal.SIGHUP)
+        wait_until(f"node {self.name} reloads", 30, lambda: self.log_text().count(line) > before)
+
+    def log_text(self) -> str:
+        return self.log.read_text(errors="replace")
+
     def log_end(self) -> str:
-        return self.log.read_text(errors="replace")[-3000:]
+        return self.log_text()[-3000:]
 
     def get(self, path: str) -> str:
-        with urllib.request.urlopen(f"http://{self.http}{path}", timeout=5) as answer:
+        request = urllib.request.Request(
+            f"{'https' if self.ca else 'http'}://{self.http}{path}",
+            headers={"authorization": f"Bearer {self.key}"} if self.key else {},
+        )
+        context = ssl.create_default_context(cafile=self.ca) if self.ca else None
+        with urllib.request.urlopen(request, timeout=5, context=context) as answer:
             text: str = answer.read().decode()
             return text
+
+    def status(self, part: str) -> Any:
+        """A part of the node's status. It is empty if the node does not answer."""
+        try:
+            return json.loads(self.get("/status")).get(part) or {}
+        except OSError:
+            return {}
 
     def is_ready(self) -> bool:
         try:
@@ -73,50 +170,114 @@ class Node:
         except OSError:
             return False
 
-    def wait_ready(self) -> None:
+    def wait_ready(self, seconds: float = 30) -> None:
         def ready() -> bool:
-            if self.process and self.process.poll() is not None:
+            if not self.is_running():
                 raise Failed(f"node {self.name} ended:\n{self.log_end()}")
             return self.is_ready()
-        wait_until(f"node {self.name} is ready", 30, ready)
+
+        wait_until(f"node {self.name} is ready", seconds, ready, pause=0.02)
 
     def run(self, *arguments: object) -> str:
         """The output of a command that queries this node. Raises `Failed` with its errors."""
-        return run(self.program, "--node", self.grpc, *arguments)
+        return run(self.program, *client_flags([self]), *arguments, key=self.key)
 
     def json(self, *arguments: object) -> Any:
         return json.loads(self.run("-o", "json", *arguments))
 
 
-def run(program: Path, *arguments: object, cwd: Path | None = None) -> str:
-    """The output of a command of the product. Raises `Failed` with its errors."""
-    command = [str(program), *map(str, arguments)]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=60, cwd=cwd,
-                          stdin=subprocess.DEVNULL, env=ENVIRONMENT)
-    if done.returncode != 0:
-        raise Failed(f"{' '.join(command[1:])}: {done.stderr.strip() or done.returncode}")
-    return done.stdout
+def client_flags(nodes: Sequence[Node]) -> list[str]:
+    """The flags of a command that uses these nodes."""
+    tls = ["--tls-ca", str(nodes[0].ca)] if nodes[0].ca else []
+    return ["--node", ",".join(node.grpc for node in nodes), *tls]
 
 
-def make_nodes(names: str, folder: Path) -> list[Node]:
-    """Nodes with free ports, one for each letter. None of them is started."""
-    base: int = free_base(10 * len(names))
-    return [Node(name, base + 10 * index, folder) for index, name in enumerate(names)]
+@contextmanager
+def background(
+    nodes: Sequence[Node], *arguments: object, key: str = "", output: IO[bytes] | None = None
+) -> Iterator[subprocess.Popen[bytes]]:
+    """Runs a command until the block ends. `output` receives its output and its errors."""
+    with subprocess.Popen(
+        [str(nodes[0].program), *client_flags(nodes), *map(str, arguments)],
+        stdin=subprocess.PIPE,
+        stdout=output or subprocess.DEVNULL,
+        stderr=output,
+        bufsize=0,
+        env=environment(key or nodes[0].key),
+    ) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
 
 
-def start_together(program: Path, nodes: list[Node]) -> None:
-    """Starts the nodes of a new cluster, and waits until all vote."""
+def make_nodes(names: Sequence[str], folder: Path) -> list[Node]:
+    """Nodes with free ports, one for each name or letter. None of them is started."""
+    base = free_base(PORTS_PER_NODE * len(names))
+    return [Node(name, base + PORTS_PER_NODE * at, folder) for at, name in enumerate(names)]
+
+
+@contextmanager
+def temporary_nodes(count: int) -> Iterator[list[Node]]:
+    """Nodes that are not started. The end of the block kills them and removes their files."""
+    with tempfile.TemporaryDirectory(prefix="waxwing-") as folder:
+        nodes = make_nodes([f"n{number}" for number in range(count)], Path(folder))
+        try:
+            yield nodes
+        finally:
+            for node in nodes:
+                node.kill()
+
+
+@contextmanager
+def cluster(program: Path, count: int, *flags: object) -> Iterator[list[Node]]:
+    """Temporary nodes that are linked with each other."""
+    with temporary_nodes(count) as nodes:
+        start_linked(program, nodes, *flags)
+        yield nodes
+
+
+def use_tls(program: Path, nodes: Sequence[Node]) -> None:
+    """Creates certificates. After their next start, the nodes use TLS on all ports."""
+    run(program, "certs", "ca", cwd=nodes[0].folder)
     for node in nodes:
-        node.start(program, *group_flags(nodes))
-    for node in nodes:
-        node.wait_ready()
-    wait_until("all nodes vote", 30, lambda: all(is_voter(node, len(nodes)) for node in nodes))
+        run(program, "certs", "node", node.name, cwd=node.folder)
+        node.ca = node.folder / "ca.pem"
 
 
-def group_flags(nodes: list[Node]) -> list[str]:
+def group_flags(nodes: Sequence[Node]) -> list[str]:
     if len(nodes) == 1:
         return []
     return ["--expect", str(len(nodes)), "--join", ",".join(node.peer for node in nodes)]
+
+
+def start_linked(program: Path, nodes: Sequence[Node], *flags: object) -> None:
+    """Starts the nodes of a new cluster, and waits until each has links with all others."""
+    for node in nodes:
+        node.start(program, *group_flags(nodes), *flags)
+    wait_linked(nodes)
+
+
+def wait_linked(nodes: Sequence[Node]) -> None:
+    def is_linked(node: Node) -> bool:
+        members = node.status("cluster")
+        return bool(members.get("ready") == len(nodes) and members["converged"])
+
+    # Many nodes on one machine start slowly.
+    seconds = 30 + 6 * len(nodes)
+    for node in nodes:
+        node.wait_ready(seconds)
+    wait_until("all nodes are linked", seconds, lambda: all(map(is_linked, nodes)))
+
+
+def start_together(program: Path, nodes: Sequence[Node]) -> None:
+    """Starts the nodes of a new cluster, and waits until all vote."""
+    start_linked(program, nodes)
+    wait_voting(nodes)
+
+
+def wait_voting(nodes: Sequence[Node]) -> None:
+    wait_until("all nodes vote", 30, lambda: all(is_voter(node, len(nodes)) for node in nodes))
 
 
 def is_voter(node: Node, count: int) -> bool:
@@ -127,3 +288,29 @@ def is_voter(node: Node, count: int) -> bool:
         return False
     voters = [member for member in status["members"] if member["role"] in ("voter", "leader")]
     return bool(status["quorum"]) and len(voters) == count
+
+
+def is_one_group(nodes: Sequence[Node]) -> bool:
+    """Whether all nodes have a quorum, the same Raft group and the same leader."""
+    controls = [node.status("control") for node in nodes]
+    if not all(control.get("quorum") and control.get("leader") for control in controls):
+        return False
+    return len({(control["group"], control["leader"]) for control in controls}) == 1
+
+
+def create_namespace(nodes: Sequence[Node], name: str) -> bool:
+    """Tries to create a namespace. Returns whether the Raft group has acknowledged it."""
+    try:
+        run(nodes[0].program, *client_flags(nodes), "--timeout=3s", "namespace", "create", name)
+    except Failed as error:
+        # An earlier attempt may have succeeded after its time limit.
+        return "there is such a namespace" in str(error)
+    return True
+
+
+def namespaces(node: Node) -> set[str]:
+    """The namespaces that the node lists. The set is empty if the command fails."""
+    try:
+        return {row["name"] for row in node.json("namespace", "list")}
+    except Failed:
+        return set()

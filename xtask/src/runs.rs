@@ -61,6 +61,7 @@ Usage: cargo xtask bench NAME [OPTION ...]
   neighbour   what a busy namespace costs another one
   cost        cost of a message, compared with an earlier program
   tls         cost of TLS
+  raft        times in which the Raft group accepts no changes
 
   --dev             use the build of the tests, to try a measurement
   WAXWING_BIN=PATH  use this node

@@ -1,4 +1,5 @@
-"""Redis clients that subscribe to many topics and publish to them, for the scripts in this folder."""
+"""Redis clients that subscribe to many topics and publish to them."""
+
 from __future__ import annotations
 
 import selectors
@@ -6,7 +7,6 @@ import socket
 from collections.abc import Sequence
 
 from nodes import Failed, Node
-from redis_abuse import encode
 
 PATIENCE_S = 60
 NAMES_AT_ONCE = 1_000
@@ -15,12 +15,18 @@ MARK = b"!"
 PAYLOAD = b"." * 127 + MARK
 
 
-def connect(node: Node, key: str = "") -> socket.socket:
+def encode(*words: str | bytes) -> bytes:
+    encoded = [word if isinstance(word, bytes) else word.encode() for word in words]
+    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(it), it) for it in encoded)
+
+
+def connect(node: Node, key: str = "", namespace: str = "default") -> socket.socket:
     """A new client. `key` is for nodes that require keys."""
     host, port = node.redis.split(":")
     client = socket.create_connection((host, int(port)), timeout=PATIENCE_S)
+    client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     if key:
-        client.sendall(encode("AUTH", "default", key))
+        client.sendall(encode("AUTH", namespace, key))
         if receive(client) != b"+OK\r\n":
             raise Failed(f"node {node.name} refuses the key of a Redis client")
     return client
@@ -36,12 +42,18 @@ def receive(client: socket.socket) -> bytes:
 def subscribe(client: socket.socket, names: Sequence[bytes], command: str = "SUBSCRIBE") -> None:
     """Subscribes to all names, and waits for the replies. The client must be new."""
     for start in range(0, len(names), NAMES_AT_ONCE):
-        some = names[start:start + NAMES_AT_ONCE]
+        some = names[start : start + NAMES_AT_ONCE]
         client.sendall(encode(command, *some))
         # The last reply ends with the number of this client's subscriptions.
         last, seen = b"\r\n:%d\r\n" % (start + len(some)), b""
         while not seen.endswith(last):
             seen = (seen + receive(client))[-64:]
+
+
+def read_replies(client: socket.socket, count: int) -> None:
+    """Reads replies of one line each, and ignores whether they are errors."""
+    while count > 0:
+        count -= receive(client).count(b"\n")
 
 
 class Traffic:
@@ -65,9 +77,12 @@ class Traffic:
             self.missing -= receive(receiver.fileobj).count(MARK)
 
     def publish(self, topics: Sequence[bytes]) -> None:
-        """Publishes a message to each topic, which must have one subscriber. Waits until all have arrived."""
-        publishes = (b"*3\r\n$7\r\nPUBLISH\r\n$%d\r\n%s\r\n$%d\r\n%s\r\n" % (len(topic), topic, len(PAYLOAD), PAYLOAD)
-                     for topic in topics)
+        """Publishes to each topic, which must have one subscriber. Waits for all messages."""
+        publishes = (
+            b"*3\r\n$7\r\nPUBLISH\r\n$%d\r\n%s\r\n$%d\r\n%s\r\n"
+            % (len(topic), topic, len(PAYLOAD), PAYLOAD)
+            for topic in topics
+        )
         self.publisher.sendall(b"".join(publishes))
         self.missing += len(topics)
         unanswered = len(topics)
