@@ -144,9 +144,8 @@ report() {
     fi
 }
 
-# These tests start nodes of their own, and spend most of their time waiting.
+# This test starts nodes of its own, and spends most of its time waiting.
 LIMIT_S=300 run_beside reconnect "$python" scripts/clients/reconnect.py "$WAXWING_BIN"
-LIMIT_S=300 run_beside redis-soak "$python" scripts/redis_soak.py "$WAXWING_BIN" --seconds "${SOAK_S:-45}" --every 12
 
 # Publishes on one node over HTTP. The command line receives the message on another node.
 curl_to_subscriber() {

@@ -4,20 +4,27 @@
 
 All clients connect to the same node. Each one publishes the times that it receives, or the current
 time. The messages are watched on another node. Cluster clients must continue while their node is
-down, and the others after its restart. The exit code is 0 if all of them do.
+down, and the others after its restart. Meanwhile, clients of the other two nodes must see no error,
+and each message once and in order. The exit code is 0 if all of this holds.
 """
+import itertools
 import subprocess
 import sys
 import tempfile
 import threading
 import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from pathlib import Path
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 FOLDER = Path(__file__).parent
 sys.path.append(str(FOLDER.parent))
-from nodes import Failed, group_flags, make_nodes, wait_until  # noqa: E402
+from nodes import Failed, Node, cluster, wait_linked, wait_until  # noqa: E402
 
 PATIENCE_S = 30
 # The clients of each command. A client named NAME publishes to `from:NAME`.
@@ -98,9 +105,56 @@ class Clients:
             sys.exit(f"{error}\n{self.log.read()[-3000:]}")
 
 
-def kill(node):
-    node.process.kill()
-    node.process.wait()
+def next_event(subscription: redis.client.PubSub) -> tuple[str, object]:
+    message = subscription.get_message(timeout=PATIENCE_S)
+    assert message, "nothing arrives"
+    return message["type"], message["data"]
+
+
+def stay(source: Node, target: Node, protocol: int, over: threading.Event) -> None:
+    """Uses two nodes without retries until `over` is set, and once more. Raises at the first fault."""
+    options = {"protocol": protocol, "socket_timeout": PATIENCE_S, "retry": Retry(NoBackoff(), 0)}
+    sender, receiver = (redis.Redis.from_url(f"redis://{node.redis}", **options) for node in (source, target))
+    name, numbers = f"stay{protocol}", itertools.count()
+    with receiver.pubsub() as by_name, receiver.pubsub() as by_pattern, sender.pubsub() as changing:
+        by_name.subscribe(f"{name}:all")
+        by_pattern.psubscribe(f"{name}:a*")
+        assert (next_event(by_name), next_event(by_pattern)) == (("subscribe", 1), ("psubscribe", 1))
+        is_last = False
+        while not is_last:
+            is_last = over.wait(0.02)
+            payloads = [b"%d" % next(numbers) for _ in range(20)]
+            pipeline = sender.pipeline(transaction=False)
+            for payload in payloads:
+                pipeline.publish(f"{name}:all", payload)
+            pipeline.execute()
+            for subscription in (by_name, by_pattern):
+                received = [next_event(subscription)[1] for _ in payloads]
+                assert received == payloads, f"{received} instead of {payloads}"
+            channel = f"{name}:{payloads[0].decode()}"
+            changing.subscribe(channel)
+            assert next_event(changing) == ("subscribe", 1)
+            assert sender.publish(channel, "x") == 1, "an acknowledged subscription receives messages"
+            assert next_event(changing) == ("message", b"x")
+            changing.unsubscribe(channel)
+            assert next_event(changing) == ("unsubscribe", 0)
+            assert sender.ping() and sender.client_list() and sender.info()["role"] == "master"
+            sender.pubsub_numsub(channel)
+            sender.pubsub_channels(f"{name}:*")
+
+
+@contextmanager
+def bystanders(a: Node, b: Node) -> Iterator[None]:
+    """Runs clients of two nodes that stay, in both directions and with both protocols."""
+    over = threading.Event()
+    with ThreadPoolExecutor() as pool:
+        clients = [pool.submit(stay, a, b, 2, over), pool.submit(stay, b, a, 3, over)]
+        try:
+            yield
+        finally:
+            over.set()
+    for client in clients:
+        client.result()
 
 
 def stop(node):
@@ -108,34 +162,22 @@ def stop(node):
     node.process.wait(PATIENCE_S)
 
 
-def test(nodes, start):
-    for node in nodes:
-        start(node)
-    for node in nodes:
-        node.wait_ready()
+def test(nodes):
     watcher = Watcher(nodes[0])
-    for node, end, how in ((nodes[1], kill, "killed"), (nodes[2], stop, "stopped")):
-        with Clients(node) as clients:
+    for node, end, how in ((nodes[1], Node.kill, "killed"), (nodes[2], stop, "stopped")):
+        with Clients(node) as clients, bystanders(*(other for other in nodes if other is not node)):
             watcher.wait_for(clients.names, "after their start")
             end(node)
             watcher.wait_for({name for name in clients.names if name.endswith("cluster")}, f"while their node is {how}")
-            start(node)
+            wait_until(f"the others notice that the node is {how}", PATIENCE_S, lambda: nodes[0].status("cluster").get("ready") == 2)
+            node.start_again()
             watcher.wait_for(clients.names, f"after their node was {how}")
-
-
-def main(program):
-    with tempfile.TemporaryDirectory() as folder:
-        nodes = make_nodes("abc", Path(folder))
-        try:
-            test(nodes, lambda node: node.start(Path(program).resolve(), *group_flags(nodes)))
-        finally:
-            for node in nodes:
-                if node.process:
-                    kill(node)
+            wait_linked(nodes)
 
 
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    main(sys.argv[1])
+    with cluster(Path(sys.argv[1]).resolve(), 3) as nodes:
+        test(nodes)
     print("ok")
