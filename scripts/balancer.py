@@ -30,8 +30,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
-from nodes import Failed, Node, group_flags, wait_until
-from redis_nodes import free_base
+from nodes import Failed, Node, free_base, group_flags, wait_until
 
 ROOT = Path(__file__).resolve().parent.parent
 try:

@@ -20,8 +20,6 @@ step was hit fewer than 20 times.
 from __future__ import annotations
 
 import argparse
-import json
-import os
 import random
 import re
 import shutil
@@ -32,7 +30,6 @@ import tempfile
 import threading
 import time
 import traceback
-import urllib.request
 from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -41,7 +38,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from redis_nodes import free_base
+import nodes
+from nodes import ENVIRONMENT, PORTS_PER_NODE, Failed, free_base, group_flags, wait_until
 
 STEPS = ("snapshot installation", "log purge", "voter change")
 HITS_MIN = 20
@@ -50,92 +48,68 @@ PATIENCE_S = 60.0
 # some of them.
 ENTRIES = 1_960
 STEP_LINE = re.compile(rf"^(\S+Z) .*control: ({'|'.join(STEPS)}) (begins|ends)")
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("WAXWING_")}
-
-
-class Violation(Exception):
-    """The group has violated a guarantee."""
 
 
 def until(what: str, condition: Callable[[], object], seen: Callable[[], object] = str) -> None:
     """Waits for a condition. The error contains the result of `seen`."""
-    end = time.monotonic() + PATIENCE_S
-    while not condition():
-        if time.monotonic() > end:
-            raise Violation(f"not within {PATIENCE_S:.0f} s: {what}; {seen()}")
-        time.sleep(0.05)
+    wait_until(lambda: f"{what}; {seen()}", PATIENCE_S, condition)
 
 
-class Node:
-    """A process of the product, and the steps that it has logged."""
+class Node(nodes.Node):
+    """A node, and the steps that it has logged."""
 
-    def __init__(self, cluster: Cluster, name: str, port: int) -> None:
-        self.cluster, self.name, self.port = cluster, name, port
-        self.data = cluster.folder / name
-        self.process: subprocess.Popen[str] | None = None
+    def __init__(self, cluster: Cluster, name: str, ports: int) -> None:
+        super().__init__(name, ports, cluster.folder)
+        self.cluster = cluster
         self.reader: threading.Thread | None = None
         # Time, step, and "begins" or "ends".
         self.steps: list[tuple[float, str, str]] = []
 
-    def at(self, offset: int) -> str:
-        return f"127.0.0.1:{self.port + offset}"
+    def begin(self) -> None:
+        self.start(self.cluster.program, *group_flags(self.cluster.nodes[:3]), "--log-level", "info,waxwing::control=debug")
 
-    def start(self) -> None:
-        command = [self.cluster.program, "start", "--name", self.name, "--data-dir", str(self.data), "--expect", "3",
-                   "--log-level", "info,waxwing::control=debug"]
-        for offset, front in enumerate(["grpc", "peer", "http"]):
-            command += [f"--listen-{front}", self.at(offset)]
-        for other in self.cluster.nodes[:3]:
-            command += [] if other is self else ["--join", other.at(1)]
-        self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                                        text=True, errors="replace", env=ENVIRONMENT)
-        self.reader = threading.Thread(target=self.read, args=[self.process], daemon=True)
+    def launch(self, command: list[str]) -> subprocess.Popen[bytes]:
+        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=ENVIRONMENT)
+        self.reader = threading.Thread(target=self.read, args=[process], daemon=True)
         self.reader.start()
+        return process
 
-    def read(self, process: subprocess.Popen[str]) -> None:
+    def read(self, process: subprocess.Popen[bytes]) -> None:
         assert process.stdout
-        with open(f"{self.data}.log", "a") as log:
+        with self.log.open("ab") as log:
             for line in process.stdout:
-                if found := STEP_LINE.match(line):
+                if found := STEP_LINE.match(line.decode(errors="replace")):
                     self.steps.append((datetime.fromisoformat(found[1]).timestamp(), found[2], found[3]))
                     self.cluster.on_step(self, found[2], found[3])
                 log.write(line)
 
-    def is_running(self) -> bool:
-        return self.process is not None and self.process.poll() is None
-
-    def end(self, number: signal.Signals = signal.SIGKILL) -> None:
-        """Sends a signal, and waits until the process has ended and its log is complete."""
-        if self.process and self.reader:
-            self.process.send_signal(number)
-            self.process.wait(PATIENCE_S)
+    def end(self, number: signal.Signals = signal.SIGTERM) -> None:
+        """Also waits until the log is complete. A trap may kill the node while it drains."""
+        try:
+            super().end(number)
+        except Failed:
+            if not self.process or self.process.returncode != -signal.SIGKILL:
+                raise
+        if self.reader:
             self.reader.join(PATIENCE_S)
 
-    def status(self, part: str) -> dict[str, Any]:
-        """A part of the node's status. An HTTP request is cheaper than `waxwing status`."""
-        try:
-            with urllib.request.urlopen(f"http://{self.at(2)}/status", timeout=2) as answer:
-                return dict(json.load(answer)[part])
-        except (OSError, ValueError, KeyError):
-            return {}
-
-    def control(self) -> dict[str, Any]:
+    def control(self) -> Any:
         return self.status("control")
 
-    def run(self, *arguments: str) -> subprocess.CompletedProcess[str]:
-        command = [self.cluster.program, *arguments, "--node", self.at(0), "-o", "json"]
-        return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, env=ENVIRONMENT)
+    def answer(self, *arguments: str) -> Any:
+        """The JSON output of a command, or None if the command fails."""
+        try:
+            return self.json(*arguments)
+        except Failed:
+            return None
 
     def problems(self) -> list[str] | None:
         """The problems in `waxwing status`, or None if the node does not answer."""
-        done = self.run("status")
-        if done.returncode:
-            return None
-        return [problem["message"] for problem in json.loads(done.stdout)["problems"] if problem["severity"] != "info"]
+        status = self.answer("status")
+        return status and [problem["message"] for problem in status["problems"] if problem["severity"] != "info"]
 
     def names(self, field: str, *arguments: str) -> set[str]:
-        done = self.run(*arguments)
-        rows = json.loads(done.stdout) if done.returncode == 0 else []
+        rows = self.answer(*arguments) or []
         return {row[field] for row in (rows["leases"] if isinstance(rows, dict) else rows)}
 
 
@@ -150,12 +124,12 @@ class Trap:
 class Cluster:
     """Three nodes of a prepared group, three new nodes, and the acknowledged changes."""
 
-    def __init__(self, program: str, folder: Path, rng: random.Random, base: int) -> None:
+    def __init__(self, program: Path, folder: Path, rng: random.Random, base: int) -> None:
         self.program, self.folder, self.rng = program, folder, rng
         folder.mkdir(exist_ok=True)
         self.nodes: list[Node] = []
         for at, name in enumerate("abcdef"):
-            self.nodes.append(Node(self, name, base + 10 * at))
+            self.nodes.append(Node(self, name, base + PORTS_PER_NODE * at))
         self.made: dict[str, set[str]] = {"namespace": set(), "key": set(), "lease": set()}
         self.count = 0
         self.lock = threading.Lock()
@@ -206,9 +180,9 @@ class Cluster:
         kind, name = self.rng.choice(list(self.made)), f"made-{self.count}"
         create = {"namespace": ["namespace", "create", name], "key": ["key", "create", "--note", name],
                   "lease": ["lease", "acquire", name, "--ttl", "24h"]}
-        done = self.rng.choice(self.running()).run(*create[kind])
-        if done.returncode == 0:
-            self.made[kind].add(json.loads(done.stdout)["id"] if kind == "key" else name)
+        made = self.rng.choice(self.running()).answer(*create[kind])
+        if made is not None:
+            self.made[kind].add(made["id"] if kind == "key" else name)
 
     def missing(self, node: Node) -> str:
         """The acknowledged changes that the node does not list."""
@@ -220,8 +194,8 @@ class Cluster:
         """Starts killed nodes again."""
         killed, self.trap = (self.trap.killed if self.trap else []), None
         for node in killed:
-            node.end()
-            node.start()
+            node.kill()
+            node.begin()
         for node in killed:
             until(f"{node.name} starts again", lambda: node.status("node").get("state") == "ready")
         until("a leader", self.find_leader)
@@ -236,13 +210,24 @@ class Cluster:
                     self.change()
             self.recover()
 
+    def elect_purged(self) -> None:
+        """Replaces a leader that was killed within its purge. It would send its log, not a snapshot."""
+        for _ in range(4):
+            leader = self.leader
+            if not leader or any(step[1:] == ("log purge", "ends") for step in leader.steps):
+                return
+            leader.kill()
+            until("another leader", self.find_leader)
+            leader.begin()
+            until(f"{leader.name} has a quorum", lambda: leader.control().get("quorum"))
+
     def install(self, node: Node, times: int) -> None:
         """Starts a new node, which receives a snapshot. Without its data, it is new again."""
         for _ in range(times):
-            node.end()
+            node.kill()
             shutil.rmtree(node.data, ignore_errors=True)
             self.trap = trap = Trap(STEPS[0] if self.rng.random() < 0.8 else STEPS[1], self.rng.random() < 0.3)
-            node.start()
+            node.begin()
             until(f"{node.name} receives a snapshot", lambda: trap.killed or node.control().get("applied", 0) > ENTRIES)
             self.change()
             self.recover()
@@ -254,7 +239,7 @@ class Cluster:
             return node.control().get("role") in ("voter", "leader")
 
         def voters() -> int:
-            members = json.loads(self.nodes[0].run("control", "status").stdout or "{}").get("members", [])
+            members = (self.nodes[0].answer("control", "status") or {}).get("members", [])
             return sum(member["role"] in ("voter", "leader") for member in members)
 
         for _ in range(3):
@@ -264,16 +249,16 @@ class Cluster:
             until("five voters", lambda: all(map(is_voter, self.running())))
             self.trap = trap = Trap("voter change", True)
             for node in new:
-                node.end(signal.SIGTERM)
+                node.end()
             until("three voters", lambda: trap.killed or voters() == 3)
             self.change()
             self.recover()
             for node in new:
-                node.start()
+                node.begin()
 
     def check(self) -> None:
         newest = self.nodes[-1]
-        newest.start()
+        newest.begin()
         until("a new node joins the group", lambda: newest.control().get("role", "none") != "none")
         for node in self.running():
             missing = partial(self.missing, node)
@@ -282,9 +267,10 @@ class Cluster:
 
     def round(self) -> None:
         for node in self.nodes[:3]:
-            node.start()
+            node.begin()
         until("a leader", self.find_leader)
         self.purge()
+        self.elect_purged()
         new = self.nodes[3:5]
         self.install(new[0], 4)
         self.install(new[1], 1)
@@ -294,30 +280,30 @@ class Cluster:
     def end(self) -> None:
         self.trap = None
         for node in self.nodes:
-            node.end()
+            node.kill()
 
 
-def prepare(program: str, folder: Path, base: int) -> None:
+def prepare(program: Path, folder: Path, base: int) -> None:
     """Data directories of a group just before its first snapshot."""
     cluster = Cluster(program, folder, random.Random(0), base)
     three = cluster.nodes[:3]
     try:
         for node in three:
-            node.start()
+            node.begin()
         until("a group of three", lambda: cluster.find_leader() and all(node.control().get("role") != "none" for node in three))
         with ThreadPoolExecutor(6) as pool:
             count = 0
             while (missing := ENTRIES - int(three[0].control().get("applied", 0))) > 0:
                 numbers = range(count, count + min(missing, 200))
                 count = numbers.stop
-                list(pool.map(lambda number: three[number % 3].run("lease", "acquire", f"old-{number}", "--ttl", "24h"), numbers))
+                list(pool.map(lambda number: three[number % 3].answer("lease", "acquire", f"old-{number}", "--ttl", "24h"), numbers))
     finally:
         cluster.end()
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("program", metavar="WAXWING", type=os.path.abspath)
+    parser.add_argument("program", metavar="WAXWING", type=lambda path: Path(path).resolve())
     parser.add_argument("--kills", type=int, default=100)
     parser.add_argument("--jobs", type=int, default=2)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
@@ -343,7 +329,7 @@ def main() -> int:
             violation = ""
             try:
                 cluster.round()
-            except Violation as broken:
+            except Failed as broken:
                 violation = str(broken)
             except Exception:  # A node that ended unexpectedly, or a mistake in this script.
                 violation = traceback.format_exc()

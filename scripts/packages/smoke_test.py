@@ -18,8 +18,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
-from nodes import ENVIRONMENT, Failed, wait_until
-from redis_nodes import free_base
+from nodes import ENVIRONMENT, Failed, free_base, wait_until
 
 TOPIC, TEXT, PERSON = "room:1", "hello from the package", "alice"
 
