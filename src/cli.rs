@@ -3,14 +3,13 @@
 //! Exit codes: 0 done, 1 failed or timed out, 64 wrong arguments or settings, 130 and 143 ended by
 //! SIGINT and SIGTERM.
 
+mod admin;
 mod attach;
 pub mod bench;
 mod certs;
-mod codec;
 mod complete;
 pub mod connect;
 mod control;
-mod convert;
 mod dev;
 mod disconnect;
 mod edit;
@@ -28,6 +27,7 @@ pub mod output;
 mod presence;
 mod publish;
 mod rights;
+mod service;
 mod sessions;
 mod settings;
 mod signals;

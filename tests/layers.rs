@@ -142,8 +142,10 @@ fn tests_of_each_crate_use_the_workspace_features() {
 fn only_codecs_and_services_use_generated_types() {
     let is_allowed = |path: &PathBuf| {
         let mut names = ["codec.rs", "convert.rs"].iter().chain(SERVICES);
+        // The command line sends the requests and prints the responses as they are.
+        let mut folders = ["crates/proto", "src/cli"].iter();
         names.any(|name| path.ends_with(name))
-            || path.starts_with(Path::new(ROOT).join("crates/proto"))
+            || folders.any(|folder| path.starts_with(Path::new(ROOT).join(folder)))
     };
     let mut wrong = sources();
     wrong.retain(|path| {

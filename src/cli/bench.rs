@@ -3,7 +3,6 @@
 //! Each payload has the number of its publisher and a sequence number, which each receiver checks.
 //! A benchmark fails if a message is lost without a gap, arrives twice or arrives out of order.
 
-mod codec;
 mod fanout;
 mod idle;
 mod latency;

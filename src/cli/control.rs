@@ -1,25 +1,33 @@
 //! `waxwing control`: manages the Raft group that stores namespaces, keys and leases.
 
-pub(super) mod codec;
-mod convert;
-mod errors;
+pub(super) mod client;
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, IsTerminal as _, Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
+use waxwing_proto::v1;
 
 use super::Globals;
+use super::connect::timed_out;
 use super::failure::{Hinted, Usage};
 use super::members::or_none;
-use super::output::{Mark, Table, counted, escape, json, line, print_notice, thousands};
-use codec::{Control, GroupRow, MemberRow};
+use super::output::{
+    Mark, Object, Table, counted, escape, json, line, object, print_notice, thousands, time,
+};
+use client::{Control, control_error};
 
 /// Maximum length of a backup.
 const BACKUP_LEN_MAX: u64 = 96 << 20;
+/// Bytes of a backup in one message.
+const PART_LEN: usize = 64 << 10;
+/// Minimum timeout for creating a group. The node first waits until the membership is stable, and
+/// then for a leader.
+const BOOTSTRAP_TIMEOUT_MIN: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Args)]
 #[command(
@@ -87,27 +95,28 @@ struct InitArgs {
 pub(super) async fn run(args: ControlArgs, globals: &Globals) -> anyhow::Result<()> {
     match args.command {
         ControlCommand::Status => {
-            let row = Control::connect(globals).await?.status().await?;
-            if globals.wants_json() { json(&row) } else { Ok(line(&draw(&row))?) }
+            let group = status(&Control::connect(globals).await?).await?;
+            if globals.wants_json() { json(&to_json(&group)) } else { Ok(line(&draw(&group))?) }
         }
         ControlCommand::Init(args) => init(&args, globals).await,
         ControlCommand::Backup { file } => backup(&file, globals).await,
         ControlCommand::Restore { file } => restore(&file, globals).await,
-        ControlCommand::Audit { limit } => {
-            let rows = Control::connect(globals).await?.audit(limit).await?;
-            if globals.wants_json() {
-                return json(&rows);
-            }
-            let mut table = Table::new(&["NUMBER", "AT", "BY", "WHAT"]);
-            for row in rows {
-                table.row([thousands(row.number), row.at, row.by, row.what], Mark::Plain);
-            }
-            Ok(line(&table.render())?)
-        }
+        ControlCommand::Audit { limit } => audit(limit, globals).await,
     }
 }
 
-fn draw(row: &GroupRow) -> String {
+async fn status(control: &Control) -> anyhow::Result<v1::ControlStatusResponse> {
+    let request = v1::ControlStatusRequest {};
+    control.call("get the status of the group", control.client().control_status(request)).await
+}
+
+fn to_json(group: &v1::ControlStatusResponse) -> Object {
+    let member = |it: &v1::ControlMember| object!(it: node, role, state, durable, raft_id);
+    let members: Vec<_> = group.members.iter().map(member).collect();
+    object!(group: group, leader, term, quorum, applied, written, problem, members = members)
+}
+
+fn draw(row: &v1::ControlStatusResponse) -> String {
     let mut lines = Vec::new();
     let quorum = if row.quorum { "quorum" } else { "no quorum" };
     match &*row.group {
@@ -138,10 +147,26 @@ fn draw(row: &GroupRow) -> String {
     format!("{}\n\n{}", lines.join("\n"), table.render())
 }
 
+async fn audit(limit: u32, globals: &Globals) -> anyhow::Result<()> {
+    let control = Control::connect(globals).await?;
+    let request = v1::ListAuditRequest { limit };
+    let audit = control.call("list the audit log", control.client().list_audit(request)).await?;
+    let at = |row: &v1::AuditLine| time(row.at).unwrap_or_default();
+    if globals.wants_json() {
+        let rows = audit.lines.iter().map(|row| object!(row: number, at = at(row), by, what));
+        return json(&rows.collect::<Vec<_>>());
+    }
+    let mut table = Table::new(&["NUMBER", "AT", "BY", "WHAT"]);
+    for row in audit.lines {
+        table.row([thousands(row.number), at(&row), row.by, row.what], Mark::Plain);
+    }
+    Ok(line(&table.render())?)
+}
+
 async fn init(args: &InitArgs, globals: &Globals) -> anyhow::Result<()> {
     let control = Control::connect(globals).await?;
     if args.from_copy {
-        let status = control.status().await?;
+        let status = status(&control).await?;
         let what = format!(
             "create a new group from the state of {}, which has applied {}; later changes of the lost voters are lost",
             control.address,
@@ -149,7 +174,9 @@ async fn init(args: &InitArgs, globals: &Globals) -> anyhow::Result<()> {
         );
         confirm(&what, args.yes)?;
     }
-    let group = control.init(args.from_copy).await?;
+    let control = control.with_min_timeout(BOOTSTRAP_TIMEOUT_MIN);
+    let request = v1::InitControlRequest { from_copy: args.from_copy };
+    let group = control.call("create a group", control.client().init_control(request)).await?.group;
     if globals.wants_json() {
         return json(&serde_json::json!({ "group": group }));
     }
@@ -160,7 +187,7 @@ async fn init(args: &InitArgs, globals: &Globals) -> anyhow::Result<()> {
 /// Warns after a change if no node stores it on disk.
 pub(super) async fn warn_if_not_on_disk(control: &Control, globals: &Globals) {
     // The change is made, so a failure of this request does not matter.
-    if let Ok(status) = control.status().await
+    if let Ok(status) = status(control).await
         && is_only_in_memory(&status.members)
     {
         let text = "warning: this change is lost when the nodes restart, because no node stores it on disk; start them with --data-dir DIR";
@@ -168,7 +195,7 @@ pub(super) async fn warn_if_not_on_disk(control: &Control, globals: &Globals) {
     }
 }
 
-fn is_only_in_memory(members: &[MemberRow]) -> bool {
+fn is_only_in_memory(members: &[v1::ControlMember]) -> bool {
     let mut voters = members.iter().filter(|member| matches!(&*member.role, "leader" | "voter"));
     !voters.any(|voter| voter.durable)
 }
@@ -197,12 +224,7 @@ async fn backup(path: &Path, globals: &Globals) -> anyhow::Result<()> {
     if !is_stdout && path.exists() {
         anyhow::bail!("{} already exists; choose another file", path.display());
     }
-    let control = Control::connect(globals).await?;
-    let mut parts = control.backup().await?;
-    let mut content = Vec::new();
-    while let Some(part) = parts.next().await? {
-        content.extend_from_slice(&part);
-    }
+    let content = receive_backup(&Control::connect(globals).await?).await?;
     let len = content.len() as u64;
     if is_stdout {
         let mut stdout = io::stdout().lock();
@@ -216,6 +238,21 @@ async fn backup(path: &Path, globals: &Globals) -> anyhow::Result<()> {
     }
     print_notice(globals, &format!("saved {}, {} bytes", path.display(), thousands(len)));
     Ok(())
+}
+
+async fn receive_backup(control: &Control) -> anyhow::Result<Vec<u8>> {
+    let (what, request) = ("save the state of the group", v1::BackupControlRequest {});
+    let mut parts = control.call(what, control.client().backup_control(request)).await?;
+    let mut content = Vec::new();
+    loop {
+        let Ok(part) = tokio::time::timeout(control.timeout, parts.message()).await else {
+            anyhow::bail!(timed_out(control.timeout));
+        };
+        match part.map_err(control_error)? {
+            Some(part) => content.extend_from_slice(&part.data),
+            None => return Ok(content),
+        }
+    }
 }
 
 /// Creates a file atomically, with a mode that only its owner can read.
@@ -253,10 +290,15 @@ async fn restore(path: &Path, globals: &Globals) -> anyhow::Result<()> {
         let hint = "choose a file that `waxwing control backup` has created".to_owned();
         return Err(Hinted { what, hint }.into());
     }
-    let control = Control::connect(globals).await?;
-    let row = control.restore(bytes).await?;
+    let control = Control::connect(globals).await?.with_min_timeout(3 * BOOTSTRAP_TIMEOUT_MIN);
+    let mut rest = bytes::Bytes::from(bytes);
+    let parts = tokio_stream::iter(std::iter::from_fn(move || {
+        let len = rest.len().min(PART_LEN);
+        (len > 0).then(|| v1::BackupPart { data: rest.split_to(len) })
+    }));
+    let row = control.call("restore a backup", control.client().restore_control(parts)).await?;
     if globals.wants_json() {
-        return json(&row);
+        return json(&object!(row: group, namespaces, keys, leases));
     }
     print_notice(
         globals,
@@ -275,11 +317,12 @@ async fn restore(path: &Path, globals: &Globals) -> anyhow::Result<()> {
 mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
-    use super::codec::{GroupRow, MemberRow};
+    use waxwing_proto::v1;
+
     use super::{draw, is_only_in_memory, write_new};
 
-    fn member(node: &str, role: &str, state: &str) -> MemberRow {
-        MemberRow {
+    fn member(node: &str, role: &str, state: &str) -> v1::ControlMember {
+        v1::ControlMember {
             node: node.to_owned(),
             role: role.to_owned(),
             state: state.to_owned(),
@@ -290,7 +333,7 @@ mod tests {
 
     #[test]
     fn only_disks_of_voters_keep_the_state() {
-        let volatile = |role| MemberRow { durable: false, ..member("a", role, "ready") };
+        let volatile = |role| v1::ControlMember { durable: false, ..member("a", role, "ready") };
         let learner = member("b", "learner", "ready");
         assert!(is_only_in_memory(&[volatile("leader"), volatile("voter"), learner]));
         assert!(!is_only_in_memory(&[volatile("leader"), member("b", "voter", "ready")]));
@@ -298,7 +341,7 @@ mod tests {
 
     #[test]
     fn group_is_shown_with_its_members() {
-        let row = GroupRow {
+        let row = v1::ControlStatusResponse {
             group: "ab12".to_owned(),
             leader: String::new(),
             term: 3,

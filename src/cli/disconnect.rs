@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use waxwing_config::value::parse_duration;
+use waxwing_proto::v1;
 
 use super::Globals;
-use super::control::codec::Control;
+use super::control::client::Control;
 use super::control::warn_if_not_on_disk;
 use super::output::print_notice;
 
@@ -26,7 +27,12 @@ pub struct DisconnectArgs {
 pub(super) async fn run(args: &DisconnectArgs, globals: &Globals) -> anyhow::Result<()> {
     let namespace = globals.namespace.clone().unwrap_or_default();
     let control = Control::connect(globals).await?;
-    control.disconnect_user(namespace.as_str(), &args.user, args.refuse_for).await?;
+    let request = v1::DisconnectUserRequest {
+        namespace: namespace.to_string(),
+        user: args.user.clone(),
+        refuse_for: args.refuse_for.try_into().ok(),
+    };
+    control.call("disconnect the user", control.client().disconnect_user(request)).await?;
     print_notice(globals, &format!("disconnected {} in the namespace {namespace}", args.user));
     warn_if_not_on_disk(&control, globals).await;
     Ok(())

@@ -13,7 +13,7 @@ use waxwing_rights::handler::{CALLS_MAX, RawHandler, check_url};
 use waxwing_status::HandlersStatus;
 
 use super::Globals;
-use super::codec::Admin;
+use super::admin::Admin;
 use super::failure::{Hinted, Usage};
 use super::members::seconds;
 use super::output::{Mark, Table, age, counted, escape_line, json, line, print_notice, thousands};

@@ -1,7 +1,6 @@
 //! `waxwing history`: shows and deletes the messages that nodes keep of a topic.
 
-mod codec;
-
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
@@ -10,15 +9,37 @@ use base64::engine::general_purpose::STANDARD;
 use clap::Subcommand;
 use clap::builder::NonEmptyStringValueParser;
 use serde_json::{Value, json};
+use waxwing_proto::v1;
+use waxwing_proto::v1::pub_sub_client::PubSubClient;
 
 use super::Globals;
+use super::connect::connect;
 use super::failure::Hinted;
-use super::output::{self, counted, escape, escape_line, line, print_notice};
+use super::output::{self, counted, escape, escape_line, line, print_notice, time};
+use super::service::{Service, Transport};
 use super::topics::hint_at_pattern;
-use codec::{HistoryClient, KeptMessage, Listing};
 
 /// How long a node may wait for other nodes before it answers.
 pub(super) const READ_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// Room for a page with one message of the maximum size.
+const ANSWER_LEN_MAX: usize = 16 << 20;
+
+/// Maximum number of messages in a page.
+const PAGE: usize = 1_000;
+
+type PubSub = Service<PubSubClient<Transport>>;
+
+/// Messages of a topic, the oldest first.
+#[derive(Debug, Default)]
+struct Listing {
+    messages: Vec<v1::Message>,
+    /// The position after the last message.
+    position: String,
+    more: bool,
+    /// Why messages may be missing. Empty if none are.
+    reason: String,
+}
 
 #[derive(Debug, clap::Args)]
 #[command(
@@ -82,9 +103,9 @@ pub(super) async fn run(args: HistoryArgs, globals: &Globals) -> anyhow::Result<
     }
     let topic = topic.unwrap_or_default();
     hint_at_pattern(globals, &topic, "each topic has its own history");
-    let client = HistoryClient::connect(globals).await?;
+    let pubsub = connect_pubsub(globals).await?;
     let since = since.unwrap_or_else(|| limit.to_string());
-    let listing = client.list(&topic, since, limit as usize).await?;
+    let listing = read_pages(&pubsub, &topic, since, limit as usize).await?;
     if globals.wants_json() {
         return output::json(&object(&topic, &listing));
     }
@@ -108,10 +129,48 @@ pub(super) async fn run(args: HistoryArgs, globals: &Globals) -> anyhow::Result<
     Ok(())
 }
 
+async fn connect_pubsub(globals: &Globals) -> anyhow::Result<PubSub> {
+    let mut pubsub = PubSub::new(connect(globals).await?, globals, |transport| {
+        PubSubClient::new(transport).max_decoding_message_size(ANSWER_LEN_MAX)
+    })?;
+    pubsub.timeout += READ_TIME_MAX;
+    Ok(pubsub)
+}
+
+/// Requests pages until there are `limit` messages or no more.
+async fn read_pages(
+    pubsub: &PubSub,
+    topic: &str,
+    since: String,
+    limit: usize,
+) -> anyhow::Result<Listing> {
+    let mut listing = Listing { position: since, ..Listing::default() };
+    loop {
+        let left = limit - listing.messages.len();
+        let request = v1::HistoryRequest {
+            topic: topic.to_owned(),
+            since: listing.position,
+            limit: PAGE.min(left) as u32,
+        };
+        let page = pubsub.call("read history", pubsub.client().history(request)).await?;
+        let messages = page.batches.into_iter().flat_map(|batch| batch.messages);
+        listing.messages.extend(messages.take(left));
+        (listing.position, listing.more) = (page.position, page.more);
+        if listing.reason.is_empty() {
+            listing.reason = page.reason;
+        }
+        if !listing.more || listing.messages.len() >= limit {
+            return Ok(listing);
+        }
+    }
+}
+
 async fn delete(topic: String, id: String, user: String, globals: &Globals) -> anyhow::Result<()> {
     hint_at_pattern(globals, &topic, "each topic has its own history");
-    let client = HistoryClient::connect(globals).await?;
-    let (messages, missing) = client.delete(topic, id, user).await?;
+    let pubsub = connect_pubsub(globals).await?;
+    let request = v1::DeleteHistoryRequest { topic, id, user };
+    let v1::DeleteHistoryResponse { messages, missing } =
+        pubsub.call("delete history", pubsub.client().delete_history(request)).await?;
     if globals.wants_json() {
         output::json(&json!({ "messages": messages, "missing": missing }))?;
     } else {
@@ -126,15 +185,19 @@ async fn delete(topic: String, id: String, user: String, globals: &Globals) -> a
 }
 
 /// `2026-01-31T12:00:00.250Z  01J9...  event=said  hi`
-fn message_line(message: &KeptMessage) -> String {
-    let mut text = format!("{}  {}  ", message.time, escape_line(&message.id));
+fn message_line(message: &v1::Message) -> String {
+    let time = time(message.time).unwrap_or_default();
+    let mut text = format!("{time}  {}  ", escape_line(&message.id));
     let event = Some(("event", message.event.as_str())).filter(|(_, event)| !event.is_empty());
-    let headers = message.headers.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-    for (name, value) in event.into_iter().chain(headers) {
+    for (name, value) in event.into_iter().chain(sorted_headers(message)) {
         // Writing to a String cannot fail.
         let _ = write!(text, "{}={}  ", escape_line(name), escape_line(value));
     }
     text + &escape_line(&String::from_utf8_lossy(&message.payload))
+}
+
+fn sorted_headers(message: &v1::Message) -> BTreeMap<&str, &str> {
+    message.headers.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
 }
 
 fn object(topic: &str, listing: &Listing) -> Value {
@@ -150,14 +213,14 @@ fn object(topic: &str, listing: &Listing) -> Value {
     object
 }
 
-fn message_object(message: &KeptMessage) -> Value {
-    let KeptMessage { id, time, event, headers, payload } = message;
-    let mut object = json!({ "id": id, "time": time });
+fn message_object(message: &v1::Message) -> Value {
+    let v1::Message { id, event, headers, payload, .. } = message;
+    let mut object = json!({ "id": id, "time": time(message.time).unwrap_or_default() });
     if !event.is_empty() {
         object["event"] = event.as_str().into();
     }
     if !headers.is_empty() {
-        object["headers"] = json!(headers);
+        object["headers"] = json!(sorted_headers(message));
     }
     match std::str::from_utf8(payload) {
         Ok(text) => object["payload"] = text.into(),
@@ -183,8 +246,9 @@ fn explain(reason: &str) -> String {
 mod tests {
     use bytes::Bytes;
     use serde_json::json;
+    use waxwing_proto::v1;
 
-    use super::{KeptMessage, Listing, message_line, object, since};
+    use super::{Listing, message_line, object, since};
 
     #[test]
     fn since_must_be_readable() {
@@ -199,13 +263,13 @@ mod tests {
 
     #[test]
     fn messages_are_lines_or_objects() {
-        let plain = KeptMessage {
+        let plain = v1::Message {
             id: "7".to_owned(),
-            time: "1970-01-01T00:00:01Z".to_owned(),
+            time: Some(prost_types::Timestamp { seconds: 1, nanos: 0 }),
             payload: "a\nb".into(),
-            ..KeptMessage::default()
+            ..v1::Message::default()
         };
-        let full = KeptMessage {
+        let full = v1::Message {
             event: "said".to_owned(),
             headers: [("k".to_owned(), "v".to_owned())].into(),
             payload: Bytes::from_static(b"\xff"),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use waxwing_status::{LinkStatus, StatusReport};
 
 use super::Globals;
-use super::codec::Admin;
+use super::admin::Admin;
 use super::output::{Mark, Table, age, json, line, thousands};
 use super::watch::watch;
 

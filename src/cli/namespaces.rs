@@ -6,11 +6,12 @@ mod rules;
 use clap::{Args, Subcommand};
 use waxwing_base::types::Namespace;
 use waxwing_config::value::parse_bytes;
+use waxwing_proto::v1;
 use waxwing_rights::cover::covers;
 use waxwing_rights::rates::{self, RateUnit};
 
 use super::Globals;
-use super::control::codec::{Control, NamespaceRow, QuotaRow};
+use super::control::client::{Control, PAGE_LEN};
 use super::control::{confirm, warn_if_not_on_disk};
 use super::failure::Usage;
 use super::output::{counted, json, line, print_notice};
@@ -59,7 +60,7 @@ struct ChangeArgs {
 }
 
 /// New limits. `none` removes a limit.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, PartialEq, Eq, Args)]
 struct QuotaArgs {
     /// Sessions on each node, including lingering ones; or none.
     #[arg(long, value_name = "N|none", value_parser = limit)]
@@ -106,24 +107,10 @@ struct DeleteArgs {
 
 impl QuotaArgs {
     fn is_empty(&self) -> bool {
-        let mut changed = QuotaRow { patterns: true, ..QuotaRow::default() };
-        let mut other = QuotaRow {
-            sessions: Some(0),
-            subscriptions: Some(0),
-            topics: Some(0),
-            presences: Some(0),
-            publish_rate: Some(String::new()),
-            publish_bytes_rate: Some(String::new()),
-            payload_bytes: Some(0),
-            patterns: false,
-        };
-        let before = (changed.clone(), other.clone());
-        self.apply_to(&mut changed);
-        self.apply_to(&mut other);
-        (changed, other) == before
+        *self == Self::default()
     }
 
-    fn apply_to(&self, quota: &mut QuotaRow) {
+    fn apply_to(&self, quota: &mut v1::Quota) {
         for (new, field) in [
             (self.sessions, &mut quota.sessions),
             (self.subscriptions, &mut quota.subscriptions),
@@ -143,20 +130,21 @@ impl QuotaArgs {
                 *field = (rate != DEFAULT).then(|| rate.clone());
             }
         }
-        if let Some(patterns) = self.patterns {
-            quota.patterns = patterns;
-        }
+        quota.patterns = self.patterns.or(quota.patterns);
     }
 }
 
 pub(super) async fn run(args: NamespaceArgs, globals: &Globals) -> anyhow::Result<()> {
     match args.command {
         NamespaceCommand::Create(ChangeArgs { name, quota }) => {
-            let mut row = QuotaRow { patterns: true, ..QuotaRow::default() };
+            let mut row = v1::Quota::default();
             quota.apply_to(&mut row);
             let control = Control::connect(globals).await?;
             warn_about_default(&control, &name, globals).await?;
-            let made = control.create_namespace(&name, row).await?;
+            let request = v1::CreateNamespaceRequest { name, quota: Some(row) };
+            let made = control
+                .call("create namespace", control.client().create_namespace(request))
+                .await?;
             print_changed(&made, "created", &control, globals).await
         }
         NamespaceCommand::Update(ChangeArgs { name, quota }) => {
@@ -167,16 +155,20 @@ pub(super) async fn run(args: NamespaceArgs, globals: &Globals) -> anyhow::Resul
                 .into());
             }
             let control = Control::connect(globals).await?;
-            let NamespaceRow { quota: mut row, revision, .. } = control.namespace(&name).await?;
-            quota.apply_to(&mut row);
-            let made = control.update_namespace(&name, row, revision).await?;
+            let v1::NamespaceInfo { quota: mut row, revision, .. } = read(&control, &name).await?;
+            quota.apply_to(row.get_or_insert_default());
+            // The node refuses the change if the namespace has another revision by then.
+            let request = v1::UpdateNamespaceRequest { name, quota: row, revision };
+            let made = control
+                .call("update namespace", control.client().update_namespace(request))
+                .await?;
             print_changed(&made, "changed", &control, globals).await
         }
         NamespaceCommand::Rule(args) => rules::run(&args, globals).await,
         NamespaceCommand::List => {
-            let rows = Control::connect(globals).await?.namespaces().await?;
+            let rows = read_all(&Control::connect(globals).await?).await?;
             if globals.wants_json() {
-                return json(&rows);
+                return json(&rows.iter().map(rows::to_json).collect::<Vec<_>>());
             }
             line(&rows::list(&rows))?;
             if rows.is_empty() {
@@ -188,10 +180,33 @@ pub(super) async fn run(args: NamespaceArgs, globals: &Globals) -> anyhow::Resul
             Ok(())
         }
         NamespaceCommand::Show { name } => {
-            let row = Control::connect(globals).await?.namespace(&name).await?;
-            if globals.wants_json() { json(&row) } else { Ok(line(&rows::show(&row))?) }
+            let row = read(&Control::connect(globals).await?, &name).await?;
+            if globals.wants_json() {
+                json(&rows::to_json(&row))
+            } else {
+                Ok(line(&rows::show(&row))?)
+            }
         }
         NamespaceCommand::Delete(args) => delete(&args, globals).await,
+    }
+}
+
+async fn read(control: &Control, name: &str) -> anyhow::Result<v1::NamespaceInfo> {
+    let request = v1::GetNamespaceRequest { name: name.to_owned() };
+    control.call("get namespace", control.client().get_namespace(request)).await
+}
+
+async fn read_all(control: &Control) -> anyhow::Result<Vec<v1::NamespaceInfo>> {
+    let (mut namespaces, mut page_token) = (Vec::new(), String::new());
+    loop {
+        let request = v1::ListNamespacesRequest { page_size: PAGE_LEN, page_token };
+        let page =
+            control.call("list namespaces", control.client().list_namespaces(request)).await?;
+        namespaces.extend(page.namespaces);
+        page_token = page.next_page_token;
+        if page_token.is_empty() {
+            return Ok(namespaces);
+        }
     }
 }
 
@@ -203,8 +218,7 @@ async fn warn_about_default(
     globals: &Globals,
 ) -> anyhow::Result<()> {
     let default = Namespace::default();
-    if !covers(name.as_bytes(), default.as_str().as_bytes())
-        && control.namespaces().await?.is_empty()
+    if !covers(name.as_bytes(), default.as_str().as_bytes()) && read_all(control).await?.is_empty()
     {
         let text = format!(
             "warning: with this first namespace, nodes refuse the tokens of all unlisted namespaces, and new keys for them; \
@@ -216,14 +230,14 @@ async fn warn_about_default(
 }
 
 async fn print_changed(
-    row: &NamespaceRow,
+    row: &v1::NamespaceInfo,
     what: &str,
     control: &Control,
     globals: &Globals,
 ) -> anyhow::Result<()> {
     let name = &row.name;
     if globals.wants_json() {
-        json(row)?;
+        json(&rows::to_json(row))?;
     } else {
         print_notice(globals, &format!("namespace {name} {what}; see: waxwing namespace show"));
     }
@@ -240,7 +254,7 @@ async fn print_changed(
 async fn delete(args: &DeleteArgs, globals: &Globals) -> anyhow::Result<()> {
     let control = Control::connect(globals).await?;
     if args.contents && !args.yes {
-        let row = control.namespace(&args.name).await?;
+        let row = read(&control, &args.name).await?;
         if row.keys > 0 || row.leases > 0 {
             let what = format!(
                 "delete the namespace {} with its {} and {}",
@@ -251,7 +265,8 @@ async fn delete(args: &DeleteArgs, globals: &Globals) -> anyhow::Result<()> {
             confirm(&what, false)?;
         }
     }
-    control.delete_namespace(&args.name, args.contents).await?;
+    let request = v1::DeleteNamespaceRequest { name: args.name.clone(), contents: args.contents };
+    control.call("delete namespace", control.client().delete_namespace(request)).await?;
     print_notice(globals, &format!("namespace {} deleted", args.name));
     Ok(())
 }
@@ -300,8 +315,9 @@ fn template(text: &str) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use clap::Parser as _;
+    use waxwing_proto::v1;
 
-    use super::{ChangeArgs, QuotaRow};
+    use super::ChangeArgs;
 
     #[derive(Debug, clap::Parser)]
     struct CommandLine {
@@ -316,12 +332,12 @@ mod tests {
 
     #[test]
     fn update_changes_only_the_given_limits() {
-        let before = QuotaRow {
+        let before = v1::Quota {
             sessions: Some(5),
             presences: Some(7),
             publish_rate: Some("5/s".to_owned()),
-            patterns: true,
-            ..QuotaRow::default()
+            patterns: Some(true),
+            ..v1::Quota::default()
         };
         let after = |line: &str| {
             let mut quota = before.clone();
@@ -330,12 +346,12 @@ mod tests {
         };
         assert_eq!(after("acme"), before);
         assert!(parse("acme").quota.is_empty());
-        assert_eq!(after("acme --sessions none"), QuotaRow { sessions: None, ..before.clone() });
+        assert_eq!(after("acme --sessions none"), v1::Quota { sessions: None, ..before.clone() });
         assert_eq!(
             after("acme --payload 64KiB --patterns false --publish-rate default"),
-            QuotaRow {
+            v1::Quota {
                 payload_bytes: Some(64 << 10),
-                patterns: false,
+                patterns: Some(false),
                 publish_rate: None,
                 ..before.clone()
             }

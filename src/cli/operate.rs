@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use waxwing_config::{address, level};
+use waxwing_proto::v1;
 
 use super::Globals;
-use super::codec::Admin;
+use super::admin::Admin;
 use super::globals::duration;
-use super::output::{json, line, print_notice};
+use super::output::{json, line, object, print_notice};
+use super::service::status_error;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  waxwing join 10.0.0.5:7401 10.0.0.6:7401")]
@@ -79,7 +81,9 @@ impl TargetNode {
 }
 
 pub(super) async fn join(args: JoinArgs, globals: &Globals) -> anyhow::Result<()> {
-    let names = Admin::connect(globals).await?.join(args.seeds).await?;
+    let admin = Admin::connect(globals).await?;
+    let request = v1::JoinRequest { seeds: args.seeds };
+    let names = admin.call("join", admin.client().join(request)).await?.joined;
     if globals.wants_json() {
         return json(&serde_json::json!({ "members": names }));
     }
@@ -89,13 +93,14 @@ pub(super) async fn join(args: JoinArgs, globals: &Globals) -> anyhow::Result<()
 pub(super) async fn drain(args: DrainArgs, globals: &Globals) -> anyhow::Result<()> {
     let admin = args.target.admin(globals).await?;
     let name = args.target.shown(&admin);
-    let mut steps = admin.drain(args.grace).await?;
+    let request = v1::DrainRequest { node: String::new(), grace: args.grace.try_into().ok() };
+    let mut steps = admin.call("drain", admin.client().drain(request)).await?;
     let mut leaves = false;
     loop {
-        match steps.next().await {
+        match steps.message().await.map_err(status_error) {
             Ok(Some(step)) => {
                 if globals.wants_json() {
-                    json(&step)?;
+                    json(&object!(step: step, detail, done))?;
                 } else {
                     print_notice(globals, &format!("{name}: {} {}", step.step, step.detail));
                 }
@@ -119,14 +124,16 @@ pub(super) async fn drain(args: DrainArgs, globals: &Globals) -> anyhow::Result<
 
 pub(super) async fn leave(args: LeaveArgs, globals: &Globals) -> anyhow::Result<()> {
     let admin = args.target.admin(globals).await?;
-    admin.leave().await?;
+    admin.call("leave", admin.client().leave(v1::LeaveRequest::default())).await?;
     print_notice(globals, &format!("{} is leaving", args.target.shown(&admin)));
     Ok(())
 }
 
 pub(super) async fn log_level(args: LogLevelArgs, globals: &Globals) -> anyhow::Result<()> {
     let admin = Admin::connect(globals).await?;
-    let before = admin.set_log_level(args.level.clone(), args.for_time).await?;
+    let for_time = args.for_time.and_then(|time| time.try_into().ok());
+    let request = v1::SetLogLevelRequest { level: args.level.clone(), for_time };
+    let before = admin.call("set log level", admin.client().set_log_level(request)).await?.before;
     if globals.wants_json() {
         return json(&serde_json::json!({ "level": args.level, "before": before }));
     }

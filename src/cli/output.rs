@@ -7,6 +7,7 @@ use std::time::Duration;
 use anstyle::{AnsiColor, Style};
 use comfy_table::{Cell, CellAlignment, ContentArrangement, Row};
 use serde::Serialize;
+use serde_json::value::{RawValue, to_raw_value};
 
 use super::{Globals, OutputForm};
 
@@ -20,6 +21,45 @@ pub fn line(text: &str) -> io::Result<()> {
 /// Prints a JSON value to stdout, on one line.
 pub fn json(value: &impl Serialize) -> anyhow::Result<()> {
     Ok(line(&serde_json::to_string(value)?)?)
+}
+
+/// A JSON object whose members keep their order. `json!` would sort them. `object!` creates one.
+#[derive(Debug, Default)]
+pub(super) struct Object(Vec<(&'static str, Box<RawValue>)>);
+
+impl Object {
+    pub(super) fn with(mut self, name: &'static str, value: &impl Serialize) -> Self {
+        self.0.push((name, to_raw_value(value).unwrap_or_default()));
+        self
+    }
+
+    pub(super) fn without_empty_lists(mut self) -> Self {
+        self.0.retain(|(_, value)| value.get() != "[]");
+        self
+    }
+}
+
+impl Serialize for Object {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.0.iter().map(|(name, value)| (name, value)))
+    }
+}
+
+/// Creates an [`Object`] from fields of a message: `object!(line: number, at = text)`. A member
+/// has the value of the field with its name, or the value after `=`.
+macro_rules! object {
+    (@value $field:expr) => { $field };
+    (@value $field:expr, $value:expr) => { $value };
+    ($message:ident: $($name:ident $(= $value:expr)?),+) => {
+        $crate::cli::output::Object::default()
+            $(.with(stringify!($name), &object!(@value $message.$name $(, $value)?)))+
+    };
+}
+pub(super) use object;
+
+/// A time in the format of RFC 3339.
+pub(super) fn time(time: Option<prost_types::Timestamp>) -> Option<String> {
+    time.map(|time| time.to_string())
 }
 
 /// Prints one line to stderr, unless `--quiet` is given.

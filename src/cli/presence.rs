@@ -1,6 +1,6 @@
 //! `waxwing presence`: shows who is present in a topic, and tracks a presence.
 
-pub(super) mod codec;
+pub(super) mod reader;
 mod rows;
 
 use std::io::Write as _;
@@ -14,7 +14,7 @@ use super::attach::{attach, attach_with, close, refused};
 use super::output::{escape, escape_line, json, line, print_notice, thousands};
 use super::topics::hint_at_pattern;
 use super::{Globals, signals};
-use codec::PresenceReader;
+use reader::PresenceReader;
 
 #[derive(Debug, clap::Args)]
 pub struct PresenceArgs {

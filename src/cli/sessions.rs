@@ -1,12 +1,14 @@
 //! `waxwing sessions`: lists the sessions of a node, shows one, or ends one.
 
 use clap::Subcommand;
+use waxwing_proto::v1;
 
 use super::Globals;
-use super::codec::{Admin, SessionRow};
+use super::admin::Admin;
 use super::members::or_none;
 use super::output::{
-    Mark, Table, bytes, escape, json, line, partial_list, print_notice, thousands,
+    Mark, Object, Table, bytes, escape, json, line, object, partial_list, print_notice, thousands,
+    time,
 };
 
 #[derive(Debug, clap::Args)]
@@ -48,8 +50,9 @@ pub(super) async fn run(args: SessionsArgs, globals: &Globals) -> anyhow::Result
     let admin = Admin::connect(globals).await?;
     match args.command {
         SessionsCommand::List { slow, front, limit } => {
-            let (sessions, total) = admin.sessions(slow, front, limit).await?;
+            let (sessions, total) = read_pages(&admin, slow, &front, limit).await?;
             if globals.wants_json() {
+                let sessions: Vec<_> = sessions.iter().map(to_json).collect();
                 return json(&serde_json::json!({ "sessions": sessions, "total": total }));
             }
             line(&list(&sessions))?;
@@ -59,18 +62,48 @@ pub(super) async fn run(args: SessionsArgs, globals: &Globals) -> anyhow::Result
             Ok(())
         }
         SessionsCommand::Info { id } => {
-            let session = admin.session(id).await?;
-            if globals.wants_json() { json(&session) } else { Ok(line(&info(&session))?) }
+            let request = v1::DescribeSessionRequest { id };
+            let session =
+                admin.call("describe session", admin.client().describe_session(request)).await?;
+            if globals.wants_json() { json(&to_json(&session)) } else { Ok(line(&info(&session))?) }
         }
         SessionsCommand::Kill { id } => {
-            admin.kill_session(id.clone()).await?;
+            let request = v1::KillSessionRequest { id: id.clone() };
+            admin.call("kill session", admin.client().kill_session(request)).await?;
             print_notice(globals, &format!("session {id} has ended"));
             Ok(())
         }
     }
 }
 
-fn list(sessions: &[SessionRow]) -> String {
+/// Returns at most `limit` sessions, and the total number.
+async fn read_pages(
+    admin: &Admin,
+    slow: bool,
+    front: &str,
+    limit: u32,
+) -> anyhow::Result<(Vec<v1::SessionInfo>, u64)> {
+    let (mut sessions, mut page_token) = (Vec::new(), String::new());
+    loop {
+        let (left, front) = (limit - sessions.len() as u32, front.to_owned());
+        let request = v1::ListSessionsRequest { slow, front, limit: left, page_token };
+        let page = admin.call("list sessions", admin.client().list_sessions(request)).await?;
+        sessions.extend(page.sessions.into_iter().take(left as usize));
+        page_token = page.next_page_token;
+        if page_token.is_empty() || sessions.len() as u32 == limit {
+            return Ok((sessions, page.total));
+        }
+    }
+}
+
+fn to_json(session: &v1::SessionInfo) -> Object {
+    object!(session: id, node, namespace, front, client, address, state, epoch,
+        since = time(session.since), subscriptions, mailbox_bytes, mailbox_limit, delivered,
+        dropped, topics, patterns)
+    .without_empty_lists()
+}
+
+fn list(sessions: &[v1::SessionInfo]) -> String {
     let mut table = Table::new(&[
         "SESSION",
         "NODE",
@@ -104,7 +137,7 @@ fn list(sessions: &[SessionRow]) -> String {
     table.render()
 }
 
-fn info(session: &SessionRow) -> String {
+fn info(session: &v1::SessionInfo) -> String {
     let mailbox = format!("{} of {}", bytes(session.mailbox_bytes), bytes(session.mailbox_limit));
     let mut lines = vec![format!("session        {}", session.id)];
     for (name, value) in [
@@ -115,7 +148,7 @@ fn info(session: &SessionRow) -> String {
         ("address", or_none(&session.address)),
         ("state", session.state.clone()),
         ("epoch", session.epoch.to_string()),
-        ("since", session.since.clone().unwrap_or_else(|| "-".to_owned())),
+        ("since", time(session.since).unwrap_or_else(|| "-".to_owned())),
         ("subscriptions", thousands(session.subscriptions.into())),
         ("mailbox", mailbox),
         ("delivered", thousands(session.delivered)),

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use waxwing_status::{HistoryStatus, LimitStatus, StatusReport, TaskStatus};
 
 use super::Globals;
-use super::codec::Admin;
+use super::admin::Admin;
 use super::members::{self, or_none, seconds};
 use super::output::{Mark, Table, age, bytes, counted, escape, json, line, thousands};
 use super::watch::watch;

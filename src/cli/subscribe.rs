@@ -154,7 +154,7 @@ impl Listener<'_> {
                     out.flush()?;
                     let what =
                         "the key or token has expired, so no node accepts this client".to_owned();
-                    return Err(Hinted { what, hint: super::codec::GIVE_KEY.to_owned() }.into());
+                    return Err(Hinted { what, hint: super::service::GIVE_KEY.to_owned() }.into());
                 }
                 next = self.events.try_next();
             }

@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use waxwing_status::{Figures, NodeRow, Overview};
 
 use super::Globals;
-use super::codec::{Admin, Documents};
+use super::admin::{Admin, Documents};
 use super::members::{or_none, seconds};
 use super::output::{
     Mark, Table, age, bytes, counted, json, line, print_notice, redraw, thousands, wrap,

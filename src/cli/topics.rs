@@ -1,10 +1,13 @@
 //! `waxwing topics`: shows which topics have subscribers, and on which members.
 
 use clap::Subcommand;
+use waxwing_proto::v1;
 
 use super::Globals;
-use super::codec::{Admin, TopicRow};
-use super::output::{Mark, Table, escape_line, json, line, print_notice, thousands};
+use super::admin::Admin;
+use super::output::{
+    Mark, Object, Table, escape_line, json, line, object, print_notice, thousands,
+};
 
 #[derive(Debug, clap::Args)]
 pub struct TopicsArgs {
@@ -49,8 +52,9 @@ pub(super) async fn run(args: TopicsArgs, globals: &Globals) -> anyhow::Result<(
     match args.command {
         TopicsCommand::List { prefix, limit } => {
             hint_at_pattern(globals, &prefix, "write the start of the names, without wildcards");
-            let (topics, more) = admin.topics(prefix, limit).await?;
+            let (topics, more) = read_pages(&admin, &prefix, limit).await?;
             if globals.wants_json() {
+                let topics: Vec<_> = topics.iter().map(to_json).collect();
                 return json(&serde_json::json!({ "topics": topics, "more": more }));
             }
             line(&list(&topics))?;
@@ -68,13 +72,40 @@ pub(super) async fn run(args: TopicsArgs, globals: &Globals) -> anyhow::Result<(
         }
         TopicsCommand::Info { topic } => {
             hint_at_pattern(globals, &topic, "waxwing topics list shows the names of topics");
-            let topic = admin.topic(topic).await?;
-            if globals.wants_json() { json(&topic) } else { Ok(line(&info(&topic))?) }
+            let request = v1::DescribeTopicRequest { topic };
+            let topic =
+                admin.call("describe topic", admin.client().describe_topic(request)).await?;
+            if globals.wants_json() { json(&to_json(&topic)) } else { Ok(line(&info(&topic))?) }
         }
     }
 }
 
-fn list(topics: &[TopicRow]) -> String {
+/// Returns at most `limit` topics, and whether there are more.
+async fn read_pages(
+    admin: &Admin,
+    prefix: &str,
+    limit: u32,
+) -> anyhow::Result<(Vec<v1::TopicInfo>, bool)> {
+    let (mut topics, mut page_token) = (Vec::new(), String::new());
+    loop {
+        let left = limit - topics.len() as u32;
+        let request = v1::ListTopicsRequest { prefix: prefix.to_owned(), limit: left, page_token };
+        let page = admin.call("list topics", admin.client().list_topics(request)).await?;
+        topics.extend(page.topics.into_iter().take(left as usize));
+        page_token = page.next_page_token;
+        if page_token.is_empty() || topics.len() as u32 == limit {
+            return Ok((topics, page.more));
+        }
+    }
+}
+
+fn to_json(topic: &v1::TopicInfo) -> Object {
+    let members: Vec<_> = topic.members.iter().map(|it| object!(it: node, subscriptions)).collect();
+    object!(topic: topic, subscriptions, local_subscriptions, members = members, patterns)
+        .without_empty_lists()
+}
+
+fn list(topics: &[v1::TopicInfo]) -> String {
     let mut table = Table::new(&["TOPIC", "HERE", "CLUSTER"]);
     for topic in topics {
         let cells = [
@@ -87,7 +118,7 @@ fn list(topics: &[TopicRow]) -> String {
     table.render()
 }
 
-fn info(topic: &TopicRow) -> String {
+fn info(topic: &v1::TopicInfo) -> String {
     let mut table = Table::new(&["MEMBER", "SUBSCRIPTIONS"]);
     for member in &topic.members {
         table.row([member.node.clone(), thousands(member.subscriptions)], Mark::Plain);

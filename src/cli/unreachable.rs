@@ -1,7 +1,7 @@
 //! Explains why no node accepted this client, and what to do.
 
-use super::codec::{CHECK_TOKEN, GIVE_KEY, OTHER_PORT, TOKEN_COMMAND};
 use super::failure::Hinted;
+use super::service::{CHECK_TOKEN, GIVE_KEY, OTHER_PORT, TOKEN_COMMAND};
 
 const UNAUTHENTICATED: &str = "no node authenticates this client";
 const REFUSED: &str = "no node accepts this client";

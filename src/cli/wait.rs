@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use waxwing_status::StatusReport;
 
-use super::codec::Admin;
+use super::admin::Admin;
 use super::output::print_notice;
 use super::{Globals, failure};
 

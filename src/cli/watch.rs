@@ -8,7 +8,7 @@ use serde::Serialize;
 use waxwing_status::StatusReport;
 
 use super::Globals;
-use super::codec::Admin;
+use super::admin::Admin;
 use super::output::{json, line, print_notice, redraw};
 
 const EVERY: Duration = Duration::from_secs(1);

@@ -5,7 +5,7 @@ mod follow;
 use waxwing_status::{Answer, Cause, ClientRow, FOLLOW, Question, WhoRow};
 
 use super::Globals;
-use super::codec::Admin;
+use super::admin::Admin;
 use super::failure::Hinted;
 use super::members::{or_none, seconds};
 use super::output::{Mark, Table, age, bytes, escape_line, json, line, thousands};

@@ -3,7 +3,7 @@
 //! and keys), `fields` (topic rules and disconnected users) and `group` serve operators.
 
 mod access;
-mod convert;
+pub(crate) mod convert;
 mod fields;
 mod group;
 mod leases;

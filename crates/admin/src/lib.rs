@@ -18,6 +18,7 @@ use waxwing_proto::v1::control_server::ControlServer;
 
 use admin::AdminService;
 use control::ControlService;
+pub use control::convert::raw_topic_rule;
 
 type Reply<T> = Result<Response<T>, Status>;
 type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;

@@ -3,7 +3,7 @@
 //! `tests/generated.rs` generates the files in `generated/` from `proto/`.
 //!
 //! Other crates use the generated types only in files named `codec.rs` or `convert.rs`, in tests,
-//! and where tonic's traits require them.
+//! in the command line, and where tonic's traits require them.
 
 pub mod frames;
 mod redacted;

@@ -11,7 +11,7 @@ use waxwing_client::{Client, Event, Events, Track};
 use super::receivers::BenchContext;
 use super::report::{Progress, Report};
 use super::run_name;
-use crate::cli::presence::codec::PresenceReader;
+use crate::cli::presence::reader::PresenceReader;
 use crate::cli::{Globals, Usage};
 
 /// Presences in one request. The next request is sent before the first one is answered.

@@ -17,7 +17,7 @@ use waxwing_client::raw_subscriber::RawSubscriber;
 use waxwing_client::{Client, Events, Options};
 use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor, Task};
 
-use super::codec::Node;
+use super::nodes::Node;
 use super::nodes::Nodes;
 use super::report::Progress;
 use crate::cli::Globals;

@@ -1,13 +1,15 @@
 //! Keys that are stored in the cluster.
 
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Context as _;
+use waxwing_proto::v1;
+use waxwing_rights::convert_rights;
 use waxwing_rights::raw::RawRights;
 
 use super::{CreateArgs, Listed, expiry, print_key};
 use crate::cli::Globals;
-use crate::cli::control::codec::{ClusterKeyRow, Control};
+use crate::cli::control::client::{Control, PAGE_LEN};
 use crate::cli::control::warn_if_not_on_disk;
 use crate::cli::output::print_notice;
 
@@ -36,9 +38,15 @@ pub(super) async fn create(
 ) -> anyhow::Result<()> {
     let ends = args.expires.map(expiry).transpose()?;
     let ends_s = ends.map(|at| at.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs());
-    let namespace = globals.namespace.clone().unwrap_or_default();
+    let request = v1::CreateKeyRequest {
+        namespace: globals.namespace.clone().unwrap_or_default().to_string(),
+        note: args.note.clone(),
+        expires: ends_s.map(|ends| (UNIX_EPOCH + Duration::from_secs(ends)).into()),
+        rights: Some(convert_rights!(rights => v1::Rights {})),
+    };
     let control = connect(globals).await?;
-    let (key, text) = control.create_key(namespace.as_str(), &args.note, ends_s, rights).await?;
+    let created = control.call("create key", control.client().create_key(request)).await?;
+    let (key, text) = (created.key.unwrap_or_default(), created.text);
     let made = format!("key {} of namespace {} created in the cluster", key.id, key.namespace);
     print_notice(globals, &made);
     print_notice(
@@ -53,17 +61,31 @@ pub(super) async fn create(
 /// Lists the keys of the chosen namespace, or of all namespaces.
 pub(super) async fn list(globals: &Globals) -> anyhow::Result<Vec<Listed>> {
     let namespace = globals.namespace.as_ref().map(|namespace| namespace.as_str());
-    let rows = connect(globals).await?.keys(namespace.unwrap_or_default()).await?;
-    Ok(rows.into_iter().map(listed).collect())
+    let control = connect(globals).await?;
+    let (mut keys, mut page_token) = (Vec::new(), String::new());
+    loop {
+        let namespace = namespace.unwrap_or_default().to_owned();
+        let request = v1::ListKeysRequest { namespace, page_size: PAGE_LEN, page_token };
+        let page = control.call("list keys", control.client().list_keys(request)).await?;
+        keys.extend(page.keys.into_iter().map(listed));
+        page_token = page.next_page_token;
+        if page_token.is_empty() {
+            return Ok(keys);
+        }
+    }
 }
 
 pub(super) async fn revoke(id: &str, globals: &Globals) -> anyhow::Result<()> {
-    connect(globals).await?.revoke_key(id).await?;
+    let control = connect(globals).await?;
+    let request = v1::RevokeKeyRequest { id: id.to_owned() };
+    control.call("revoke key", control.client().revoke_key(request)).await?;
     print_notice(globals, &format!("key {id} revoked; its sessions end within a second"));
     Ok(())
 }
 
-fn listed(row: ClusterKeyRow) -> Listed {
-    let ClusterKeyRow { id, namespace, note, ends_s, rights, overridden } = row;
-    Listed::new(id, namespace, note, ends_s, rights, overridden)
+fn listed(key: v1::KeyInfo) -> Listed {
+    let ends_s = key.expires.and_then(|at| u64::try_from(at.seconds).ok());
+    let rights = key.rights.unwrap_or_default();
+    let rights = convert_rights!(rights => RawRights {});
+    Listed::new(key.id, key.namespace, key.note, ends_s, rights, key.overridden)
 }

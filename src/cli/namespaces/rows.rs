@@ -1,12 +1,20 @@
 //! Output formats of namespaces.
 
+use waxwing_proto::v1;
+
 use super::DEFAULT;
-use super::rules::describe;
-use crate::cli::control::codec::NamespaceRow;
-use crate::cli::output::{Mark, Table, bytes, escape, thousands};
+use super::rules::{describe, rules_of};
+use crate::cli::output::{Mark, Object, Table, bytes, escape, object, thousands};
+
+pub(super) fn to_json(row: &v1::NamespaceInfo) -> Object {
+    let quota = row.quota.clone().unwrap_or_default();
+    let quota = object!(quota: sessions, subscriptions, topics, presences, publish_rate,
+        publish_bytes_rate, payload_bytes, patterns = quota.patterns != Some(false));
+    object!(row: name, quota = quota, rules = rules_of(row), keys, leases, revision, overridden)
+}
 
 /// The name, and whether the entry has an effect.
-fn shown_name(row: &NamespaceRow) -> String {
+fn shown_name(row: &v1::NamespaceInfo) -> String {
     if row.overridden {
         format!("{} (not used: the node's access file has an entry for it)", row.name)
     } else {
@@ -14,7 +22,26 @@ fn shown_name(row: &NamespaceRow) -> String {
     }
 }
 
-pub(super) fn list(rows: &[NamespaceRow]) -> String {
+/// The contents and the quota, each with its label in `show`. `list` has the same order.
+fn values(row: &v1::NamespaceInfo) -> [(&'static str, String); 10] {
+    let quota = row.quota.clone().unwrap_or_default();
+    let number = |number: Option<u64>| number.map_or_else(|| "-".to_owned(), thousands);
+    let rate = |rate: Option<String>| rate.unwrap_or_else(|| DEFAULT.to_owned());
+    [
+        ("keys", thousands(row.keys)),
+        ("leases", thousands(row.leases)),
+        ("sessions", number(quota.sessions)),
+        ("subscriptions", number(quota.subscriptions)),
+        ("topics", number(quota.topics)),
+        ("presences", number(quota.presences)),
+        ("publish rate", rate(quota.publish_rate)),
+        ("bytes rate", rate(quota.publish_bytes_rate)),
+        ("payload", quota.payload_bytes.map_or_else(|| "-".to_owned(), bytes)),
+        ("patterns", if quota.patterns == Some(false) { "no" } else { "yes" }.to_owned()),
+    ]
+}
+
+pub(super) fn list(rows: &[v1::NamespaceInfo]) -> String {
     let mut table = Table::new(&[
         "NAMESPACE",
         "KEYS",
@@ -29,50 +56,17 @@ pub(super) fn list(rows: &[NamespaceRow]) -> String {
         "PATTERNS",
     ]);
     for row in rows {
-        let NamespaceRow { quota, keys, leases, .. } = row;
-        let number = |number: Option<u64>| number.map_or_else(|| "-".to_owned(), thousands);
-        let text = |text: &Option<String>| text.clone().unwrap_or_else(|| DEFAULT.to_owned());
-        table.row(
-            [
-                shown_name(row),
-                thousands(*keys),
-                thousands(*leases),
-                number(quota.sessions),
-                number(quota.subscriptions),
-                number(quota.topics),
-                number(quota.presences),
-                text(&quota.publish_rate),
-                text(&quota.publish_bytes_rate),
-                quota.payload_bytes.map_or_else(|| "-".to_owned(), bytes),
-                if quota.patterns { "yes" } else { "no" }.to_owned(),
-            ],
-            Mark::Plain,
-        );
+        let values = values(row).map(|(_, value)| value);
+        table.row([shown_name(row)].into_iter().chain(values), Mark::Plain);
     }
     table.render()
 }
 
-pub(super) fn show(row: &NamespaceRow) -> String {
-    let quota = &row.quota;
-    let number = |number: Option<u64>| number.map_or_else(|| "-".to_owned(), thousands);
-    let text = |text: &Option<String>| text.clone().unwrap_or_else(|| DEFAULT.to_owned());
-    let mut lines = vec![format!("namespace      {}", shown_name(row))];
-    for (name, value) in [
-        ("keys", thousands(row.keys)),
-        ("leases", thousands(row.leases)),
-        ("sessions", number(quota.sessions)),
-        ("subscriptions", number(quota.subscriptions)),
-        ("topics", number(quota.topics)),
-        ("presences", number(quota.presences)),
-        ("publish rate", text(&quota.publish_rate)),
-        ("bytes rate", text(&quota.publish_bytes_rate)),
-        ("payload", quota.payload_bytes.map_or_else(|| "-".to_owned(), bytes)),
-        ("patterns", if quota.patterns { "yes" } else { "no" }.to_owned()),
-        ("revision", row.revision.to_string()),
-    ] {
-        lines.push(format!("{name:<14} {value}"));
-    }
-    let rules = row.rules.iter().map(describe);
-    lines.extend(rules.map(|rule| format!("{:<14} {rule}", "topic rule")));
+pub(super) fn show(row: &v1::NamespaceInfo) -> String {
+    let mut lines = vec![("namespace", shown_name(row))];
+    lines.extend(values(row));
+    lines.push(("revision", row.revision.to_string()));
+    lines.extend(rules_of(row).iter().map(|rule| ("topic rule", describe(rule))));
+    let lines: Vec<_> = lines.iter().map(|(name, value)| format!("{name:<14} {value}")).collect();
     escape(&lines.join("\n"))
 }

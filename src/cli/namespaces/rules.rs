@@ -2,20 +2,27 @@
 //! answers them, and which messages are kept.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use waxwing_admin::raw_topic_rule;
 use waxwing_config::secrets::read_private;
+use waxwing_proto::v1;
 use waxwing_rights::JoinRule;
 use waxwing_rights::cover::{covers, intersects};
 use waxwing_rights::development::HANDLER_SECRET;
-use waxwing_rights::handler::{self, RawHandler};
+use waxwing_rights::handler;
 use waxwing_rights::topic_rules::{Keep, KeptClientEvents, RawTopicRule, TopicRules};
 
 use super::super::Globals;
-use super::super::control::codec::Control;
+use super::super::control::client::Control;
 use super::super::control::warn_if_not_on_disk;
 use super::super::failure::Usage;
 use super::super::output::{json, print_notice};
+use super::rows::to_json;
+
+/// Minimum timeout for a change of the topic rules. The node waits until all nodes apply them.
+const RULE_TIMEOUT_MIN: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
 #[command(
@@ -38,7 +45,7 @@ pub(super) struct RuleArgs {
     /// Events that clients may send without the right to publish, such as typing,cursor; '*' for
     /// all, or none.
     #[arg(long, value_name = "EVENTS", value_parser = events)]
-    client_events: Option<EventsArg>,
+    client_events: Option<v1::ClientEvents>,
     /// What to keep of each topic: a number of messages, an age and a size, such as '100 5m 1MB';
     /// or off.
     #[arg(long, value_name = "LIMITS", value_parser = history)]
@@ -46,7 +53,7 @@ pub(super) struct RuleArgs {
     /// Events that --history and --latest keep, such as chat,message; or '*' for all, which is the
     /// default.
     #[arg(long, value_name = "EVENTS", value_parser = events)]
-    history_events: Option<EventsArg>,
+    history_events: Option<v1::ClientEvents>,
     /// Send the newest message to new subscribers first.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     latest: Option<bool>,
@@ -69,7 +76,7 @@ struct HandlerArgs {
     /// Events that the handler receives, such as message,vote; or '*' for all. Default: the events
     /// that --client-events does not allow.
     #[arg(long, value_name = "EVENTS", value_parser = events)]
-    handler_events: Option<EventsArg>,
+    handler_events: Option<v1::ClientEvents>,
     /// Largest number of calls in one request. If it is more than 1, requests and answers are
     /// lists.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(handler::CALLS_MAX)))]
@@ -89,10 +96,7 @@ enum JoinArg {
     Off,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct EventsArg(Vec<String>);
-
-fn events(text: &str) -> Result<EventsArg, String> {
+fn events(text: &str) -> Result<v1::ClientEvents, String> {
     let names: Vec<String> = match text {
         "none" => Vec::new(),
         text => text.split(',').map(|name| name.trim().to_owned()).collect(),
@@ -100,7 +104,7 @@ fn events(text: &str) -> Result<EventsArg, String> {
     if names.iter().any(String::is_empty) {
         return Err("must be names with commas between them, '*', or none".to_owned());
     }
-    Ok(EventsArg(names))
+    Ok(v1::ClientEvents { names })
 }
 
 /// Returns the URL, or an empty text for `none`.
@@ -116,33 +120,33 @@ fn history(text: &str) -> Result<String, String> {
 }
 
 impl HandlerArgs {
-    fn read(&self) -> anyhow::Result<Option<RawHandler>> {
+    fn read(&self) -> anyhow::Result<Option<v1::TopicHandler>> {
         let secret = self.handler_secret_file.as_deref().map(read_private).transpose();
         let secret = secret.map_err(anyhow::Error::msg)?;
-        let handler = RawHandler {
+        let handler = v1::TopicHandler {
             url: self.handler.clone(),
             secret: secret.map(|text| text.trim().to_owned()),
-            secret_file: None,
-            events: self.handler_events.clone().map(|EventsArg(names)| names),
+            events: self.handler_events.clone(),
             calls: self.handler_calls,
             timeout: self.handler_timeout.clone(),
         };
-        Ok(Some(handler).filter(|handler| *handler != RawHandler::default()))
+        Ok(Some(handler).filter(|handler| *handler != v1::TopicHandler::default()))
     }
 }
 
 impl RuleArgs {
-    fn rule(&self) -> anyhow::Result<RawTopicRule> {
-        Ok(RawTopicRule {
+    fn rule(&self) -> anyhow::Result<v1::TopicRule> {
+        let join = self.join.map(|join| match join {
+            JoinArg::Token => JoinRule::Token,
+            JoinArg::Handler => JoinRule::Handler,
+            JoinArg::Off => JoinRule::Off,
+        });
+        Ok(v1::TopicRule {
             pattern: self.pattern.clone(),
-            join: self.join.map(|join| match join {
-                JoinArg::Token => JoinRule::Token,
-                JoinArg::Handler => JoinRule::Handler,
-                JoinArg::Off => JoinRule::Off,
-            }),
-            client_events: self.client_events.clone().map(|EventsArg(names)| names),
+            join: join.map(|join| join.as_str().to_owned()),
+            client_events: self.client_events.clone(),
             history: self.history.clone(),
-            history_events: self.history_events.clone().map(|EventsArg(names)| names),
+            history_events: self.history_events.clone(),
             latest: self.latest,
             handler: self.of_handler.read()?,
         })
@@ -151,21 +155,29 @@ impl RuleArgs {
 
 pub(super) async fn run(args: &RuleArgs, globals: &Globals) -> anyhow::Result<()> {
     let rule = args.rule()?;
-    let nothing = RawTopicRule { pattern: args.pattern.clone(), ..RawTopicRule::default() };
+    let nothing = v1::TopicRule { pattern: args.pattern.clone(), ..v1::TopicRule::default() };
     if !args.remove && rule == nothing {
         let what = "nothing to set; add --join, --client-events, --history, --history-events, --latest, --handler or --remove";
         return Err(Usage(what.to_owned()).into());
     }
     let control = Control::connect(globals).await?;
-    let (row, not_applied) = control.set_rule(&args.name, rule, args.remove).await?;
+    let request = v1::SetTopicRuleRequest {
+        namespace: args.name.clone(),
+        rule: Some(rule),
+        remove: args.remove,
+    };
+    let slow = control.with_min_timeout(RULE_TIMEOUT_MIN);
+    let changed = slow.call("change a topic rule", slow.client().set_topic_rule(request)).await?;
+    let (row, not_applied) = (changed.namespace.unwrap_or_default(), changed.not_applied);
+    let rules = rules_of(&row);
     let has_events = |it: &RawTopicRule| it.pattern == args.pattern && it.history_events.is_some();
-    if args.history_events.is_some() && !row.rules.iter().any(has_events) {
+    if args.history_events.is_some() && !rules.iter().any(has_events) {
         anyhow::bail!(
             "the node runs an earlier version, and has set the rule without --history-events; upgrade all nodes, and repeat the command"
         );
     }
     if globals.wants_json() {
-        json(&serde_json::json!({ "namespace": row, "not_applied": not_applied }))?;
+        json(&serde_json::json!({ "namespace": to_json(&row), "not_applied": not_applied }))?;
     } else {
         let done = if args.remove { "removed" } else { "set" };
         let text = format!("rule {done}; see: waxwing namespace show {}", row.name);
@@ -179,7 +191,7 @@ pub(super) async fn run(args: &RuleArgs, globals: &Globals) -> anyhow::Result<()
         );
         print_notice(globals, &text);
     }
-    for pattern in without_handler(&row.rules) {
+    for pattern in without_handler(&rules) {
         let text = format!(
             "warning: pages can't join the topics of {pattern} that have no handler; to set one: \
              waxwing namespace rule {} '{pattern}' --handler URL --handler-secret-file FILE",
@@ -187,11 +199,15 @@ pub(super) async fn run(args: &RuleArgs, globals: &Globals) -> anyhow::Result<()
         );
         print_notice(globals, &text);
     }
-    for text in kept_client_events(&row.name, &row.rules, &args.pattern) {
+    for text in kept_client_events(&row.name, &rules, &args.pattern) {
         print_notice(globals, &text);
     }
     warn_if_not_on_disk(&control, globals).await;
     Ok(())
+}
+
+pub(super) fn rules_of(namespace: &v1::NamespaceInfo) -> Vec<RawTopicRule> {
+    namespace.rules.iter().cloned().map(raw_topic_rule).collect()
 }
 
 /// Describes where history keeps the events of clients, in the topics of a changed rule.
@@ -252,9 +268,11 @@ pub(super) fn describe(rule: &RawTopicRule) -> String {
 #[cfg(test)]
 mod tests {
     use clap::Parser as _;
+    use waxwing_rights::handler::RawHandler;
 
     use super::{
-        JoinRule, RawHandler, RawTopicRule, RuleArgs, describe, kept_client_events, without_handler,
+        JoinRule, RawTopicRule, RuleArgs, describe, kept_client_events, raw_topic_rule,
+        without_handler,
     };
 
     #[derive(Debug, clap::Parser)]
@@ -299,7 +317,7 @@ mod tests {
             (" --history-events message", &[]),
         ] {
             let line = CommandLine::try_parse_from(format!("{base}{more}").split(' ')).unwrap();
-            let rules = [line.args.rule().unwrap()];
+            let rules = [raw_topic_rule(line.args.rule().unwrap())];
             assert_eq!(kept_client_events("acme", &rules, "room:*"), expected, "{more}");
             assert!(kept_client_events("acme", &rules, "lobby").is_empty());
         }
@@ -309,7 +327,7 @@ mod tests {
     fn arguments_become_a_rule() {
         let parse = |line: &str| {
             let parsed = CommandLine::try_parse_from(std::iter::once("x").chain(line.split(' ')));
-            parsed.map(|line| describe(&line.args.rule().unwrap())).map_err(drop)
+            parsed.map(|line| describe(&raw_topic_rule(line.args.rule().unwrap()))).map_err(drop)
         };
         for (line, expected) in [
             ("acme room:* --join off", Ok("room:*: join off")),

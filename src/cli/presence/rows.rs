@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use waxwing_base::date::rfc3339_millis;
 use waxwing_client::{PresenceCount, PresenceEntry};
 
-use super::codec::Listing;
+use super::reader::Listing;
 use crate::cli::output::{Mark, Table, age, escape_line};
 
 /// Maximum number of characters of metadata in a table.

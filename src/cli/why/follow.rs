@@ -9,7 +9,7 @@ use waxwing_status::{Answer, MessageRow, Question};
 
 use super::explain;
 use crate::cli::Globals;
-use crate::cli::codec::Admin;
+use crate::cli::admin::Admin;
 use crate::cli::members::{or_none, seconds};
 use crate::cli::output::{bytes, counted, escape_line, json, line, print_notice, thousands};
 

@@ -108,23 +108,30 @@ fn raw_handler(handler: v1::TopicHandler) -> RawHandler {
     }
 }
 
-pub(super) fn raw_topic_rule(rule: Option<v1::TopicRule>) -> Result<RawTopicRule, Status> {
-    let v1::TopicRule { pattern, join, client_events, history, history_events, latest, handler } =
-        rule.unwrap_or_default();
-    let join = match join.as_deref() {
-        None => None,
-        Some(join) => Some(JoinRule::parse(join).ok_or_else(|| {
-            let why = "join must be token, handler or off";
-            status(Code::InvalidArgument, "bad_rule", why)
-        })?),
-    };
-    if let Some(Err(why)) = history.as_deref().map(Keep::parse) {
+/// Converts a rule without checking it. An unknown value of `join` becomes `off`.
+pub fn raw_topic_rule(rule: v1::TopicRule) -> RawTopicRule {
+    RawTopicRule {
+        pattern: rule.pattern,
+        join: rule.join.map(|join| JoinRule::parse(&join).unwrap_or(JoinRule::Off)),
+        client_events: rule.client_events.map(|events| events.names),
+        history: rule.history,
+        history_events: rule.history_events.map(|events| events.names),
+        latest: rule.latest,
+        handler: rule.handler.map(raw_handler),
+    }
+}
+
+/// Checks and converts the rule of a request.
+pub(super) fn requested_rule(rule: Option<v1::TopicRule>) -> Result<RawTopicRule, Status> {
+    let rule = rule.unwrap_or_default();
+    if rule.join.as_deref().is_some_and(|join| JoinRule::parse(join).is_none()) {
+        let why = "join must be token, handler or off";
         return Err(status(Code::InvalidArgument, "bad_rule", why));
     }
-    let client_events = client_events.map(|events| events.names);
-    let history_events = history_events.map(|events| events.names);
-    let handler = handler.map(raw_handler);
-    Ok(RawTopicRule { pattern, join, client_events, history, history_events, latest, handler })
+    if let Some(Err(why)) = rule.history.as_deref().map(Keep::parse) {
+        return Err(status(Code::InvalidArgument, "bad_rule", why));
+    }
+    Ok(raw_topic_rule(rule))
 }
 
 pub(super) fn rights_record(raw: Option<v1::Rights>) -> Result<RightsRecord, Status> {
@@ -200,7 +207,7 @@ mod tests {
     use waxwing_proto::v1;
     use waxwing_rights::Quota;
 
-    use super::{ends_s, quota, quota_record, raw_topic_rule, rights, rights_record, topic_rule};
+    use super::{ends_s, quota, quota_record, requested_rule, rights, rights_record, topic_rule};
 
     #[test]
     fn quota_survives_conversion() {
@@ -262,10 +269,10 @@ mod tests {
                 latest,
                 handler,
             };
-            assert_eq!(topic_rule(raw_topic_rule(Some(rule.clone())).unwrap()), rule);
+            assert_eq!(topic_rule(requested_rule(Some(rule.clone())).unwrap()), rule);
         }
         let unknown = v1::TopicRule { join: Some("friends".to_owned()), ..Default::default() };
-        assert_eq!(raw_topic_rule(Some(unknown)).unwrap_err().code(), Code::InvalidArgument);
+        assert_eq!(requested_rule(Some(unknown)).unwrap_err().code(), Code::InvalidArgument);
     }
 
     #[test]
@@ -273,7 +280,7 @@ mod tests {
         let secret = Some("canary".to_owned());
         let handler = v1::TopicHandler { secret: secret.clone(), ..v1::TopicHandler::default() };
         let rule = v1::TopicRule { handler: Some(handler), ..v1::TopicRule::default() };
-        let raw = raw_topic_rule(Some(rule)).unwrap();
+        let raw = requested_rule(Some(rule)).unwrap();
         assert_eq!(raw.handler.as_ref().unwrap().secret, secret);
         assert_eq!(topic_rule(raw).handler.unwrap().secret, None);
     }

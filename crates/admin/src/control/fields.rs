@@ -17,7 +17,7 @@ use waxwing_proto::v1::{
 use waxwing_rights::TopicRules;
 
 use super::access::{ONLY_IN_FILE, info_of, other_answer, unknown_namespace};
-use super::convert::raw_topic_rule;
+use super::convert::requested_rule;
 use super::{ControlService, author, proposal_error, refused};
 
 /// How often a change is repeated because the field has changed meanwhile.
@@ -36,7 +36,7 @@ pub(super) async fn set_topic_rule(
     RequestContext::require_admin(&request)?;
     let by = author(&request);
     let SetTopicRuleRequest { namespace, rule, remove } = request.into_inner();
-    let rule = raw_topic_rule(rule)?;
+    let rule = requested_rule(rule)?;
     if rule.history_events.is_some() && !remove {
         deps.control.check_history_events().map_err(|why| {
             status(Code::FailedPrecondition, "old_members", format!("history_events: {why}"))

@@ -1,9 +1,17 @@
-//! Explains the errors of the control service.
+//! Client of the control service, with hints for its errors.
 
 use tonic::{Code, Status};
+use waxwing_proto::v1::control_client::ControlClient;
 
-use crate::cli::codec::status_error;
+use crate::cli::Globals;
+use crate::cli::connect::connect;
 use crate::cli::failure::Hinted;
+use crate::cli::service::{Service, Transport, status_error};
+
+/// Room for a list of 100,000 keys. Older nodes send lists without pages.
+const ANSWER_LEN_MAX: usize = 128 << 20;
+/// Maximum number of keys or namespaces in one answer.
+pub(in crate::cli) const PAGE_LEN: u32 = 10_000;
 
 /// Hints for error codes.
 const HINTS: &[(&str, &str)] = &[
@@ -24,6 +32,18 @@ const HINTS: &[(&str, &str)] = &[
     ),
     ("written", "restore a backup only into a new cluster; see: waxwing control status"),
 ];
+
+pub(in crate::cli) type Control = Service<ControlClient<Transport>>;
+
+impl Control {
+    pub(in crate::cli) async fn connect(globals: &Globals) -> anyhow::Result<Self> {
+        let mut control = Self::new(connect(globals).await?, globals, |transport| {
+            ControlClient::new(transport).max_decoding_message_size(ANSWER_LEN_MAX)
+        })?;
+        control.explain = control_error;
+        Ok(control)
+    }
+}
 
 pub(super) fn control_error(status: Status) -> anyhow::Error {
     let code = status.metadata().get("waxwing-code").and_then(|code| code.to_str().ok());

@@ -1,0 +1,130 @@
+//! Client of the admin service, with the calls that return documents of `waxwing_status`.
+
+use std::time::Duration;
+
+use anyhow::Context as _;
+use tonic::{Code, Response, Status, Streaming};
+use waxwing_base::types::Namespace;
+use waxwing_proto::v1;
+use waxwing_proto::v1::admin_client::AdminClient;
+use waxwing_status::{Answer, Overview, Question, StatusReport};
+
+use super::Globals;
+use super::connect::connect_any;
+use super::failure::Hinted;
+use super::service::{Service, Transport, status_error, within};
+
+/// Room for the status of a large cluster with many problems.
+const ANSWER_LEN_MAX: usize = 64 << 20;
+/// The minimum timeout for `why`, because the node waits several seconds for the other nodes.
+const WHY_TIMEOUT_MIN: Duration = Duration::from_secs(8);
+
+pub(super) type Admin = Service<AdminClient<Transport>>;
+
+/// The state of the cluster, every second.
+#[derive(Debug)]
+pub(super) struct Documents(Streaming<v1::WatchClusterResponse>);
+
+impl Documents {
+    /// Waits for the next document. Returns `None` when the node has drained.
+    pub(super) async fn next(&mut self) -> anyhow::Result<Option<Overview>> {
+        let response = self.0.message().await.map_err(status_error)?;
+        let document = response.map(|response| serde_json::from_str(&response.json));
+        document.transpose().context("read the state of the cluster")
+    }
+}
+
+impl Admin {
+    pub(super) async fn connect(globals: &Globals) -> anyhow::Result<Self> {
+        Self::at_any(&globals.node, globals).await
+    }
+
+    pub(super) async fn at(address: &str, globals: &Globals) -> anyhow::Result<Self> {
+        Self::at_any(&[address.to_owned()], globals).await
+    }
+
+    async fn at_any(addresses: &[String], globals: &Globals) -> anyhow::Result<Self> {
+        Self::new(connect_any(addresses, globals).await?, globals, |transport| {
+            AdminClient::new(transport).max_decoding_message_size(ANSWER_LEN_MAX)
+        })
+    }
+
+    /// Connects to the member with this name, at the address that it advertises.
+    pub(super) async fn of_member(name: &str, globals: &Globals) -> anyhow::Result<Self> {
+        let first = Self::connect(globals).await?;
+        let report = first.status().await?;
+        let Some(member) = report.members.iter().find(|member| member.name == name) else {
+            let names: Vec<&str> =
+                report.members.iter().map(|member| member.name.as_str()).collect();
+            let hint = match waxwing_config::unknown::closest(name, names.iter().copied()) {
+                Some(meant) => format!("did you mean {meant}?"),
+                None => format!("it knows {}", names.join(", ")),
+            };
+            let what = format!("{} knows no member named {name:?}", first.address);
+            return Err(Hinted { what, hint }.into());
+        };
+        if member.me {
+            return Ok(first);
+        }
+        Self::at(&member.addresses.grpc, globals)
+            .await
+            .with_context(|| format!("connect to {name} at its advertised address"))
+    }
+
+    pub(super) async fn status(&self) -> anyhow::Result<StatusReport> {
+        let response = self.call("get status", self.client().status(v1::StatusRequest {})).await?;
+        serde_json::from_str(&response.json).context("read status")
+    }
+
+    pub(super) async fn watch_cluster(
+        &self,
+        namespace: Option<&Namespace>,
+    ) -> anyhow::Result<Documents> {
+        let namespace = namespace.map(ToString::to_string).unwrap_or_default();
+        let request = v1::WatchClusterRequest { namespace };
+        let responses = self.call_newer(self.timeout, self.client().watch_cluster(request)).await;
+        Ok(Documents(responses.context("watch the cluster")?))
+    }
+
+    /// Finds out why a client gets no messages. With `follow`, the node also begins to record the
+    /// topic.
+    pub(super) async fn why(
+        &self,
+        question: &Question,
+        namespace: Option<&Namespace>,
+        follow: bool,
+    ) -> anyhow::Result<Answer> {
+        let namespace = namespace.map(ToString::to_string).unwrap_or_default();
+        let Question { about, topic } = question.clone();
+        let request = v1::WhyRequest { about, topic, namespace, follow };
+        let timeout = self.timeout.max(WHY_TIMEOUT_MIN);
+        let response = self.call_newer(timeout, self.client().why(request)).await;
+        let response = response.context("find the cause")?;
+        serde_json::from_str(&response.json).context("read the answer")
+    }
+
+    /// Waits for the response to a call that earlier versions don't have.
+    async fn call_newer<T>(
+        &self,
+        timeout: Duration,
+        call: impl Future<Output = Result<Response<T>, Status>>,
+    ) -> anyhow::Result<T> {
+        match within(timeout, &self.address, call).await? {
+            Err(status) if status.code() == Code::Unimplemented => {
+                Err(self.unknown_call(status).await)
+            }
+            response => response.map_err(status_error),
+        }
+    }
+
+    /// The error of a call that the server does not know. If it is a node, the error names its
+    /// version.
+    async fn unknown_call(&self, status: Status) -> anyhow::Error {
+        let Ok(report) = self.status().await else { return status_error(status) };
+        let (name, version) = (report.node.name, report.node.version);
+        let what = format!("node {name} has version {version}, which does not know this command");
+        let own = env!("CARGO_PKG_VERSION");
+        let hint = format!("upgrade the node to {own}, or use another one: --node ADDR");
+        Hinted { what, hint }.into()
+    }
+}
