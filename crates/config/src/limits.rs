@@ -1,6 +1,14 @@
-//! All limits with their defaults and units. `docs/reference/limits.md` and the status show them.
+//! All limits. One entry declares the field of a limit, its default, its setting, and its rows in
+//! `docs/reference/limits.md` and in the status.
+
+mod declare;
 
 use std::time::Duration;
+
+use waxwing_base::types::topic::TOPIC_LEN_CEILING;
+
+use crate::table::{DAY, GIB, KIB, MEMBERS_MAX, MIB};
+use declare::limits;
 
 /// Upper limits for `payload` and `headers`. A link carries such a message in one frame. It must
 /// stay below `link::FRAME_LEN_MAX`, or it would end every link that carries it.
@@ -12,145 +20,202 @@ pub const HEADERS_CEILING: usize = 1 << 20;
 pub const KEY_LEN_CEILING: usize = 256;
 pub const METADATA_CEILING: usize = 64 << 10;
 
-/// Limits of a node. Sizes are in bytes. SIGHUP replaces the complete struct, but some modules keep
-/// the old value of a limit. `Key::reload` lists these limits.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Limits {
-    /// Attachments on this node. The next one is refused with `too_many_sessions`.
-    pub sessions: usize,
-    /// Subscriptions of one session. The next one is refused with `too_many_subscriptions`.
-    pub subscriptions: usize,
-    /// Pattern subscriptions of one session. Refused with `too_many_patterns`.
-    pub patterns: usize,
-    /// Topics with local subscribers on this node. Refused with `too_many_topics`.
-    pub topics: usize,
-    /// Length of a topic or pattern. Refused with `topic_too_long`.
-    pub topic: usize,
-    /// Payload of one message. Refused with `payload_too_large`.
-    pub payload: usize,
-    /// Event name and headers of one message together. Refused with `headers_too_large`.
-    pub headers: usize,
-    /// Presences that one session tracks. The next one is refused with `too_many_presences`.
-    pub presences: usize,
-    /// Presences of one namespace in the cluster, as this node sees it. The next one is refused with
-    /// `namespace_full`.
-    pub namespace_presences: usize,
-    /// Topics whose presence one session watches. Refused with `too_many_watches`.
-    pub watches: usize,
-    /// Length of a presence's key, and of its id. Refused with `key_too_long` or `id_too_long`.
-    pub key: usize,
-    /// Metadata of one presence. Refused with `metadata_too_large`.
-    pub metadata: usize,
-    /// Bytes of full presence states that peers are sending, one per peer. A state that exceeds
-    /// this is refused and requested again.
-    pub presence_transfer: usize,
-    /// Bytes of messages that are kept for topics with history. Half of them are for copies of other
-    /// nodes' messages. When full, the oldest messages of the largest topic are removed.
-    pub history: usize,
-    /// The same for one namespace.
-    pub namespace_history: usize,
-    /// Bytes that wait for one attachment. When full, it drops the newest messages until it is half
-    /// empty, and one gap replaces them.
-    pub mailbox: usize,
-    /// An attachment that reads nothing for this long while messages wait is closed.
-    pub mailbox_stall: Duration,
-    /// Bytes that are kept for one peer until it acknowledges them. When full, the newest messages
-    /// are dropped and counted, and a gap replaces them.
-    pub link_window: usize,
-    /// Messages that wait longer for their link are dropped as well.
-    pub link_window_age: Duration,
-    /// Connections to the HTTP port. The next one gets 503 and is closed.
-    pub http_connections: usize,
-    /// Connections of one address to the port for browsers. The next one gets 429 and is closed.
-    pub web_connections: usize,
-    /// Requests of one address to the port for browsers in a second, or as many as it may have
-    /// connections if those are more. The next one gets 429.
-    pub web_requests: usize,
-    /// Channels of one browser's connection. The next join is refused.
-    pub web_channels: usize,
-    /// Joins of one connection in a second, and as many as it may have channels at once. More wait.
-    pub web_joins: usize,
-    /// Events of one connection in a second. More are refused with `too_many_events`.
-    pub web_events: usize,
-    /// Bytes that one connection may send in a second. The node reads no faster.
-    pub web_bytes: usize,
-    /// Bytes that wait for one browser, or one message if that is larger. When full, the newest
-    /// messages are dropped, and a `gap` event replaces them.
-    pub web_waiting: usize,
-    /// Presences in the list that one browser receives. In a topic with more, it receives counts.
-    pub web_presences: usize,
-    /// Calls that one handler of a namespace has not answered. Further ones fail with `busy`.
-    pub handler_calls: usize,
-    /// Bytes of these calls. Further ones fail with `busy`.
-    pub handler_bytes: usize,
-    /// Requests to one handler of a namespace at the same time. Further calls wait.
-    pub handler_requests: usize,
-    /// Size of one message from a gRPC client or a browser. The stream ends with RESOURCE_EXHAUSTED,
-    /// and a WebSocket with the code 1009.
-    pub frame: usize,
-    /// Streams of one client connection. HTTP/2 refuses the next one.
-    pub streams: u32,
-    /// Time from the connection to the first request. The connection is closed.
-    pub handshake: Duration,
-    /// A client connection that leaves keepalives unanswered for this long is closed.
-    pub idle: Duration,
-    /// How long a session outlives its last attachment, unless its hello sets another time.
-    pub linger: Duration,
-    /// Longest linger that a hello may request. A longer one is reduced to it.
-    pub linger_max: Duration,
-    /// How long a subscribe waits for other nodes, and a publish for its confirmation.
-    pub confirm: Duration,
-    /// Decompressed size of one gossip datagram. A larger one is dropped and counted.
-    pub gossip_message: usize,
-    /// Members of the cluster, including those that are down. The next one is refused.
-    pub members: usize,
-}
+limits! {
+    sessions: usize = 100_000, unit "sessions",
+        about "Attachments on this node. Lingering sessions have a separate limit of the same size.",
+        at_limit "the next one is refused with `too_many_sessions`. Of the lingering sessions, the namespace with the most loses the one that would end first.",
+        setting count(1..=10_000_000);
 
-impl Default for Limits {
-    fn default() -> Self {
-        Self {
-            sessions: 100_000,
-            subscriptions: 100_000,
-            patterns: 10_000,
-            topics: 10_000_000,
-            topic: 1 << 10,
-            payload: 1 << 20,
-            headers: 16 << 10,
-            presences: 100_000,
-            namespace_presences: 10_000_000,
-            watches: 10_000,
-            key: KEY_LEN_CEILING,
-            metadata: 4 << 10,
-            presence_transfer: 1 << 30,
-            history: 256 << 20,
-            namespace_history: 128 << 20,
-            mailbox: 8 << 20,
-            mailbox_stall: Duration::from_secs(30),
-            link_window: 64 << 20,
-            link_window_age: Duration::from_secs(30),
-            http_connections: 1_024,
-            web_connections: 1_000,
-            web_requests: 1_000,
-            web_channels: 100,
-            web_joins: 50,
-            web_events: 100,
-            web_bytes: 1 << 20,
-            web_waiting: 256 << 10,
-            web_presences: 1_000,
-            handler_calls: 10_000,
-            handler_bytes: 16 << 20,
-            handler_requests: 32,
-            frame: 4 << 20,
-            streams: 1_000,
-            handshake: Duration::from_secs(10),
-            idle: Duration::from_secs(30),
-            linger: Duration::from_secs(5),
-            linger_max: Duration::from_secs(600),
-            confirm: Duration::from_secs(1),
-            gossip_message: 64 << 10,
-            members: 256,
-        }
-    }
+    subscriptions: usize = 100_000, unit "subscriptions per session",
+        about "Subscriptions of one session.",
+        at_limit "the next one is refused with `too_many_subscriptions`.",
+        setting count(1..=10_000_000);
+
+    patterns: usize = 10_000, unit "patterns per session",
+        about "Pattern subscriptions of one session.",
+        at_limit "the next one is refused with `too_many_patterns`.",
+        setting count(0..=10_000_000);
+
+    topics: usize = 10_000_000, unit "topics",
+        about "Topics with subscribers on this node.",
+        at_limit "the next one is refused with `too_many_topics`.",
+        setting count(1..=1_000_000_000);
+
+    topic: usize = 1 << 10, unit "bytes",
+        about "Length of a topic or pattern.",
+        at_limit "it is refused with `topic_too_long`.",
+        setting size(1..=TOPIC_LEN_CEILING as u64);
+
+    payload: usize = 1 << 20, unit "bytes",
+        about "Payload of one message.",
+        at_limit "it is refused with `payload_too_large`.",
+        setting size(1..=PAYLOAD_CEILING as u64);
+
+    headers: usize = 16 << 10, unit "bytes",
+        about "Event name and headers of one message together.",
+        at_limit "they are refused with `headers_too_large`.",
+        setting size(0..=HEADERS_CEILING as u64);
+
+    presences: usize = 100_000, unit "presences per session",
+        about "Presences that one session tracks.",
+        at_limit "the next one is refused with `too_many_presences`.",
+        setting count(0..=10_000_000);
+
+    namespace_presences: usize = 10_000_000, unit "presences per namespace",
+        about "Presences of one namespace in the cluster, as this node sees it.",
+        at_limit "tracking a new one is refused with `namespace_full`.",
+        setting count(0..=1_000_000_000);
+
+    watches: usize = 10_000, unit "watches per session",
+        about "Topics whose presence one session watches.",
+        at_limit "the next one is refused with `too_many_watches`.",
+        setting count(0..=1_000_000);
+
+    key: usize = KEY_LEN_CEILING, unit "bytes",
+        about "Length of a presence's key, and of its id.",
+        at_limit "it is refused with `key_too_long` or `id_too_long`.",
+        setting size(1..=KEY_LEN_CEILING as u64);
+
+    metadata: usize = 4 << 10, unit "bytes",
+        about "Metadata of one presence.",
+        at_limit "it is refused with `metadata_too_large`.",
+        setting size(0..=METADATA_CEILING as u64);
+
+    presence_transfer: usize = 1 << 30, unit "bytes",
+        about "Full presence states that peers are sending, one per peer.",
+        at_limit "the state is refused and counted, and requested again.",
+        setting size(MIB..=1_024 * GIB) needs_restart;
+
+    history: usize = 256 << 20, unit "bytes",
+        about "Messages that are kept for topics with history. Half of it is for copies of other nodes' messages.",
+        at_limit "the oldest messages of the largest topic are removed.",
+        setting size(MIB..=1_024 * GIB);
+
+    namespace_history: usize = 128 << 20, unit "bytes per namespace",
+        about "Messages of one namespace that are kept for topics with history.",
+        at_limit "the oldest messages of its largest topic are removed.",
+        setting size(MIB..=1_024 * GIB);
+
+    mailbox: usize = 8 << 20, unit "bytes per session",
+        about "Bytes that wait for one attachment.",
+        at_limit "the newest messages are dropped until half of it is free. One gap replaces them.",
+        setting size(64 * KIB..=16 * GIB);
+
+    mailbox_stall: Duration = Duration::from_secs(30), unit "ms",
+        about "How long an attachment may read nothing while messages wait.",
+        at_limit "it is closed with the reason.",
+        setting time(Duration::from_secs(1)..=DAY);
+
+    link_window: usize = 64 << 20, unit "bytes per link",
+        about "Bytes that are kept for one peer until it acknowledges them, and for how long.",
+        at_limit "the newest messages are dropped and counted, and after the time all of them. A gap replaces them.",
+        setting size_and_age(64 * KIB..=64 * GIB, link_window_age: Duration::from_secs(1)..=DAY);
+
+    link_window_age: Duration = Duration::from_secs(30), unit "ms",
+        about "Messages that wait longer for their link are dropped. `limits.link_window` sets it.";
+
+    http_connections: usize = 1_024, unit "connections",
+        about "Connections to the HTTP port. Event streams may use half of them.",
+        at_limit "the next one gets 503 and is closed.",
+        setting count(1..=1_000_000);
+
+    web_connections: usize = 1_000, unit "connections per address",
+        about "Connections of one address to the port for browsers. Load balancers in web.proxies have no such limit.",
+        at_limit "the next one gets 429 and is closed.",
+        setting count(1..=10_000_000);
+
+    web_requests: usize = 1_000, unit "requests per second and address",
+        about "HTTP requests of one address to the port for browsers in a second. An address may send as many at once as it may have connections. Load balancers in web.proxies have no such limit.",
+        at_limit "the next one gets 429.",
+        setting count(1..=10_000_000);
+
+    web_channels: usize = 100, unit "channels per connection",
+        about "Channels of one browser's connection.",
+        at_limit "the next join is refused with `too_many_channels`.",
+        setting count(1..=100_000);
+
+    web_joins: usize = 50, unit "joins per second",
+        about "Joins of one browser's connection in a second. It may join all its channels at once.",
+        at_limit "the next ones wait.",
+        setting count(1..=100_000);
+
+    web_events: usize = 100, unit "events per second",
+        about "Events that one browser's connection sends in a second.",
+        at_limit "the next one is refused with `too_many_events`.",
+        setting count(1..=1_000_000);
+
+    web_bytes: usize = 1 << 20, unit "bytes per second",
+        about "Bytes that one browser's connection sends in a second.",
+        at_limit "the node reads the rest later.",
+        setting size(4 * KIB..=GIB);
+
+    web_waiting: usize = 256 << 10, unit "bytes per connection",
+        about "Bytes that wait for one browser. One message may be larger.",
+        at_limit "the newest messages are dropped until half of it is free. An event `gap` replaces them.",
+        setting size(16 * KIB..=GIB);
+
+    web_presences: usize = 1_000, unit "presences per list",
+        about "Presences in the list that one browser receives.",
+        at_limit "the browser receives an empty list and the event `presence_count`.",
+        setting count(0..=1_000_000);
+
+    handler_calls: usize = 10_000, unit "calls per handler",
+        about "Calls that one handler of a namespace has not answered.",
+        at_limit "the client receives the error `busy`.",
+        setting count(1..=10_000_000);
+
+    handler_bytes: usize = 16 << 20, unit "bytes per handler",
+        about "Bytes of the calls that one handler of a namespace has not answered.",
+        at_limit "the client receives the error `busy`.",
+        setting size(64 * KIB..=GIB);
+
+    handler_requests: usize = 32, unit "requests per handler",
+        about "Requests that a node sends to one handler of a namespace at the same time.",
+        at_limit "the next calls wait.",
+        setting count(1..=10_000);
+
+    frame: usize = 4 << 20, unit "bytes",
+        about "Size of one message from a gRPC client or a browser.",
+        at_limit "the stream ends with RESOURCE_EXHAUSTED, and a WebSocket with the code 1009.",
+        setting size(4 * KIB..=64 * MIB);
+
+    streams: u32 = 1_000, unit "streams per connection",
+        about "HTTP/2 streams of one client connection.",
+        at_limit "HTTP/2 refuses the next one.",
+        setting count(1..=1_000_000) needs_restart;
+
+    handshake: Duration = Duration::from_secs(10), unit "ms",
+        about "Time from the connection to the first request.",
+        at_limit "the connection is closed.",
+        setting time(Duration::from_millis(100)..=Duration::from_secs(600));
+
+    idle: Duration = Duration::from_secs(30), unit "ms",
+        about "How long a client connection may leave keepalives unanswered.",
+        at_limit "it is closed.",
+        setting time(Duration::from_secs(1)..=DAY);
+
+    linger: Duration = Duration::from_secs(5), unit "ms",
+        about "How long a session outlives its last attachment by default. `presence.linger` sets it.";
+
+    linger_max: Duration = Duration::from_secs(600), unit "ms",
+        about "Longest linger that a client may request.",
+        at_limit "a longer one is reduced to it.",
+        setting time(Duration::ZERO..=DAY);
+
+    confirm: Duration = Duration::from_secs(1), unit "ms",
+        about "How long a subscribe waits for other nodes, and a publish for its confirmation.",
+        at_limit "the answer has the confirmations that arrived.",
+        setting time(Duration::from_millis(10)..=Duration::from_secs(60));
+
+    gossip_message: usize = 64 << 10, unit "bytes",
+        about "Decompressed size of one gossip datagram.",
+        at_limit "it is dropped and counted.",
+        setting size(4 * KIB..=MIB) needs_restart;
+
+    members: usize = 256, unit "members",
+        about "Members of the cluster, including those that are down.",
+        at_limit "the next one is refused.",
+        setting count(1..=MEMBERS_MAX) needs_restart;
 }
 
 /// The current limits, which a reload replaces. Reading takes a lock and a reference count, so read

@@ -1,7 +1,7 @@
-//! All settings, with name, meaning, type and range. See `keys` for their uses.
+//! All settings, with name, meaning, type and range. See `keys` for their uses. The settings of
+//! `[limits]` come from `crate::limits`.
 
 mod clients;
-mod limits;
 mod log;
 mod node;
 mod web;
@@ -12,6 +12,7 @@ use std::time::Duration;
 use toml::Value as Toml;
 
 use super::keys::Key;
+use super::limits;
 use super::value::{InvalidValue, Value, quoted, show_duration, show_size};
 
 pub(super) const BOOL: &str = "BOOL";
@@ -19,11 +20,11 @@ pub(super) const ADDRESSES: &str = "ADDR";
 pub(super) const NETWORKS: &str = "NETWORK";
 pub(super) const ORIGINS: &str = "ORIGIN";
 
-const KIB: u64 = 1 << 10;
-const MIB: u64 = 1 << 20;
-const GIB: u64 = 1 << 30;
-const MEMBERS_MAX: u64 = 1_000;
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+pub(super) const KIB: u64 = 1 << 10;
+pub(super) const MIB: u64 = 1 << 20;
+pub(super) const GIB: u64 = 1 << 30;
+pub(super) const MEMBERS_MAX: u64 = 1_000;
+pub(super) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// In the order of the default file.
 pub static KEYS: &[Key] = &ALL;
@@ -65,15 +66,15 @@ fn number(value: usize) -> Toml {
     Toml::Integer(i64::try_from(value).unwrap_or(i64::MAX))
 }
 
-fn size(value: usize) -> Toml {
+pub(super) fn size(value: usize) -> Toml {
     text(&show_size(value as u64))
 }
 
-fn duration(value: Duration) -> Toml {
+pub(super) fn duration(value: Duration) -> Toml {
     text(&show_duration(value))
 }
 
 /// Every range of a setting fits into `usize`.
-fn to_usize(value: u64) -> usize {
+pub(super) fn to_usize(value: u64) -> usize {
     usize::try_from(value).unwrap_or(usize::MAX)
 }

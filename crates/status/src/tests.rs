@@ -259,7 +259,9 @@ fn limits_show_usage_where_it_is_counted() {
     assert_eq!(used("sessions"), Some(4));
     assert_eq!(used("members"), Some(3));
     assert_eq!(used("link_window"), Some(4_096));
-    assert_eq!(used("topic"), None);
+    let counted = rows.iter().filter(|row| row.used.is_some()).map(|row| &row.name);
+    let expected = ["sessions", "topics", "presence_transfer", "history", "link_window", "members"];
+    assert_eq!(counted.collect::<Vec<_>>(), expected);
     assert!(rows.iter().all(|row| row.max > 0 && !row.unit.is_empty()), "{rows:?}");
 }
 
