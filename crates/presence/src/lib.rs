@@ -14,6 +14,7 @@ mod claim;
 mod claim_state;
 mod delta;
 mod diff;
+mod ids;
 mod injected_bug;
 mod log;
 mod metadata;

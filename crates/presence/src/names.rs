@@ -4,6 +4,7 @@
 //! Names are spread over the memory, and reading one costs more than anything else. A search
 //! therefore compares the stored bytes, and reads a name only if they are equal.
 
+use super::ids::{Id as _, PresenceId};
 use super::name::Name;
 
 /// Longest run. Longer runs take longer to fetch, and shorter runs make `lasts` longer.
@@ -35,7 +36,7 @@ struct Run {
     shared: u16,
     /// For each name, the bytes after the shared ones.
     heads: Vec<u64>,
-    ids: Vec<u32>,
+    ids: Vec<PresenceId>,
 }
 
 /// Position of an element, or the position at which to insert it.
@@ -51,7 +52,7 @@ fn short(len: usize) -> u16 {
 }
 
 impl Run {
-    fn new(name: Name<'_>, id: u32, room: usize) -> Self {
+    fn new(name: Name<'_>, id: PresenceId, room: usize) -> Self {
         let mut run = Self {
             shared: short(name.len()),
             heads: Vec::with_capacity(room),
@@ -70,7 +71,7 @@ impl Run {
     }
 
     /// Changes the number of shared bytes and computes the heads again.
-    fn share<'a>(&mut self, shared: usize, name_of: impl Fn(u32) -> Name<'a>) {
+    fn share<'a>(&mut self, shared: usize, name_of: impl Fn(PresenceId) -> Name<'a>) {
         self.shared = short(shared);
         for (head, id) in self.heads.iter_mut().zip(&self.ids) {
             *head = name_of(*id).head(shared);
@@ -78,7 +79,7 @@ impl Run {
     }
 
     /// If many heads are equal, moves all heads to the bytes in which the names differ.
-    fn sharpen<'a>(&mut self, name_of: impl Fn(u32) -> Name<'a>) {
+    fn sharpen<'a>(&mut self, name_of: impl Fn(PresenceId) -> Name<'a>) {
         let equal = self.heads.windows(2).filter(|pair| pair[0] == pair[1]).count();
         if equal > self.heads.len() / 4
             && let (Some(first), Some(last)) = (self.ids.first(), self.ids.last())
@@ -104,7 +105,7 @@ impl Names {
         &self,
         name: Name<'_>,
         near: Option<usize>,
-        name_of: impl Fn(u32) -> Name<'a>,
+        name_of: impl Fn(PresenceId) -> Name<'a>,
     ) -> Result<usize, Position> {
         let last_of = |run: &Run| run.ids.last().map(|id| name_of(*id));
         let end = self.runs.last().and_then(|run| last_of(run));
@@ -135,7 +136,7 @@ impl Names {
     pub(super) fn run_of<'a>(
         &self,
         name: Name<'_>,
-        name_of: impl Fn(u32) -> Name<'a>,
+        name_of: impl Fn(PresenceId) -> Name<'a>,
     ) -> Option<usize> {
         if self.runs.len() < FETCH_RUNS { None } else { self.seek(name, None, name_of).ok() }
     }
@@ -145,7 +146,7 @@ impl Names {
     pub(super) fn fetch(&self, run: usize) -> u64 {
         let Some(run) = self.runs.get(run) else { return 0 };
         let heads = run.heads.iter().step_by(LINE / 8).fold(0, |sum, head| sum ^ head);
-        run.ids.iter().step_by(LINE / 4).fold(heads, |sum, id| sum ^ u64::from(*id))
+        run.ids.iter().step_by(LINE / 4).fold(heads, |sum, id| sum ^ id.index() as u64)
     }
 
     /// Position of the name, or its insert position as an error. `near` is an earlier result of
@@ -154,7 +155,7 @@ impl Names {
         &self,
         name: Name<'_>,
         near: Option<usize>,
-        name_of: impl Fn(u32) -> Name<'a>,
+        name_of: impl Fn(PresenceId) -> Name<'a>,
     ) -> Result<Position, Position> {
         let run = self.seek(name, near, &name_of)?;
         let Some((this, last)) = self.runs.get(run).zip(self.lasts.get(run)) else {
@@ -172,13 +173,13 @@ impl Names {
             return Err(Position { run, at: 0 });
         }
         let (less, up_to) = this.span(name.head(this.shared.into()));
-        let before = |id: &u32| name_of(*id).order(name).is_lt();
+        let before = |id: &PresenceId| name_of(*id).order(name).is_lt();
         let at = less + this.ids[less..up_to].partition_point(before);
         let place = Position { run, at };
         if at < up_to && name_of(this.ids[at]).order(name).is_eq() { Ok(place) } else { Err(place) }
     }
 
-    pub(super) fn get(&self, place: Position) -> Option<u32> {
+    pub(super) fn get(&self, place: Position) -> Option<PresenceId> {
         self.runs.get(place.run)?.ids.get(place.at).copied()
     }
 
@@ -188,8 +189,8 @@ impl Names {
         &mut self,
         place: Position,
         name: Name<'_>,
-        id: u32,
-        name_of: impl Fn(u32) -> Name<'a>,
+        id: PresenceId,
+        name_of: impl Fn(PresenceId) -> Name<'a>,
     ) {
         let Some(end) = self.runs.last().and_then(|run| run.ids.last()) else {
             self.shared = name.len();
@@ -231,7 +232,7 @@ impl Names {
         }
     }
 
-    fn split<'a>(&mut self, at_run: usize, name_of: impl Fn(u32) -> Name<'a>) {
+    fn split<'a>(&mut self, at_run: usize, name_of: impl Fn(PresenceId) -> Name<'a>) {
         fn upper_half<T: Copy>(all: &mut Vec<T>) -> Vec<T> {
             let mut upper = Vec::with_capacity(RUN_MAX + 1);
             upper.extend_from_slice(&all[RUN_MAX / 2..]);
@@ -253,8 +254,8 @@ impl Names {
         &self,
         place: Position,
         name: Name<'_>,
-        name_of: impl Fn(u32) -> Name<'a>,
-    ) -> [Option<u32>; 2] {
+        name_of: impl Fn(PresenceId) -> Name<'a>,
+    ) -> [Option<PresenceId>; 2] {
         // Between two names of a run, a name has the bytes that they share.
         let run = self.runs.get(place.run).filter(|_| place.at > 0);
         let differs = |at: Position| {
@@ -272,7 +273,7 @@ impl Names {
     }
 
     /// Removes the element at this position.
-    pub(super) fn remove<'a>(&mut self, place: Position, name_of: impl Fn(u32) -> Name<'a>) {
+    pub(super) fn remove<'a>(&mut self, place: Position, name_of: impl Fn(PresenceId) -> Name<'a>) {
         let Some(run) = self.runs.get_mut(place.run) else { return };
         if place.at >= run.ids.len() {
             return;
@@ -293,11 +294,11 @@ impl Names {
         }
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = u32> + '_ {
+    pub(super) fn iter(&self) -> impl Iterator<Item = PresenceId> + '_ {
         self.iter_from(Position { run: 0, at: 0 })
     }
 
-    pub(super) fn iter_from(&self, place: Position) -> impl Iterator<Item = u32> + '_ {
+    pub(super) fn iter_from(&self, place: Position) -> impl Iterator<Item = PresenceId> + '_ {
         let first = self.runs.get(place.run).and_then(|run| run.ids.get(place.at..));
         let rest = self.runs.get(place.run + 1..).unwrap_or_default();
         first.unwrap_or_default().iter().chain(rest.iter().flat_map(|run| &run.ids)).copied()
@@ -364,8 +365,8 @@ mod tests {
 
     /// Checks the invariants that searches rely on.
     fn check(names: &Names, texts: &[(String, String)]) -> Result<(), TestCaseError> {
-        let name_of = |id: u32| Name::new(&texts[id as usize].0, &texts[id as usize].1);
-        let all: Vec<u32> = names.iter().collect();
+        let name_of = |id: PresenceId| Name::new(&texts[id.index()].0, &texts[id.index()].1);
+        let all: Vec<PresenceId> = names.iter().collect();
         let ordered = all.windows(2).all(|pair| name_of(pair[0]).order(name_of(pair[1])).is_lt());
         prop_assert!(ordered, "in order");
         prop_assert_eq!(names.lasts.len(), names.runs.len());
@@ -390,14 +391,14 @@ mod tests {
             shared in prop::bool::ANY,
         ) {
             let mut names = Names::default();
-            let mut model: BTreeMap<(String, String), u32> = BTreeMap::new();
+            let mut model: BTreeMap<(String, String), PresenceId> = BTreeMap::new();
             let mut texts: Vec<(String, String)> = Vec::new();
             for (number, (add, mut text)) in steps.into_iter().enumerate() {
                 if shared {
                     text.0 = format!("tenant:12345:{}", text.0);
                 }
                 texts.push(text.clone());
-                let name_of = |id: u32| Name::new(&texts[id as usize].0, &texts[id as usize].1);
+                let name_of = |id: PresenceId| Name::new(&texts[id.index()].0, &texts[id.index()].1);
                 let name = Name::new(&text.0, &text.1);
                 // Sometimes an earlier result, and sometimes a wrong run.
                 let near = number.checked_rem(3).filter(|third| *third > 0);
@@ -406,13 +407,13 @@ mod tests {
                 prop_assert_eq!(found.ok().and_then(|at| names.get(at)), model.get(&text).copied());
                 match (add, found) {
                     (true, Err(place)) => {
-                        let of_key = |other: &u32| texts[*other as usize].0 == text.0;
+                        let of_key = |other: &PresenceId| texts[other.index()].0 == text.0;
                         let below = model.range(..&text).next_back().map(|(_, id)| *id);
                         let above = model.range(&text..).next().map(|(_, id)| *id);
                         let expected = [below.filter(of_key), above.filter(of_key)];
                         prop_assert_eq!(names.neighbours_with_key(place, name, name_of), expected);
-                        names.insert(place, name, number as u32, name_of);
-                        model.insert(text, number as u32);
+                        names.insert(place, name, PresenceId::new(number as u32), name_of);
+                        model.insert(text, PresenceId::new(number as u32));
                     }
                     (false, Ok(place)) => {
                         names.remove(place, name_of);
@@ -423,7 +424,7 @@ mod tests {
             }
             check(&names, &texts)?;
             prop_assert!(names.iter().eq(model.values().copied()));
-            let name_of = |id: u32| Name::new(&texts[id as usize].0, &texts[id as usize].1);
+            let name_of = |id: PresenceId| Name::new(&texts[id.index()].0, &texts[id.index()].1);
             for (text, _) in model.iter().step_by(17) {
                 // A key without an id sorts before all of its ids, like the start of a page.
                 let start = names.search(Name::new(&text.0, ""), None, name_of).unwrap_or_else(|at| at);
@@ -438,7 +439,7 @@ mod tests {
                 if let (Some(other), Some(id)) = (names.after(here), above)
                     && names.differ_within(here, other, text.0.len() + 1)
                 {
-                    prop_assert!(texts[id as usize].0 != text.0, "the keys are equal");
+                    prop_assert!(texts[id.index()].0 != text.0, "the keys are equal");
                 }
             }
         }

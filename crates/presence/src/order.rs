@@ -5,12 +5,13 @@
 //! released one. Ties go to the higher replica, so all nodes select the same claim.
 
 use super::claim_state::ClaimState;
+use super::ids::{PresenceId, SlotId};
 use super::replica::Replicas;
 use super::set::{Set, Slot};
 use super::{InjectedBug, NO_SESSION};
 
-/// Number and slot of a claim.
-pub(super) type Candidate<'a> = (u32, &'a Slot);
+/// Id and slot of a claim.
+pub(super) type Candidate<'a> = (SlotId, &'a Slot);
 
 /// Order of claims, which depends on the names of replicas.
 #[derive(Clone, Copy)]
@@ -97,6 +98,9 @@ impl<'a> Order<'a> {
 }
 
 /// Claims that are not hidden.
-pub(super) fn visible(set: &Set, presence: u32) -> impl Iterator<Item = Candidate<'_>> + Clone {
+pub(super) fn visible(
+    set: &Set,
+    presence: PresenceId,
+) -> impl Iterator<Item = Candidate<'_>> + Clone {
     set.claims(presence).filter(|(_, slot)| slot.state != ClaimState::Hidden)
 }

@@ -8,6 +8,8 @@ use foldhash::fast::RandomState;
 use hashbrown::HashTable;
 use waxwing_base::types::SessionId;
 
+use super::ids::{Id as _, SlotId};
+
 /// Number of tables. With several tables, growing is never one long step. Tests copy a tracker for
 /// each of a hundred thousand states and need few tables.
 const TABLES: usize = if cfg!(test) { 2 } else { 256 };
@@ -22,7 +24,7 @@ pub(super) struct Owners {
 #[derive(Debug, Clone, Copy)]
 struct Head {
     tag: u32,
-    slot: u32,
+    slot: SlotId,
 }
 
 impl Head {
@@ -43,10 +45,10 @@ impl Owners {
     pub(super) fn head(
         &self,
         session: SessionId,
-        session_of: impl Fn(u32) -> SessionId,
-    ) -> Option<u32> {
+        session_of: impl Fn(SlotId) -> SessionId,
+    ) -> Option<SlotId> {
         let (table, tag) = self.locate(session);
-        let hash = Head { tag, slot: 0 }.hash();
+        let hash = Head { tag, slot: SlotId::NONE }.hash();
         let same = |head: &Head| head.tag == tag && session_of(head.slot) == session;
         self.tables.get(table)?.find(hash, same).map(|head| head.slot)
     }
@@ -55,9 +57,9 @@ impl Owners {
     pub(super) fn put(
         &mut self,
         session: SessionId,
-        slot: u32,
-        session_of: impl Fn(u32) -> SessionId,
-    ) -> Option<u32> {
+        slot: SlotId,
+        session_of: impl Fn(SlotId) -> SessionId,
+    ) -> Option<SlotId> {
         if self.tables.is_empty() {
             self.tables.resize_with(TABLES, HashTable::new);
         }
@@ -74,7 +76,7 @@ impl Owners {
 
     /// Replaces `slot`, the first claim of the session, by the next claim. Without a next claim,
     /// removes the session. The slot may be gone already.
-    pub(super) fn replace(&mut self, session: SessionId, slot: u32, next: Option<u32>) {
+    pub(super) fn replace(&mut self, session: SessionId, slot: SlotId, next: Option<SlotId>) {
         let (table, tag) = self.locate(session);
         let hash = Head { tag, slot }.hash();
         let Some(table) = self.tables.get_mut(table) else { return };
@@ -113,16 +115,16 @@ mod tests {
         #[test]
         fn owners_agree_with_hash_map(steps in prop::collection::vec(step(), 0..400)) {
             let mut owners = Owners::default();
-            let mut model: HashMap<SessionId, u32> = HashMap::new();
+            let mut model: HashMap<SessionId, SlotId> = HashMap::new();
             let mut slots: Vec<SessionId> = Vec::new();
             for step in steps {
                 let (Step::Put(session) | Step::Replace(session, _)) = step;
                 let session = SessionId([session; 16]);
-                let slot = u32::try_from(slots.len()).unwrap();
+                let slot = SlotId::new(u32::try_from(slots.len()).unwrap());
                 slots.push(session);
                 match step {
                     Step::Put(_) => {
-                        let before = owners.put(session, slot, |slot| slots[slot as usize]);
+                        let before = owners.put(session, slot, |slot| slots[slot.index()]);
                         prop_assert_eq!(before, model.insert(session, slot));
                     }
                     Step::Replace(_, next) => {
@@ -132,12 +134,12 @@ mod tests {
                         model.extend(next.then_some((session, slot)));
                     }
                 }
-                let head = owners.head(session, |slot| slots[slot as usize]);
+                let head = owners.head(session, |slot| slots[slot.index()]);
                 prop_assert_eq!(head, model.get(&session).copied());
             }
             for number in 0..40 {
                 let session = SessionId([number; 16]);
-                let head = owners.head(session, |slot| slots[slot as usize]);
+                let head = owners.head(session, |slot| slots[slot.index()]);
                 prop_assert_eq!(head, model.get(&session).copied());
             }
         }

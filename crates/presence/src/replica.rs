@@ -7,6 +7,7 @@ use crdts::{CmRDT as _, VClock};
 use waxwing_base::types::{Incarnation, NodeName, Replica, Time};
 
 use super::Dot;
+use super::ids::ReplicaId;
 use super::log::Log;
 use super::slab::Slab;
 use super::sorted::Sorted;
@@ -183,8 +184,8 @@ impl ReplicaState {
 #[derive(Debug, Default)]
 #[cfg_attr(test, derive(Clone))]
 pub(super) struct Replicas {
-    known: Slab<ReplicaState>,
-    by_name: BTreeMap<Replica, u32>,
+    known: Slab<ReplicaId, ReplicaState>,
+    by_name: BTreeMap<Replica, ReplicaId>,
     /// Highest forgotten incarnation of each name. Entries are never dropped, because they are
     /// small and few.
     forgotten: VClock<NodeName>,
@@ -200,11 +201,11 @@ pub(super) fn hash_of_counter(counter: u64) -> u64 {
 }
 
 impl Replicas {
-    pub(super) fn find(&self, replica: &Replica) -> Option<u32> {
+    pub(super) fn find(&self, replica: &Replica) -> Option<ReplicaId> {
         self.by_name.get(replica).copied()
     }
 
-    pub(super) fn insert(&mut self, replica: &Replica, status: ReplicaStatus) -> u32 {
+    pub(super) fn insert(&mut self, replica: &Replica, status: ReplicaStatus) -> ReplicaId {
         let known = ReplicaState {
             replica: replica.clone(),
             status,
@@ -228,13 +229,13 @@ impl Replicas {
     }
 
     /// Call it when nothing refers to the replica any more.
-    pub(super) fn remove(&mut self, id: u32) {
+    pub(super) fn remove(&mut self, id: ReplicaId) {
         if let Some(known) = self.known.remove(id) {
             self.by_name.remove(&known.replica);
         }
     }
 
-    pub(super) fn get(&self, id: u32) -> Option<&ReplicaState> {
+    pub(super) fn get(&self, id: ReplicaId) -> Option<&ReplicaState> {
         self.known.get(id)
     }
 
@@ -248,14 +249,14 @@ impl Replicas {
     }
 
     /// In the order of replicas.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (u32, &ReplicaState)> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (ReplicaId, &ReplicaState)> {
         self.by_name.values().map(|id| (*id, &self.known[*id]))
     }
 
     pub(super) fn of_name<'a>(
         &'a self,
         name: &'a NodeName,
-    ) -> impl Iterator<Item = (u32, &'a ReplicaState)> {
+    ) -> impl Iterator<Item = (ReplicaId, &'a ReplicaState)> {
         let first = Replica { name: name.clone(), incarnation: Incarnation(0) };
         let of = self.by_name.range(first..).take_while(move |(replica, _)| replica.name == *name);
         of.map(|(_, id)| (*id, &self.known[*id]))
@@ -277,8 +278,9 @@ impl Replicas {
 
     /// Whether a newer incarnation of the same name is or was known.
     pub(super) fn is_outdated(&self, replica: &Replica) -> bool {
-        let newer =
-            |(_, known): (u32, &ReplicaState)| known.replica.incarnation > replica.incarnation;
+        let newer = |(_, known): (ReplicaId, &ReplicaState)| {
+            known.replica.incarnation > replica.incarnation
+        };
         self.is_forgotten(replica) || self.of_name(&replica.name).any(newer)
     }
 
@@ -295,16 +297,16 @@ impl Replicas {
     }
 }
 
-impl std::ops::Index<u32> for Replicas {
+impl std::ops::Index<ReplicaId> for Replicas {
     type Output = ReplicaState;
 
-    fn index(&self, id: u32) -> &ReplicaState {
+    fn index(&self, id: ReplicaId) -> &ReplicaState {
         &self.known[id]
     }
 }
 
-impl std::ops::IndexMut<u32> for Replicas {
-    fn index_mut(&mut self, id: u32) -> &mut ReplicaState {
+impl std::ops::IndexMut<ReplicaId> for Replicas {
+    fn index_mut(&mut self, id: ReplicaId) -> &mut ReplicaState {
         &mut self.known[id]
     }
 }

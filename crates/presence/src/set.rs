@@ -7,13 +7,12 @@ use foldhash::fast::RandomState;
 use waxwing_base::types::{SessionId, Topic};
 
 use super::claim_state::ClaimState;
+use super::ids::{Id as _, PresenceId, ReplicaId, SlotId, TopicId};
 use super::name::Name;
 use super::names::{Names, Position};
 use super::owners::Owners;
 use super::slab::Slab;
 use super::{Claim, Count, Entry};
-
-pub(super) const NONE: u32 = u32::MAX;
 
 /// A claim with its links to other claims.
 #[derive(Debug)]
@@ -21,12 +20,12 @@ pub(super) const NONE: u32 = u32::MAX;
 pub(super) struct Slot {
     pub(super) claim: Claim,
     pub(super) counter: u64,
-    pub(super) replica: u32,
-    pub(super) presence: u32,
+    pub(super) replica: ReplicaId,
+    pub(super) presence: PresenceId,
     /// The next claim of the same presence.
-    next: u32,
-    owner_before: u32,
-    owner_next: u32,
+    next: SlotId,
+    owner_before: SlotId,
+    owner_next: SlotId,
     pub(super) state: ClaimState,
     /// A deadline for the next review of the claim is set.
     pub(super) timed: bool,
@@ -43,8 +42,8 @@ const _: () = assert!(size_of::<Option<Slot>>() <= 40);
 pub(super) struct Presence {
     /// Any claim of the presence, which has the key and the id.
     pub(super) name: Claim,
-    pub(super) topic: u32,
-    head: u32,
+    pub(super) topic: TopicId,
+    head: SlotId,
     pub(super) shown: bool,
     /// No other presence has the same key. False if one has or had it.
     alone: bool,
@@ -65,10 +64,10 @@ pub(super) struct TopicPresences {
 #[derive(Debug)]
 #[cfg_attr(test, derive(Clone))]
 pub(super) struct Set {
-    pub(super) slots: Slab<Slot>,
-    pub(super) presences: Slab<Presence>,
-    pub(super) topic_entries: Slab<TopicPresences>,
-    by_topic: HashMap<Topic, u32, RandomState>,
+    pub(super) slots: Slab<SlotId, Slot>,
+    pub(super) presences: Slab<PresenceId, Presence>,
+    pub(super) topic_entries: Slab<TopicId, TopicPresences>,
+    by_topic: HashMap<Topic, TopicId, RandomState>,
     owners: Owners,
 }
 
@@ -83,17 +82,17 @@ impl Set {
         }
     }
 
-    pub(super) fn topic_entry(&self, topic: &Topic) -> Option<u32> {
+    pub(super) fn topic_entry(&self, topic: &Topic) -> Option<TopicId> {
         self.by_topic.get(topic).copied()
     }
 
-    fn search(&self, topic_entry: u32, name: Name<'_>) -> Result<Position, Position> {
+    fn search(&self, topic_entry: TopicId, name: Name<'_>) -> Result<Position, Position> {
         self.search_near(topic_entry, name, None)
     }
 
     fn search_near(
         &self,
-        topic_entry: u32,
+        topic_entry: TopicId,
         name: Name<'_>,
         near: Option<usize>,
     ) -> Result<Position, Position> {
@@ -105,15 +104,15 @@ impl Set {
     /// Presences of a topic in order, starting at (key, id).
     pub(super) fn from(
         &self,
-        topic_entry: u32,
+        topic_entry: TopicId,
         key: &str,
         id: &str,
-    ) -> impl Iterator<Item = u32> + '_ {
+    ) -> impl Iterator<Item = PresenceId> + '_ {
         let place = self.search(topic_entry, Name::new(key, id)).unwrap_or_else(|place| place);
         self.topic_entries[topic_entry].order.iter_from(place)
     }
 
-    pub(super) fn find(&self, topic: &Topic, key: &str, id: &str) -> Option<u32> {
+    pub(super) fn find(&self, topic: &Topic, key: &str, id: &str) -> Option<PresenceId> {
         let topic_entry = self.topic_entry(topic)?;
         let place = self.search(topic_entry, Name::new(key, id)).ok()?;
         self.topic_entries[topic_entry].order.get(place)
@@ -121,7 +120,12 @@ impl Set {
 
     /// The presence of a claim. A new presence is created without claims. `near` is the result of
     /// `fetch`, if that was called.
-    pub(super) fn presence(&mut self, topic: &Topic, claim: &Claim, near: Option<usize>) -> u32 {
+    pub(super) fn presence(
+        &mut self,
+        topic: &Topic,
+        claim: &Claim,
+        near: Option<usize>,
+    ) -> PresenceId {
         let topic_entry = match self.by_topic.get(topic) {
             Some(topic_entry) => *topic_entry,
             None => {
@@ -139,7 +143,7 @@ impl Set {
                 return found.unwrap_or_else(|| unreachable!("`search` has found it there"));
             }
         };
-        let name_of = |other: u32| self.presences[other].name.name();
+        let name_of = |other: PresenceId| self.presences[other].name.name();
         let beside =
             self.topic_entries[topic_entry].order.neighbours_with_key(place, claim.name(), name_of);
         for other in beside.into_iter().flatten() {
@@ -148,20 +152,20 @@ impl Set {
         let presence = self.presences.insert(Presence {
             name: claim.clone(),
             topic: topic_entry,
-            head: NONE,
+            head: SlotId::NONE,
             shown: false,
             alone: beside == [None, None],
             touched: false,
         });
         let presences = &self.presences;
-        let name_of = |other: u32| presences[other].name.name();
+        let name_of = |other: PresenceId| presences[other].name.name();
         self.topic_entries[topic_entry].order.insert(place, claim.name(), presence, name_of);
         presence
     }
 
     /// Removes a presence without claims. Also removes its topic if that has no other presence.
-    pub(super) fn drop_if_empty(&mut self, presence: u32) {
-        let Some(Presence { head: NONE, topic: topic_entry, name, .. }) =
+    pub(super) fn drop_if_empty(&mut self, presence: PresenceId) {
+        let Some(Presence { head: SlotId::NONE, topic: topic_entry, name, .. }) =
             self.presences.get(presence)
         else {
             return;
@@ -185,7 +189,7 @@ impl Set {
     /// which is much faster than waiting for each of them. Returns the run of each entry for
     /// `presence`.
     pub(super) fn fetch(&self, entries: &[Entry]) -> Vec<Option<usize>> {
-        let name_of = |presence: u32| self.presences[presence].name.name();
+        let name_of = |presence: PresenceId| self.presences[presence].name.name();
         let runs = entries.iter().map(|entry| {
             let order = &self.topic_entries[self.topic_entry(&entry.topic)?].order;
             Some((order, order.run_of(entry.claim.name(), name_of)?))
@@ -193,18 +197,18 @@ impl Set {
         let runs: Vec<Option<(&Names, usize)>> = runs.collect();
         let fetched = runs.iter().flatten().fold(0, |sum, (order, run)| sum ^ order.fetch(*run));
         let owners = entries.iter().filter_map(|entry| self.owner_head(entry.claim.session()));
-        std::hint::black_box(owners.fold(fetched, |sum, owner| sum ^ u64::from(owner)));
+        std::hint::black_box(owners.fold(fetched, |sum, owner| sum ^ owner.index() as u64));
         runs.into_iter().map(|run| run.map(|(_, run)| run)).collect()
     }
 
     /// Adds a claim to its presence and to its owner.
     pub(super) fn insert(
         &mut self,
-        presence: u32,
+        presence: PresenceId,
         claim: Claim,
-        replica: u32,
+        replica: ReplicaId,
         counter: u64,
-    ) -> u32 {
+    ) -> SlotId {
         let session = claim.session();
         let name = claim.clone();
         let slot = Slot {
@@ -213,8 +217,8 @@ impl Set {
             replica,
             presence,
             next: self.presences[presence].head,
-            owner_before: NONE,
-            owner_next: NONE,
+            owner_before: SlotId::NONE,
+            owner_next: SlotId::NONE,
             state: ClaimState::Active,
             timed: false,
             abandoned: false,
@@ -231,7 +235,7 @@ impl Set {
     }
 
     /// Removes a claim. The presence stays until `drop_if_empty`, even without claims.
-    pub(super) fn remove(&mut self, id: u32) -> Option<Slot> {
+    pub(super) fn remove(&mut self, id: SlotId) -> Option<Slot> {
         let slot = self.slots.remove(id)?;
         let presence = &mut self.presences[slot.presence];
         if presence.head == id {
@@ -253,31 +257,34 @@ impl Set {
         if let Some(before) = self.slots.get_mut(slot.owner_before) {
             before.owner_next = slot.owner_next;
         } else {
-            let next = Some(slot.owner_next).filter(|next| *next != NONE);
+            let next = Some(slot.owner_next).filter(|next| *next != SlotId::NONE);
             self.owners.replace(slot.claim.session(), id, next);
         }
         Some(slot)
     }
 
-    pub(super) fn owner_head(&self, session: SessionId) -> Option<u32> {
+    pub(super) fn owner_head(&self, session: SessionId) -> Option<SlotId> {
         self.owners.head(session, |slot| self.slots[slot].claim.session())
     }
 
     /// All claims of a session, made by any node.
-    pub(super) fn owned_by(&self, session: SessionId) -> impl Iterator<Item = (u32, &Slot)> {
+    pub(super) fn owned_by(&self, session: SessionId) -> impl Iterator<Item = (SlotId, &Slot)> {
         let first = self.owner_head(session);
         std::iter::successors(first, |slot| Some(self.slots.get(*slot)?.owner_next))
             .map_while(|slot| Some((slot, self.slots.get(slot)?)))
     }
 
     /// All claims of a presence, including hidden and withdrawn ones.
-    pub(super) fn claims(&self, presence: u32) -> impl Iterator<Item = (u32, &Slot)> + Clone {
+    pub(super) fn claims(
+        &self,
+        presence: PresenceId,
+    ) -> impl Iterator<Item = (SlotId, &Slot)> + Clone {
         let first = self.presences[presence].head;
         std::iter::successors(Some(first), |slot| Some(self.slots.get(*slot)?.next))
             .map_while(|slot| Some((slot, self.slots.get(slot)?)))
     }
 
-    pub(super) fn topic(&self, presence: u32) -> &Topic {
+    pub(super) fn topic(&self, presence: PresenceId) -> &Topic {
         &self.topic_entries[self.presences[presence].topic].topic
     }
 
@@ -290,7 +297,7 @@ impl Set {
 
     /// Whether another presence with the same key is visible. Such presences are neighbours in the
     /// order.
-    pub(super) fn key_shows_beside(&self, presence: u32) -> bool {
+    pub(super) fn key_shows_beside(&self, presence: PresenceId) -> bool {
         let this = &self.presences[presence];
         if this.alone {
             return false;

@@ -4,13 +4,15 @@
 
 use std::cmp::Ordering;
 
+use super::ids::SlotId;
+
 const RUN_MAX: usize = 256;
 
 /// Methods take a function that compares an element with the wanted one.
 #[derive(Debug, Default)]
 #[cfg_attr(test, derive(Clone))]
 pub(super) struct Sorted {
-    runs: Vec<Vec<u32>>,
+    runs: Vec<Vec<SlotId>>,
     len: usize,
 }
 
@@ -31,8 +33,8 @@ impl Sorted {
     }
 
     /// The first position whose element is not less than the wanted one.
-    pub(super) fn seek(&self, compare: impl Fn(u32) -> Ordering) -> Position {
-        let before = |run: &Vec<u32>| run.last().is_some_and(|last| compare(*last).is_lt());
+    pub(super) fn seek(&self, compare: impl Fn(SlotId) -> Ordering) -> Position {
+        let before = |run: &Vec<SlotId>| run.last().is_some_and(|last| compare(*last).is_lt());
         // Ids that arrive in order belong after all others and need no search.
         if self.runs.last().is_none_or(before) {
             return Position { run: self.runs.len(), at: 0 };
@@ -42,16 +44,16 @@ impl Sorted {
         Position { run, at }
     }
 
-    pub(super) fn get(&self, place: Position) -> Option<u32> {
+    pub(super) fn get(&self, place: Position) -> Option<SlotId> {
         self.runs.get(place.run)?.get(place.at).copied()
     }
 
-    pub(super) fn find(&self, compare: impl Fn(u32) -> Ordering) -> Option<u32> {
+    pub(super) fn find(&self, compare: impl Fn(SlotId) -> Ordering) -> Option<SlotId> {
         self.get(self.seek(&compare)).filter(|id| compare(*id).is_eq())
     }
 
     /// Inserts an id at the position that `seek` returned. Nothing may have changed since.
-    pub(super) fn insert(&mut self, place: Position, id: u32) {
+    pub(super) fn insert(&mut self, place: Position, id: SlotId) {
         self.len += 1;
         let behind = place.run == self.runs.len();
         if behind && self.runs.last().is_none_or(|last| last.len() >= RUN_MAX) {
@@ -72,7 +74,7 @@ impl Sorted {
     }
 
     /// Removes the element at this position.
-    pub(super) fn remove(&mut self, place: Position) -> Option<u32> {
+    pub(super) fn remove(&mut self, place: Position) -> Option<SlotId> {
         let run = self.runs.get_mut(place.run)?;
         if place.at >= run.len() {
             return None;
@@ -87,11 +89,11 @@ impl Sorted {
         Some(id)
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = u32> + '_ {
+    pub(super) fn iter(&self) -> impl Iterator<Item = SlotId> + '_ {
         self.runs.iter().flatten().copied()
     }
 
-    pub(super) fn iter_from(&self, place: Position) -> impl Iterator<Item = u32> + '_ {
+    pub(super) fn iter_from(&self, place: Position) -> impl Iterator<Item = SlotId> + '_ {
         let first = self.runs.get(place.run).map_or(&[][..], |run| &run[place.at..]);
         let rest = self.runs.get(place.run + 1..).unwrap_or_default();
         first.iter().chain(rest.iter().flatten()).copied()
@@ -103,14 +105,15 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::ids::Id as _;
 
-    fn place(sorted: &Sorted, of: u32) -> Position {
+    fn place(sorted: &Sorted, of: SlotId) -> Position {
         sorted.seek(|id| id.cmp(&of))
     }
 
     proptest! {
         #[test]
-        fn sorted_agrees_with_btree_set(steps in prop::collection::vec((any::<bool>(), 0_u32..2_000), 0..3_000)) {
+        fn sorted_agrees_with_btree_set(steps in prop::collection::vec((any::<bool>(), (0_u32..2_000).prop_map(SlotId::new)), 0..3_000)) {
             let mut sorted = Sorted::default();
             let mut model = std::collections::BTreeSet::new();
             for (add, id) in steps {
@@ -125,8 +128,8 @@ mod tests {
             }
             prop_assert_eq!(sorted.len(), model.len());
             prop_assert!(sorted.iter().eq(model.iter().copied()));
-            let middle = place(&sorted, 1_000);
-            prop_assert!(sorted.iter_from(middle).eq(model.range(1_000..).copied()));
+            let middle = place(&sorted, SlotId::new(1_000));
+            prop_assert!(sorted.iter_from(middle).eq(model.range(SlotId::new(1_000)..).copied()));
         }
     }
 }

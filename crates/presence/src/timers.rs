@@ -6,11 +6,13 @@ use std::collections::BinaryHeap;
 
 use waxwing_base::types::{SessionId, Time};
 
+use super::ids::{ReplicaId, SlotId};
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Due {
-    Claim(u32),
+    Claim(SlotId),
     Session(SessionId),
-    Replica(u32),
+    Replica(ReplicaId),
     /// Trim logs, and drop successors that no claim waits for.
     Housekeeping,
 }

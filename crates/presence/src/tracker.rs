@@ -23,6 +23,7 @@ use foldhash::fast::RandomState;
 use waxwing_base::types::{Namespace, NodeName, Replica, SessionId, Time, Topic};
 
 use super::claim_state::{ClaimEvent, ClaimState, LocalDetails};
+use super::ids::{PresenceId, ReplicaId, SlotId};
 use super::order::{Order, visible};
 use super::replica::{ReplicaState, ReplicaStatus, Replicas, hash_of_counter};
 use super::sessions::{Sessions, State};
@@ -47,8 +48,8 @@ pub use answer::{FullStateScan, ScanProgress};
 #[derive(Debug)]
 #[cfg_attr(test, derive(Clone))]
 pub struct Tracker {
-    /// Number of this node in `replicas`.
-    me: u32,
+    /// Id of this node in `replicas`.
+    me: ReplicaId,
     set: Set,
     replicas: Replicas,
     sessions: Sessions,
@@ -57,13 +58,13 @@ pub struct Tracker {
     /// Work that was too much for one call.
     work: VecDeque<Work>,
     /// Incomplete full states, by replica and sender.
-    stages: BTreeMap<(u32, NodeName), IncomingFullState>,
+    stages: BTreeMap<(ReplicaId, NodeName), IncomingFullState>,
     /// Complete full states that are being applied.
-    applying: BTreeMap<u32, ApplyingFullState>,
+    applying: BTreeMap<ReplicaId, ApplyingFullState>,
     /// Details of this node's claims, by slot.
-    local: HashMap<u32, LocalDetails, RandomState>,
+    local: HashMap<SlotId, LocalDetails, RandomState>,
     /// Presences that the running call has touched, and their previous visible state.
-    touched: Vec<(u32, Option<VisiblePresence>)>,
+    touched: Vec<(PresenceId, Option<VisiblePresence>)>,
     lags: BTreeMap<(Replica, NodeName), ReplicaLag>,
     /// See `take_displaced`.
     displaced: BTreeSet<(SessionId, u64)>,
@@ -124,23 +125,23 @@ impl Tracker {
         Dot { actor: self.replicas[slot.replica].replica.clone(), counter: slot.counter }
     }
 
-    fn slot_of(&self, replica: u32, counter: u64) -> Option<u32> {
+    fn slot_of(&self, replica: ReplicaId, counter: u64) -> Option<SlotId> {
         let slots = &self.set.slots;
         self.replicas[replica].dots.find(|slot| slots[slot].counter.cmp(&counter))
     }
 
     /// This replica's claim of a presence. There is at most one.
-    fn claim_of(&self, presence: u32, replica: u32) -> Option<u32> {
+    fn claim_of(&self, presence: PresenceId, replica: ReplicaId) -> Option<SlotId> {
         self.set.claims(presence).find(|(_, slot)| slot.replica == replica).map(|(id, _)| id)
     }
 
-    fn highest_number(&self, presence: u32) -> u64 {
+    fn highest_number(&self, presence: PresenceId) -> u64 {
         let numbers = self.set.claims(presence).map(|(_, slot)| slot.claim.number());
         numbers.max().unwrap_or(0)
     }
 
     /// The visible state of a presence.
-    fn view(&self, presence: u32) -> Option<VisiblePresence> {
+    fn view(&self, presence: PresenceId) -> Option<VisiblePresence> {
         let order = self.order();
         let winner = order.best(visible(&self.set, presence))?;
         let content = order.content(winner, visible(&self.set, presence));
@@ -160,7 +161,7 @@ impl Tracker {
     }
 
     /// Call it before every change to a presence.
-    fn touch(&mut self, presence: u32) {
+    fn touch(&mut self, presence: PresenceId) {
         if !self.set.presences[presence].touched {
             let before = self.view(presence);
             self.set.presences[presence].touched = true;
@@ -184,7 +185,7 @@ impl Tracker {
 
     fn announce(
         &mut self,
-        presence: u32,
+        presence: PresenceId,
         before: Option<VisiblePresence>,
         after: Option<VisiblePresence>,
         diff: &mut Diff,
@@ -216,14 +217,14 @@ impl Tracker {
         diff.0.push(Change { topic, before, after, first_of_key, last_of_key });
     }
 
-    fn hash_of(&self, presence: u32) -> u64 {
+    fn hash_of(&self, presence: PresenceId) -> u64 {
         let name = &self.set.presences[presence].name;
         hash_of_name(self.set.topic(presence), name.key(), name.id())
     }
 
     /// One operation: makes a claim of this node, which replaces the node's previous claim. Returns
     /// its slot.
-    fn create_claim(&mut self, presence: u32, claim: Claim, now: Time) -> u32 {
+    fn create_claim(&mut self, presence: PresenceId, claim: Claim, now: Time) -> SlotId {
         self.touch(presence);
         let (me, counter) = (self.me, self.replicas[self.me].counter + 1);
         let old = self.claim_of(presence, me);
@@ -240,7 +241,7 @@ impl Tracker {
     }
 
     /// One operation: withdraws a claim of this node.
-    fn withdraw(&mut self, slot: u32, because: Option<Dot>, now: Time) {
+    fn withdraw(&mut self, slot: SlotId, because: Option<Dot>, now: Time) {
         self.touch(self.set.slots[slot].presence);
         let (me, counter) = (self.me, self.replicas[self.me].counter + 1);
         let because = because.filter(|_| self.injected_bug != Some(InjectedBug::NoBecause));
@@ -252,7 +253,7 @@ impl Tracker {
     }
 
     /// Record for other nodes that the owner untracked this claim.
-    fn untrack_record(&self, slot: u32) -> Option<UntrackRecord> {
+    fn untrack_record(&self, slot: SlotId) -> Option<UntrackRecord> {
         let at = self.local.get(&slot)?.untracked?;
         let slot = self.set.slots.get(slot)?;
         Some(UntrackRecord {
@@ -267,7 +268,7 @@ impl Tracker {
     ///
     /// No claim yields to one with a lower number (see `decide`). If the winner has a lower number,
     /// this claim stays until the other node has claimed again.
-    fn end(&mut self, slot: u32, now: Time) {
+    fn end(&mut self, slot: SlotId, now: Time) {
         let own = &self.set.slots[slot];
         let best = self.order().best(visible(&self.set, own.presence));
         let best = best
@@ -285,14 +286,14 @@ impl Tracker {
     }
 
     /// Records that one of the replica's operations in (since, at] did this removal.
-    fn log(&mut self, replica: u32, (since, at): (u64, u64), removal: &Removal, now: Time) {
+    fn log(&mut self, replica: ReplicaId, (since, at): (u64, u64), removal: &Removal, now: Time) {
         let known = &mut self.replicas[replica];
         let here = removal.because.as_ref().is_some_and(|dot| dot.actor == known.replica);
         known.log.push((since, at), removal, here, now);
         self.schedule_housekeeping(now);
     }
 
-    fn advance(&mut self, replica: u32, counter: u64) {
+    fn advance(&mut self, replica: ReplicaId, counter: u64) {
         let known = &mut self.replicas[replica];
         known.counter = known.counter.max(counter);
         known.covered = known.covered.max(counter);
@@ -300,7 +301,13 @@ impl Tracker {
     }
 
     /// Adds a claim to all indexes. The caller has touched its presence.
-    fn put(&mut self, presence: u32, claim: Claim, replica: u32, counter: u64) -> u32 {
+    fn put(
+        &mut self,
+        presence: PresenceId,
+        claim: Claim,
+        replica: ReplicaId,
+        counter: u64,
+    ) -> SlotId {
         let session = claim.session();
         let slot = self.set.insert(presence, claim, replica, counter);
         let slots = &self.set.slots;
@@ -318,7 +325,7 @@ impl Tracker {
     }
 
     /// Changes the state of a claim, and the indexes that depend on it.
-    fn change_state(&mut self, id: u32, event: ClaimEvent) {
+    fn change_state(&mut self, id: SlotId, event: ClaimEvent) {
         let slot = &mut self.set.slots[id];
         let Some(next) = slot.state.after(event) else {
             debug_assert!(false, "{event:?} is impossible in state {:?}", slot.state);
@@ -335,7 +342,7 @@ impl Tracker {
     }
 
     /// Removes a claim from all indexes. The caller has touched its presence.
-    fn take(&mut self, id: u32) {
+    fn take(&mut self, id: SlotId) {
         let slot = &self.set.slots[id];
         let (replica, counter, session) = (slot.replica, slot.counter, slot.claim.session());
         let slots = &self.set.slots;
@@ -413,12 +420,12 @@ impl Tracker {
     ) -> Vec<VisiblePresence> {
         let Some(topic_entry) = self.set.topic_entry(topic) else { return Vec::new() };
         let start = after.max(key.map(|key| (key, ""))).unwrap_or(("", ""));
-        let name = |presence: u32| &self.set.presences[presence].name;
-        let past = |presence: &u32| {
+        let name = |presence: PresenceId| &self.set.presences[presence].name;
+        let past = |presence: &PresenceId| {
             let name = name(*presence);
             after.is_none_or(|after| (name.key(), name.id()) > after)
         };
-        let of_key = |presence: &u32| key.is_none_or(|key| name(*presence).key() == key);
+        let of_key = |presence: &PresenceId| key.is_none_or(|key| name(*presence).key() == key);
         let found = self.set.from(topic_entry, start.0, start.1).filter(past);
         let found = found.take_while(of_key).filter(|id| self.set.presences[*id].shown);
         found.filter_map(|presence| self.view(presence)).take(limit).collect()

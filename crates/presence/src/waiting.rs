@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use waxwing_base::types::{Replica, Time};
 
 use super::Dot;
+use super::ids::{Id as _, SlotId};
 use super::replica::Replicas;
 
 /// Time after which a withdrawal is applied if the replica of its successor is unknown. The claim's
@@ -30,8 +31,8 @@ pub(super) struct PendingWithdrawal {
 #[derive(Debug, Default)]
 #[cfg_attr(test, derive(Clone))]
 pub(super) struct PendingWithdrawals {
-    by_slot: HashMap<u32, PendingWithdrawal, foldhash::fast::RandomState>,
-    by_successor: BTreeSet<(Replica, u64, u32)>,
+    by_slot: HashMap<SlotId, PendingWithdrawal, foldhash::fast::RandomState>,
+    by_successor: BTreeSet<(Replica, u64, SlotId)>,
     /// Claims that were added and removed before this node knew them, and their successors. Other
     /// claims may have been withdrawn in favour of them.
     forwards: BTreeMap<Dot, Dot>,
@@ -42,7 +43,7 @@ impl PendingWithdrawals {
         self.by_slot.len()
     }
 
-    pub(super) fn get(&self, slot: u32) -> Option<&PendingWithdrawal> {
+    pub(super) fn get(&self, slot: SlotId) -> Option<&PendingWithdrawal> {
         self.by_slot.get(&slot)
     }
 
@@ -59,21 +60,21 @@ impl PendingWithdrawals {
         None
     }
 
-    pub(super) fn add(&mut self, slot: u32, successor: Dot, since: Time) {
+    pub(super) fn add(&mut self, slot: SlotId, successor: Dot, since: Time) {
         self.remove(slot);
         self.by_successor.insert((successor.actor.clone(), successor.counter, slot));
         self.by_slot.insert(slot, PendingWithdrawal { successor, since });
     }
 
-    pub(super) fn remove(&mut self, slot: u32) {
+    pub(super) fn remove(&mut self, slot: SlotId) {
         if let Some(PendingWithdrawal { successor, .. }) = self.by_slot.remove(&slot) {
             self.by_successor.remove(&(successor.actor, successor.counter, slot));
         }
     }
 
     /// Claims that wait for operations of this replica up to `counter`.
-    pub(super) fn on(&self, replica: &Replica, counter: u64) -> Vec<u32> {
-        let range = (replica.clone(), 0, 0)..=(replica.clone(), counter, u32::MAX);
+    pub(super) fn on(&self, replica: &Replica, counter: u64) -> Vec<SlotId> {
+        let range = (replica.clone(), 0, SlotId::new(0))..=(replica.clone(), counter, SlotId::NONE);
         self.by_successor.range(range).map(|(_, _, slot)| *slot).collect()
     }
 

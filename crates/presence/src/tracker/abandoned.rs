@@ -10,6 +10,7 @@ use super::super::sessions::State;
 use super::super::{Diff, RequestStamp, Tracker};
 use super::Slot;
 use super::work::TURN;
+use crate::ids::{PresenceId, SlotId};
 
 impl Tracker {
     /// The session has ended on all nodes. `epoch` is that of its last attachment.
@@ -25,7 +26,7 @@ impl Tracker {
         let is_older = |slot: &Slot| slot.replica != self.me && slot.claim.epoch() <= epoch;
         // The linger ends the other claims of a very large session.
         let claims = self.set.owned_by(session).take(TURN).filter(|(_, slot)| is_older(slot));
-        let claims: Vec<u32> = claims.map(|(id, _)| id).collect();
+        let claims: Vec<SlotId> = claims.map(|(id, _)| id).collect();
         self.abandon_claims(&claims, now);
         self.settle(now, diff);
     }
@@ -33,7 +34,7 @@ impl Tracker {
     /// The session has untracked the presence by the request `at`.
     pub(super) fn abandon_untracked(
         &mut self,
-        presence: u32,
+        presence: PresenceId,
         session: SessionId,
         at: RequestStamp,
         now: Time,
@@ -44,11 +45,11 @@ impl Tracker {
                 && slot.claim.requested() <= at
         };
         let claims = self.set.claims(presence).filter(|(_, slot)| is_older(slot));
-        let claims: Vec<u32> = claims.map(|(id, _)| id).collect();
+        let claims: Vec<SlotId> = claims.map(|(id, _)| id).collect();
         self.abandon_claims(&claims, now);
     }
 
-    fn abandon_claims(&mut self, claims: &[u32], now: Time) {
+    fn abandon_claims(&mut self, claims: &[SlotId], now: Time) {
         for id in claims {
             let slot = &mut self.set.slots[*id];
             slot.abandoned = true;

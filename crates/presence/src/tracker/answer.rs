@@ -12,6 +12,7 @@ use waxwing_base::types::{Replica, Time};
 use super::super::claim_state::ClaimState;
 use super::super::replica::{ReplicaState, ReplicaStatus};
 use super::super::{Answer, Delta, Entry, InjectedBug, Kind, Removal, Tracker, VersionEntry};
+use crate::ids::ReplicaId;
 
 /// Scan of a replica's full state. The caller locks the shard for one step at a time.
 #[derive(Debug)]
@@ -53,7 +54,7 @@ impl Tracker {
     /// Version vector: the operations of each replica that this node knows, itself included.
     /// Forgotten replicas are left out. The entries are sorted by replica.
     pub fn version_vector(&self) -> Vec<VersionEntry> {
-        let entry = |(id, known): (u32, &ReplicaState)| VersionEntry {
+        let entry = |(id, known): (ReplicaId, &ReplicaState)| VersionEntry {
             replica: known.replica.clone(),
             counter: known.counter,
             digest: known.digest,
@@ -106,7 +107,7 @@ impl Tracker {
         self.replicas.is_outdated(replica)
     }
 
-    fn served(&self, replica: &Replica) -> Option<(u32, &ReplicaState)> {
+    fn served(&self, replica: &Replica) -> Option<(ReplicaId, &ReplicaState)> {
         let id = self.replicas.find(replica)?;
         let known = &self.replicas[id];
         (known.status != ReplicaStatus::Forgotten).then_some((id, known))

@@ -10,6 +10,7 @@ use super::super::claim_state::ClaimState;
 use super::super::order::visible;
 #[cfg(test)]
 use super::super::replica::ReplicaStatus;
+use crate::ids::SlotId;
 
 impl Tracker {
     /// For tests: checks that all indexes and counters agree.
@@ -73,12 +74,13 @@ impl Tracker {
                 return fail("the indexes of a replica are wrong");
             }
         }
-        let withdrawn = |(_, slot): &(u32, &super::Slot)| slot.state == ClaimState::Withdrawn;
+        let withdrawn = |(_, slot): &(SlotId, &super::Slot)| slot.state == ClaimState::Withdrawn;
         let waiting = self.set.slots.iter().filter(withdrawn).count();
         if claims != self.set.slots.len() || waiting != self.waiting.len() {
             return fail("claims are lost");
         }
-        let is_own = |id: &u32| self.set.slots.get(*id).is_some_and(|slot| slot.replica == self.me);
+        let is_own =
+            |id: &SlotId| self.set.slots.get(*id).is_some_and(|slot| slot.replica == self.me);
         if !self.local.keys().all(is_own) {
             return fail("details of a removed claim are left");
         }

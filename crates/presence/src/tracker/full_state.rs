@@ -12,6 +12,7 @@ use super::super::claim_state::ClaimState;
 use super::super::{Delta, Dot, Entry, Kind, MergeError, Merged, Removal, Tracker};
 use super::merge::{FETCH, by_counter};
 use super::work::Work;
+use crate::ids::ReplicaId;
 
 /// An incomplete full state is dropped if no part arrives for this time.
 const STAGE_KEPT: Duration = Duration::from_secs(2);
@@ -46,7 +47,7 @@ pub(super) struct ApplyingFullState {
 
 impl Tracker {
     /// Whether a full state of this replica is being received or applied.
-    pub(super) fn awaits_full_state(&self, replica: u32, now: Time) -> bool {
+    pub(super) fn awaits_full_state(&self, replica: ReplicaId, now: Time) -> bool {
         let fresh = |stage: &IncomingFullState| now.since(stage.received_at) < STAGE_KEPT;
         self.applying.contains_key(&replica)
             || self.stages.iter().any(|((of, _), stage)| *of == replica && fresh(stage))
@@ -54,7 +55,7 @@ impl Tracker {
 
     pub(super) fn stage(
         &mut self,
-        id: u32,
+        id: ReplicaId,
         source: &NodeName,
         delta: Delta,
         now: Time,
@@ -113,7 +114,7 @@ impl Tracker {
     }
 
     /// Queues an interval if a full state is being applied. Otherwise returns the interval.
-    pub(super) fn queue_behind_full_state(&mut self, id: u32, delta: Delta) -> Option<Delta> {
+    pub(super) fn queue_behind_full_state(&mut self, id: ReplicaId, delta: Delta) -> Option<Delta> {
         match self.applying.get_mut(&id) {
             None => Some(delta),
             Some(applying) => {
@@ -128,7 +129,7 @@ impl Tracker {
     }
 
     /// Returns true if there is more to apply.
-    pub(super) fn apply_full_state(&mut self, id: u32, left: &mut usize, now: Time) -> bool {
+    pub(super) fn apply_full_state(&mut self, id: ReplicaId, left: &mut usize, now: Time) -> bool {
         let Some(mut applying) = self.applying.remove(&id) else { return false };
         let (have, repairing) = (self.replicas[id].counter, self.replicas[id].repairing);
         let to = applying.to;
@@ -195,7 +196,7 @@ impl Tracker {
 
     /// Handles claims that were added and removed before this node knew them, and records their
     /// successors.
-    fn add_forwards(&mut self, id: u32, applying: &ApplyingFullState, have: u64, now: Time) {
+    fn add_forwards(&mut self, id: ReplicaId, applying: &ApplyingFullState, have: u64, now: Time) {
         let replica = self.replicas[id].replica.clone();
         let mut untracked = Vec::new();
         for (counter, removal) in &applying.removes {
@@ -215,7 +216,7 @@ impl Tracker {
         self.untrack_adopted(untracked, now);
     }
 
-    fn applied(&mut self, id: u32, applying: ApplyingFullState, now: Time) {
+    fn applied(&mut self, id: ReplicaId, applying: ApplyingFullState, now: Time) {
         let to = applying.to;
         self.advance(id, to);
         let known = &mut self.replicas[id];

@@ -9,6 +9,7 @@ use super::super::replica::{ADOPTION_TRAVELS, ReplicaStatus};
 use super::super::sessions::State;
 use super::super::timers::Due;
 use super::super::{Diff, Fields, HandoverEntry, Tracker};
+use crate::ids::SlotId;
 
 /// Time for which this node would have held a session that is handed over.
 #[derive(Debug, Clone, Copy)]
@@ -104,7 +105,7 @@ impl Tracker {
         if self.replicas[old].replica == *me {
             return;
         }
-        let slots: Vec<u32> = self.replicas[old].dots.iter().collect();
+        let slots: Vec<SlotId> = self.replicas[old].dots.iter().collect();
         let counters: Vec<u64> = slots.iter().map(|slot| self.set.slots[*slot].counter).collect();
         // The new claims have the counters from 1, in the same order.
         self.replicas

@@ -17,6 +17,7 @@ use super::super::{
 };
 use super::work::{TURN, Work};
 use super::{Slot, hash_of_name};
+use crate::ids::{PresenceId, SlotId};
 
 /// Clients count from 1 and never reach this revision.
 const REVISION_MAX: u64 = 1 << 48;
@@ -96,7 +97,7 @@ impl Tracker {
     /// untracked it. Returns no fields if the session needs no new claim.
     fn next_claim<'a>(
         &'a self,
-        presence: u32,
+        presence: PresenceId,
         revision: u64,
         again: bool,
         fields: Fields<'a>,
@@ -256,7 +257,7 @@ impl Tracker {
 
     /// Removes the owner of a claim. Otherwise the session, attached to another node, would adopt
     /// the presence that it released.
-    fn release(&mut self, slot: u32, until: Time, linger: Duration, now: Time) {
+    fn release(&mut self, slot: SlotId, until: Time, linger: Duration, now: Time) {
         let Slot { presence, claim, .. } = &self.set.slots[slot];
         let (presence, claim) = (*presence, claim.clone());
         let number = self.highest_number(presence) + 1;

@@ -11,6 +11,7 @@ use super::super::replica::ReplicaStatus;
 use super::super::{
     Delta, Diff, Dot, Entry, InjectedBug, Kind, MergeError, Merged, Removal, Tracker, UntrackRecord,
 };
+use crate::ids::{ReplicaId, SlotId};
 
 /// Counters, claim numbers and revisions above this are invalid.
 const ABSURD: u64 = 1 << 60;
@@ -68,7 +69,7 @@ impl Tracker {
 
     pub(super) fn merge_interval(
         &mut self,
-        id: u32,
+        id: ReplicaId,
         delta: Delta,
         now: Time,
     ) -> Result<Merged, MergeError> {
@@ -111,7 +112,7 @@ impl Tracker {
     /// Returns false if the replica already has a later claim of the same presence.
     pub(super) fn add(
         &mut self,
-        id: u32,
+        id: ReplicaId,
         entry: &Entry,
         near: Option<usize>,
         to: u64,
@@ -142,7 +143,13 @@ impl Tracker {
     }
 
     /// Applies one removal by operations in (have, to]. Returns true if a claim was removed.
-    fn remove(&mut self, id: u32, removal: &Removal, (have, to): (u64, u64), now: Time) -> bool {
+    fn remove(
+        &mut self,
+        id: ReplicaId,
+        removal: &Removal,
+        (have, to): (u64, u64),
+        now: Time,
+    ) -> bool {
         let Some(slot) = self.slot_of(id, removal.counter) else {
             // The claim was added and removed before this node knew it. Other nodes may know the
             // claim, and other claims may have been withdrawn in favour of it.
@@ -169,7 +176,7 @@ impl Tracker {
 
     /// Removes a withdrawn claim, or lets it wait for its successor. Returns true if the claim was
     /// removed.
-    pub(super) fn retire(&mut self, slot: u32, because: Option<&Dot>, now: Time) -> bool {
+    pub(super) fn retire(&mut self, slot: SlotId, because: Option<&Dot>, now: Time) -> bool {
         self.touch(self.set.slots[slot].presence);
         let blocker = because.and_then(|dot| self.waiting.blocker(&self.replicas, dot));
         match blocker {

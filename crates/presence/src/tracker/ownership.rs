@@ -11,22 +11,23 @@ use super::super::replica::ReplicaStatus;
 use super::super::sessions::State;
 use super::super::set::Slot;
 use super::super::{Fields, InjectedBug, Owner, RequestStamp, Tracker, UntrackRecord};
+use crate::ids::{PresenceId, SlotId};
 
 /// Change that the ownership rules require.
 enum OwnershipChange {
     /// Make a claim for this session, with the content of claim `like`.
-    Claim { like: u32, owner: Owner },
+    Claim { like: SlotId, owner: Owner },
     /// Withdraw claim `slot` in favour of claim `to`.
-    Yield { slot: u32, to: u32 },
+    Yield { slot: SlotId, to: SlotId },
     /// Keep claim `slot` although another claim wins, which was made without knowing of it.
-    Keep { slot: u32, concurrent: (SessionId, u64) },
+    Keep { slot: SlotId, concurrent: (SessionId, u64) },
     /// Withdraw claim `slot`, because no other claim delays its end any more.
-    End { slot: u32 },
+    End { slot: SlotId },
 }
 
 impl Tracker {
     /// Applies the ownership rules to a presence until they require no change.
-    pub(super) fn resolve_ownership(&mut self, presence: u32, now: Time) {
+    pub(super) fn resolve_ownership(&mut self, presence: PresenceId, now: Time) {
         // Making or withdrawing a claim settles the presence, so a third round is never needed.
         for _ in 0..4 {
             match self.decide(presence, now) {
@@ -52,7 +53,13 @@ impl Tracker {
     /// Makes a claim for a session, with the content of one of its claims. The session has not
     /// requested this. If it has untracked the presence and the record is still on its way, that
     /// record also ends this claim.
-    pub(super) fn copy_claim(&mut self, presence: u32, like: u32, owner: &Owner, now: Time) {
+    pub(super) fn copy_claim(
+        &mut self,
+        presence: PresenceId,
+        like: SlotId,
+        owner: &Owner,
+        now: Time,
+    ) {
         let claims = self.set.claims(presence);
         let of_session = claims.filter(|(_, slot)| slot.claim.session() == owner.session);
         let requested =
@@ -82,11 +89,11 @@ impl Tracker {
         }
         for (session, untracked) in of_holders {
             let own = self.set.owned_by(session).filter(|(_, slot)| slot.replica == self.me);
-            let adopted = |(id, slot): (u32, &Slot)| {
+            let adopted = |(id, slot): (SlotId, &Slot)| {
                 let at = *untracked.get(&self.hash_of(slot.presence))?;
                 (slot.claim.requested() <= at).then_some((id, at))
             };
-            let ended: Vec<(u32, RequestStamp)> = own.filter_map(adopted).collect();
+            let ended: Vec<(SlotId, RequestStamp)> = own.filter_map(adopted).collect();
             for (own, at) in ended {
                 self.note_displaced(own);
                 self.local.entry(own).or_default().untracked = Some(at);
@@ -96,7 +103,7 @@ impl Tracker {
     }
 
     /// Call it before another node ends this claim in the name of its own session.
-    fn note_displaced(&mut self, slot: u32) {
+    fn note_displaced(&mut self, slot: SlotId) {
         let claim = &self.set.slots[slot].claim;
         let (session, epoch) = (claim.session(), claim.requested().epoch);
         if self.sessions.attached(session) == Some(epoch) {
@@ -104,7 +111,7 @@ impl Tracker {
         }
     }
 
-    fn decide(&self, presence: u32, now: Time) -> Option<OwnershipChange> {
+    fn decide(&self, presence: PresenceId, now: Time) -> Option<OwnershipChange> {
         let order = self.order();
         let (winner_id, winner) = order.best(visible(&self.set, presence))?;
         let (like, content) = order.content((winner_id, winner), visible(&self.set, presence));
@@ -184,7 +191,7 @@ impl Tracker {
     }
 
     /// Whether the claim ends at a deadline.
-    fn lingers(&self, slot: u32) -> bool {
+    fn lingers(&self, slot: SlotId) -> bool {
         let session = self.set.slots[slot].claim.session();
         let state = self.sessions.get(session).map(|session| session.state);
         self.set.slots[slot].state == ClaimState::Released

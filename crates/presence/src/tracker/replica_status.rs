@@ -11,6 +11,7 @@ use super::super::timers::Due;
 use super::super::waiting::UNKNOWN_REPLICA_WAIT;
 use super::super::{Diff, InjectedBug, Tracker};
 use super::work::Work;
+use crate::ids::{ReplicaId, SlotId};
 
 impl Tracker {
     /// The replica is up. Returns false and changes nothing if it can't return: it was forgotten,
@@ -79,7 +80,7 @@ impl Tracker {
 
     /// Number of a replica that the membership reported, or of an earlier incarnation of this node.
     /// Claims of an earlier incarnation are orphaned, as on the other nodes.
-    pub(super) fn know(&mut self, replica: &Replica, now: Time) -> Option<u32> {
+    pub(super) fn know(&mut self, replica: &Replica, now: Time) -> Option<ReplicaId> {
         let me = self.me();
         let former = replica.name == me.name && replica.incarnation < me.incarnation;
         if former && self.replicas.find(replica).is_none() && !self.replicas.is_forgotten(replica) {
@@ -133,7 +134,7 @@ impl Tracker {
 
     /// Another node has considered the replica down for this time, possibly since before this node
     /// started. The report is ignored if this node has seen the replica up.
-    pub(super) fn down_for(&mut self, id: u32, down_for: Duration, now: Time) {
+    pub(super) fn down_for(&mut self, id: ReplicaId, down_for: Duration, now: Time) {
         let forgets_earlier = self.injected_bug == Some(InjectedBug::EndBeforeStartForgotten)
             || injected_bugs::is(injected_bugs::InjectedBug::GhostAfterRestart);
         let down_for =
@@ -143,7 +144,7 @@ impl Tracker {
         }
     }
 
-    fn review_all(&mut self, replica: u32) {
+    fn review_all(&mut self, replica: ReplicaId) {
         self.work.retain(
             |work| !matches!(work, Work::Review { replica: other, .. } if *other == replica),
         );
@@ -156,7 +157,8 @@ impl Tracker {
         let all = all.filter(|(id, known)| {
             *id != self.me && known.replica.incarnation <= replica.incarnation
         });
-        let all: Vec<(u32, Replica)> = all.map(|(id, known)| (id, known.replica.clone())).collect();
+        let all: Vec<(ReplicaId, Replica)> =
+            all.map(|(id, known)| (id, known.replica.clone())).collect();
         for (id, replica) in all {
             self.replicas[id].status = ReplicaStatus::Forgotten;
             self.stages.retain(|(of, _), _| *of != id);
@@ -178,14 +180,14 @@ impl Tracker {
 
     /// Shows the claims of a returned replica if this node has caught up, or if `now` is after the
     /// deadline for that.
-    pub(super) fn show_returned(&mut self, id: u32, now: Option<Time>) {
+    pub(super) fn show_returned(&mut self, id: ReplicaId, now: Option<Time>) {
         if self.replicas.get(id).is_some() && self.replicas[id].has_returned(now) {
             self.review_all(id);
         }
     }
 
     /// Forgets a replica that can't return, once none of its claims is visible.
-    pub(super) fn forget_if_gone(&mut self, id: u32, now: Time) {
+    pub(super) fn forget_if_gone(&mut self, id: ReplicaId, now: Time) {
         let Some(known) = self.replicas.get(id) else { return };
         if !matches!(known.status, ReplicaStatus::Gone { .. }) {
             return;
@@ -214,14 +216,14 @@ impl Tracker {
     }
 
     /// Removes a claim of any replica.
-    pub(super) fn drop_claim(&mut self, slot: u32) {
+    pub(super) fn drop_claim(&mut self, slot: SlotId) {
         self.touch(self.set.slots[slot].presence);
         self.take(slot);
     }
 
     /// Checks whether a claim must be hidden, shown or removed, and sets the deadline for the next
     /// check.
-    pub(super) fn review(&mut self, id: u32, now: Time) {
+    pub(super) fn review(&mut self, id: SlotId, now: Time) {
         let Some(slot) = self.set.slots.get(id) else { return };
         let (linger, replica) = (slot.claim.linger(), slot.replica);
         if let Some(wait) = self.waiting.get(id) {

@@ -9,6 +9,7 @@ use super::super::replica::ReplicaStatus;
 use super::super::sessions::{IDLE_KEPT, State};
 use super::super::timers::Due;
 use super::super::{Diff, Owner, Tracker};
+use crate::ids::{PresenceId, ReplicaId, SlotId};
 
 /// Number of claims that one call handles.
 pub(super) const TURN: usize = 1_000;
@@ -17,15 +18,15 @@ pub(super) const TURN: usize = 1_000;
 pub(super) enum Work {
     /// Review each claim of a replica after counter `after`, because the replica's status has
     /// changed.
-    Review { replica: u32, after: u64 },
+    Review { replica: ReplicaId, after: u64 },
     /// Remove each claim of a replica.
-    Forget { replica: u32 },
+    Forget { replica: ReplicaId },
     /// End each claim that a session has on this node.
     End { session: SessionId },
     /// Adopt each claim of a session.
     Adopt { session: SessionId },
     /// Apply a full state.
-    FullState { replica: u32 },
+    FullState { replica: ReplicaId },
 }
 
 impl Tracker {
@@ -114,7 +115,7 @@ impl Tracker {
                 self.sessions.get(session).filter(|session| ended(session.state))?;
                 let own = self.set.owned_by(session);
                 let own = own.filter(|(_, slot)| self.can_end(slot));
-                let own: Vec<u32> = own.take(*left).map(|(slot, _)| slot).collect();
+                let own: Vec<SlotId> = own.take(*left).map(|(slot, _)| slot).collect();
                 *left -= own.len();
                 for slot in &own {
                     self.end(*slot, now);
@@ -144,7 +145,7 @@ impl Tracker {
     }
 
     /// Claims of a replica after a counter.
-    pub(super) fn next_of(&self, replica: u32, after: u64, most: usize) -> Vec<u32> {
+    pub(super) fn next_of(&self, replica: ReplicaId, after: u64, most: usize) -> Vec<SlotId> {
         let slots = &self.set.slots;
         let dots = &self.replicas[replica].dots;
         let place = dots.seek(|slot| slots[slot].counter.cmp(&(after + 1)));
@@ -152,9 +153,9 @@ impl Tracker {
     }
 
     /// Visible presences of a session that its latest attachment doesn't have on this node yet.
-    fn to_adopt(&self, owner: &Owner, now: Time, most: usize) -> Vec<u32> {
+    fn to_adopt(&self, owner: &Owner, now: Time, most: usize) -> Vec<PresenceId> {
         let order = self.order();
-        let mut found: Vec<u32> = self
+        let mut found: Vec<PresenceId> = self
             .set
             .owned_by(owner.session)
             .filter(|(_, slot)| !matches!(slot.state, ClaimState::Hidden | ClaimState::Withdrawn))
@@ -178,7 +179,7 @@ impl Tracker {
         found
     }
 
-    fn claim_for(&mut self, presence: u32, owner: &Owner, now: Time) {
+    fn claim_for(&mut self, presence: PresenceId, owner: &Owner, now: Time) {
         let visible = super::visible(&self.set, presence);
         let Some(winner) = self.order().best(visible.clone()) else { return };
         let (like, _) = self.order().content(winner, visible);
@@ -206,7 +207,7 @@ impl Tracker {
                 let own = self.set.owned_by(session);
                 let own = own.filter(|(_, slot)| self.can_end(slot));
                 let until = |slot: &super::Slot| Self::moved_until(since, slot.claim.linger());
-                let own: Vec<(Time, u32)> = own.map(|(id, slot)| (until(slot), id)).collect();
+                let own: Vec<(Time, SlotId)> = own.map(|(id, slot)| (until(slot), id)).collect();
                 for (_, slot) in own.iter().filter(|(until, _)| *until <= now).take(TURN) {
                     self.end(*slot, now);
                 }
@@ -228,7 +229,7 @@ impl Tracker {
 
     fn housekeeping(&mut self, now: Time) {
         self.housekeeping = false;
-        let ids: Vec<u32> = self.replicas.iter().map(|(id, _)| id).collect();
+        let ids: Vec<ReplicaId> = self.replicas.iter().map(|(id, _)| id).collect();
         let mut busy = self.waiting.forwards() > 0;
         for id in ids {
             let log = &mut self.replicas[id].log;
