@@ -120,7 +120,9 @@ fn draw(row: &v1::ControlStatusResponse) -> String {
     let mut lines = Vec::new();
     let quorum = if row.quorum { "quorum" } else { "no quorum" };
     match &*row.group {
-        "" => lines.push("group    none yet".to_owned()),
+        "" if row.problem.is_empty() => lines.push("group    none yet".to_owned()),
+        // The cluster may have a group that this node has not joined.
+        "" => lines.push("group    none yet on this node".to_owned()),
         group => {
             let is_empty = if row.written { "" } else { ", empty" };
             lines.push(format!("group    {}{is_empty}", escape(group)));
@@ -361,6 +363,8 @@ NODE  ROLE   STATE    DISK  RAFT ID
 a     voter  ready    yes   00ff
 d     none   joining  no    -";
         assert_eq!(anstream::adapter::strip_str(&draw(&row)).to_string(), wanted);
+        let outside = draw(&v1::ControlStatusResponse { group: String::new(), ..row });
+        assert!(outside.starts_with("group    none yet on this node\nproblem  "), "{outside}");
     }
 
     #[test]

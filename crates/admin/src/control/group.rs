@@ -79,6 +79,9 @@ pub(super) async fn control_status(
         "" => problem.message,
         hint => format!("{}; {hint}", problem.message),
     });
+    // A node that refuses clients is not ready, and reports no problem with the group.
+    let missing = deps.broker.authenticator().missing_rules().filter(|_| group.is_none());
+    let problem = problem.or(missing.map(|missing| format!("{}; {}", missing.why, missing.hint)));
     let members = deps.control.members().into_iter().map(member).collect();
     let mut answer = ControlStatusResponse {
         members,
