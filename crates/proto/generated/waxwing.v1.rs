@@ -864,7 +864,7 @@ pub struct DeleteHistoryRequest {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DeleteHistoryResponse {
-    /// deleted on the nodes that published them
+    /// deleted on live nodes, each counted once
     #[prost(uint64, tag = "1")]
     pub messages: u64,
     /// nodes that have not confirmed the deletion; repeat the request
