@@ -68,6 +68,12 @@ fn build(targets: &[&str]) -> PathBuf {
             cargo.arg("--target-dir").arg(parent_dir);
         }
     }
+    // Cargo sets these for the test. With them, it would build `ring` and all its users again.
+    for (name, _) in std::env::vars() {
+        if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
+            cargo.env_remove(name);
+        }
+    }
     let status = cargo.status().expect("run cargo");
     assert!(status.success(), "cargo could not build {targets:?}: {status}");
     std::fs::write(&note, run.unwrap_or_default()).expect("write the note");
