@@ -1,5 +1,7 @@
-//! Tests of xtask.
+//! Tests of xtask, and of the rule that a command runs every script.
 
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::{env, fs, process};
 
@@ -7,7 +9,55 @@ use crate::ci::steps::{STEPS, step};
 use crate::ci::{Lane, Verdict, run_in_group, schedule};
 use crate::package::newest_glibc;
 use crate::shell::{Run as _, command};
-use crate::workspace::{self, Package};
+use crate::workspace::{self, Package, names_in, root};
+
+/// Returns the files with one of these extensions in a folder and below it.
+fn files(folder: &Path, extensions: &[&str]) -> BTreeSet<PathBuf> {
+    let mut found = BTreeSet::new();
+    for name in names_in(folder).unwrap() {
+        let path = folder.join(&name);
+        if path.is_dir() && name != "node_modules" && name != "target" {
+            found.extend(files(&path, extensions));
+        } else if extensions.iter().any(|it| path.extension().is_some_and(|own| own == *it)) {
+            found.insert(path);
+        }
+    }
+    found
+}
+
+/// Returns the words in a file's code that may be names of scripts. An import of Python names a file.
+fn named_files(text: &str) -> BTreeSet<String> {
+    let is_in_word = |it: char| it.is_alphanumeric() || "_-".contains(it);
+    let mut names = BTreeSet::new();
+    for line in text.lines().map(str::trim) {
+        if line.starts_with("from ") || line.starts_with("import ") {
+            names.extend(line.split(|it| !is_in_word(it)).map(|module| format!("{module}.py")));
+        }
+        if !line.starts_with("# ") && !line.starts_with("//") {
+            names.extend(line.split(|it| !is_in_word(it) && it != '.').map(str::to_owned));
+        }
+    }
+    names
+}
+
+#[test]
+fn every_script_is_run_by_a_command() {
+    let mut unused = files(&root().join("scripts"), &["sh", "py", "js", "mjs", "rb", "php", "c"]);
+    let name = |script: &Path| script.file_name().unwrap().to_str().unwrap().to_owned();
+    // Python finds these files of packages by their names.
+    unused.retain(|it| !["__init__.py", "__main__.py", "hatch_build.py"].contains(&&*name(it)));
+    let mut used = Vec::from_iter(files(&root().join("xtask/src"), &["rs"]));
+    used.extend(files(&root().join("cluster-tests/examples"), &["rs"]));
+    while let Some(file) = used.pop() {
+        let named = named_files(&fs::read_to_string(file).unwrap());
+        unused.retain(|script| {
+            let is_used = named.contains(&name(script));
+            used.extend(is_used.then(|| script.clone()));
+            !is_used
+        });
+    }
+    assert!(unused.is_empty(), "run these scripts from xtask, or delete them: {unused:#?}");
+}
 
 #[test]
 fn steps_need_only_earlier_steps() {

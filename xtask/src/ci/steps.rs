@@ -78,22 +78,22 @@ pub(crate) const STEPS: &[Step] = &[
     step("released-clients", "the released clients with this program", released::clients)
         .needs(&["released-sources", "build", "pip", "npm"])
         .lanes(&[First]),
+    step("deployment", "the deployment files", || with_node("scripts/deploy-test.sh"))
+        .needs(TOOLS)
+        .lanes(&[First]),
+    step("interface", "released commands, options, routes and metrics", released::interface)
+        .needs(&["build", "apt"])
+        .lanes(&[First]),
     step("browsers", "phoenix.js, supabase-js, pages", || with_node("scripts/web-clients/run.mjs"))
         .needs(TOOLS)
         .lanes(&[Second]),
     step("handlers", "handlers in Python, JavaScript and PHP", handlers)
         .needs(TOOLS)
         .lanes(&[Second]),
-    step("deployment", "the deployment files", || with_node("scripts/deploy-test.sh"))
-        .needs(TOOLS)
-        .lanes(&[Second]),
     // These two share a lane, because both build the client for Node.js in the same folder.
     step("packages", "build and install all packages", packages).needs(TOOLS).lanes(&[Second]),
     step("typescript", "the client for Node.js and browsers", typescript)
         .needs(TOOLS)
-        .lanes(&[Second]),
-    step("interface", "released commands, options, routes and metrics", released::interface)
-        .needs(&["build", "apt"])
         .lanes(&[Second]),
     step("upgrade", "from each release to this program and back", released::upgrade)
         .needs(&["released-programs", "build", "apt"])
