@@ -69,24 +69,27 @@ fn meaning(parser: impl Fn(&[u8]) -> Option<String>, frame: &[u8]) -> Option<Str
 }
 
 /// Every later release must understand a release's frames in the same way. `WAXWING_RECORD=1`
-/// records the frames of this release that have no record yet. It never changes a record.
+/// records the frames that no release has written yet. It never changes a record.
 #[test]
 fn recorded_frames_keep_their_meaning() {
     let recorded = root().join("testdata/frames");
     let own = recorded.join(env!("CARGO_PKG_VERSION"));
     for (parser, name, bytes) in current_frames() {
         let file = own.join(parser).join(name);
-        if !file.exists() && std::env::var_os("WAXWING_RECORD").is_some() {
-            let summary =
-                meaning(super::by_name(parser), &bytes).expect("an encoded frame decodes");
-            fs::create_dir_all(file.parent().unwrap()).unwrap();
-            fs::write(&file, &bytes).unwrap();
-            fs::write(file.with_extension("txt"), summary).unwrap();
+        let is_in = |release: &PathBuf| {
+            fs::read(release.join(parser).join(name)).is_ok_and(|record| record == bytes)
+        };
+        if file.exists() || files(&recorded).iter().any(is_in) {
+            continue;
         }
         assert!(
-            file.exists(),
+            std::env::var_os("WAXWING_RECORD").is_some(),
             "{parser}/{name} is not recorded: run this test with WAXWING_RECORD=1"
         );
+        let summary = meaning(super::by_name(parser), &bytes).expect("an encoded frame decodes");
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(&file, &bytes).unwrap();
+        fs::write(file.with_extension("txt"), summary).unwrap();
     }
     let mut replayed = 0;
     for release in files(&recorded) {
