@@ -6,10 +6,13 @@
 Each folder has files that the program wrote, and `facts.json` with what the program reported about
 them. Tests read these files with the current program and compare the results.
 
-Needs `zstd`, `openssl`, grpcio and grpcio-tools.
+Run it at the commit of the release, because it reads the problem codes from the sources. Needs
+`zstd`, `openssl`, grpcio and grpcio-tools.
 """
 from __future__ import annotations
 
+import base64
+import hmac
 import json
 import queue
 import shutil
@@ -17,6 +20,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -25,7 +29,7 @@ import grpc
 import grpc_tools
 
 from interface import interface, problem_codes
-from nodes import Node, make_nodes, run, start_together, wait_until
+from nodes import Node, make_nodes, run, start_linked, start_together, wait_until, wait_voting
 
 # grpc compiles the .proto files that it finds in these folders.
 sys.path += [str(Path(__file__).resolve().parent.parent / "proto"), str(Path(grpc_tools.__file__).parent / "_proto")]
@@ -113,7 +117,7 @@ level = "info,waxwing::link=debug"
 
 
 def change_control_state(node: Node) -> None:
-    """Creates namespaces, keys and leases with all options, and revokes a key."""
+    """Creates namespaces, rules, keys and leases with all options, revokes a key and disconnects a user."""
     node.run("namespace", "create", "default")
     node.run("namespace", "create", "acme", "--sessions", 5, "--subscriptions", 50, "--topics", 7, "--presences", 9,
              "--publish-rate", "5/s burst 20", "--publish-bytes", "1MiB/s burst 8MiB", "--payload", "64KiB", "--patterns", "false")
@@ -131,6 +135,14 @@ def change_control_state(node: Node) -> None:
     node.run("lease", "acquire", "nightly", "--ttl", "24h", "--note", "by a command")
     node.run("-n", "acme", "lease", "acquire", "job:1", "--ttl", "12h")
     node.run("lease", "acquire", "again", "--ttl", "24h")
+    secret(node.folder / "handler.secret", "whsec_" + base64.b64encode(b"test-only-" * 3).decode())
+    node.run("namespace", "rule", "acme", "room:*", "--client-events", "typing,cursor", "--history", "50 10m 2MB")
+    node.run("namespace", "rule", "acme", "room:old*", "--join", "off")
+    node.run("namespace", "rule", "trial-*", "price:*", "--latest")
+    node.run("namespace", "rule", "acme", "chat:*", "--join", "handler", "--handler", "http://127.0.0.1:17409/waxwing",
+             "--handler-secret-file", node.folder / "handler.secret", "--handler-events", "message,vote", "--handler-calls", 10,
+             "--handler-timeout", "3s")
+    node.run("-n", "acme", "disconnect", "mallory", "--refuse-for", "90d")
 
 
 class Session:
@@ -202,6 +214,41 @@ def data_directories(program: Path, out: Path, folder: Path) -> None:
         keep(node, out / node.name)
 
 
+def lasting_token(user: str, key: bytes) -> str:
+    """A token for a hundred years. Those of `waxwing token mint` last 7 days at most."""
+    now = int(time.time())
+    claims = {"iss": "https://app.example.com", "aud": "waxwing", "sub": user, "iat": now - 1, "exp": now + 36_000 * 86_400,
+              "subscribe": ["room:*"], "publish": ["room:*"]}
+
+    def encode(part: bytes) -> bytes:
+        return base64.urlsafe_b64encode(part).rstrip(b"=")
+
+    signed = b".".join(encode(json.dumps(part).encode()) for part in ({"alg": "HS256", "kid": "2026"}, claims))
+    return (signed + b"." + encode(hmac.digest(key, signed, "sha256"))).decode()
+
+
+def rules(program: Path, out: Path, folder: Path) -> None:
+    """Writes the data directory of a node that applies rules, and what its clients have stored."""
+    out.mkdir(parents=True)
+    secret(out / "issuer.secret", "test-only-test-only-test-only-test-only")
+    secret(out / "access.toml", "# Test keys only." + ISSUERS.split("\n\n")[0].replace('"acme", "trial-*"', '"default"') + "\n")
+    [node] = make_nodes("r", folder)
+    node.key = run(program, "key", "create", "--admin", "--file", "access.toml", cwd=out).strip()
+    for user in ("alice", "mallory"):
+        secret(out / f"{user}.jwt", lasting_token(user, (out / "issuer.secret").read_bytes()))
+    start_linked(program, [node], "--access-file", out / "access.toml", "--control-keys")
+    wait_voting([node])
+    node.run("namespace", "create", "default")
+    node.run("namespace", "rule", "default", "room:*", "--history", "100 1h")
+    node.run("namespace", "rule", "default", "room:old*", "--join", "off")
+    node.run("disconnect", "mallory", "--refuse-for", YEARS)
+    node.key = (out / "alice.jwt").read_text().strip()
+    node.run("publish", "room:1", "hello", "--confirm", "cluster")
+    write_json(out / "facts.json", {"node": node.name, "position": node.json("history", "room:1")["position"]})
+    node.end()
+    keep(node, out)
+
+
 def access(program: Path, out: Path) -> None:
     """Writes an access file, its keys, and a token of each issuer."""
     out.mkdir(parents=True)
@@ -263,6 +310,7 @@ def main() -> None:
     access(program, out / "access")
     settings(program, out / "settings")
     with tempfile.TemporaryDirectory() as folder:
+        rules(program, out / "rules", Path(folder))
         data_directories(program, out / "data", Path(folder))
 
 

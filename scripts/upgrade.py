@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """Replaces the nodes of a cluster one by one, from OLD to NEW and back, while clients use it.
 
-    scripts/upgrade.py OLD NEW [--seconds N]
+    scripts/upgrade.py OLD NEW [RELEASE] [--seconds N]
 
-The cluster starts from the data directories of the oldest release in testdata/released. Each node
-stops gracefully and starts again on its data directory. N seconds of load follow each start.
-Publishers send to every node over HTTP and Redis. Needs `zstd`. The script checks:
+The cluster starts from the data directories of RELEASE, a folder in testdata/released, by default
+the oldest one. Each node stops gracefully and starts again on its data directory. N seconds of load
+follow each start. Publishers send to every node over HTTP and Redis. Needs `zstd`. The script checks:
 
 - Messages: during each restart, gRPC and Redis subscribers stay on the two other nodes. Each must
   receive every confirmed message exactly once, in the publisher's order, without a gap. This
@@ -18,6 +18,8 @@ Publishers send to every node over HTTP and Redis. Needs `zstd`. The script chec
 - Data: after each restart, every node has the namespaces, keys and leases of the released data, and
   all namespaces and keys that were confirmed since.
 - Formats: while a node runs OLD, a node with NEW refuses topic rules that OLD lacks, and names the older nodes.
+- Positions, if OLD has history: in a second cluster, a client with a position of OLD receives exactly
+  the later messages, after each restart.
 - End: all three nodes vote, and no node reports a problem.
 
 Exits with 1 after a violation. Exits with 2 if the cluster did not start with OLD, or if there were
@@ -41,7 +43,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
-from nodes import ENVIRONMENT, Failed, Node, group_flags, is_voter, make_nodes, run, start_together, wait_until
+from nodes import ENVIRONMENT, Failed, Node, group_flags, is_voter, make_nodes, run, start_linked, start_together, temporary_nodes, wait_linked, wait_until
 
 TOPIC, ROOM, BURST, PAUSE_S = "load", "room", 10, 0.02
 # Fewer confirmed messages during a restart prove nothing.
@@ -208,8 +210,7 @@ class Upgrade:
         self.gaps = self.messages = 0
         self.fewest = sys.maxsize
 
-    def begin(self) -> None:
-        release = min(path for path in RELEASED.iterdir() if path.is_dir())
+    def begin(self, release: Path) -> None:
         for node in self.nodes:
             node.data.mkdir()
             for file in (release / "data" / node.name).glob("*.zst"):
@@ -303,8 +304,7 @@ class Upgrade:
 
     def unknown_rule(self) -> list[str]:
         """The options of the first part of a rule that OLD lacks."""
-        has_rules = subprocess.run([self.old, "namespace", "rule", "--help"], capture_output=True, check=False).returncode == 0
-        return ["--history-events", "chat"] if has_rules else ["--join", "off"]
+        return ["--history-events", "chat"] if has_rules(self.old) else ["--join", "off"]
 
     def present(self, node: Node) -> list[str]:
         listed = json.loads(node.get(f"/v1/topics/{ROOM}/presence"))
@@ -375,10 +375,41 @@ def check_order(name: str, received: list[str]) -> None:
         last[publisher] = int(number)
 
 
+def has_rules(program: Path) -> bool:
+    return subprocess.run([program, "namespace", "rule", "--help"], capture_output=True, check=False).returncode == 0
+
+
+def check_positions(old: Path, new: Path) -> None:
+    """Checks that history and a position of OLD outlast the upgrade and the way back. Rules need keys."""
+    with temporary_nodes(3) as nodes:
+        access = nodes[0].folder / "access.toml"
+        key = run(old, "key", "create", "--admin", "--publish", "*", "--subscribe", "*", "--file", access).strip()
+        with access.open("a") as file:
+            file.write('\n[[namespace]]\nname = "default"\n[[namespace.rule]]\npattern = "*"\nhistory = "100 1h"\n')
+        for node in nodes:
+            node.key = key
+        start_linked(old, nodes, "--access-file", access)
+        nodes[0].run("publish", ROOM, "before", "--confirm", "cluster")
+        position = nodes[0].json("history", ROOM)["position"]
+        published: list[str] = []
+        for program in (new, old):
+            for node in nodes:
+                published.append(f"message {len(published)}")
+                node.run("publish", ROOM, published[-1], "--confirm", "cluster")
+                node.end()
+                node.start(program, *node.flags)
+                wait_linked(nodes)
+                for reader in nodes:
+                    read = reader.json("history", ROOM, "--since", position)
+                    payloads = sorted(message["payload"] for message in read["messages"])
+                    check(read["recovered"] and payloads == published, f"after {published}, {reader.name} answers {read}")
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("old", type=lambda path: Path(path).resolve(), metavar="OLD")
     parser.add_argument("new", type=lambda path: Path(path).resolve(), metavar="NEW")
+    parser.add_argument("release", type=Path, nargs="?", default=min(RELEASED.glob("*-*")), metavar="RELEASE")
     parser.add_argument("--seconds", type=float, default=1, metavar="N", help="load after each restart")
     options = parser.parse_args()
     began = time.monotonic()
@@ -386,12 +417,15 @@ def main() -> int:
         upgrade = Upgrade(options.old, options.new, options.seconds, Path(folder))
         has_begun = False
         try:
-            upgrade.begin()
+            upgrade.begin(options.release)
             has_begun = True
             for program in (options.new, options.old):
                 for node in upgrade.nodes:
                     upgrade.replace(node, program)
             upgrade.end()
+            upgrade.stop()
+            if has_rules(options.old):
+                check_positions(options.old, options.new)
         except Failed as failed:
             print(f"{'violation' if has_begun else 'inconclusive'}: {failed}", file=sys.stderr)
             return 1 if has_begun else 2

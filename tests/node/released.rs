@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use cluster_tests::cli;
 use cluster_tests::in_process::{Cluster, TestNode, wait_for_quorum};
+use cluster_tests::wait::until;
 use openraft::storage::{RaftLogStorage as _, RaftStateMachine as _};
 use openraft::{RaftLogReader as _, Vote};
 use serde_json::Value;
@@ -21,6 +23,10 @@ use waxwing::rights::access::AuthError;
 use waxwing::rights::bucket::Rate;
 use waxwing::rights::{AccessPolicy, Quota};
 use waxwing::types::{ClusterName, Namespace};
+
+#[allow(dead_code, unused_imports, reason = "this code only has to compile")]
+#[path = "../../testdata/released/0.1.0-dead7dc0/rust/items.rs"]
+mod rust_client;
 
 /// Unpacked copy of one folder of a release. Only the owner can read the files, as nodes require.
 /// Git doesn't keep these permissions.
@@ -69,21 +75,30 @@ impl ReleasedFiles {
         config
     }
 
-    /// Runs a command in the folder of the files and returns its JSON output.
-    fn command(&self, arguments: &[&str]) -> Value {
+    fn access(&self) -> AccessPolicy {
+        let text = fs::read_to_string(self.path("access.toml")).unwrap();
+        let read = |name: &str, _| fs::read_to_string(self.path(name)).map_err(|e| e.to_string());
+        AccessPolicy::parse(&text, &read).unwrap()
+    }
+
+    /// Runs a command in the folder of the files.
+    fn run(&self, arguments: &[&str]) -> cli::Output {
         let mut command = cli::waxwing(&[&["-o", "json"], arguments].concat());
-        cli::output(command.current_dir(self.folder.path())).expect_code(0).json()
+        cli::output(command.current_dir(self.folder.path()))
+    }
+
+    /// Returns the JSON output of a command that must succeed.
+    fn command(&self, arguments: &[&str]) -> Value {
+        self.run(arguments).expect_code(0).json()
     }
 }
 
-/// Returns copies of the folders with this name, one for each release.
+/// Returns copies of the folders with this name, one for each release that has it.
 fn copies(name: &str) -> Vec<ReleasedFiles> {
     let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/released");
     let releases = fs::read_dir(releases).unwrap().map(|entry| entry.unwrap().path());
-    let copies: Vec<_> = releases
-        .filter(|path| path.is_dir())
-        .map(|path| ReleasedFiles::of(path.join(name)))
-        .collect();
+    let folders = releases.map(|release| release.join(name)).filter(|folder| folder.is_dir());
+    let copies: Vec<_> = folders.map(ReleasedFiles::of).collect();
     assert!(!copies.is_empty());
     copies
 }
@@ -146,7 +161,13 @@ async fn store_reads_raft_state_of_release() {
 }
 
 /// Checks what a node reports about namespaces, keys, leases and its group.
-fn check_node(copy: &ReleasedFiles, node: &NodeHandle) {
+async fn check_node(copy: &ReleasedFiles, node: &NodeHandle) {
+    // A killed node can have a quorum before it has applied the last entries of its log again.
+    let last = copy.facts["control"]["applied"].as_u64().unwrap();
+    until("the node has a quorum and has applied its log", async || {
+        node.control().report().group.is_some_and(|group| group.quorum && group.applied >= last)
+    })
+    .await;
     let address = node.bound().grpc.to_string();
     let run = |arguments: &str| {
         let arguments: Vec<_> = arguments.split(' ').chain(["--node", &address]).collect();
@@ -183,8 +204,7 @@ fn check_node(copy: &ReleasedFiles, node: &NodeHandle) {
 async fn node_reads_data_directory_of_release() {
     for copy in copies("data/alone") {
         let node = TestNode::launch(copy.config()).await;
-        wait_for_quorum(&node).await;
-        check_node(&copy, &node);
+        check_node(&copy, &node).await;
     }
 }
 
@@ -195,8 +215,7 @@ async fn group_reads_data_directories_of_release() {
         let cluster = Cluster::of(of_nodes.iter().map(|copies| copies[release].config())).await;
         for copies in &of_nodes {
             let node = cluster.node(copies[release].name());
-            wait_for_quorum(&node).await;
-            check_node(&copies[release], &node);
+            check_node(&copies[release], &node).await;
         }
     }
 }
@@ -224,14 +243,32 @@ async fn node_restores_backup_of_release() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rules_refusals_and_positions_of_release_apply() {
+    for copy in copies("rules") {
+        let mut config = copy.config();
+        config.security.access = Some(Arc::new(copy.access()));
+        config.security.control_keys = true;
+        let node = TestNode::ready(config).await;
+        wait_for_quorum(&node).await;
+        let address = node.bound().grpc.to_string();
+        let since = copy.facts["position"].as_str().unwrap();
+        let read = |token, topic| {
+            copy.run(&["history", topic, "--since", since, "--key-file", token, "--node", &address])
+        };
+        // The topic has history, and the position names a start of a node that has ended.
+        assert_eq!(read("alice.jwt", "room:1").expect_code(0).json()["reason"], "unknown_start");
+        read("alice.jwt", "room:old").expect_error(1, "this topic is off");
+        read("mallory.jwt", "room:1").expect_error(1, "disconnected this user");
+    }
+}
+
 #[test]
 fn access_file_of_release_accepts_its_keys() {
     for copy in copies("access") {
         let facts = &copy.facts;
         check(&copy.command(&["key", "list", "--file", "access.toml"]), &facts["keys"], "keys");
-        let text = fs::read_to_string(copy.path("access.toml")).unwrap();
-        let read = |name: &str, _| fs::read_to_string(copy.path(name)).map_err(|e| e.to_string());
-        let access = AccessPolicy::parse(&text, &read).unwrap();
+        let access = copy.access();
         for key in facts["made"].as_array().unwrap() {
             let grant = access.authenticate(key["key"].as_str().unwrap().as_bytes(), 0).unwrap();
             assert_eq!(key["id"], grant.principal.to_string().replace("key ", ""));
