@@ -1,5 +1,5 @@
 //! Subscribers of topics with history miss no confirmed message, whatever happens to one node at a
-//! time. `scripts/recovery.sh` does the same for longer and with more clients.
+//! time. `cargo xtask soak recovery` does the same for longer and with more clients.
 
 use std::time::Duration;
 

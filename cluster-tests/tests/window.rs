@@ -1,9 +1,9 @@
 //! Retransmission by links: cuts under load, holds that are shorter and longer than the window, and
 //! subscriptions during cuts.
 //!
-//! The tests are short by default. With `WAXWING_LONG=1`, which `scripts/links.sh` sets, they run a
-//! minute of cuts, hold a gibibyte and make 10,000 subscriptions. `WAXWING_RATE` sets the messages
-//! per second during cuts. The default is half of what the link carries without a gap.
+//! The tests are short by default. With `WAXWING_LONG=1`, which `cargo xtask soak links` sets, they
+//! run a minute of cuts, hold a gibibyte and make 10,000 subscriptions. `WAXWING_RATE` sets the
+//! messages per second during cuts. The default is half of what the link carries without a gap.
 
 mod cuts;
 mod holds;
