@@ -1,9 +1,8 @@
 //! Compares Waxwing with Redis, Valkey, NATS and Socket.IO on one machine. The systems take turns
 //! under the same load, and every message is checked.
 //!
-//! `scripts/compare.sh` builds and runs this program. In reading order: `modes` has the measured
-//! cases, `systems` starts the servers, `minimum` is the simplest of them, `load` generates the
-//! load, `report` has the results and `goals` compares them with the best other system.
+//! In reading order: `modes` has the measured cases, `systems` starts the servers, `minimum` is the
+//! simplest of them, `load` generates the load and `report` has the results.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -18,15 +17,13 @@ use waxwing::cli::output;
 use waxwing::supervise::Clock;
 use waxwing::supervise::descriptors::raise_file_limit;
 
-use crate::goals::Finding;
 use crate::load::{Figures, Run};
 use crate::modes::Mode;
-use crate::report::{Outcome, Report, aims_table};
+use crate::report::{Outcome, Report};
 use crate::systems::{Candidate, System};
 
 mod browsers;
 mod connections;
-mod goals;
 mod load;
 mod minimum;
 mod modes;
@@ -188,20 +185,11 @@ fn run(args: &Args) -> anyhow::Result<bool> {
         "unix_ms": clock.unix_ms(),
         "took_s": (clock.now() - start).as_secs(),
     });
-    let findings = goals::findings(&report);
     if let Some(path) = &args.json {
-        let mut json = report.json(&about);
-        json["goals"] = findings.iter().map(Finding::json).collect();
-        let text = serde_json::to_string_pretty(&json)?;
+        let text = serde_json::to_string_pretty(&report.json(&about))?;
         std::fs::write(path, text + "\n").with_context(|| format!("write {}", path.display()))?;
     }
     output::line(&report.table().render())?;
-    for table in [goals::table(&findings), aims_table(&report.aims())] {
-        if table.row_count() > 0 {
-            output::line("")?;
-            output::line(&table.render())?;
-        }
-    }
     for (outcome, error) in report.failures() {
         let (mode, system, round) = (outcome.mode.name(), outcome.system.name(), outcome.round + 1);
         log(&format!("FAILED: {mode} of {system} in round {round}: {error}"));

@@ -1,5 +1,4 @@
-//! The report: medians over all rounds, ratios between the systems, and aims for browsers
-//! and for the latency between nodes.
+//! The report: medians over all rounds, and ratios between the systems.
 //!
 //! A ratio is the median of the ratios of single rounds. Within a round, the systems run only
 //! minutes apart. So other load on the machine affects all of them alike.
@@ -40,28 +39,17 @@ impl Report {
         self.outcomes.iter().filter(of).filter_map(value).collect()
     }
 
-    pub(crate) fn median(&self, mode: Mode, system: System, figure: &str) -> Option<f64> {
+    fn median(&self, mode: Mode, system: System, figure: &str) -> Option<f64> {
         median_of(self.values(mode, system, figure).into_values())
     }
 
     /// Median ratio of `system` to `other`.
-    pub(crate) fn ratio(
-        &self,
-        mode: Mode,
-        system: System,
-        other: System,
-        figure: &str,
-    ) -> Option<f64> {
+    fn ratio(&self, mode: Mode, system: System, other: System, figure: &str) -> Option<f64> {
         let others = self.values(mode, other, figure);
         let ours = self.values(mode, system, figure);
         median_of(ours.into_iter().filter_map(|(round, value)| {
             others.get(&round).filter(|other| **other > 0.0).map(|other| value / other)
         }))
-    }
-
-    /// Whether the mode ran on the system, with or without success.
-    pub(crate) fn has(&self, mode: Mode, system: System) -> bool {
-        self.outcomes.iter().any(|outcome| outcome.mode == mode && outcome.system == system)
     }
 
     fn systems(&self) -> Vec<System> {
@@ -94,31 +82,6 @@ impl Report {
         table
     }
 
-    /// Returns the aims for browsers and for the latency between nodes. An aim without a measured
-    /// value is left out.
-    pub(crate) fn aims(&self) -> Vec<Aim> {
-        let mut aims = Vec::new();
-        let mut aim = |mode: Mode, what: &str, found: Option<(String, bool)>| {
-            if let Some((found, reached)) = found {
-                aims.push(Aim { mode, what: what.to_owned(), found, reached });
-            }
-        };
-        let web = System::WaxwingWeb;
-        let last = self.ratio(Mode::Fanout, web, System::Redis, "last_ms");
-        let found = last.map(|ratio| (format!("{ratio:.2}"), ratio <= 1.0));
-        aim(Mode::Fanout, "browsers: last delivery no later than with Redis", found);
-        let rss = self.median(Mode::Idle, web, "rss_bytes_per_connection");
-        let found = rss.map(|rss| (format!("{rss:.0}"), rss <= 4096.0));
-        aim(Mode::Idle, "browsers: at most 4096 bytes of memory per connection", found);
-        let all = self.median(Mode::Room, web, "all_entered_ms");
-        let found = all.map(|all| (format!("{all:.0}"), all <= 3000.0));
-        aim(Mode::Room, "browsers: all see each other within 3 s", found);
-        let p50 = self.median(Mode::CrossLatency, System::Waxwing, "p50_us");
-        let found = p50.map(|p50| (format!("{p50:.0}"), p50 < 500.0));
-        aim(Mode::CrossLatency, "p50 below 500 us", found);
-        aims
-    }
-
     pub(crate) fn json(&self, about: &Value) -> Value {
         let systems = self.systems();
         let mut modes = serde_json::Map::new();
@@ -142,8 +105,7 @@ impl Report {
             modes.insert(mode.name().to_owned(), Value::Object(figures));
         }
         let runs: Vec<_> = self.outcomes.iter().map(Outcome::json).collect();
-        let aims: Vec<_> = self.aims().iter().map(Aim::json).collect();
-        json!({ "about": about, "modes": modes, "aims": aims, "runs": runs })
+        json!({ "about": about, "modes": modes, "runs": runs })
     }
 }
 
@@ -157,31 +119,6 @@ impl Outcome {
             Err(error) => json!({ "round": round, "mode": mode, "system": system, "error": error }),
         }
     }
-}
-
-#[derive(Debug)]
-pub(crate) struct Aim {
-    mode: Mode,
-    what: String,
-    found: String,
-    reached: bool,
-}
-
-impl Aim {
-    fn json(&self) -> Value {
-        json!({ "mode": self.mode.name(), "aim": self.what, "found": self.found, "reached": self.reached })
-    }
-}
-
-pub(crate) fn aims_table(aims: &[Aim]) -> Table {
-    let mut table = Table::new(&["MODE", "AIM", "FOUND", "RESULT"]);
-    for aim in aims {
-        let (result, mark) =
-            if aim.reached { ("reached", Mark::Plain) } else { ("NOT REACHED", Mark::Warn) };
-        let (mode, result) = (aim.mode.name().to_owned(), result.to_owned());
-        table.row([mode, aim.what.clone(), aim.found.clone(), result], mark);
-    }
-    table
 }
 
 fn median_of(values: impl Iterator<Item = f64>) -> Option<f64> {
@@ -219,19 +156,5 @@ mod tests {
         ]);
         assert_eq!(report.ratio(Mode::Fanout, Waxwing, Redis, "last_ms"), Some(0.5));
         assert_eq!(report.median(Mode::Fanout, Waxwing, "last_ms"), Some(80.0));
-    }
-
-    #[test]
-    fn browsers_have_an_aim_beside_redis() {
-        for (last_ms, reached) in [(100.0, true), (101.0, false)] {
-            let report = report(&[(0, System::WaxwingWeb, last_ms), (0, System::Redis, 100.0)]);
-            let aims = report.aims();
-            assert_eq!(aims.iter().map(|aim| aim.reached).collect::<Vec<_>>(), [reached]);
-        }
-    }
-
-    #[test]
-    fn missing_results_give_no_aims() {
-        assert!(report(&[(0, System::Redis, 1.0)]).aims().is_empty());
     }
 }

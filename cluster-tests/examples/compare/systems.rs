@@ -61,11 +61,6 @@ impl System {
         }
     }
 
-    /// Whether the goals compare Waxwing with this system.
-    pub(crate) const fn is_other(self) -> bool {
-        !matches!(self, Self::Waxwing | Self::WaxwingWeb | Self::Minimum)
-    }
-
     const fn dialect(self) -> Dialect {
         match self {
             Self::Waxwing | Self::Redis | Self::Valkey | Self::Minimum => Dialect::Resp,
