@@ -75,7 +75,7 @@ async fn main() -> ExitCode {
     println!("{} operations in {took:?}, seed {}", arguments.operations, arguments.seed);
     outcomes.iter().for_each(|(what, count)| println!("{what:<24} {count:>10}"));
     match &ran {
-        Ok(tally) => println!("faults: {tally}"),
+        Ok(tally) => println!("faults: {tally:?}"),
         Err(why) => println!("ended early: {why}"),
     }
     let violations = check::validate(&history);

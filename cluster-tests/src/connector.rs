@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use tonic::transport::Channel;
+use waxwing::proto::v1::Hello;
 
-use crate::client::{ClientError, channel};
+use crate::client::{Client, ClientError, channel};
+use crate::history::Recorder;
 
 pub type Connecting = BoxFuture<'static, Result<Channel, ClientError>>;
 
@@ -21,6 +23,20 @@ pub struct Nodes {
     pub connector: Arc<dyn NodeConnector>,
     /// By index.
     pub names: Arc<Vec<String>>,
+}
+
+impl Nodes {
+    /// Connects to a node and opens an attachment. `attachment` is its number in the history.
+    pub async fn attach(
+        &self,
+        node: usize,
+        name: &str,
+        attachment: u32,
+        hello: Hello,
+        recorder: &Recorder,
+    ) -> Result<Client, ClientError> {
+        Client::over(self.connector.connect(node).await?, name, attachment, hello, recorder).await
+    }
 }
 
 /// `host:port` of each node.

@@ -5,7 +5,6 @@
 
 mod caller;
 mod holder;
-mod nemesis;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,14 +15,41 @@ use tokio::task::JoinSet;
 
 use crate::cluster::{Cluster, Options};
 use crate::connector::Nodes;
+use crate::faults::{Choice, Fault, FaultKind, Tally};
 use crate::history::Recorder;
 use crate::rng::Rng;
 use crate::wait;
-pub use nemesis::{Faults, Tally};
 
 /// Time limit for acquiring a lease after all clients have ended. It includes the time until the
 /// lease expires.
 const FREE_WITHIN: Duration = Duration::from_secs(30);
+const CONVERGED_WITHIN: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Most of these faults leave a quorum. `Faults::rolling_restarts` enables the first row.
+const FAULTS: &[Choice] = &[
+    (1, FaultKind::RollingRestart, |_| Duration::ZERO),
+    (3, FaultKind::Kill, mostly_short),
+    (2, FaultKind::Stop, mostly_short),
+    (2, FaultKind::Cut, mostly_short),
+    (1, FaultKind::Isolate, mostly_short),
+    (1, FaultKind::OneWay, mostly_short),
+    (1, FaultKind::SlowNode, |rng| rng.ms(1_500..6_000)),
+    (1, FaultKind::KillAndStop, |rng| rng.ms(50..1_200)),
+];
+
+fn mostly_short(rng: &mut Rng) -> Duration {
+    if rng.one_in(3) { rng.ms(1_500..6_000) } else { rng.ms(50..1_200) }
+}
+
+/// Faults of a run, one at a time.
+#[derive(Debug, Clone, Default)]
+pub struct Faults {
+    /// Range of the pause between two faults, in milliseconds. If it is empty, there are no faults.
+    pub pause_ms: std::ops::Range<usize>,
+    /// Restarts the nodes one after another with SIGTERM, as an operator would.
+    pub rolling_restarts: bool,
+}
 
 #[derive(Debug, Clone)]
 pub struct Plan {
@@ -119,7 +145,21 @@ pub async fn run(cluster: &Cluster, plan: &Plan, faults: Faults) -> Result<Tally
     acquire_all(&shared, "first").await?;
     let mut rng = Rng::new(plan.seed);
     let holders = LeaseClients::spawn(shared.clone(), plan.clients, &mut rng);
-    let tally = nemesis::run(cluster, &mut rng, faults, || shared.is_over()).await?;
+    let table = if faults.rolling_restarts { FAULTS } else { &FAULTS[1..] };
+    let mut tally = Tally::new();
+    let clock = cluster.clock();
+    let mut next = clock.now() + rng.ms(faults.pause_ms.clone());
+    while !shared.is_over() {
+        if faults.pause_ms.is_empty() || clock.now() < next {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            continue;
+        }
+        let fault = Fault::choose(table, rng.pair(cluster.len()), &mut rng);
+        fault.inject(cluster, cluster.recorder(), &mut rng).await?;
+        *tally.entry(fault.kind.name()).or_default() += 1;
+        next = clock.now() + rng.ms(faults.pause_ms.clone());
+    }
+    cluster.eventually_all_see("all nodes are connected", CONVERGED_WITHIN, &cluster.names()).await;
     holders.end().await?;
     Ok(tally)
 }

@@ -12,6 +12,7 @@ pub mod wait;
 
 // Nodes, as processes or in the process of the test, and faults between them.
 pub mod cluster;
+pub mod faults;
 pub mod in_process;
 pub mod proxy_mesh;
 
@@ -31,13 +32,11 @@ pub mod websocket;
 pub mod client;
 pub mod connector;
 pub mod leases;
-pub mod meetings;
 pub mod namespaces;
-pub mod restarts;
 pub mod roaming;
-pub mod rooms;
 pub mod watching;
 pub mod witness;
+pub mod workload;
 
 // The records and their checkers. `recovery` has the clients and the checker for topics with history.
 pub mod check;

@@ -24,7 +24,7 @@ use crate::rng;
 
 pub use check::{Findings, NotRecovered, Report};
 pub use load::Load;
-pub use publisher::Publisher;
+pub use publisher::{Publisher, publish};
 pub use subscriber::Subscriber;
 
 /// Topics with these names have history on nodes that run with `--development`.
@@ -258,6 +258,11 @@ impl Records {
             self.problems.push(what);
         }
     }
+}
+
+/// Returns this many topics with history.
+pub fn topics(count: usize) -> Vec<String> {
+    (0..count).map(|topic| format!("{PREFIX}{topic}")).collect()
 }
 
 /// The payload of the message with this number.

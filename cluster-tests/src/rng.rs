@@ -46,6 +46,25 @@ impl Rng {
         &all[self.below(all.len())]
     }
 
+    /// Returns a number below `n` that differs from `one`.
+    pub fn other(&mut self, one: usize, n: usize) -> usize {
+        (one + self.within(1..n)) % n
+    }
+
+    /// Returns two different numbers below `n`.
+    pub fn pair(&mut self, n: usize) -> [usize; 2] {
+        let one = self.below(n);
+        [one, self.other(one, n)]
+    }
+
+    /// Returns `count` different items.
+    pub fn sample<T: Clone>(&mut self, all: &[T], count: usize) -> Vec<T> {
+        let mut some = all.to_vec();
+        self.shuffle(&mut some);
+        some.truncate(count);
+        some
+    }
+
     /// Returns a duration with a random number of milliseconds from `range`.
     pub fn ms(&mut self, range: Range<usize>) -> Duration {
         Duration::from_millis(self.within(range) as u64)

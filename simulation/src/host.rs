@@ -14,6 +14,7 @@ use waxwing::node::{Environment, Node, NodeHandle};
 use waxwing::supervise::Clock;
 use waxwing::telemetry::LogLevel;
 
+use crate::cluster::Cluster;
 use crate::network::SimulatedNetwork;
 use crate::plan::Plan;
 use crate::switchboard::Switchboard;
@@ -21,7 +22,7 @@ use crate::switchboard::Switchboard;
 pub(crate) const GRPC: u16 = 7400;
 const PEER: u16 = 7401;
 /// Wall clock of the simulation when it starts.
-pub(crate) const EPOCH_MS: u64 = 1_700_000_000_000;
+const EPOCH_MS: u64 = 1_700_000_000_000;
 const OBSERVE_EVERY: Duration = Duration::from_millis(50);
 /// Grace period of a drain, which clients may use to move.
 const GRACE: Duration = Duration::from_secs(10);
@@ -40,14 +41,6 @@ pub(crate) struct NodeObservation {
     pub(crate) history_is_copied: bool,
 }
 
-impl NodeObservation {
-    pub(crate) fn is_settled(&self, nodes: usize) -> bool {
-        self.problem.is_none() && self.connected.len() == nodes && self.knows_interests
-    }
-}
-
-pub(crate) type NodeObservations = Rc<RefCell<BTreeMap<String, NodeObservation>>>;
-
 /// Progress of a drain that the simulation has requested.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DrainState {
@@ -61,7 +54,8 @@ pub(crate) enum DrainState {
 #[derive(Debug, Clone)]
 pub(crate) struct Shared {
     pub(crate) switchboard: Switchboard,
-    pub(crate) observations: NodeObservations,
+    /// By name of the node.
+    pub(crate) observations: Rc<RefCell<BTreeMap<String, NodeObservation>>>,
     /// By name of the node.
     pub(crate) drains: Rc<RefCell<BTreeMap<String, DrainState>>>,
     /// Replaces the rules for history of each node that starts.
@@ -87,8 +81,7 @@ pub(crate) fn name(node: usize) -> String {
 pub(crate) fn config(
     plan: &Plan,
     node: usize,
-    addresses: &[std::net::IpAddr],
-    disks: &Disks,
+    Cluster { addresses, disks, .. }: &Cluster,
 ) -> anyhow::Result<Config> {
     let mut config = Config::for_test(&name(node));
     let any = |port| ([0, 0, 0, 0], port).into();
@@ -134,16 +127,15 @@ impl Drop for Disks {
     }
 }
 
-/// Runs the node until the host crashes. `epoch_ms` is what the host's wall clock showed when the
-/// simulation started.
-pub(crate) async fn run(config: Config, shared: Shared, epoch_ms: u64) -> turmoil::Result {
+/// Runs the node until the host crashes. The host's wall clock is ahead by `clock_step_ms`.
+pub(crate) async fn run(config: Config, shared: Shared, clock_step_ms: u64) -> turmoil::Result {
     let Shared { switchboard, observations, drains, history_rules } = shared;
     let name = config.node.name.as_str().to_owned();
     let local = turmoil::lookup(name.as_str());
     let elapsed = turmoil::sim_elapsed().unwrap_or_default();
     let environment = Environment {
         network: Arc::new(SimulatedNetwork { local, switchboard }),
-        clock: Clock::at(epoch_ms + u64::try_from(elapsed.as_millis())?),
+        clock: Clock::at(EPOCH_MS + clock_step_ms + u64::try_from(elapsed.as_millis())?),
     };
     let node = Node::start_in(config, LogLevel::detached(), environment)
         .await

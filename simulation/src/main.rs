@@ -10,6 +10,7 @@
 //! `rules` starts nodes without a Raft quorum.
 
 mod clients;
+mod cluster;
 mod determinism;
 mod host;
 mod network;

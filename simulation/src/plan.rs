@@ -1,6 +1,5 @@
 //! Plan of a simulation: its size, settings and faults. The plan is a pure function of the seed.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster_tests::rng::Rng;
@@ -11,20 +10,21 @@ const FAULTS_FOR_MS: usize = 16_000;
 /// Time by which all faults have ended.
 pub(crate) const FAULTS_UNTIL: Duration = Duration::from_secs(22);
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Mode {
     /// All faults end. Then the cluster must work as before the faults.
+    #[default]
     Safety,
     /// The faults of a minority continue at first, and the majority must work without it.
     Liveness,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Plan {
     pub(crate) mode: Mode,
     pub(crate) nodes: usize,
     /// Majority of the nodes, which must work in liveness mode while the others have faults.
-    pub(crate) core: BTreeSet<usize>,
+    pub(crate) core: Vec<usize>,
     pub(crate) small_windows: bool,
     pub(crate) small_mailboxes: bool,
     pub(crate) loss_percent: usize,
@@ -69,9 +69,8 @@ impl Plan {
         let mut rng = Rng::new(seed);
         let nodes = *rng.pick(&[2, 3, 3, 3, 4, 5]);
         let mode = if nodes > 2 && rng.one_in(4) { Mode::Liveness } else { Mode::Safety };
-        let mut order: Vec<usize> = (0..nodes).collect();
-        rng.shuffle(&mut order);
-        let core = order.into_iter().take(nodes / 2 + 1).collect();
+        let mut core = rng.sample(&Vec::from_iter(0..nodes), nodes / 2 + 1);
+        core.sort_unstable();
         let (loss_percent, twice_percent) =
             if rng.one_in(3) { (rng.below(20), rng.below(20)) } else { (0, 0) };
         let mut plan = Self {
@@ -83,9 +82,7 @@ impl Plan {
             loss_percent,
             twice_percent,
             latency_max: rng.ms(5..60),
-            interest_differs: false,
-            group: false,
-            steps: Vec::new(),
+            ..Self::default()
         };
         for _ in 0..rng.within(3..12) {
             plan.add_fault(&mut rng);
@@ -101,8 +98,7 @@ impl Plan {
         // Most faults are short. Some last longer than every timeout that detects them.
         let duration = if rng.one_in(3) { rng.ms(2_000..9_000) } else { rng.ms(30..1_500) };
         let until = (from + duration).min(FAULTS_UNTIL);
-        let a = rng.below(self.nodes);
-        let b = (a + rng.within(1..self.nodes)) % self.nodes;
+        let [a, b] = rng.pair(self.nodes);
         match rng.below(10) {
             0..=2 => {
                 let mut at = from;
@@ -175,12 +171,12 @@ impl Action {
     pub(crate) const fn kind(&self) -> &'static str {
         match self {
             Self::Cut(..) => "cut",
-            Self::HalfOpen(..) => "half_open",
+            Self::HalfOpen(..) => "half-open",
             Self::Partition(..) => "partition",
-            Self::PartitionOneWay(..) => "one_way",
+            Self::PartitionOneWay(..) => "one-way cut",
             Self::Hold(..) => "hold",
             Self::Slow(..) => "slow",
-            Self::Crash(_) => "crash",
+            Self::Crash(_) => "kill",
             Self::Heal(..) | Self::HealOneWay(..) | Self::Release(..) | Self::Restart(_) => "end",
         }
     }

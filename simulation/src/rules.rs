@@ -7,21 +7,17 @@
 
 mod clients;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use cluster_tests::faults::FaultKind;
 use cluster_tests::rng::{self, Rng};
-use turmoil::Sim;
 use waxwing::injected_bugs::InjectedBug;
 
-use crate::clients::as_nodes;
-use crate::host::{self, Disks, DrainState};
-use crate::network::SimulatedNetwork;
-use crate::plan::{Mode, Plan};
-use crate::run::new_sim;
-use crate::switchboard::Switchboard;
+use crate::cluster::{CLIENTS, Cluster};
+use crate::host;
+use crate::plan::Plan;
 use crate::verdict::{self, Verdict};
 use clients::{Answers, CLOSED, Change, Progress, UNKNOWN};
 
@@ -31,23 +27,18 @@ pub(crate) const RARE: [&str; 2] = [BESIDE_COPY, ALONE];
 const BESIDE_COPY: &str = "new node without a quorum";
 const ALONE: &str = "new node without any other";
 
-const CLIENTS: &str = "clients";
 /// The nodes that form the group. The others start later.
 const OLD: usize = 3;
 const NODES: usize = 5;
 /// Time limit for each step.
 const WITHIN: Duration = Duration::from_secs(40);
 
-struct Simulation<'a> {
-    sim: Sim<'a>,
+struct Simulation {
+    cluster: Cluster,
     rng: Rng,
-    addresses: Vec<IpAddr>,
-    shared: host::Shared,
     progress: Rc<Progress>,
     faults: BTreeMap<String, u64>,
     met: BTreeMap<String, u64>,
-    /// The last field, because the directories must outlive the nodes.
-    _disks: Disks,
 }
 
 /// Whether only these simulations can find the bug.
@@ -62,7 +53,7 @@ pub(crate) fn run(seed: u64) -> anyhow::Result<Verdict> {
     let mut violations = verdict::of_process(&verdict::metrics());
     violations.extend(simulation.progress.violations.take());
     violations.extend(ended.err().map(|error| error.to_string()));
-    let simulated_ms = u64::try_from(simulation.sim.elapsed().as_millis())?;
+    let simulated_ms = u64::try_from(simulation.cluster.sim.elapsed().as_millis())?;
     Ok(Verdict {
         seed,
         trace: format!("{:016x}", rng::mix(simulation.progress.trace.get() ^ simulated_ms)),
@@ -78,45 +69,23 @@ pub(crate) fn run(seed: u64) -> anyhow::Result<Verdict> {
     })
 }
 
-impl Simulation<'_> {
+impl Simulation {
     fn build(seed: u64) -> anyhow::Result<Self> {
         let mut rng = Rng::new(seed);
-        let plan = Plan {
-            mode: Mode::Safety,
-            nodes: OLD,
-            core: BTreeSet::new(),
-            small_windows: false,
-            small_mailboxes: false,
-            loss_percent: 0,
-            twice_percent: 0,
-            latency_max: rng.ms(5..25),
-            interest_differs: false,
-            group: true,
-            steps: Vec::new(),
-        };
-        let mut sim = new_sim(plan.latency_max, &mut rng);
-        let switchboard = Switchboard::new(rng.fork());
-        let shared = host::Shared::new(switchboard.clone());
-        let addresses: Vec<IpAddr> = (0..NODES).map(|node| sim.lookup(host::name(node))).collect();
-        let disks = Disks::new();
+        let plan = Plan { nodes: OLD, latency_max: rng.ms(5..25), group: true, ..Plan::default() };
+        let mut cluster = Cluster::new(NODES, plan.latency_max, &mut rng);
         for node in 0..NODES {
-            let mut config = host::config(&plan, node, &addresses, &disks)?;
+            let mut config = host::config(&plan, node, &cluster)?;
             config.security.access = Some(clients::access()?);
             // Only old nodes are seeds. New nodes that find only each other are a new cluster.
             config.cluster.seeds.truncate(if node < OLD { OLD - 1 } else { OLD });
             config.node.data_dir.take_if(|_| node >= OLD && rng.one_in(2));
-            let shared = shared.clone();
-            sim.host(host::name(node), move || {
-                host::run(config.clone(), shared.clone(), host::EPOCH_MS)
-            });
+            cluster.add_node(config, || 0);
         }
-        addresses[OLD..].iter().for_each(|new| sim.crash(*new));
+        (OLD..NODES).for_each(|new| cluster.kill(new));
         let progress = Rc::new(Progress::default());
-        let grpc = addresses.iter().map(|address| format!("{address}:{}", host::GRPC)).collect();
-        let nodes = as_nodes(SimulatedNetwork { local: sim.lookup(CLIENTS), switchboard }, grpc);
-        sim.client(CLIENTS, clients::run(nodes, progress.clone(), rng.fork()));
-        let (faults, met) = (BTreeMap::new(), BTreeMap::new());
-        Ok(Self { sim, rng, addresses, shared, progress, faults, met, _disks: disks })
+        cluster.sim.client(CLIENTS, clients::run(cluster.as_nodes(), progress.clone(), rng.fork()));
+        Ok(Self { cluster, rng, progress, faults: BTreeMap::new(), met: BTreeMap::new() })
     }
 
     fn execute(&mut self) -> turmoil::Result {
@@ -131,43 +100,39 @@ impl Simulation<'_> {
     }
 
     fn restart_beside_death(&mut self, drains: usize, dies: usize) -> turmoil::Result {
-        let name = host::name(drains);
-        self.shared.drains.borrow_mut().insert(name.clone(), DrainState::Requested);
-        self.until(&format!("{name} drains"), |it| {
-            it.shared.drains.borrow().get(&name) == Some(&DrainState::Ended)
-        })?;
-        self.stop(drains, "drain");
+        self.count(FaultKind::Drain);
+        self.cluster.drain(drains, WITHIN)?;
         self.pause(0..12_000)?;
-        self.stop(dies, "crash");
-        self.start(drains);
+        self.kill(dies);
+        self.cluster.start(drains);
         self.change(Change::Namespace("other"), "two of three nodes with their disks")?;
-        self.start(dies);
+        self.cluster.start(dies);
         self.until_settled(OLD)
     }
 
     /// The node `last` keeps running, or is the first to return.
     fn lose_quorum(&mut self, last: usize, others: &[usize]) -> turmoil::Result {
         let is_alone = self.rng.one_in(2);
-        others.iter().for_each(|node| self.stop(*node, "crash"));
+        others.iter().for_each(|node| self.kill(*node));
         if is_alone {
-            self.stop(last, "crash");
+            self.kill(last);
         }
         *self.met.entry(if is_alone { ALONE } else { BESIDE_COPY }.to_owned()).or_default() += 1;
         for new in OLD..NODES {
             self.pause(0..3_000)?;
-            self.start(new);
+            self.cluster.start(new);
         }
         // Longer than all time limits of a start.
         self.pause(12_000..20_000)?;
         self.expect_closed()?;
         if !is_alone {
-            self.stop(last, "crash");
+            self.kill(last);
             self.pause(0..10_000)?;
         }
-        self.start(last);
+        self.cluster.start(last);
         self.until_answer(last, CLOSED)?;
         self.expect_closed()?;
-        others.iter().for_each(|node| self.start(*node));
+        others.iter().for_each(|node| self.cluster.start(*node));
         self.until_settled(NODES)?;
         (0..NODES).try_for_each(|node| self.until_answer(node, CLOSED))
     }
@@ -176,7 +141,7 @@ impl Simulation<'_> {
         for new in OLD..NODES {
             self.until_answer(new, UNKNOWN)?;
             let name = host::name(new);
-            if self.shared.observations.borrow()[&name].problem.is_none() {
+            if self.cluster.shared.observations.borrow()[&name].problem.is_none() {
                 return Err(format!("{name} is ready without the rules").into());
             }
         }
@@ -188,48 +153,44 @@ impl Simulation<'_> {
     fn until_answer(&mut self, node: usize, code: &str) -> turmoil::Result {
         self.progress.answers.borrow_mut().remove(&node);
         let expected = Answers { of_cluster: Err(code.to_owned()), of_file: Ok(()) };
-        self.until(&format!("{} answers {expected:?}", host::name(node)), |it| {
-            it.progress.answers.borrow().get(&node) == Some(&expected)
+        self.until(&format!("{} answers {expected:?}", host::name(node)), |_, progress| {
+            progress.answers.borrow().get(&node) == Some(&expected)
         })
     }
 
     fn change(&mut self, change: Change, who: &str) -> turmoil::Result {
         self.progress.change.set(Some(change));
-        self.until(&format!("{who} can store {change:?}"), |it| it.progress.change.get().is_none())
-    }
-
-    fn until_settled(&mut self, nodes: usize) -> turmoil::Result {
-        self.until(&format!("{nodes} nodes are ready"), |it| {
-            let observations = it.shared.observations.borrow();
-            observations.len() == nodes && observations.values().all(|one| one.is_settled(nodes))
+        self.until(&format!("{who} can store {change:?}"), |_, progress| {
+            progress.change.get().is_none()
         })
     }
 
-    fn until(&mut self, what: &str, is_done: impl Fn(&Self) -> bool) -> turmoil::Result {
-        let until = self.sim.elapsed() + WITHIN;
-        while !is_done(self) {
-            if self.sim.elapsed() > until {
-                let (nodes, answers) = (self.shared.observations.borrow(), &self.progress.answers);
-                return Err(format!("not within {WITHIN:?}: {what}: {nodes:?}, {answers:?}").into());
-            }
-            self.sim.step()?;
+    fn until_settled(&mut self, nodes: usize) -> turmoil::Result {
+        self.until(&format!("{nodes} nodes are ready"), |cluster, _| cluster.is_settled(nodes))
+    }
+
+    fn until(
+        &mut self,
+        what: &str,
+        is_done: impl Fn(&Cluster, &Progress) -> bool,
+    ) -> turmoil::Result {
+        if self.cluster.run_until(WITHIN, |cluster| is_done(cluster, &self.progress))? {
+            return Ok(());
         }
-        Ok(())
+        let (nodes, answers) = (self.cluster.shared.observations.borrow(), &self.progress.answers);
+        Err(format!("not within {WITHIN:?}: {what}: {nodes:?}, {answers:?}").into())
     }
 
     fn pause(&mut self, ms: std::ops::Range<usize>) -> turmoil::Result {
-        let until = self.sim.elapsed() + self.rng.ms(ms);
-        self.until("the pause ends", |it| it.sim.elapsed() >= until)
+        self.cluster.run_for(self.rng.ms(ms))
     }
 
-    fn stop(&mut self, node: usize, fault: &str) {
-        *self.faults.entry(fault.to_owned()).or_default() += 1;
-        self.shared.observations.borrow_mut().remove(&host::name(node));
-        self.sim.crash(self.addresses[node]);
+    fn kill(&mut self, node: usize) {
+        self.count(FaultKind::Kill);
+        self.cluster.kill(node);
     }
 
-    fn start(&mut self, node: usize) {
-        self.shared.drains.borrow_mut().remove(&host::name(node));
-        self.sim.bounce(self.addresses[node]);
+    fn count(&mut self, fault: FaultKind) {
+        *self.faults.entry(fault.name().to_owned()).or_default() += 1;
     }
 }

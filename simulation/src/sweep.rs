@@ -14,6 +14,8 @@ use crate::{recovery, rules};
 
 /// Number of simulations from which a sweep must contain each rare situation.
 const MIN_SIMULATIONS_FOR_RARE: u64 = 100;
+/// Kinds of faults that these simulations must contain.
+const FAULTS: [&str; 4] = ["kill", "drain", "partition", "one-way cut"];
 /// A sweep adds one simulation with history for this many seeds.
 const SEEDS_FOR_HISTORY: u64 = 4;
 /// A sweep adds one simulation with `latest` for this many seeds.
@@ -123,10 +125,17 @@ impl Report {
         }
     }
 
-    /// Rare situations that occurred in no simulation.
+    /// Rare situations and faults that occurred in no simulation.
     fn missing_situations(&self) -> Vec<&'static str> {
-        let met = |name: &str| self.met.get(name).is_some_and(|count| *count > 0);
-        let names = RARE.iter().map(|(name, _)| *name).chain(recovery::RARE).chain(rules::RARE);
+        let met = |name: &str| {
+            self.met.get(name).or(self.faults.get(name)).is_some_and(|count| *count > 0)
+        };
+        let names = RARE
+            .iter()
+            .map(|(name, _)| *name)
+            .chain(recovery::RARE)
+            .chain(rules::RARE)
+            .chain(FAULTS);
         names.filter(|name| self.simulations >= MIN_SIMULATIONS_FOR_RARE && !met(name)).collect()
     }
 
@@ -159,7 +168,7 @@ impl fmt::Display for Report {
             writeln!(f, "NEVER OCCURRED: {name}")?;
         }
         for (seed, violations) in &self.broken {
-            writeln!(f, "BROKEN: seed {seed}; repeat it: scripts/simulate.sh run {seed} --log")?;
+            writeln!(f, "BROKEN: seed {seed}; repeat it: cargo xtask sim run {seed} --log")?;
             for violation in violations.iter().take(SHOWN) {
                 writeln!(f, "    {violation}")?;
             }

@@ -6,26 +6,23 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
 use cluster_tests::client::Client;
 use cluster_tests::cluster::Cluster;
-use cluster_tests::recovery::{Journal, Load, PREFIX, StreamId, payload};
+use cluster_tests::recovery::{self, Journal, Load, PREFIX, StreamId};
 use cluster_tests::rng::Rng;
 use cluster_tests::wait;
+use cluster_tests::websocket::WebSocket;
 use serde_json::Value;
 use tokio::sync::Semaphore;
-use waxwing::proto::v1::{Confirm, PublishRequest};
 use waxwing::rights::development;
 
 use crate::verdict::Verdict;
-use crate::web_options;
-use crate::websocket::WebSocket;
+use crate::{until_copied, web_options};
 
 const TOPICS: usize = 2_000;
 /// Number of clients that join at the same time before the death.
 const JOINING: usize = 100;
 const JOINED_WITHIN: Duration = Duration::from_secs(300);
-const COPIED_WITHIN: Duration = Duration::from_secs(60);
 const RETURNED_WITHIN: Duration = Duration::from_secs(120);
 const GOAL: Duration = Duration::from_secs(10);
 const BURST: usize = 200;
@@ -107,9 +104,7 @@ pub(crate) async fn run(arguments: &Arguments) -> Verdict {
     if let Err(why) = joined {
         journal.problem(format!("clients that joined in {JOINED_WITHIN:?}: {why}"));
     }
-    if let Err(why) = cluster.history_copied(COPIED_WITHIN).await {
-        journal.problem(format!("no complete copies within {COPIED_WITHIN:?}: {why}"));
-    }
+    until_copied(&cluster, &journal).await;
     let before = cluster.node(1).resident_bytes().max(cluster.node(2).resident_bytes());
 
     // The last messages of the first node reach only some of its clients.
@@ -158,21 +153,8 @@ async fn publish_everywhere(cluster: &Cluster, node: usize, journal: &Journal) {
     let address = cluster.node(node).ports.grpc.to_string();
     let publishing = async {
         let mut client = Client::open(&address, "publisher", &recorder).await?;
-        let topics: Vec<String> = (0..TOPICS).map(|topic| format!("{PREFIX}{topic}")).collect();
-        for topics in topics.chunks(BURST) {
-            let numbers: Vec<u64> =
-                topics.iter().map(|topic| journal.begin_publish(topic)).collect();
-            let request = |(topic, number): (&String, &u64)| PublishRequest {
-                topic: topic.clone(),
-                payload: Bytes::from(payload(*number)),
-                confirm: Confirm::Cluster.into(),
-                ..PublishRequest::default()
-            };
-            let requests = topics.iter().zip(&numbers).map(request).collect();
-            let answers = client.publish_all(requests).await?;
-            for (number, answer) in numbers.into_iter().zip(answers) {
-                journal.published(number, &answer.id, answer.copies);
-            }
+        for topics in recovery::topics(TOPICS).chunks(BURST) {
+            recovery::publish(&mut client, journal, topics).await?;
         }
         Ok::<_, cluster_tests::client::ClientError>(())
     };
@@ -207,7 +189,7 @@ async fn client(crowd: Arc<Crowd>, number: usize, topics: Vec<String>, is_over: 
                 }
             }
             while !is_over() {
-                match tokio::time::timeout(READ_TIMEOUT, socket.next()).await {
+                match tokio::time::timeout(READ_TIMEOUT, socket.text()).await {
                     Ok(Ok(text)) => {
                         crowd.read(&text, &mut subscriptions);
                     }
@@ -231,7 +213,7 @@ impl Crowd {
         &self,
         node: usize,
         subscriptions: &mut [Subscription],
-    ) -> std::io::Result<WebSocket> {
+    ) -> anyhow::Result<WebSocket> {
         let mut socket = WebSocket::connect(self.nodes[node], &self.path).await?;
         let join = |(number, one): (usize, &Subscription)| {
             let mut wishes = serde_json::json!({ "watch": "none" });
@@ -242,10 +224,10 @@ impl Crowd {
             serde_json::json!([number, number, one.name, "phx_join", wishes]).to_string()
         };
         let joins: Vec<String> = subscriptions.iter().enumerate().map(join).collect();
-        socket.send(&joins).await?;
         let mut missing = joins.len();
+        socket.send(joins).await?;
         while missing > 0 {
-            missing -= usize::from(self.read(&socket.next().await?, subscriptions));
+            missing -= usize::from(self.read(&socket.text().await?, subscriptions));
         }
         Ok(socket)
     }

@@ -15,19 +15,20 @@ mod restart;
 mod rust_client;
 mod soak;
 mod verdict;
-mod websocket;
 
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Parser;
-use cluster_tests::cluster::Options;
+use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::ports;
+use cluster_tests::recovery::Journal;
 
 use verdict::Verdict;
 
 /// Time that `restart` and `crowd` need together.
 const OTHERS: Duration = Duration::from_secs(5 * 60);
+const COPIED_WITHIN: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Parser)]
 #[command(about = "Check that subscribers of topics with history miss nothing")]
@@ -79,6 +80,13 @@ fn finish(mut verdict: Verdict) -> u8 {
     // This panics if a node has panicked.
     drop(verdict);
     code
+}
+
+/// Waits until the death of any node loses nothing.
+async fn until_copied(cluster: &Cluster, journal: &Journal) {
+    if let Err(why) = cluster.history_copied(COPIED_WITHIN).await {
+        journal.problem(format!("no complete copies within {COPIED_WITHIN:?}: {why}"));
+    }
 }
 
 /// Options of nodes that keep history and listen for browsers. Returns the addresses for browsers.

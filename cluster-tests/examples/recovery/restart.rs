@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use cluster_tests::cluster::Cluster;
-use cluster_tests::recovery::{Journal, Load, PREFIX, Publisher, Subscriber};
+use cluster_tests::faults::{Fault, FaultKind};
+use cluster_tests::recovery::{self, Journal, Load, Publisher, Subscriber};
 use cluster_tests::rng::Rng;
-use nix::sys::signal::Signal;
 
 use crate::verdict::Verdict;
-use crate::{browsers, rust_client, web_options};
+use crate::{browsers, rust_client, until_copied, web_options};
 
 const NODES: usize = 3;
 const PUBLISHERS: usize = 10;
@@ -18,8 +18,6 @@ const EVERY: Duration = Duration::from_millis(20);
 const TOPIC_RATE: usize = 10;
 const SUBSCRIBERS: usize = 10;
 const RUST_CLIENTS: usize = 4;
-const COPIED_WITHIN: Duration = Duration::from_secs(60);
-const DRAINED_WITHIN: Duration = Duration::from_secs(60);
 /// How long the load runs without a restart, before and after each one.
 const PAUSE: Duration = Duration::from_secs(4);
 
@@ -28,8 +26,9 @@ pub(crate) async fn run(rate: usize, seed: u64) -> Verdict {
     let cluster = Cluster::start(NODES, options).await;
     let journal = Journal::new(cluster.recorder());
     let count = (rate / TOPIC_RATE).max(SUBSCRIBERS);
-    let topics: Vec<String> = (0..count).map(|topic| format!("{PREFIX}{topic}")).collect();
-    let mut load = Load::new(cluster.as_nodes(), &journal, Rng::new(seed));
+    let topics = recovery::topics(count);
+    let mut rng = Rng::new(seed);
+    let mut load = Load::new(cluster.as_nodes(), &journal, rng.fork());
     let not_run = browsers::start(&mut load, &journal, &web, count).await.err();
     for (number, topics) in topics.chunks(count.div_ceil(SUBSCRIBERS)).enumerate() {
         let (name, topics) = (format!("subscriber-{number}"), topics.to_vec());
@@ -52,15 +51,13 @@ pub(crate) async fn run(rate: usize, seed: u64) -> Verdict {
     }
 
     let start = cluster.clock().now();
-    for at in 0..NODES {
+    for node in 0..NODES {
         pause(&cluster, &journal).await;
-        let node = cluster.node(at);
-        node.signal(Signal::SIGTERM);
-        match node.exit(DRAINED_WITHIN).await {
-            Ok((status, _)) if status.success() => {}
-            other => journal.problem(format!("drain of {}: {other:?}", node.name)),
+        let drain = Fault::of_node(FaultKind::Drain, node);
+        if let Err(why) = drain.inject(&cluster, cluster.recorder(), &mut rng).await {
+            journal.problem(why);
+            break;
         }
-        cluster.restart(at);
     }
     pause(&cluster, &journal).await;
     let took = cluster.clock().now().since(start);
@@ -82,8 +79,6 @@ pub(crate) async fn run(rate: usize, seed: u64) -> Verdict {
 
 /// Waits until the cluster is complete, and then for a while.
 async fn pause(cluster: &Cluster, journal: &Journal) {
-    if let Err(why) = cluster.history_copied(COPIED_WITHIN).await {
-        journal.problem(format!("no complete copies within {COPIED_WITHIN:?}: {why}"));
-    }
+    until_copied(cluster, journal).await;
     tokio::time::sleep(PAUSE).await;
 }

@@ -9,34 +9,28 @@
 //! If network namespaces are available, half of the node pairs are connected directly, and their
 //! connections can be cut in one direction. Proxies connect the other pairs.
 
-mod calm;
 mod load;
 mod nemesis;
-mod redis;
 mod report;
-mod rooms;
-mod subscriber;
+mod sessionless;
 mod testbed;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use clap::Parser;
+use cluster_tests::check;
+use cluster_tests::faults::Testbed as _;
 use cluster_tests::history::Recorder;
 use cluster_tests::rng::Rng;
-use cluster_tests::{check, wait};
 use waxwing::supervise::Clock;
 
 use load::Load;
-use nemesis::Nemesis;
 use report::Report;
 use testbed::Testbed;
 
 const ROUND: Duration = Duration::from_secs(75);
-const CONVERGED_WITHIN: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Parser)]
 struct Arguments {
@@ -69,7 +63,7 @@ async fn main() -> ExitCode {
 async fn soak(arguments: &Arguments) -> Report {
     let mut rng = Rng::new(arguments.seed);
     let clock = Clock::new();
-    let testbed = Arc::new(Testbed::start(clock).await);
+    let testbed = Testbed::start(clock).await;
     let mut report = Report::new(arguments.minutes, arguments.seed, testbed.not_run());
     let start = clock.now();
     let length = Duration::from_secs(arguments.minutes * 60);
@@ -77,23 +71,20 @@ async fn soak(arguments: &Arguments) -> Report {
     while clock.now().since(start) < length {
         round += 1;
         let recorder = Recorder::new(clock);
-        let over = Arc::new(AtomicBool::new(false));
-        let load = Load::start(&testbed, &recorder, &mut rng, round, over.clone());
+        let load = Load::start(&testbed, &recorder, &mut rng, round);
         let began = clock.now();
-        let mut nemesis = Nemesis::new(testbed.clone(), recorder.clone(), rng.fork());
-        nemesis.run(ROUND.min(length.saturating_sub(clock.now().since(start)))).await;
-        report.load_s += clock.now().since(began).as_secs_f64();
-        nemesis.heal().await;
-        let healed = clock.now();
-        over.store(true, Ordering::Release);
-        match wait::poll(clock, CONVERGED_WITHIN, async || testbed.converged().await).await {
-            Ok(_) => report.converged(clock.now().since(healed)),
-            Err(why) => report
-                .violation(round, &format!("not converged within {CONVERGED_WITHIN:?}: {why}")),
+        let remaining = length.saturating_sub(began.since(start));
+        let tally = nemesis::run(&testbed, &recorder, rng.fork(), ROUND.min(remaining)).await;
+        match testbed.until_converged().await {
+            Ok(took) => report.converged(took),
+            Err(why) => report.violation(round, &why),
         }
-        load.finish(&mut report, round, healed, &mut rng).await;
+        report.load_s += clock.now().since(began).as_secs_f64();
+        for problem in load.finish(&mut rng).await {
+            report.violation(round, &problem);
+        }
         let history = recorder.history();
-        report.add(&history, nemesis.tally());
+        report.add(&history, &tally);
         let violations = check::validate(&history);
         if !violations.is_empty() {
             let file = arguments.histories.join(format!("{}-{round}.jsonl", arguments.seed));

@@ -39,7 +39,8 @@ pub(crate) struct Report {
     overlapping: u64,
     /// Certain gaps of links. Gaps of one node within a second count as one.
     windows_outrun: u64,
-    pub(crate) resumes: u64,
+    /// Sessions of subscribers that resumed on another node.
+    resumes: u64,
     /// Number of operations by kind and outcome.
     operations: BTreeMap<String, u64>,
     messages_published: u64,
@@ -94,6 +95,8 @@ impl Report {
         self.overlapping += tally.overlapping;
         self.detection_ms.extend(tally.detections.iter().copied().map(millis));
         let mut outrun = BTreeSet::new();
+        // The last node of each subscriber.
+        let mut nodes = BTreeMap::new();
         for record in history {
             let name = match &record.op {
                 Op::Subscribe { .. } => "subscribe",
@@ -129,6 +132,11 @@ impl Report {
                 Op::Lease(call) => {
                     let what = format!("{:?} {:?}", call.what, record.kind).to_lowercase();
                     *self.leases.entry(what).or_default() += 1;
+                    continue;
+                }
+                Op::Attached { resumed, .. } if record.proc.starts_with('s') => {
+                    let before = nodes.insert(&record.proc, &record.node);
+                    self.resumes += u64::from(*resumed && before != Some(&record.node));
                     continue;
                 }
                 Op::Attached { .. }

@@ -3,15 +3,17 @@
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use cluster_tests::cluster::{Cluster, Lab, Options};
 use cluster_tests::history::Recorder;
-use cluster_tests::{leases, ports};
+use cluster_tests::{faults, leases, ports, wait};
 use tempfile::TempDir;
 use waxwing::proxy::{Proxy, ProxyHandle};
 use waxwing::supervise::{Clock, Shutdown, Supervisor};
 
 pub(crate) const NODES: usize = 5;
+const CONVERGED_WITHIN: Duration = Duration::from_secs(60);
 /// Small limits, so that holding a link for a few seconds fills its window.
 const FLAGS: &[&str] = &["--limits-payload", "64KiB", "--limits-link-window", "256KiB"];
 
@@ -19,8 +21,8 @@ pub(crate) struct Testbed {
     cluster: Cluster,
     lab: Option<Arc<Lab>>,
     why_no_lab: String,
-    /// Proxies for both directions between two nodes. The smaller index is the first of the key.
-    proxies: BTreeMap<(usize, usize), [ProxyHandle; 2]>,
+    /// The proxy that the first node uses to reach the second.
+    proxies: BTreeMap<(usize, usize), ProxyHandle>,
     redis: Vec<SocketAddr>,
     /// Data of the nodes. Declared after `cluster`, because the directory must outlive the
     /// processes.
@@ -67,19 +69,15 @@ impl Testbed {
             options.secret = Some("the secret of the soak".to_owned());
             options.flags.push("--insecure".to_owned());
         }
-        for a in 0..NODES {
-            for b in a + 1..NODES {
-                if lab.is_some() && is_direct(a, b) {
+        for from in 0..NODES {
+            for (to, ports) in ports_by_node.iter().enumerate() {
+                if from == to || (lab.is_some() && is_direct(from, to)) {
                     continue;
                 }
-                let start = |target: usize| {
-                    Proxy::start_at(at, &supervisor, clock, ports_by_node[target].peer)
-                        .expect("start a proxy")
-                };
-                let pair = [start(b), start(a)];
-                options.dialed_over.insert((a, b), pair[0].addr());
-                options.dialed_over.insert((b, a), pair[1].addr());
-                proxies.insert((a, b), pair);
+                let proxy =
+                    Proxy::start_at(at, &supervisor, clock, ports.peer).expect("start a proxy");
+                options.dialed_over.insert((from, to), proxy.addr());
+                proxies.insert((from, to), proxy);
             }
         }
         let cluster = Cluster::start(NODES, options).await;
@@ -89,36 +87,21 @@ impl Testbed {
         Self { cluster, lab, why_no_lab, proxies, redis, _data: data, _supervisor: supervisor }
     }
 
-    pub(crate) const fn cluster(&self) -> &Cluster {
-        &self.cluster
-    }
-
-    pub(crate) fn lab(&self) -> Option<&Lab> {
-        self.lab.as_deref()
-    }
-
     pub(crate) fn redis(&self, node: usize) -> SocketAddr {
         self.redis[node]
     }
 
-    /// Returns `None` if the nodes are connected directly.
-    pub(crate) fn proxies(&self, a: usize, b: usize) -> Option<&[ProxyHandle; 2]> {
-        self.proxies.get(&(a.min(b), a.max(b)))
+    /// Waits until every node lists all nodes as ready and is connected to them. Returns the time
+    /// that took.
+    pub(crate) async fn until_converged(&self) -> Result<Duration, String> {
+        let converged = async || self.converged().await;
+        let polled = wait::poll(self.cluster.clock(), CONVERGED_WITHIN, converged).await;
+        polled
+            .map(|((), took)| took)
+            .map_err(|why| format!("not converged within {CONVERGED_WITHIN:?}: {why}"))
     }
 
-    pub(crate) fn heal_all(&self) {
-        self.proxies.values().flatten().for_each(ProxyHandle::heal);
-        if let Some(lab) = self.lab() {
-            for from in 0..NODES {
-                for to in (0..NODES).filter(|to| *to != from) {
-                    lab.heal_one_way(from, to).expect("heal one direction");
-                }
-            }
-        }
-    }
-
-    /// Fails unless every node lists all nodes as ready and is connected to them.
-    pub(crate) async fn converged(&self) -> Result<(), String> {
+    async fn converged(&self) -> Result<(), String> {
         for node in self.cluster.nodes() {
             let status =
                 node.status().await.map_err(|error| format!("{}: {error:#}", node.name))?;
@@ -137,7 +120,21 @@ impl Testbed {
     }
 }
 
+impl faults::Testbed for Testbed {
+    fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
+    fn proxy(&self, from: usize, to: usize) -> Option<&ProxyHandle> {
+        self.proxies.get(&(from, to))
+    }
+
+    fn lab(&self) -> Option<&Lab> {
+        self.lab.as_deref()
+    }
+}
+
 /// Each node has two direct neighbours and two behind proxies.
 const fn is_direct(a: usize, b: usize) -> bool {
-    b - a == 1 || b - a == 4
+    matches!(a.abs_diff(b), 1 | 4)
 }

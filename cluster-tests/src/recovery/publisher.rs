@@ -38,11 +38,8 @@ impl Publisher {
         let mut attachment = 0;
         while !is_over() {
             let node = rng.below(nodes.names.len());
-            let attaching = async {
-                let connection = nodes.connector.connect(node).await?;
-                let hello = Hello::default();
-                Client::over(connection, &self.name, attachment, hello, &journal.recorder).await
-            };
+            let attaching =
+                nodes.attach(node, &self.name, attachment, Hello::default(), &journal.recorder);
             if let Ok(Ok(mut client)) = tokio::time::timeout(ATTACHED_WITHIN, attaching).await {
                 // After any error, the publisher opens a new session.
                 let _ = self.publish(&mut client, &journal, &mut rng, &is_over).await;
@@ -63,28 +60,35 @@ impl Publisher {
         let mut tick = tokio::time::interval(self.every);
         while !is_over() {
             tick.tick().await;
-            let mut requests = Vec::with_capacity(self.burst);
-            let mut numbers = Vec::with_capacity(self.burst);
-            for _ in 0..self.burst {
-                let topic = rng.pick(&self.topics).clone();
-                let number = journal.begin_publish(&topic);
-                numbers.push(number);
-                requests.push(PublishRequest {
-                    topic,
-                    payload: Bytes::from(payload(number)),
-                    confirm: Confirm::Cluster.into(),
-                    ..PublishRequest::default()
-                });
-            }
-            let answers = tokio::time::timeout(ANSWERED_WITHIN, client.publish_all(requests)).await;
+            let topics: Vec<String> =
+                (0..self.burst).map(|_| rng.pick(&self.topics).clone()).collect();
+            let answered = tokio::time::timeout(ANSWERED_WITHIN, publish(client, journal, &topics));
             let timeout = |_| ClientError::Timeout { what: "answers", within: ANSWERED_WITHIN };
-            for (number, answer) in numbers.into_iter().zip(answers.map_err(timeout)??) {
-                journal.published(number, &answer.id, answer.copies);
-            }
+            answered.await.map_err(timeout)??;
             if let Ok(Got::GoAway(_)) = client.event(Duration::ZERO).await {
                 return Ok(());
             }
         }
         Ok(())
     }
+}
+
+/// Publishes one message to each topic, in one frame, and notes the answers.
+pub async fn publish(
+    client: &mut Client,
+    journal: &Journal,
+    topics: &[String],
+) -> Result<(), ClientError> {
+    let numbers: Vec<u64> = topics.iter().map(|topic| journal.begin_publish(topic)).collect();
+    let request = |(topic, number): (&String, &u64)| PublishRequest {
+        topic: topic.clone(),
+        payload: Bytes::from(payload(*number)),
+        confirm: Confirm::Cluster.into(),
+        ..PublishRequest::default()
+    };
+    let answers = client.publish_all(topics.iter().zip(&numbers).map(request).collect()).await?;
+    for (number, answer) in numbers.into_iter().zip(answers) {
+        journal.published(number, &answer.id, answer.copies);
+    }
+    Ok(())
 }

@@ -50,10 +50,7 @@ impl Subscriber {
         while !is_over() {
             let node = rng.below(nodes.names.len());
             let hello = state.hello.take().unwrap_or_default();
-            let attaching = async {
-                let connection = nodes.connector.connect(node).await?;
-                Client::over(connection, &self.name, attachment, hello, &journal.recorder).await
-            };
+            let attaching = nodes.attach(node, &self.name, attachment, hello, &journal.recorder);
             let mut pause = RETRY_DELAY;
             if let Ok(Ok(mut client)) = tokio::time::timeout(ATTACHED_WITHIN, attaching).await {
                 let received =

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use cluster_tests::connector::Nodes;
-use cluster_tests::recovery::{Journal, PREFIX, Publisher, Subscriber};
+use cluster_tests::recovery::{self, Journal, Publisher, Subscriber};
 use cluster_tests::rng::Rng;
 use tokio::task::JoinSet;
 
@@ -34,7 +34,7 @@ pub(super) async fn run(
     mut rng: Rng,
     stage: Rc<Cell<Stage>>,
 ) -> turmoil::Result {
-    let topics: Vec<String> = (0..TOPICS).map(|topic| format!("{PREFIX}{topic}")).collect();
+    let topics = recovery::topics(TOPICS);
     let mut all = JoinSet::new();
     for number in 0..PUBLISHERS {
         let (name, topics, stage) = (format!("p{number}"), topics.clone(), stage.clone());
@@ -44,9 +44,7 @@ pub(super) async fn run(
     }
     for number in 0..nodes.names.len() + 2 {
         let (name, stage) = (format!("s{number}"), stage.clone());
-        let mut topics = topics.clone();
-        rng.shuffle(&mut topics);
-        topics.truncate(TOPICS_EACH);
+        let topics = rng.sample(&topics, TOPICS_EACH);
         let subscriber = Subscriber { name, topics, stays_ms: 500..6_000, away_ms: 0..8_000 };
         let is_over = move || stage.get() > Stage::Receive;
         all.spawn_local(subscriber.run(nodes.clone(), journal.clone(), rng.fork(), is_over));

@@ -5,44 +5,45 @@ use std::time::Duration;
 
 use waxwing::proto::v1::{Hello, PresenceEvent};
 
-use super::{RETRY_DELAY, ROOMS, Stage, TestEnvironment, attach, mark_of};
+use super::{ATTACHED_WITHIN, RETRY_DELAY, ROOMS, Stage, Workload, room};
 use crate::client::{Client, ClientError, Got};
 use crate::rng::Rng;
 
 const READ_TIMEOUT: Duration = Duration::from_millis(50);
+/// Average number of reads between two other operations.
+const READS_PER_OPERATION: usize = 60;
 
 #[derive(Debug)]
-pub struct Watcher {
+pub(super) struct Watcher {
     name: String,
     home: usize,
-    /// Average number of rounds between two operations other than reading.
-    rounds_per_operation: usize,
     rng: Rng,
-    last_mark: Option<String>,
 }
 
 impl Watcher {
-    pub const fn new(name: String, home: usize, rounds_per_operation: usize, rng: Rng) -> Self {
-        Self { name, home, rounds_per_operation, rng, last_mark: None }
+    pub(super) const fn new(name: String, home: usize, rng: Rng) -> Self {
+        Self { name, home, rng }
     }
 
     /// Runs until the stage is `Over`.
-    pub async fn run(mut self, environment: &impl TestEnvironment) {
+    pub(super) async fn run(mut self, workload: Workload) {
         let (mut node, mut attachment) = (self.home, 0);
-        while environment.stage(self.home) != Stage::Over {
-            if let Some(mut client) =
-                attach(environment, node, &self.name, attachment, Hello::default()).await
-            {
+        while workload.stage(self.home) != Stage::Over {
+            let attaching = workload.attach(node, &self.name, attachment, Hello::default());
+            if let Ok(Ok(mut client)) = tokio::time::timeout(ATTACHED_WITHIN, attaching).await {
                 attachment += 1;
-                let ended = self.run_attachment(environment, &mut client, node).await;
+                let ended = self.run_attachment(&workload, &mut client, node).await;
                 client.record_abandoned();
-                if ended.is_err() && environment.stage(self.home) == Stage::Still {
-                    environment.report_problem(format!("{} lost its attachment", self.name));
+                if ended.is_err() && workload.stage(self.home) == Stage::Still {
+                    workload.report_problem(format!(
+                        "{} lost its attachment after the faults",
+                        self.name
+                    ));
                 }
             }
             node = self.home;
-            if environment.stage(self.home) == Stage::Busy && self.rng.one_in(3) {
-                node = self.rng.below(environment.nodes());
+            if workload.stage(self.home) == Stage::Busy && self.rng.one_in(3) {
+                node = self.rng.below(workload.nodes.names.len());
             }
             tokio::time::sleep(RETRY_DELAY).await;
         }
@@ -50,31 +51,29 @@ impl Watcher {
 
     async fn run_attachment(
         &mut self,
-        environment: &impl TestEnvironment,
+        workload: &Workload,
         client: &mut Client,
         node: usize,
     ) -> Result<(), ClientError> {
         let mut marks = Marks::default();
-        for room in 0..ROOMS {
-            client.watch(&environment.room(room)).await?;
+        for number in 0..ROOMS {
+            client.watch(&room(number)).await?;
         }
         loop {
-            match environment.stage(self.home) {
+            match workload.stage(self.home) {
                 Stage::Over => return Ok(()),
-                Stage::Show { .. } if node != self.home => return Ok(()),
-                Stage::Show { mark, owners } => {
-                    let key = mark_of(environment, &mark, "").key;
-                    let seen = marks.0.get(&key).map_or(0, BTreeSet::len);
-                    if seen >= owners && self.last_mark.as_ref() != Some(&mark) {
-                        environment.did(&self.name, &mark);
-                        self.last_mark = Some(mark);
+                Stage::Marks(_) if node != self.home => return Ok(()),
+                Stage::Marks(phase) => {
+                    let seen = marks.0.get(&phase.mark_of("").key).map_or(0, BTreeSet::len);
+                    if seen >= workload.taking_part().len() * workload.profile.owners_per_node {
+                        workload.finished(&self.name, phase);
                     }
                 }
-                Stage::Busy if self.rng.one_in(self.rounds_per_operation) => {
+                Stage::Busy if self.rng.one_in(READS_PER_OPERATION) => {
                     match self.rng.below(4) {
                         0 => return Ok(()),
                         1 => {
-                            let room = environment.room(self.rng.below(ROOMS));
+                            let room = room(self.rng.below(ROOMS));
                             client.unwatch(&room).await?;
                             client.watch(&room).await?;
                         }

@@ -6,27 +6,27 @@ use std::time::Duration;
 
 use waxwing::proto::v1::Hello;
 
-use super::{LINGERS_MS, RETRY_DELAY, ROOMS, Stage, TestEnvironment, attach, mark_of};
+use super::{ATTACHED_WITHIN, LINGERS_MS, Phase, RETRY_DELAY, ROOMS, Stage, Workload, room};
 use crate::client::{Client, ClientError};
 use crate::history::Presence;
 use crate::rng::Rng;
 
 const NAMES: usize = 3;
+/// Pause between two operations.
+const PAUSE_MS: Range<usize> = 40..500;
 const READ_TIMEOUT: Duration = Duration::from_millis(30);
 
 #[derive(Debug)]
-pub struct Owner {
+pub(super) struct Owner {
     name: String,
     home: usize,
-    /// Range of pauses between two operations, in milliseconds.
-    pause: Range<usize>,
     rng: Rng,
     session: Session,
     /// Part of the presence ids. It increases when the outcome of an operation is unknown, so that
     /// later presences don't depend on it.
     generation: u32,
     sessions: u32,
-    last_mark: Option<String>,
+    last_mark: Option<Phase>,
 }
 
 /// State that outlives an attachment.
@@ -63,40 +63,42 @@ enum LeaveReason {
 }
 
 impl Owner {
-    pub fn new(name: String, home: usize, pause: Range<usize>, mut rng: Rng) -> Self {
+    pub(super) fn new(name: String, home: usize, mut rng: Rng) -> Self {
         let session = Session::new(&name, 0, &mut rng);
         let (generation, sessions, last_mark) = (0, 0, None);
-        Self { name, home, pause, rng, session, generation, sessions, last_mark }
+        Self { name, home, rng, session, generation, sessions, last_mark }
     }
 
     /// Runs until the stage is `Over`.
-    pub async fn run(mut self, environment: &impl TestEnvironment) {
+    pub(super) async fn run(mut self, workload: Workload) {
         let mut node = self.home;
         let mut old: Option<Client> = None;
-        while environment.stage(self.home) != Stage::Over {
+        while workload.stage(self.home) != Stage::Over {
             let mut hello = self.session.hello.clone().unwrap_or_default();
             hello.linger = prost_types::Duration::try_from(self.session.linger).ok();
             let (name, attachment) = (self.session.name.clone(), self.session.attachment);
-            let attached = attach(environment, node, &name, attachment, hello).await;
+            let attaching = workload.attach(node, &name, attachment, hello);
+            let attached = tokio::time::timeout(ATTACHED_WITHIN, attaching).await;
             if let Some(old) = old.take() {
                 old.record_abandoned();
             }
-            let Some(mut client) = attached else {
-                node = self.rng.below(environment.nodes());
+            let Ok(Ok(mut client)) = attached else {
+                node = self.rng.below(workload.nodes.names.len());
                 tokio::time::sleep(RETRY_DELAY).await;
                 continue;
             };
             self.session.attachment += 1;
             self.session.hello = Some(client.resume_hello(false));
-            let left = match self.run_attachment(environment, &mut client, node).await {
+            let left = match self.run_attachment(&workload, &mut client, node).await {
                 Ok(left) => left,
                 Err(_) => LeaveReason::Broken,
             };
             if left != LeaveReason::Gone && !matches!(left, LeaveReason::Moved(_)) {
                 client.record_abandoned();
             }
-            if left == LeaveReason::Broken && environment.stage(self.home) == Stage::Still {
-                environment.report_problem(format!("{} lost its attachment", self.name));
+            if left == LeaveReason::Broken && workload.stage(self.home) == Stage::Still {
+                workload
+                    .report_problem(format!("{} lost its attachment after the faults", self.name));
             }
             node = self.home;
             match left {
@@ -112,7 +114,7 @@ impl Owner {
                         tokio::time::sleep(self.session.linger + self.rng.ms(300..1_500)).await;
                     }
                     if self.rng.one_in(2) {
-                        node = self.rng.below(environment.nodes());
+                        node = self.rng.below(workload.nodes.names.len());
                     }
                     // A new session takes over the presences of this one, or tracks others.
                     if self.rng.one_in(5) {
@@ -132,44 +134,39 @@ impl Owner {
         self.session = Session::new(&self.name, self.sessions, &mut self.rng);
     }
 
-    fn random_presence(&mut self, environment: &impl TestEnvironment) -> Presence {
-        let (room, number) = (self.rng.below(ROOMS), self.rng.below(NAMES));
+    fn random_presence(&mut self) -> Presence {
+        let (topic, number) = (room(self.rng.below(ROOMS)), self.rng.below(NAMES));
         // Two owners share a key. Each has its own ids.
         let key = format!("user{}", self.home / 2);
-        Presence {
-            topic: environment.room(room),
-            key,
-            id: format!("{}.{}.{number}", self.name, self.generation),
-        }
+        Presence { topic, key, id: format!("{}.{}.{number}", self.name, self.generation) }
     }
 
     async fn run_attachment(
         &mut self,
-        environment: &impl TestEnvironment,
+        workload: &Workload,
         client: &mut Client,
         node: usize,
     ) -> Result<LeaveReason, ClientError> {
         self.session.restore_presences(client).await?;
         let mut idle = Duration::ZERO;
-        let mut until = self.rng.ms(self.pause.clone());
+        let mut until = self.rng.ms(PAUSE_MS);
         loop {
-            match environment.stage(self.home) {
+            match workload.stage(self.home) {
                 Stage::Over => return Ok(LeaveReason::AtTheEnd),
-                Stage::Show { .. } if node != self.home => {
+                Stage::Marks(_) if node != self.home => {
                     return Ok(LeaveReason::Moved(self.home));
                 }
-                Stage::Show { mark, .. } => {
-                    if self.last_mark.as_ref() != Some(&mark) {
-                        let presence = mark_of(environment, &mark, &self.name);
-                        self.session.track(client, presence, mark.clone()).await?;
-                        environment.did(&self.name, &mark);
-                        self.last_mark = Some(mark);
+                Stage::Marks(phase) => {
+                    if self.last_mark != Some(phase) {
+                        self.session.track(client, phase.mark_of(&self.name), phase.mark()).await?;
+                        workload.finished(&self.name, phase);
+                        self.last_mark = Some(phase);
                     }
                 }
                 Stage::Still => {}
                 Stage::Busy if idle >= until => {
-                    (idle, until) = (Duration::ZERO, self.rng.ms(self.pause.clone()));
-                    if let Some(left) = self.operate(environment, client).await? {
+                    (idle, until) = (Duration::ZERO, self.rng.ms(PAUSE_MS));
+                    if let Some(left) = self.operate(workload, client).await? {
                         return Ok(left);
                     }
                 }
@@ -185,12 +182,12 @@ impl Owner {
 
     async fn operate(
         &mut self,
-        environment: &impl TestEnvironment,
+        workload: &Workload,
         client: &mut Client,
     ) -> Result<Option<LeaveReason>, ClientError> {
         match self.rng.below(100) {
             0..=54 => {
-                let presence = self.random_presence(environment);
+                let presence = self.random_presence();
                 let meta = format!("\"{}\"", self.rng.below(4));
                 self.session.track(client, presence, meta).await?;
                 Ok(None)
@@ -205,7 +202,7 @@ impl Owner {
                 }
                 Ok(None)
             }
-            70..=79 => Ok(Some(LeaveReason::Moved(self.rng.below(environment.nodes())))),
+            70..=79 => Ok(Some(LeaveReason::Moved(self.rng.below(workload.nodes.names.len())))),
             80..=91 => {
                 if self.rng.one_in(2) {
                     client.bye(true).await?;

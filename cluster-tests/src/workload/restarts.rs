@@ -11,10 +11,10 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use waxwing::proto::v1::Hello;
 
+use super::{LINGERS_MS, Workload};
 use crate::client::{Client, ClientError, Got, TIMEOUT};
 use crate::history::Presence;
 use crate::rng::Rng;
-use crate::rooms::{LINGERS_MS, TestEnvironment};
 
 const OWNERS: usize = 2;
 const READ_TIMEOUT: Duration = Duration::from_millis(50);
@@ -26,12 +26,9 @@ const PUBLISHED_FOR: Duration = Duration::from_secs(1);
 /// After this time, no node lists the killed clients.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(8);
 
-/// An environment whose nodes can be killed and started.
-#[expect(
-    async_fn_in_trait,
-    reason = "each environment knows whether its clients move between threads"
-)]
-pub trait NodeControl: TestEnvironment {
+/// Kills and starts nodes.
+#[expect(async_fn_in_trait, reason = "the scenario stays on the thread of its caller")]
+pub trait NodeControl {
     /// Kills the process of a node.
     async fn kill(&self, node: usize);
 
@@ -59,41 +56,53 @@ impl Away {
 
 /// Runs the scenario. `name` must be unique in the history. No fault excuses an error.
 pub async fn restart(
-    environment: &impl NodeControl,
+    workload: &Workload,
+    control: &impl NodeControl,
+    name: &str,
+    away: Away,
+    rng: &mut Rng,
+) {
+    if let Err(error) = run(workload, control, name, away, rng).await {
+        workload.report_problem(format!("clients failed during {name}: {error}"));
+    }
+}
+
+async fn run(
+    workload: &Workload,
+    control: &impl NodeControl,
     name: &str,
     away: Away,
     rng: &mut Rng,
 ) -> Result<(), ClientError> {
     let room = format!("room:{name}");
-    let node = rng.below(environment.nodes());
-    let other = (node + rng.within(1..environment.nodes())) % environment.nodes();
-    let mut old_watcher = watch(environment, other, &format!("{name}-before"), &room).await?;
+    let [node, other] = rng.pair(workload.nodes.names.len());
+    let mut old_watcher = watch(workload, other, &format!("{name}-before"), &room).await?;
     let mut owners = Vec::new();
     for number in 0..OWNERS {
         owners.push(
-            track_presence(environment, node, &format!("{name}-owner{number}"), &room, rng).await?,
+            track_presence(workload, node, &format!("{name}-owner{number}"), &room, rng).await?,
         );
     }
     until_listed(&mut old_watcher).await?;
-    environment.kill(node).await;
+    control.kill(node).await;
     drop(owners);
     read_for(&mut old_watcher, away.time(rng)).await?;
 
     let stop_publishing = Cell::new(false);
-    let others = (0..environment.nodes()).filter(|one| *one != node);
-    let publishing = others.map(|one| publish(environment, one, name, &stop_publishing));
+    let others = (0..workload.nodes.names.len()).filter(|one| *one != node);
+    let publishing = others.map(|one| publish(workload, one, name, &stop_publishing));
     let publishing = async { join_all(publishing).await.into_iter().collect::<Result<(), _>>() };
     let starting = async {
-        environment.start(node).await;
+        control.start(node).await;
         tokio::try_join!(
             async {
                 let mut new_watcher =
-                    watch(environment, node, &format!("{name}-watcher"), &room).await?;
+                    watch(workload, node, &format!("{name}-watcher"), &room).await?;
                 read_for(&mut new_watcher, FORGOTTEN_AFTER).await?;
                 Ok(new_watcher)
             },
             async {
-                let result = subscribe(environment, node, name, &stop_publishing).await;
+                let result = subscribe(workload, node, name, &stop_publishing).await;
                 stop_publishing.set(true);
                 result
             },
@@ -101,8 +110,8 @@ pub async fn restart(
     };
     let reading = read_for(&mut old_watcher, FORGOTTEN_AFTER);
     let ((), (new_watcher, ()), ()) = tokio::try_join!(publishing, starting, reading)?;
-    for node in 0..environment.nodes() {
-        let mut lister = attach(environment, node, &format!("{name}-lister{node}"), None).await?;
+    for node in 0..workload.nodes.names.len() {
+        let mut lister = attach(workload, node, &format!("{name}-lister{node}"), None).await?;
         lister.list(&room).await?;
     }
     old_watcher.record_abandoned();
@@ -112,7 +121,7 @@ pub async fn restart(
 
 /// Retries until the node accepts the connection.
 async fn attach(
-    environment: &impl TestEnvironment,
+    workload: &Workload,
     node: usize,
     who: &str,
     linger: Option<Duration>,
@@ -122,7 +131,7 @@ async fn attach(
         let mut attachment = 0;
         loop {
             let hello = Hello { linger, ..Hello::default() };
-            let attaching = environment.attach(node, who, attachment, hello);
+            let attaching = workload.attach(node, who, attachment, hello);
             if let Ok(Ok(client)) = tokio::time::timeout(ATTACHED_WITHIN, attaching).await {
                 return client;
             }
@@ -135,26 +144,26 @@ async fn attach(
 }
 
 async fn track_presence(
-    environment: &impl TestEnvironment,
+    workload: &Workload,
     node: usize,
     who: &str,
     room: &str,
     rng: &mut Rng,
 ) -> Result<Client, ClientError> {
     let linger = Duration::from_millis(*rng.pick(&LINGERS_MS));
-    let mut client = attach(environment, node, who, Some(linger)).await?;
+    let mut client = attach(workload, node, who, Some(linger)).await?;
     let presence = Presence { topic: room.to_owned(), key: who.to_owned(), id: "1".to_owned() };
     client.track(&presence, "\"here\"", 1).await?;
     Ok(client)
 }
 
 async fn watch(
-    environment: &impl TestEnvironment,
+    workload: &Workload,
     node: usize,
     who: &str,
     room: &str,
 ) -> Result<Client, ClientError> {
-    let mut client = attach(environment, node, who, None).await?;
+    let mut client = attach(workload, node, who, None).await?;
     client.watch(room).await?;
     Ok(client)
 }
@@ -187,12 +196,12 @@ async fn read_for(client: &mut Client, time: Duration) -> Result<(), ClientError
 }
 
 async fn subscribe(
-    environment: &impl TestEnvironment,
+    workload: &Workload,
     node: usize,
     name: &str,
     stop_publishing: &Cell<bool>,
 ) -> Result<(), ClientError> {
-    let mut client = attach(environment, node, &format!("{name}-subscriber"), None).await?;
+    let mut client = attach(workload, node, &format!("{name}-subscriber"), None).await?;
     client.subscribe(&[&topic(name)], &[]).await?;
     read_for(&mut client, PUBLISHED_FOR).await?;
     stop_publishing.set(true);
@@ -201,12 +210,12 @@ async fn subscribe(
 }
 
 async fn publish(
-    environment: &impl TestEnvironment,
+    workload: &Workload,
     node: usize,
     name: &str,
     stop_publishing: &Cell<bool>,
 ) -> Result<(), ClientError> {
-    let mut client = attach(environment, node, &format!("{name}-publisher{node}"), None).await?;
+    let mut client = attach(workload, node, &format!("{name}-publisher{node}"), None).await?;
     while !stop_publishing.get() {
         client.publish(&topic(name)).await?;
         tokio::time::sleep(RETRY_DELAY * 4).await;

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use waxwing::proto::v1::Hello;
 
+use super::{Phase, RETRY_DELAY, Workload};
 use crate::client::{Client, ClientError, Counted, Got};
 use crate::rng::Rng;
-use crate::rooms::{Stage, TestEnvironment};
 
 const ATTACHED_WITHIN: Duration = Duration::from_secs(2);
 /// Time limit for the first reply that counts a subscription. A node replies to a subscribe after
@@ -21,18 +21,35 @@ const ARRIVES_WITHIN: Duration = Duration::from_secs(2);
 const ARRIVES_AFTER_FAULTS: Duration = Duration::from_secs(6);
 const PAUSE_MS: std::ops::Range<usize> = 1..8;
 
+/// Runs one meeting after another until the faults end. Their numbers begin at `first`.
+pub(super) async fn meet_during_faults(workload: Workload, first: usize, mut rng: Rng) {
+    let mut number = first;
+    while workload.phase() == Phase::Faults {
+        // A fault may end the sessions. The checkers read the history up to that point.
+        let _ = meet(&workload, &workload.name("early", number), &mut rng).await;
+        number += workload.profile.meetings;
+        tokio::time::sleep(RETRY_DELAY).await;
+    }
+}
+
+/// Runs meetings after all faults have ended. The checkers then accept no loss.
+pub async fn meet_without_faults(workload: &Workload, count: usize, rng: &mut Rng) {
+    for number in 0..count {
+        let name = workload.name("late", number);
+        if let Err(error) = meet(workload, &name, rng).await {
+            workload.report_problem(format!("{name} failed without a fault: {error}"));
+        }
+    }
+}
+
 /// Runs the scenario. `name` must be unique in the history. After an error, the history shows how
 /// far the scenario got.
-pub async fn meet(
-    environment: &impl TestEnvironment,
-    name: &str,
-    nodes: [usize; 2],
-    rng: &mut Rng,
-) -> Result<(), ClientError> {
-    let has_faults = environment.stage(nodes[0]) == Stage::Busy;
+async fn meet(workload: &Workload, name: &str, rng: &mut Rng) -> Result<(), ClientError> {
+    let nodes = rng.pair(workload.nodes.names.len());
+    let has_faults = workload.phase() == Phase::Faults;
     let topic = format!("meeting:{name}");
-    let mut subscriber = attach(environment, nodes[0], &format!("{name}-subscriber")).await?;
-    let mut publisher = attach(environment, nodes[1], &format!("{name}-publisher")).await?;
+    let mut subscriber = attach(workload, nodes[0], &format!("{name}-subscriber")).await?;
+    let mut publisher = attach(workload, nodes[1], &format!("{name}-publisher")).await?;
     let (delay, mut publisher_rng) = (rng.ms(0..40), rng.fork());
     let subscribing = async {
         tokio::time::sleep(delay).await;
@@ -66,12 +83,8 @@ pub async fn meet(
     ended
 }
 
-async fn attach(
-    environment: &impl TestEnvironment,
-    node: usize,
-    name: &str,
-) -> Result<Client, ClientError> {
-    let attaching = environment.attach(node, name, 0, Hello::default());
+async fn attach(workload: &Workload, node: usize, name: &str) -> Result<Client, ClientError> {
+    let attaching = workload.attach(node, name, 0, Hello::default());
     let attached = tokio::time::timeout(ATTACHED_WITHIN, attaching).await;
     attached.unwrap_or(Err(ClientError::Timeout { what: "session", within: ATTACHED_WITHIN }))
 }
