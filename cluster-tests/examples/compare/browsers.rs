@@ -4,6 +4,7 @@
 use std::io::{Read, Write};
 
 use anyhow::{Context as _, ensure};
+use cluster_tests::websocket::UPGRADE;
 
 use crate::protocol::{Dialect, Frames, PAYLOAD_LEN, publish_head};
 
@@ -79,11 +80,7 @@ fn delivery(head: &str, tail: &str) -> [Vec<u8>; 2] {
 }
 
 fn request(uri: &str) -> Vec<u8> {
-    format!(
-        "GET {uri} HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
-         Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
-    )
-    .into_bytes()
+    format!("GET {uri} HTTP/1.1\r\nHost: localhost\r\n{UPGRADE}\r\n").into_bytes()
 }
 
 /// A short text frame of a client. Its mask changes nothing.

@@ -300,15 +300,6 @@ fn unexpected(bytes: &[u8]) -> Fault {
     if bytes.starts_with(b"-") { Fault::Refused(text) } else { Fault::Unexpected(text) }
 }
 
-/// Encodes a RESP command.
-pub(crate) fn command(arguments: &[&str]) -> Vec<u8> {
-    let mut out = format!("*{}\r\n", arguments.len());
-    for argument in arguments {
-        out.push_str(&format!("${}\r\n{argument}\r\n", argument.len()));
-    }
-    out.into_bytes()
-}
-
 /// Addresses for the load, and their protocol.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Target<'a> {

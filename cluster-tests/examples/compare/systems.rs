@@ -1,21 +1,24 @@
 //! Starts the compared systems with their default settings, as a single server or a cluster of
 //! three.
 
-use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
+use cluster_tests::documents::Status;
 use cluster_tests::ports::{Ports, reserve_tcp};
 use cluster_tests::process::{Process, isolate_environment, tail};
-use serde_json::Value;
+use cluster_tests::redis::{Redis, Reply, command};
+use cluster_tests::{http, wait};
+use tokio::net::TcpStream;
 use waxwing::supervise::Clock;
 
-use crate::protocol::{Dialect, Target, command, handshake};
+use crate::protocol::{Dialect, Target, handshake};
 
 const START_TIMEOUT: Duration = Duration::from_secs(20);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 const CLUSTER_LEN: usize = 3;
 const SLOTS: usize = 16_384;
 
@@ -125,25 +128,31 @@ impl Candidate {
             dir: tempfile::tempdir()?,
         };
         let count = if cluster { CLUSTER_LEN } else { 1 };
-        let result = match self.system {
-            System::Waxwing | System::WaxwingWeb => self.start_waxwing(&mut servers, count),
-            System::Redis | System::Valkey => Self::start_redis(&self.program, &mut servers, count),
-            System::Nats | System::NatsNew => self.start_nats(&mut servers, count),
-            System::SocketIo => self.start_socket_io(&mut servers),
-            System::Minimum => {
-                let address = reserve_tcp();
-                let args = ["--serve-minimum".to_owned(), address.to_string()];
-                servers
-                    .spawn(&self.program, address, &args)
-                    .and_then(|()| servers.wait_until_open())
-            }
-        };
-        result
+        // The runtime ends here. The load runs without one.
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let started = runtime.block_on(self.start_servers(&mut servers, count));
+        started
             .with_context(|| format!("start {}:\n{}", self.system.name(), servers.log_tails()))?;
         Ok(servers)
     }
 
-    fn start_waxwing(&self, servers: &mut Servers, count: usize) -> anyhow::Result<()> {
+    async fn start_servers(&self, servers: &mut Servers, count: usize) -> anyhow::Result<()> {
+        match self.system {
+            System::Waxwing | System::WaxwingWeb => self.start_waxwing(servers, count).await,
+            System::Redis | System::Valkey => {
+                Self::start_redis(&self.program, servers, count).await
+            }
+            System::Nats | System::NatsNew => self.start_nats(servers, count).await,
+            System::SocketIo => self.start_socket_io(servers).await,
+            System::Minimum => {
+                let address = reserve_tcp();
+                servers.spawn(&self.program, address, &[format!("--serve-minimum={address}")])?;
+                servers.wait_until_open().await
+            }
+        }
+    }
+
+    async fn start_waxwing(&self, servers: &mut Servers, count: usize) -> anyhow::Result<()> {
         let nodes: Vec<_> = (0..count).map(|_| (Ports::reserve(), reserve_tcp())).collect();
         for (i, (ports, address)) in nodes.iter().enumerate() {
             let mut args = to_strings(&["start", "--log-level", "warn", "--name"]);
@@ -167,31 +176,30 @@ impl Candidate {
             }
             servers.spawn(&self.program, *address, &args)?;
         }
-        servers.wait_until_open()?;
+        servers.wait_until_open().await?;
         for (ports, _) in &nodes {
-            self.command(ports.grpc, &["wait", "--members", &count.to_string(), "--converged"])?;
-            // The Raft group begins a second after the nodes, which is a part of their start.
-            until("Raft group", || {
-                let status = self.command(ports.grpc, &["control", "status", "--output", "json"]);
-                let status = status.and_then(|json| Ok(serde_json::from_slice::<Value>(&json)?));
-                status.is_ok_and(|status| status["quorum"] == true)
-            })?;
+            let is_ready = async || {
+                let status = Status::parse(&http::get(ports.http, "/status").await?.body)?;
+                ensure!(
+                    status.ready().len() == count && status.converged(),
+                    "{:?}",
+                    status.members()
+                );
+                // The Raft group begins a second after the nodes, which is a part of their start.
+                ensure!(status.0["control"]["quorum"] == true, "no Raft group");
+                Ok(())
+            };
+            until("working cluster", is_ready).await?;
         }
         Ok(())
     }
 
-    /// Runs a command of Waxwing at a node, and returns its output.
-    fn command(&self, node: SocketAddr, args: &[&str]) -> anyhow::Result<Vec<u8>> {
-        let mut command = Command::new(&self.program);
-        isolate_environment(&mut command);
-        command.args(["--node", &node.to_string(), "--timeout", "20s"]).args(args);
-        let out = command.stdin(Stdio::null()).output()?;
-        ensure!(out.status.success(), "{}", String::from_utf8_lossy(&out.stderr).trim());
-        Ok(out.stdout)
-    }
-
     /// Starts Redis or Valkey, which have the same options.
-    fn start_redis(program: &Path, servers: &mut Servers, count: usize) -> anyhow::Result<()> {
+    async fn start_redis(
+        program: &Path,
+        servers: &mut Servers,
+        count: usize,
+    ) -> anyhow::Result<()> {
         let addresses: Vec<_> = (0..count).map(|_| (reserve_tcp(), reserve_tcp())).collect();
         for (address, bus) in &addresses {
             let mut args = to_strings(&["--bind", "127.0.0.1", "--save", "", "--appendonly", "no"]);
@@ -204,7 +212,7 @@ impl Candidate {
             }
             servers.spawn(program, *address, &args)?;
         }
-        servers.wait_until_open()?;
+        servers.wait_until_open().await?;
         if count == 1 {
             return Ok(());
         }
@@ -214,27 +222,31 @@ impl Candidate {
             redis_command(
                 *address,
                 &["CLUSTER", "ADDSLOTSRANGE", &from.to_string(), &to.to_string()],
-            )?;
-            redis_command(*address, &["CLUSTER", "SET-CONFIG-EPOCH", &(i + 1).to_string()])?;
+            )
+            .await?;
+            redis_command(*address, &["CLUSTER", "SET-CONFIG-EPOCH", &(i + 1).to_string()]).await?;
         }
         for (address, bus) in &addresses[1..] {
             let (port, bus) = (address.port().to_string(), bus.port().to_string());
-            redis_command(addresses[0].0, &["CLUSTER", "MEET", "127.0.0.1", &port, &bus])?;
+            redis_command(addresses[0].0, &["CLUSTER", "MEET", "127.0.0.1", &port, &bus]).await?;
         }
-        until("working cluster", || {
-            addresses.iter().all(|(address, _)| {
-                let known = format!("cluster_known_nodes:{count}\r\n");
-                let size = format!("cluster_size:{count}\r\n");
-                redis_command(*address, &["CLUSTER", "INFO"]).is_ok_and(|info| {
-                    [known.as_str(), &size, "cluster_state:ok"]
-                        .iter()
-                        .all(|line| info.contains(line))
-                })
-            })
-        })
+        let expected = [
+            format!("cluster_known_nodes:{count}"),
+            format!("cluster_size:{count}"),
+            "cluster_state:ok".to_owned(),
+        ];
+        for (address, _) in &addresses {
+            let is_ready = async || {
+                let info = redis_command(*address, &["CLUSTER", "INFO"]).await?;
+                ensure!(expected.iter().all(|line| info.lines().any(|it| it == line)), "{info}");
+                Ok(())
+            };
+            until("working cluster", is_ready).await?;
+        }
+        Ok(())
     }
 
-    fn start_nats(&self, servers: &mut Servers, count: usize) -> anyhow::Result<()> {
+    async fn start_nats(&self, servers: &mut Servers, count: usize) -> anyhow::Result<()> {
         let addresses: Vec<_> = (0..count).map(|_| (reserve_tcp(), reserve_tcp())).collect();
         for (i, (address, routes)) in addresses.iter().enumerate() {
             let mut args = to_strings(&["-a", "127.0.0.1", "-p"]);
@@ -249,16 +261,16 @@ impl Candidate {
             }
             servers.spawn(&self.program, *address, &args)?;
         }
-        servers.wait_until_open()
+        servers.wait_until_open().await
     }
 
-    fn start_socket_io(&self, servers: &mut Servers) -> anyhow::Result<()> {
-        Self::start_redis(&self.redis, servers, 1)?;
+    async fn start_socket_io(&self, servers: &mut Servers) -> anyhow::Result<()> {
+        Self::start_redis(&self.redis, servers, 1).await?;
         let (address, redis) = (reserve_tcp(), servers.addresses[0]);
         let ports = [address, redis].map(|address| address.port().to_string());
         servers.spawn(&self.program, address, &ports)?;
         servers.browsers.push(address);
-        until("open port", || TcpStream::connect(address).is_ok())
+        until("open port", async || Ok(TcpStream::connect(address).await.map(drop)?)).await
     }
 }
 
@@ -293,16 +305,14 @@ impl Servers {
         (0..self.processes.len()).map(|i| tail(&self.log(i), 5)).collect::<Vec<_>>().join("\n")
     }
 
-    fn wait_until_open(&mut self) -> anyhow::Result<()> {
-        for i in 0..self.processes.len() {
-            let (address, dialect) = (self.addresses[i], self.dialect.of_publisher());
-            let process = &mut self.processes[i];
-            let mut ended = None;
-            until("open port", || {
-                ended = process.exited();
-                ended.is_some() || answers(address, dialect).is_ok()
-            })?;
-            if let Some(status) = ended {
+    async fn wait_until_open(&mut self) -> anyhow::Result<()> {
+        let dialect = self.dialect.of_publisher();
+        for (process, address) in self.processes.iter_mut().zip(&self.addresses) {
+            let has_ended_or_answers = async || match process.exited() {
+                Some(status) => Ok(Some(status)),
+                None => answers(*address, dialect).await.map(|()| None),
+            };
+            if let Some(status) = until("open port", has_ended_or_answers).await? {
                 bail!("the server exited: {status}");
             }
         }
@@ -332,40 +342,39 @@ fn output_of(program: &Path, args: &[&str]) -> Result<String, String> {
     }
 }
 
-fn answers(address: SocketAddr, dialect: Dialect) -> anyhow::Result<()> {
-    let mut stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(Duration::from_secs(1)))?;
+/// NATS answers the handshake with lines, which the Redis client can read too.
+async fn answers(address: SocketAddr, dialect: Dialect) -> anyhow::Result<()> {
+    let mut client = Redis::open(address).await?;
     let (request, response) = handshake(dialect);
-    stream.write_all(request.as_bytes())?;
-    let mut received = Vec::new();
-    while !received.ends_with(response.as_bytes()) {
-        let mut byte = [0];
-        ensure!(stream.read(&mut byte)? > 0, "closed");
-        received.push(byte[0]);
-    }
+    client.write(request.as_bytes()).await?;
+    while client.read().await? != Reply::Line(response.trim_end().to_owned()) {}
     Ok(())
 }
 
-/// Sends one Redis command and returns the complete response as text.
-fn redis_command(address: SocketAddr, arguments: &[&str]) -> anyhow::Result<String> {
-    let mut stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(Duration::from_secs(2)))?;
-    stream.write_all(&command(arguments))?;
-    stream.write_all(&command(&["QUIT"]))?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    ensure!(!answer.starts_with('-'), "{}: {}", arguments.join(" "), answer.trim());
-    Ok(answer)
+/// Sends one Redis command and returns its reply as text.
+async fn redis_command(address: SocketAddr, arguments: &[&str]) -> anyhow::Result<String> {
+    let mut client = Redis::open(address).await?;
+    client.write(&command(&Vec::from_iter(arguments.iter().map(|it| it.as_bytes())))).await?;
+    match tokio::time::timeout(ATTEMPT_TIMEOUT, client.read()).await?? {
+        Reply::Bulk(text) => Ok(String::from_utf8(text)?),
+        Reply::Line(line) if line.starts_with('+') => Ok(line),
+        other => bail!("{}: {other:?}", arguments.join(" ")),
+    }
 }
 
-fn until(what: &str, mut holds: impl FnMut() -> bool) -> anyhow::Result<()> {
-    let clock = Clock::new();
-    let start = clock.now();
-    while !holds() {
-        ensure!(clock.now() - start < START_TIMEOUT, "no {what} within {START_TIMEOUT:?}");
-        pause(Duration::from_millis(20));
-    }
-    Ok(())
+/// Repeats `attempt` until it succeeds.
+async fn until<T>(
+    what: &str,
+    mut attempt: impl AsyncFnMut() -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    let attempt = async || {
+        let result = tokio::time::timeout(ATTEMPT_TIMEOUT, attempt()).await;
+        result.map_err(|_| "no answer".to_owned())?.map_err(|error| format!("{error:#}"))
+    };
+    let polled = wait::poll(Clock::new(), START_TIMEOUT, attempt).await;
+    polled
+        .map(|(value, _)| value)
+        .map_err(|why| anyhow!("no {what} within {START_TIMEOUT:?}: {why}"))
 }
 
 #[expect(clippy::disallowed_methods, reason = "paces a load or a check")]
