@@ -1,118 +1,123 @@
-//! A few simulations for every test run. `scripts/simulate.sh` runs many.
+//! A few simulations for every test run. `cargo xtask sim` runs many.
+//!
+//! A simulation keeps one core busy for some seconds, so each seed has a test of its own.
 
 use std::path::PathBuf;
-use std::process::{Command, Output};
+use std::process::Command;
 use std::sync::LazyLock;
+
+use serde_json::{Value, json};
 
 static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| cluster_tests::binary::example("simulation"));
 
-fn simulation(arguments: &[&str]) -> Output {
-    let mut command = Command::new(&*PROGRAM);
-    command.args(arguments).output().expect("the simulation runs")
-}
-
-fn verdict(seed: &str) -> serde_json::Value {
-    let output = simulation(&["run", seed]);
+/// Runs `simulation run SEED FLAGS` and returns its verdict.
+fn verdict(seed: u64, flags: &[&str]) -> Value {
+    let output = Command::new(&*PROGRAM).args(["run", &seed.to_string()]).args(flags).output();
+    let output = output.expect("the simulation runs");
     serde_json::from_slice(&output.stdout).unwrap_or_else(|error| {
         panic!("seed {seed}: {error}: {}", String::from_utf8_lossy(&output.stderr))
     })
 }
 
-fn expect_no_violation(seed: &str) {
-    let verdict = verdict(seed);
-    let violations = verdict["violations"].as_array().expect("violations are a list");
-    assert!(
-        violations.is_empty(),
-        "repeat it: scripts/simulate.sh run {seed} --log\n{violations:#?}"
-    );
-    assert!(verdict["delivered"].as_u64() > Some(100), "too few messages: {verdict}");
-    // Simulations with history have no presences.
-    let has_presences = seed.parse::<u64>().is_ok_and(|seed| seed < 1_000_000);
-    let events = verdict["told"].as_u64();
-    assert!(!has_presences || events > Some(100), "too few presence events: {verdict}");
+fn expect_no_violation(seed: u64, flags: &[&str]) -> Value {
+    let verdict = verdict(seed, flags);
+    let repeat = format!("cargo xtask sim run {seed} --log {}", flags.join(" "));
+    assert_eq!(verdict["violations"], json!([]), "repeat it: {repeat}");
+    // Simulations with history have no presences. Those of topic rules have no messages either.
+    let is_enough = |figure: &str| verdict[figure].as_u64() > Some(100);
+    assert!(seed >= 9_000_000 || is_enough("delivered"), "too few messages: {verdict}");
+    assert!(seed >= 1_000_000 || is_enough("told"), "too few presence events: {verdict}");
+    verdict
 }
 
 /// A seed is only useful if it repeats its simulation exactly.
+fn expect_repeatable(seed: u64) -> Value {
+    let once = expect_no_violation(seed, &[]);
+    assert_eq!(once, verdict(seed, &[]));
+    once
+}
+
 #[test]
 fn same_seed_repeats_simulation() {
-    let (once, again) = (verdict("3"), verdict("3"));
-    assert_eq!(once, again);
-    assert_ne!(once["trace"], verdict("4")["trace"]);
-    // The nodes of this seed bootstrap a Raft group.
-    assert_eq!(verdict("1"), verdict("1"));
-    // The topics of this one have history.
-    assert_eq!(verdict("1000000"), verdict("1000000"));
+    // The nodes of seed 1 bootstrap a Raft group.
+    assert_ne!(expect_repeatable(1)["trace"], expect_repeatable(3)["trace"]);
+}
+
+#[test]
+fn same_seed_repeats_simulation_with_history() {
+    expect_repeatable(1_000_000);
 }
 
 #[test]
 fn regression_seeds_break_no_guarantee() {
-    let text = include_str!("../regressions.txt");
-    for line in text.lines().filter(|line| !line.starts_with('#')) {
-        let seed = line.split_whitespace().next().expect("a line starts with a seed");
-        expect_no_violation(seed);
+    for line in include_str!("../regressions.txt").lines().filter(|line| !line.starts_with('#')) {
+        let seed = line.split_whitespace().next().and_then(|seed| seed.parse().ok());
+        expect_no_violation(seed.expect("a line starts with a seed"), &[]);
     }
 }
 
-/// These simulations have topics with history.
 #[test]
 fn returning_subscribers_miss_nothing() {
-    for seed in ["1000000", "1000001"] {
-        expect_no_violation(seed);
-    }
+    expect_no_violation(1_000_001, &[]);
 }
 
 /// The clocks of this simulation differ, and all nodes restart twice.
 #[test]
 fn new_subscribers_receive_the_latest_value() {
-    expect_no_violation("2000000");
+    expect_no_violation(2_000_000, &[]);
 }
 
-/// These simulations have topic rules, and no messages.
 #[test]
 fn nodes_without_quorum_keep_topics_closed() {
-    for seed in ["9000001", "9000003"] {
-        assert_eq!(verdict(seed)["violations"], serde_json::json!([]), "seed {seed}");
+    for seed in [9_000_001, 9_000_003] {
+        expect_no_violation(seed, &[]);
     }
 }
 
-#[test]
-fn other_seeds_break_no_guarantee() {
-    for seed in ["100", "101", "102"] {
-        expect_no_violation(seed);
-    }
-}
-
-/// `simulation find BUG` detects each bug within 200 seeds. The table has the first that does.
-#[test]
-fn injected_bugs_are_detected() {
-    for (bug, seed) in [
-        ("gap-count-off-by-one", "3"),
-        ("delivery-after-gap", "3"),
-        ("interest-by-topic", "0"),
-        ("window-dropped-at-down", "0"),
-        ("end-unreported", "0"),
-        ("move-ends", "6"),
-        ("ghost-after-restart", "8"),
-        ("counted-too-early", "8"),
-        ("confirmed-too-early", "8"),
-        ("receivers-before-number", "1000001"),
-        ("answer-before-interest", "1000000"),
-        ("copy-with-hole", "1000000"),
-        ("wall-clocks-decide", "2000000"),
-        ("end-of-start-forgotten", "2000000"),
-        ("superseded-value-stays", "2000000"),
-        ("deletion-uncovers-value", "2000000"),
-        ("open-without-rules", "9000000"),
-        ("vote-lost-at-restart", "9000000"),
-    ] {
-        let output = simulation(&["find", bug, seed, "1"]);
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
-    }
-}
-
-/// Topics with the same hash share their interest.
+/// Topics with the same hash share their interest. This seed finds the bug `interest-by-topic`.
 #[test]
 fn topics_with_equal_hashes_lose_nothing() {
-    let output = simulation(&["find", "equal-hashes", "0", "2"]);
-    assert!(!output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+    expect_no_violation(3, &["--bug", "equal-hashes"]);
+}
+
+/// Defines a test for each injected bug, with the name of the bug.
+macro_rules! seeds_that_find {
+    ($($bug:ident: $seed:literal,)*) => {
+        mod injected_bug_is_found {
+            $(
+                #[test]
+                fn $bug() {
+                    super::expect_found(&stringify!($bug).replace('_', "-"), $seed);
+                }
+            )*
+        }
+    };
+}
+
+fn expect_found(bug: &str, seed: u64) {
+    let output = Command::new(&*PROGRAM).args(["find", bug, &seed.to_string(), "1"]).output();
+    let output = output.expect("the simulation runs");
+    assert!(output.status.success(), "search another seed: cargo xtask sim find {bug}\n{output:?}");
+}
+
+// Seed 3 is one of the fastest simulations.
+seeds_that_find! {
+    gap_count_off_by_one: 3,
+    delivery_after_gap: 3,
+    interest_by_topic: 3,
+    window_dropped_at_down: 3,
+    end_unreported: 3,
+    move_ends: 37,
+    ghost_after_restart: 3,
+    counted_too_early: 3,
+    confirmed_too_early: 3,
+    receivers_before_number: 1_000_001,
+    answer_before_interest: 1_000_000,
+    copy_with_hole: 1_000_000,
+    wall_clocks_decide: 2_000_000,
+    end_of_start_forgotten: 2_000_000,
+    superseded_value_stays: 2_000_000,
+    deletion_uncovers_value: 2_000_000,
+    open_without_rules: 9_000_000,
+    vote_lost_at_restart: 9_000_000,
 }
