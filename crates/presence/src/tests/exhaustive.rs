@@ -23,7 +23,7 @@ fn budget(step: Step) -> Option<(usize, u8)> {
     match step {
         Step::Attach { .. } => Some((0, 3)),
         Step::Stale { .. } => Some((1, 1)),
-        Step::Crash { .. } => Some((2, 1)),
+        Step::Crash { .. } | Step::Reincarnate { .. } => Some((2, 1)),
         Step::Forget { .. } => Some((3, 1)),
         Step::Drain { .. } => Some((4, 1)),
         Step::Pass => Some((5, 2)),

@@ -12,6 +12,7 @@
 mod act;
 mod validate;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use waxwing_base::types::{Replica, SessionId, Time};
@@ -22,6 +23,14 @@ use super::replica;
 pub(super) const NODES: usize = 3;
 pub(super) const SESSIONS: usize = 2;
 const LINGER: u64 = 5_000;
+
+const ADOPTED: &str = "presence adopted in a drain";
+const FULL_STATE: &str = "full state merged";
+const WAITING: &str = "withdrawal waited for its successor";
+const REINCARNATED: &str = "claim continued under a new incarnation";
+const RETURNED: &str = "forgotten node returned with a claim";
+/// Situations that `Tiny::met` counts. The simulation of complete nodes counts the others.
+pub(super) const RARE: [&str; 5] = [ADOPTED, FULL_STATE, WAITING, REINCARNATED, RETURNED];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Step {
@@ -90,6 +99,11 @@ pub(super) enum Step {
     Forget {
         at: usize,
     },
+    /// A node continues under a new incarnation. Another node may have forgotten the old one.
+    Reincarnate {
+        node: usize,
+        forgotten_at: Option<usize>,
+    },
     /// A node hands its presences over to another node before it stops.
     Drain {
         from: usize,
@@ -118,6 +132,8 @@ pub(super) struct Tiny {
     incarnations: u64,
     pub(super) passes: usize,
     pub(super) crashes: usize,
+    /// Number of occurrences of each situation in `RARE`.
+    pub(super) met: BTreeMap<&'static str, u64>,
 }
 
 #[derive(Debug, Clone, Default, Hash)]
@@ -161,6 +177,7 @@ impl Tiny {
             incarnations: 1,
             passes: 0,
             crashes: 0,
+            met: BTreeMap::new(),
         };
         for at in 0..NODES {
             for other in &replicas {
@@ -210,9 +227,11 @@ impl Tiny {
             steps.push(Step::Down { at: from, node: to });
             steps.push(Step::Up { at: from, node: to });
             steps.push(Step::Drain { from, to });
+            steps.push(Step::Reincarnate { node: from, forgotten_at: Some(to) });
         }
         for node in 0..NODES {
             steps.push(Step::Crash { node });
+            steps.push(Step::Reincarnate { node, forgotten_at: None });
             if !self.dead.is_empty() {
                 steps.push(Step::Forget { at: node });
             }

@@ -1,7 +1,9 @@
 //! Long random walks through the steps of `tiny`, and the bugs that they must find.
 
+use std::collections::BTreeMap;
+
 use super::super::InjectedBug;
-use super::tiny::{Step, Tiny};
+use super::tiny::{RARE, Step, Tiny};
 
 /// Linear congruential generator.
 fn random(state: &mut u64) -> usize {
@@ -16,26 +18,33 @@ fn weight(step: Step) -> usize {
         Step::PullWhole { .. } | Step::PullDead { .. } => 6,
         Step::Attach { .. } | Step::Lingers { .. } | Step::Stale { .. } | Step::Moved { .. } => 4,
         Step::Up { .. } => 2,
-        Step::Down { .. } | Step::Crash { .. } | Step::Forget { .. } | Step::Drain { .. } => 1,
+        Step::Down { .. }
+        | Step::Crash { .. }
+        | Step::Forget { .. }
+        | Step::Drain { .. }
+        | Step::Reincarnate { .. } => 1,
         Step::Pass => 0,
     }
 }
 
-fn walk(seed: u64, injected_bug: Option<InjectedBug>) -> Result<(), String> {
+/// Returns how often the walk met each rare situation.
+fn walk(
+    seed: u64,
+    injected_bug: Option<InjectedBug>,
+) -> Result<BTreeMap<&'static str, u64>, String> {
     let mut state = seed;
     random(&mut state);
     let mut tiny = Tiny::new(injected_bug);
     let mut done = Vec::new();
     // Most walks have no crashes, so that no leave is excused.
-    let has_crashes = seed.is_multiple_of(4);
+    let is_allowed = |step: &Step| match step {
+        Step::Crash { .. } | Step::Forget { .. } => seed.is_multiple_of(4),
+        Step::Drain { .. } => seed % 4 != 2,
+        Step::Reincarnate { .. } => seed % 4 == 3,
+        _ => true,
+    };
     let length = 5 + random(&mut state) % 40;
     for _ in 0..length {
-        let is_allowed = |step: &Step| {
-            let is_crash =
-                matches!(step, Step::Crash { .. } | Step::Forget { .. } | Step::Drain { .. });
-            weight(*step) > 0
-                && (has_crashes || !is_crash || matches!(step, Step::Drain { .. }) && seed % 4 == 1)
-        };
         let choices: Vec<Step> = tiny.choices().into_iter().filter(is_allowed).collect();
         let total: usize = choices.iter().map(|step| weight(*step)).sum();
         let mut at = random(&mut state) % total;
@@ -48,22 +57,29 @@ fn walk(seed: u64, injected_bug: Option<InjectedBug>) -> Result<(), String> {
         done.push(step);
         tiny.step(step).map_err(|error| format!("{error}, after {done:?}"))?;
     }
-    tiny.agree().map_err(|error| format!("{error}, after {done:?}"))
+    let met = tiny.met.clone();
+    tiny.agree().map_err(|error| format!("{error}, after {done:?}"))?;
+    Ok(met)
 }
 
 #[test]
 fn presence_never_leaves_during_walks() {
     let (from, count) = match std::env::var("SEED") {
         Ok(seed) => (seed.parse().unwrap(), 1),
-        Err(_) => (0, 1_500),
+        Err(_) => (0, 2_000),
     };
+    let mut met = BTreeMap::from(RARE.map(|situation| (situation, 0)));
     for seed in from..from + count {
-        if let Err(error) = walk(seed, None) {
-            panic!(
-                "seed {seed}: {error}\nrepeat it with: SEED={seed} cargo test -p waxwing-presence --lib presence_never_leaves"
-            );
+        let counts = walk(seed, None).unwrap_or_else(|error| panic!("seed {seed}: {error}\nrepeat it with: SEED={seed} cargo test -p waxwing-presence --lib presence_never_leaves"));
+        for (situation, times) in counts {
+            *met.entry(situation).or_default() += times;
         }
     }
+    println!("{met:#?}");
+    assert!(
+        count == 1 || met.values().all(|times| *times > 0),
+        "a situation never occurred: {met:?}"
+    );
 }
 
 /// Bugs that walks find, each with a seed that found it. The search starts there, because another
@@ -72,7 +88,7 @@ pub(super) const FOUND: [(InjectedBug, u64); 4] = [
     (InjectedBug::NoBecause, 5),
     (InjectedBug::LingerNotCancelled, 1_150),
     (InjectedBug::ForgottenTaken, 120),
-    (InjectedBug::GapApplied, 1_952),
+    (InjectedBug::GapApplied, 3_692),
 ];
 
 /// If no walk finds a bug, the walks prove nothing about it.

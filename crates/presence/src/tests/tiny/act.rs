@@ -188,6 +188,7 @@ impl Tiny {
                 }
                 Ok(())
             }
+            Step::Reincarnate { node, forgotten_at } => self.reincarnate(node, forgotten_at),
             Step::Drain { from, to } => {
                 let entries = self.on(from, |node, now, _| node.hand_over(&HashMap::new(), now))?;
                 let sessions: Vec<_> = entries.iter().map(|one| one.claim.session()).collect();
@@ -198,6 +199,7 @@ impl Tiny {
                     {
                         self.sessions[session].node = None;
                         self.claimed(session, to);
+                        self.count(ADOPTED);
                         let epoch = self.sessions[session].epoch;
                         // The attachments to the stopping node have ended.
                         self.sessions[session]
@@ -223,6 +225,43 @@ impl Tiny {
                 Ok(())
             }
         }
+    }
+
+    fn reincarnate(&mut self, node: usize, forgotten_at: Option<usize>) -> Result<(), String> {
+        let old = self.nodes[node].me().clone();
+        if let Some(at) = forgotten_at {
+            self.excused = true;
+            self.forgotten.push((at, old.clone()));
+            self.on(at, |node, now, diff| node.forget(&old, now, diff))?;
+        }
+        self.incarnations += 1;
+        let new = replica(&name(node), self.incarnations);
+        let references = |tracker: &Tracker| -> Vec<Reference> {
+            tracker.snapshot(&topic("room")).iter().map(VisiblePresence::reference).collect()
+        };
+        let before = references(&self.nodes[node]);
+        self.on(node, |node, now, diff| node.reincarnate(&new, now, diff))?;
+        if references(&self.nodes[node]) != before {
+            return Err(format!("the new incarnation changed the list of {}", name(node)));
+        }
+        if self.nodes[node].own_counter() > 0 {
+            self.count(if forgotten_at.is_some() { RETURNED } else { REINCARNATED });
+        }
+        for session in 0..SESSIONS {
+            if self.sessions[session].latest.as_ref().is_some_and(|dot| dot.actor == old) {
+                self.claimed(session, node);
+            }
+        }
+        self.dead.push(old);
+        for other in (0..NODES).filter(|other| *other != node) {
+            self.sent[node][other] = 0;
+            self.on(other, |node, now, diff| node.replica_up(&new, now, diff))?;
+        }
+        Ok(())
+    }
+
+    fn count(&mut self, situation: &'static str) {
+        *self.met.entry(situation).or_default() += 1;
     }
 
     /// Whether this node shows the latest claim of a session that is attached to a node which is
@@ -256,7 +295,15 @@ impl Tiny {
     fn merge(&mut self, from: usize, to: usize, delta: Delta) -> Result<(), String> {
         let source = self.nodes[from].me().name.clone();
         // Gaps and forgotten replicas are rejected. The later checks find any other error.
-        self.on(to, |node, now, diff| drop(node.merge(&source, delta, now, diff)))
+        let is_full = matches!(delta.kind, Kind::FullState { .. });
+        let merged = self.on(to, |node, now, diff| node.merge(&source, delta, now, diff))?;
+        if is_full && merged.is_ok() {
+            self.count(FULL_STATE);
+        }
+        if self.nodes[to].report().waiting > 0 {
+            self.count(WAITING);
+        }
+        Ok(())
     }
 
     pub(super) fn pull(&mut self, to: usize, from: usize, of: &Replica) -> Result<(), String> {

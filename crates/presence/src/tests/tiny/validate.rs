@@ -69,6 +69,15 @@ impl Tiny {
             }
         }
         for at in 0..NODES {
+            for peer in (0..NODES).filter(|peer| *peer != at) {
+                let (versions, peer) =
+                    (self.nodes[peer].version_vector(), self.nodes[peer].me().clone());
+                let requests =
+                    self.on(at, |node, now, _| node.delta_requests(&versions, &peer.name, now))?;
+                if requests.iter().any(|request| request.is_full) {
+                    return Err(format!("in the end {} has another digest of {peer}", name(at)));
+                }
+            }
             let report = self.nodes[at].report();
             if report.waiting > 0 || report.claims != 1 {
                 return Err(format!("in the end {}: {report:?}\n{}", name(at), self.brief()));
