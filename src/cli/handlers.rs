@@ -7,10 +7,11 @@ use clap::{Args, Subcommand};
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use waxwing_config::secrets::read_private;
-use waxwing_handlers::{Answer, HttpTransport, Sample, SampleResult};
+use waxwing_handlers::{Answer, Sample, SampleResult};
 use waxwing_rights::Handler;
 use waxwing_rights::handler::{CALLS_MAX, RawHandler, check_url};
 use waxwing_status::HandlersStatus;
+use waxwing_webhook::HttpTransport;
 
 use super::Globals;
 use super::admin::Admin;

@@ -3,20 +3,20 @@
 //! Invariants:
 //!
 //! - The ids of `join` and `leave` depend only on the channel and the epoch, so every node uses the
-//!   same ones. Ids contain no dot, which separates the parts that are signed.
+//!   same ones.
 //! - A `join` does not contain the client's token.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base64::Engine as _;
-use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use bytes::Bytes;
+use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 use sha2::{Digest as _, Sha256};
 use waxwing_base::types::{Namespace, SessionId};
 use waxwing_broker::AuthContext;
+use waxwing_webhook::{Call, call_id, random_id};
 
 /// One client in one topic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -41,16 +41,6 @@ pub(super) enum Purpose<'a> {
     Join { payload: &'a [u8], returns: bool },
     Event { event: &'a str, payload: &'a [u8] },
     Leave,
-}
-
-/// A call, ready to be sent any number of times.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Call {
-    pub(super) id: Box<str>,
-    /// The member `type`.
-    pub(super) kind: &'static str,
-    /// A JSON object.
-    pub(super) body: Box<str>,
 }
 
 #[derive(Serialize)]
@@ -85,26 +75,10 @@ impl Participant {
             info: auth.info().map(Into::into),
         }
     }
-}
 
-impl Purpose<'_> {
-    const fn kind(self) -> &'static str {
-        match self {
-            Self::Join { .. } => "join",
-            Self::Event { .. } => "event",
-            Self::Leave => "leave",
-        }
-    }
-}
-
-impl Call {
-    pub(super) fn new(
-        participant: &Participant,
-        epoch: Option<u64>,
-        purpose: Purpose<'_>,
-        at_ms: u64,
-    ) -> Self {
-        let Participant { channel, user, info } = participant;
+    /// A call about this client.
+    pub(super) fn call(&self, epoch: Option<u64>, purpose: Purpose<'_>, at_ms: u64) -> Call {
+        let Self { channel, user, info } = self;
         let kind = purpose.kind();
         let (event, sent, returns) = match purpose {
             Purpose::Join { payload, returns } => (None, Some(payload), Some(returns)),
@@ -134,7 +108,17 @@ impl Call {
             returns,
         };
         let body = serde_json::to_string(&members).expect("texts and JSON can be encoded");
-        Self { id, kind, body: body.into() }
+        Call { id, kind, body: body.into() }
+    }
+}
+
+impl Purpose<'_> {
+    const fn kind(self) -> &'static str {
+        match self {
+            Self::Join { .. } => "join",
+            Self::Event { .. } => "event",
+            Self::Leave => "leave",
+        }
     }
 }
 
@@ -155,24 +139,7 @@ fn stable_id(kind: &str, channel: &Channel, epoch: Option<u64>) -> Box<str> {
     }
     hash.update(client.0);
     hash.update(epoch.unwrap_or_default().to_le_bytes());
-    text_id(kind, &hash.finalize()[..16])
-}
-
-pub(super) fn random_id(kind: &str) -> Box<str> {
-    let mut random = [0; 16];
-    getrandom::fill(&mut random).expect("the operating system provides random numbers");
-    text_id(kind, &random)
-}
-
-fn text_id(kind: &str, bytes: &[u8]) -> Box<str> {
-    format!("{kind}_{}", URL_SAFE_NO_PAD.encode(bytes)).into()
-}
-
-/// The body of a request: one call, or a list if the handler's rule allows several per request.
-pub(super) fn encode(calls: &[Call], is_list: bool) -> Bytes {
-    let bodies: Vec<&str> = calls.iter().map(|call| &*call.body).collect();
-    let bodies = bodies.join(",");
-    if is_list { format!("[{bodies}]").into() } else { bodies.into() }
+    call_id(kind, &hash.finalize()[..16])
 }
 
 #[cfg(test)]
@@ -180,7 +147,7 @@ mod tests {
     use serde_json::{Value, json};
     use waxwing_base::types::{Namespace, SessionId};
 
-    use super::{Call, Channel, Participant, Purpose, encode};
+    use super::{Call, Channel, Participant, Purpose};
 
     fn participant() -> Participant {
         Participant {
@@ -195,7 +162,7 @@ mod tests {
     }
 
     fn call(epoch: u64, purpose: Purpose<'_>) -> (Call, Value) {
-        let call = Call::new(&participant(), Some(epoch), purpose, 1_000);
+        let call = participant().call(Some(epoch), purpose, 1_000);
         let value = serde_json::from_str(&call.body).unwrap();
         (call, value)
     }
@@ -230,7 +197,7 @@ mod tests {
             assert_eq!(value["type"], call.kind);
         }
         let unnamed = Participant { user: None, info: None, ..participant() };
-        let call = Call::new(&unnamed, None, event, 1_000);
+        let call = unnamed.call(None, event, 1_000);
         let value: Value = serde_json::from_str(&call.body).unwrap();
         for missing in ["user", "info", "epoch", "returns", "data"] {
             assert_eq!(value.get(missing), None, "{value}");
@@ -280,14 +247,5 @@ mod tests {
             let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || b"_-".contains(&byte);
             assert!(id.len() <= 64 && id.bytes().all(is_valid), "{id}");
         }
-    }
-
-    #[test]
-    fn several_calls_become_a_list() {
-        let calls = [call(1, JOIN).0, call(2, JOIN).0];
-        let list: Value = serde_json::from_slice(&encode(&calls, true)).unwrap();
-        assert_eq!((&list[0]["epoch"], &list[1]["epoch"]), (&1.into(), &2.into()));
-        assert_eq!(encode(&calls[..1], false), calls[0].body.as_bytes());
-        assert_eq!(encode(&calls[..1], true), format!("[{}]", calls[0].body));
     }
 }

@@ -11,14 +11,16 @@ use waxwing_broker::{AuthContext, Broker, BrokerError, ClientEvent};
 use waxwing_pubsub::web::is_reserved;
 use waxwing_router::EnqueuedPublish;
 use waxwing_runtime::supervise::{Supervisor, Task};
+use waxwing_webhook::KeyGuard;
 
 use super::answer::PublishEffect;
-use super::backend::ChannelGuard;
+use super::protocol::ChannelCalls;
 
 /// The messages of an answer, with the client and the topic of the call.
 #[derive(Debug)]
 pub(super) struct Publisher {
     pub(super) broker: Broker,
+    pub(super) supervisor: Supervisor,
     pub(super) auth: AuthContext,
     pub(super) topic: Arc<str>,
     pub(super) messages: Vec<PublishEffect>,
@@ -32,11 +34,8 @@ pub(super) struct Publisher {
 impl Publisher {
     /// Publishes in a new task, and then calls `then` with the result. So the messages are also
     /// published if the client disconnects. A node that stops does not call `then`.
-    pub(super) fn start(
-        self,
-        supervisor: &Supervisor,
-        then: impl FnOnce(Result<(), BrokerError>) + Send + 'static,
-    ) {
+    pub(super) fn start(self, then: impl FnOnce(Result<(), BrokerError>) + Send + 'static) {
+        let supervisor = self.supervisor.clone();
         let shutdown = supervisor.shutdown().clone();
         supervisor.spawn_unlisted(Task::HandlerCalls, async move {
             tokio::select! {
@@ -73,8 +72,7 @@ pub struct PublishOnDrop(Option<JoinMessages>);
 
 pub(super) struct JoinMessages {
     pub(super) publisher: Publisher,
-    pub(super) guard: ChannelGuard,
-    pub(super) supervisor: Supervisor,
+    pub(super) guard: KeyGuard<ChannelCalls>,
 }
 
 impl fmt::Debug for PublishOnDrop {
@@ -92,13 +90,13 @@ impl PublishOnDrop {
 
 impl Drop for PublishOnDrop {
     fn drop(&mut self) {
-        let Some(JoinMessages { publisher, guard, supervisor }) = self.0.take() else { return };
-        if publisher.messages.is_empty() || supervisor.shutdown().is_cancelled() {
+        let Some(JoinMessages { publisher, guard }) = self.0.take() else { return };
+        if publisher.messages.is_empty() || publisher.supervisor.shutdown().is_cancelled() {
             return;
         }
-        publisher.start(&supervisor, move |result| {
+        publisher.start(move |result| {
             if let Err(error) = result {
-                guard.not_published(&error);
+                guard.warn("cannot publish a message of the handler", &error);
             }
         });
     }

@@ -1,13 +1,11 @@
 //! Calls the handlers of topics. A handler is an address of an application, which decides who joins
 //! a topic, answers events, and receives a `leave` for each client that has left.
 //!
-//! A topic rule names the handler. `front::web` passes the joins and events of its clients to this
-//! module. In the other fronts, clients need the right `serve` for topics with `join = handler`.
+//! A topic rule names the handler. `waxwing_web` passes the joins and events of its clients to this
+//! crate. In the other fronts, clients need the right `serve` for topics with `join = handler`.
 //!
-//! - `call` and `answer` are the JSON that nodes and handlers exchange. `transport` sends it over
-//!   `http`.
-//! - `backend` sends the calls for one handler, with a `queue` and its `health`. `backends` has all
-//!   of them.
+//! - `call` and `answer` are the JSON that nodes and handlers exchange. `waxwing_webhook` sends it
+//!   as `protocol` describes.
 //! - `effects` publishes the messages in answers.
 //! - `stays` sends each `leave`, also for clients of nodes that have died.
 //!
@@ -16,21 +14,15 @@
 //! - A handler may receive a call several times, always with the same id. A node never sends it two
 //!   calls of one channel at the same time.
 //! - If a handler fails, no client is disconnected. New joins and events receive temporary errors.
-//! - Without a handler in any rule, this module has only an idle task.
+//! - Without a handler in any rule, this crate has only an idle task.
 
 mod answer;
-mod backend;
-mod backends;
 mod call;
 mod effects;
 pub mod fuzz;
-mod health;
-mod http;
-mod queue;
-mod report;
+mod protocol;
 mod sample;
 mod stays;
-mod transport;
 
 use std::collections::HashMap;
 use std::fmt;
@@ -38,20 +30,16 @@ use std::sync::Arc;
 
 use serde_json::value::RawValue;
 
-pub use self::http::HttpTransport;
 pub use answer::{Answer, ClientEffect};
-pub use backend::HandlerError;
 pub use call::{Channel, Participant};
 pub use effects::PublishOnDrop;
-pub use report::{HandlerFailure, HandlerReport, HandlersReport};
+pub use protocol::HandlerError;
 pub use sample::{Sample, SampleResult};
 pub use stays::{LastLeaves, Stay};
-pub use transport::{Request, RequestError, Transport};
 
-use backend::{BackendDeps, GuardedAnswer};
-use backends::Backends;
-use call::{Call, Purpose};
+use call::Purpose;
 use effects::{JoinMessages, Publisher};
+use protocol::ChannelCalls;
 use stays::{StayEnd, Stays, StaysDeps};
 use waxwing_base::types::{SessionId, Time};
 use waxwing_broker::{AuthContext, Authenticator, Broker};
@@ -62,6 +50,7 @@ use waxwing_replicator::ReplicatorHandle;
 use waxwing_rights::Handler;
 use waxwing_router::RouterHandle;
 use waxwing_runtime::supervise::{Clock, Supervisor, Task};
+use waxwing_webhook::{BackendDeps, Backends, GuardedAnswer, HandlerReport, Transport};
 
 #[derive(Debug, Clone)]
 pub struct HandlersDeps {
@@ -83,10 +72,17 @@ pub struct Handlers(Arc<Shared>);
 
 struct Shared {
     deps: HandlersDeps,
-    backends: Arc<Backends>,
+    backends: Arc<Backends<ChannelCalls>>,
     stays: Stays,
     /// The `Publisher` of each join and event has a clone.
     open_calls: Arc<()>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct HandlersReport {
+    pub handlers: Vec<HandlerReport>,
+    /// Number of `leave` calls that have failed. The node repeats them.
+    pub leaves_waiting: u64,
 }
 
 /// The answer to a join that the handler has accepted.
@@ -160,7 +156,6 @@ impl Handlers {
         let purpose = Purpose::Join { payload, returns };
         let answered = self.call(handler, participant, Some(stay.epoch()), purpose, None);
         let publisher = self.publisher(auth, participant);
-        let supervisor = self.0.deps.supervisor.clone();
         async move {
             let GuardedAnswer { answer, guard } = match answered.await {
                 Ok(answered) => answered,
@@ -181,7 +176,7 @@ impl Handlers {
             // If the client is already joining again, the answer to that join has the messages.
             let messages = if stay.accepted() { messages } else { Vec::new() };
             let publisher = Publisher { messages, ..publisher };
-            let messages = PublishOnDrop::new(JoinMessages { publisher, guard, supervisor });
+            let messages = PublishOnDrop::new(JoinMessages { publisher, guard });
             Ok(Accepted { response, effects, stay, messages })
         }
     }
@@ -229,8 +224,9 @@ impl Handlers {
         epoch: Option<u64>,
         purpose: Purpose<'_>,
         publisher: Option<Publisher>,
-    ) -> impl Future<Output = Result<GuardedAnswer, HandlerError>> + Send + use<> {
-        let call = Call::new(participant, epoch, purpose, self.0.deps.clock.unix_ms());
+    ) -> impl Future<Output = Result<GuardedAnswer<ChannelCalls>, HandlerError>> + Send + use<>
+    {
+        let call = participant.call(epoch, purpose, self.0.deps.clock.unix_ms());
         let channel = participant.channel.clone();
         let backend = self.0.backends.of(&channel.namespace, handler.url());
         backend.call(handler, channel, call, publisher)
@@ -240,6 +236,7 @@ impl Handlers {
     fn publisher(&self, auth: &AuthContext, participant: &Participant) -> Publisher {
         Publisher {
             broker: self.0.deps.broker.clone(),
+            supervisor: self.0.deps.supervisor.clone(),
             auth: auth.clone(),
             topic: participant.channel.topic.clone(),
             messages: Vec::new(),

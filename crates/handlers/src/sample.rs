@@ -7,10 +7,10 @@ use bytes::Bytes;
 use waxwing_base::types::{Namespace, SessionId, Time};
 use waxwing_rights::Handler;
 use waxwing_runtime::supervise::Clock;
+use waxwing_webhook::{Call, Request, RequestError, Transport};
 
 use super::answer::{Answer, ignored_members, parse};
-use super::call::{Call, Channel, Participant, Purpose, encode, random_id};
-use super::transport::{Request, RequestError, Transport};
+use super::call::{Channel, Participant, Purpose};
 
 /// A call of a client that does not exist.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,7 +44,7 @@ impl Sample {
         let clock = Clock::new();
         let epoch = clock.unix_ms();
         let call = |participant: &Participant, purpose: Purpose<'_>| {
-            Call::new(participant, Some(epoch), purpose, clock.unix_ms())
+            participant.call(Some(epoch), purpose, clock.unix_ms())
         };
         let payload = self.payload.as_bytes();
         let purpose = match &self.event {
@@ -53,7 +53,8 @@ impl Sample {
         };
         let clients: Vec<Participant> = (0..handler.calls()).map(|_| self.participant()).collect();
         let calls: Vec<Call> = clients.iter().map(|client| call(client, purpose)).collect();
-        let body = send(&calls, handler, transport, clock).await;
+        let request = Request::new(handler.clone(), &calls, clock.unix_ms());
+        let body = transport.send(request.clone()).await;
         let took = clock.now().since(Time::ZERO);
         let ignored = body.as_ref().map(|body| ignored_members(body)).unwrap_or_default();
         let answers = body.and_then(|body| read(&body, calls.len(), handler));
@@ -64,11 +65,11 @@ impl Sample {
         let leave_failure = if leaves.is_empty() {
             None
         } else {
-            let body = send(&leaves, handler, transport, clock).await;
+            let body =
+                transport.send(Request::new(handler.clone(), &leaves, clock.unix_ms())).await;
             body.and_then(|body| read(&body, leaves.len(), handler)).err()
         };
-        let request = encode(&calls, handler.calls() > 1);
-        let request = String::from_utf8_lossy(&request).into_owned();
+        let request = String::from_utf8_lossy(&request.body).into_owned();
         SampleResult { request, answers, ignored, took, leave_failure }
     }
 
@@ -85,22 +86,6 @@ impl Sample {
             info: None,
         }
     }
-}
-
-/// Returns the body of the answer.
-async fn send(
-    calls: &[Call],
-    handler: &Arc<Handler>,
-    transport: &dyn Transport,
-    clock: Clock,
-) -> Result<Bytes, RequestError> {
-    let is_list = handler.calls() > 1;
-    let id = match calls {
-        [call] if !is_list => call.id.clone(),
-        _ => random_id("list"),
-    };
-    let (handler, at_s, body) = (handler.clone(), clock.unix_ms() / 1_000, encode(calls, is_list));
-    transport.send(Request { handler, id, at_s, body }).await
 }
 
 fn read(body: &Bytes, calls: usize, handler: &Handler) -> Result<Vec<Answer>, RequestError> {

@@ -47,10 +47,11 @@ use waxwing_presence::{Owner, Track, shard_of};
 use waxwing_replicator::{Query, Records, ReplicatorHandle};
 use waxwing_router::RouterHandle;
 use waxwing_runtime::supervise::Clock;
+use waxwing_webhook::Backends;
 
 use super::Handlers;
-use super::backends::Backends;
 use super::call::{Channel, Participant};
+use super::protocol::ChannelCalls;
 use record::{Location, Record};
 pub use stop::LastLeaves;
 use table::{Knowledge, Table};
@@ -71,7 +72,7 @@ pub(super) struct StaysDeps {
     pub(super) membership: MembershipHandle,
     pub(super) limits: LimitsHandle,
     pub(super) clock: Clock,
-    pub(super) backends: Arc<Backends>,
+    pub(super) backends: Arc<Backends<ChannelCalls>>,
 }
 
 /// Cheap to clone.

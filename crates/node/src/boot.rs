@@ -15,7 +15,7 @@ use waxwing_config::limits::LimitsHandle;
 use waxwing_control::raft::transport::LinkTransport;
 use waxwing_control::service::{self, ClusterView, Control, ControlConfig};
 use waxwing_grpc::{GrpcDeps, GrpcFront};
-use waxwing_handlers::{Handlers, HandlersDeps, HttpTransport};
+use waxwing_handlers::{Handlers, HandlersDeps};
 use waxwing_http::{HttpDeps, HttpFront, TopicRoutes};
 use waxwing_link::{LinkConfig, LinkLimits, Links};
 use waxwing_membership::{Addresses, IncarnationStore, Membership, MembershipConfig};
@@ -28,6 +28,7 @@ use waxwing_runtime::supervise::{SharedCommands, Shutdown, Supervisor, Task};
 use waxwing_runtime::tls::{Tls, WebTls};
 use waxwing_status::{NodeInputs, Probe, ProbeDeps, StatusDeps, StatusHandle};
 use waxwing_web::{WebDeps, WebFront};
+use waxwing_webhook::HttpTransport;
 
 use super::access::{self, AccessUpdater};
 use super::commands::Commands;

@@ -6,26 +6,23 @@
 //! - A failed attempt changes no keys.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use http::uri::{Authority, PathAndQuery};
-use http::{Request, StatusCode, Uri, header};
-use http_body_util::{BodyExt as _, Empty, Limited};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
+use http::{Method, StatusCode, Uri, header};
 use rustls::RootCertStore;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use waxwing_base::types::Time;
 use waxwing_broker::Authenticator;
 use waxwing_config::secrets::reason;
 use waxwing_rights::AccessPolicy;
 use waxwing_rights::jwks::{JWKS_LEN_MAX, JwkSet, PublishedKeys, PublishedSet};
+use waxwing_runtime::http_client::{self, Connection, Origin};
 use waxwing_runtime::supervise::{Clock, Shutdown};
-use waxwing_runtime::tls::outgoing::{connect, system_roots};
+use waxwing_runtime::tls::outgoing::system_roots;
 
 use super::access::AccessUpdater;
 
@@ -142,54 +139,34 @@ async fn read(address: &str, roots: &Arc<RootCertStore>) -> Result<JwkSet, Strin
 
 async fn get(address: &str, roots: &Arc<RootCertStore>) -> Result<String, String> {
     let uri: Uri = address.parse().map_err(|_| "the address is invalid".to_owned())?;
-    let host = uri.host().unwrap_or_default().trim_start_matches('[').trim_end_matches(']');
-    let is_tls = uri.scheme_str() == Some("https");
-    let port = uri.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
-    let tcp = TcpStream::connect((host, port)).await.map_err(|error| reason(&error))?;
-    if !is_tls {
-        if !tcp.peer_addr().is_ok_and(|peer| peer.ip().is_loopback()) {
-            return Err("the host is not this machine, so it needs https".to_owned());
-        }
-        return exchange(tcp, &uri).await;
+    let mut connection = connect(&Origin::of(&uri), roots).await.map_err(|error| reason(&error))?;
+    let request = http_client::request(Method::GET, &uri)
+        .header(header::USER_AGENT, "waxwing")
+        .body(Bytes::new())
+        .map_err(|error| error.to_string())?;
+    let response = connection.send(request).await;
+    let response = response.map_err(|error| format!("the connection failed: {error}"))?;
+    let status = response.status();
+    if status.is_redirection() {
+        return Err(format!("the answer is {status}; set the address that it leads to"));
     }
-    let tls = connect(tcp, host, roots).await;
-    exchange(tls.map_err(|error| reason(&error))?, &uri).await
+    if status != StatusCode::OK {
+        return Err(format!("the answer is {status}"));
+    }
+    let body = connection.body(response, JWKS_LEN_MAX).await;
+    let body = body.map_err(|error| format!("the answer is not complete: {error}"))?;
+    String::from_utf8(body.into()).map_err(|_| "the answer is not valid UTF-8".to_owned())
 }
 
-/// Sends the request and returns the body of the answer.
-async fn exchange(
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    uri: &Uri,
-) -> Result<String, String> {
-    let broken = |error: hyper::Error| format!("the connection failed: {error}");
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;
-    let request = Request::get(uri.path_and_query().map_or("/", PathAndQuery::as_str))
-        .header(header::HOST, uri.authority().map_or("", Authority::as_str))
-        .header(header::ACCEPT, "application/json")
-        .header(header::USER_AGENT, "waxwing")
-        .body(Empty::<Bytes>::new())
-        .map_err(|error| error.to_string())?;
-    let answer = async move {
-        let response = sender.send_request(request).await.map_err(broken)?;
-        let status = response.status();
-        if status.is_redirection() {
-            return Err(format!("the answer is {status}; set the address that it leads to"));
-        }
-        if status != StatusCode::OK {
-            return Err(format!("the answer is {status}"));
-        }
-        let body = Limited::new(response.into_body(), JWKS_LEN_MAX).collect().await;
-        let body = body.map_err(|error| format!("the answer is not complete: {error}"))?;
-        String::from_utf8(body.to_bytes().into())
-            .map_err(|_| "the answer is not valid UTF-8".to_owned())
-    };
-    tokio::pin!(answer);
-    tokio::select! {
-        biased;
-        answer = &mut answer => answer,
-        // The rest of the answer has arrived, too.
-        _ = connection => answer.await,
+async fn connect(to: &Origin, roots: &Arc<RootCertStore>) -> io::Result<Connection> {
+    let tcp = TcpStream::connect((&*to.host, to.port)).await?;
+    if to.is_tls {
+        return Connection::tls(tcp, &to.host, roots).await;
     }
+    if !tcp.peer_addr().is_ok_and(|peer| peer.ip().is_loopback()) {
+        return Err(io::Error::other("the host is not this machine, so it needs https"));
+    }
+    Connection::plain(tcp).await
 }
 
 #[cfg(test)]

@@ -2,9 +2,9 @@
 
 use metrics::gauge;
 use serde::{Deserialize, Serialize};
-use waxwing_handlers::HandlerReport;
 use waxwing_runtime::metrics::names;
 use waxwing_runtime::problem_codes as codes;
+use waxwing_webhook::HandlerReport;
 
 use super::assemble::ms;
 use super::inputs::StatusInputs;

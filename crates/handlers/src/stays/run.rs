@@ -7,7 +7,7 @@ use waxwing_runtime::supervise::Shutdown;
 
 use super::Stays;
 use super::table::{DueAction, Leave};
-use crate::call::{Call, Participant, Purpose};
+use crate::call::{Participant, Purpose};
 
 /// Largest number of calls without an answer.
 const CALLS_MAX: usize = 1_000;
@@ -104,7 +104,7 @@ impl Stays {
         };
         let participant = Participant { channel: channel.clone(), user: user.clone(), info: None };
         let first_ms = deps.clock.unix_ms().saturating_sub(passed.as_millis() as u64);
-        let call = Call::new(&participant, Some(*epoch), Purpose::Leave, first_ms);
+        let call = participant.call(Some(*epoch), Purpose::Leave, first_ms);
         let backend = deps.backends.of(&channel.namespace, handler.url());
         backend.call(&handler, participant.channel, call, None).await.is_ok()
     }

@@ -27,7 +27,7 @@ pub async fn system_roots() -> Arc<RootCertStore> {
 }
 
 /// Performs the handshake with the server of this name, for HTTP/1.1.
-pub async fn connect(
+pub(crate) async fn connect(
     tcp: TcpStream,
     host: &str,
     roots: &Arc<RootCertStore>,

@@ -8,11 +8,11 @@ use waxwing_broker::{AuthReport, UnreadKeys};
 use waxwing_control::model::GroupId;
 use waxwing_control::raft::{GroupReport, VotersProblem};
 use waxwing_control::service::{GroupStatus, WaitReason};
-use waxwing_handlers::{HandlerFailure, HandlerReport, RequestError};
 use waxwing_link::LinkState;
 use waxwing_membership::{MemberState, Members, Problem};
 use waxwing_router::HistoryReport;
 use waxwing_runtime::problem_codes::{CLOCK_SKEW, ISOLATED, SEEDS_UNREACHABLE};
+use waxwing_webhook::{HandlerFailure, HandlerReport, RequestError};
 
 use super::{codes, healthy, name, report, set_links, set_state};
 use crate::inputs::{CertificateInputs, StatusInputs};

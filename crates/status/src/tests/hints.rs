@@ -8,13 +8,13 @@ use waxwing_broker::{AuthReport, UnreadKeys};
 use waxwing_control::model::GroupId;
 use waxwing_control::raft::{GroupReport, VotersProblem};
 use waxwing_control::service::{GroupStatus, WaitReason};
-use waxwing_handlers::{HandlerFailure, HandlerReport, RequestError};
 use waxwing_link::LinkState;
 use waxwing_membership::{Addresses, MemberState, Members};
 use waxwing_rights::cluster::MissingRules;
 use waxwing_router::HistoryReport;
 use waxwing_runtime::problem_codes::{self as codes, PROBLEM_CODES, ProblemCode};
 use waxwing_runtime::supervise::{TaskReport, TaskState};
+use waxwing_webhook::{HandlerFailure, HandlerReport, RequestError};
 
 use super::{healthy, name, set_links, set_state};
 use crate::inputs::{CertificateInputs, StatusInputs};

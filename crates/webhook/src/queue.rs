@@ -2,14 +2,13 @@
 //!
 //! Invariants:
 //!
-//! - The handler has at most one call of a channel at a time. The next one can be taken after
-//!   `done`, so the calls of a channel arrive in order.
-//! - Channels take turns, so a client with many calls delays the others by one call.
+//! - The handler has at most one call of a key at a time. The next one can be taken after
+//!   `done`, so the calls of a key arrive in order.
+//! - Keys take turns, so a key with many calls delays the others by one call.
 //! - The queue holds no more calls and bytes than `push` allows.
 
 use std::collections::{HashMap, VecDeque};
-
-use super::call::Channel;
+use std::hash::Hash;
 
 /// A number of calls, and of their bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,16 +18,16 @@ pub(super) struct QueueSize {
 }
 
 #[derive(Debug)]
-pub(super) struct Queue<T> {
-    channels: HashMap<Channel, ChannelCalls<T>>,
-    /// Channels whose next call can be taken.
-    ready: VecDeque<Channel>,
+pub(super) struct Queue<K, T> {
+    keys: HashMap<K, KeyCalls<T>>,
+    /// Keys whose next call can be taken.
+    ready: VecDeque<K>,
     /// Includes the calls that were taken and are not done.
     used: QueueSize,
 }
 
 #[derive(Debug)]
-struct ChannelCalls<T> {
+struct KeyCalls<T> {
     /// The calls that were not taken.
     items: VecDeque<Item<T>>,
     /// The bytes of the call that was taken and is not done.
@@ -41,32 +40,26 @@ struct Item<T> {
     item: T,
 }
 
-impl<T> Default for Queue<T> {
+impl<K, T> Default for Queue<K, T> {
     fn default() -> Self {
         let used = QueueSize { calls: 0, bytes: 0 };
-        Self { channels: HashMap::new(), ready: VecDeque::new(), used }
+        Self { keys: HashMap::new(), ready: VecDeque::new(), used }
     }
 }
 
-impl<T> Queue<T> {
-    /// Adds a call after all others of its channel. Returns `false` if the queue is full.
-    pub(super) fn push(
-        &mut self,
-        channel: Channel,
-        bytes: usize,
-        item: T,
-        limit: QueueSize,
-    ) -> bool {
+impl<K: Clone + Eq + Hash, T> Queue<K, T> {
+    /// Adds a call after all others of its key. Returns `false` if the queue is full.
+    pub(super) fn push(&mut self, key: K, bytes: usize, item: T, limit: QueueSize) -> bool {
         let used =
             QueueSize { calls: self.used.calls + 1, bytes: self.used.bytes.saturating_add(bytes) };
         if used.calls > limit.calls || used.bytes > limit.bytes {
             return false;
         }
         self.used = used;
-        let new = || ChannelCalls { items: VecDeque::new(), taken: None };
-        let waiting = self.channels.entry(channel.clone()).or_insert_with(new);
+        let new = || KeyCalls { items: VecDeque::new(), taken: None };
+        let waiting = self.keys.entry(key.clone()).or_insert_with(new);
         if waiting.items.is_empty() && waiting.taken.is_none() {
-            self.ready.push_back(channel);
+            self.ready.push_back(key);
         }
         waiting.items.push_back(Item { bytes, item });
         true
@@ -74,8 +67,8 @@ impl<T> Queue<T> {
 
     /// Takes the next call if it passes the test. Otherwise, it stays the next one. Use `done` when
     /// the call has its answer.
-    pub(super) fn take_if(&mut self, test: impl FnOnce(&T) -> bool) -> Option<(Channel, T)> {
-        let waiting = self.channels.get_mut(self.ready.front()?)?;
+    pub(super) fn take_if(&mut self, test: impl FnOnce(&T) -> bool) -> Option<(K, T)> {
+        let waiting = self.keys.get_mut(self.ready.front()?)?;
         if !test(&waiting.items.front()?.item) {
             return None;
         }
@@ -84,15 +77,15 @@ impl<T> Queue<T> {
         Some((self.ready.pop_front()?, item))
     }
 
-    /// Removes the call that was taken from this channel, so that the next one can be taken.
-    pub(super) fn done(&mut self, channel: &Channel) {
-        let Some(waiting) = self.channels.get_mut(channel) else { return };
+    /// Removes the call that was taken from this key, so that the next one can be taken.
+    pub(super) fn done(&mut self, key: &K) {
+        let Some(waiting) = self.keys.get_mut(key) else { return };
         let Some(bytes) = waiting.taken.take() else { return };
         self.used = QueueSize { calls: self.used.calls - 1, bytes: self.used.bytes - bytes };
         if waiting.items.is_empty() {
-            self.channels.remove(channel);
+            self.keys.remove(key);
         } else {
-            self.ready.push_back(channel.clone());
+            self.ready.push_back(key.clone());
         }
     }
 
@@ -106,22 +99,16 @@ mod tests {
     use std::collections::{BTreeMap, VecDeque};
 
     use proptest::prelude::*;
-    use waxwing_base::types::{Namespace, SessionId};
 
-    use super::{Channel, Queue, QueueSize};
+    use super::{Queue, QueueSize};
 
     const LIMIT: QueueSize = QueueSize { calls: 12, bytes: 60 };
 
-    fn channel(number: u8) -> Channel {
-        let (namespace, client) = (Namespace::default(), SessionId([number; 16]));
-        Channel { namespace, topic: "room:1".into(), client }
-    }
-
     #[test]
-    fn channels_take_turns() {
+    fn keys_take_turns() {
         let mut queue = Queue::default();
         for (of, call) in [(1, "a"), (1, "b"), (1, "c"), (2, "d"), (3, "e")] {
-            assert!(queue.push(channel(of), 1, call, LIMIT));
+            assert!(queue.push(of, 1, call, LIMIT));
         }
         let mut order = Vec::new();
         while let Some((of, call)) = queue.take_if(|_| true) {
@@ -134,7 +121,7 @@ mod tests {
     #[test]
     fn call_that_fails_the_test_stays_next() {
         let mut queue = Queue::default();
-        assert!(queue.push(channel(1), 1, "a", LIMIT) && queue.push(channel(2), 1, "b", LIMIT));
+        assert!(queue.push(1, 1, "a", LIMIT) && queue.push(2, 1, "b", LIMIT));
         assert_eq!(queue.take_if(|call| *call == "b"), None);
         assert_eq!(queue.take_if(|_| true).map(|(_, call)| call), Some("a"));
         assert_eq!(queue.take_if(|call| *call == "b").map(|(_, call)| call), Some("b"));
@@ -164,7 +151,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn calls_of_a_channel_stay_in_order(
+        fn calls_of_a_key_stay_in_order(
             steps in proptest::collection::vec((0u8..3, 0u8..4, 0usize..20), 0..200)
         ) {
             let (mut queue, mut model) = (Queue::default(), Model::default());
@@ -173,25 +160,24 @@ mod tests {
                     0 => {
                         let used = model.used();
                         let fits = used.calls < LIMIT.calls && used.bytes + bytes <= LIMIT.bytes;
-                        prop_assert_eq!(queue.push(channel(of), bytes, call, LIMIT), fits);
+                        prop_assert_eq!(queue.push(of, bytes, call, LIMIT), fits);
                         if fits {
                             model.waiting.entry(of).or_default().push_back((bytes, call));
                         }
                     }
                     1 => match queue.take_if(|_| true) {
-                        Some((from, call)) => {
-                            let of = from.client.0[0];
+                        Some((of, call)) => {
                             let next = model.waiting.get_mut(&of).and_then(VecDeque::pop_front);
                             let (bytes, expected) = next.expect("the model has the call");
                             prop_assert_eq!(call, expected);
                             let before = model.taken.insert(of, bytes);
-                            prop_assert_eq!(before, None, "two calls of a channel at once");
+                            prop_assert_eq!(before, None, "two calls of a key at once");
                         }
                         None => prop_assert!(!model.has_next()),
                     },
                     // Without a taken call, this changes nothing.
                     _ => {
-                        queue.done(&channel(of));
+                        queue.done(&of);
                         model.taken.remove(&of);
                     }
                 }
@@ -199,13 +185,13 @@ mod tests {
                 prop_assert_eq!(queue.ready.is_empty(), !model.has_next());
             }
             for of in 0..4 {
-                queue.done(&channel(of));
+                queue.done(&of);
             }
             while let Some((of, _)) = queue.take_if(|_| true) {
                 queue.done(&of);
             }
             prop_assert_eq!(queue.used(), QueueSize { calls: 0, bytes: 0 });
-            prop_assert!(queue.channels.is_empty() && queue.ready.is_empty());
+            prop_assert!(queue.keys.is_empty() && queue.ready.is_empty());
         }
     }
 }

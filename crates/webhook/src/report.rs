@@ -1,12 +1,12 @@
 //! Statistics about the handlers that a node calls, for the status, metrics and the log.
 
+use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use metrics::{counter, histogram};
 use parking_lot::Mutex;
 use waxwing_base::types::{Namespace, Time};
-use waxwing_broker::BrokerError;
 use waxwing_runtime::log;
 use waxwing_runtime::metrics::names;
 use waxwing_runtime::supervise::LogLimit;
@@ -16,13 +16,6 @@ use super::transport::RequestError;
 
 /// Time between two log lines of the same kind about one handler.
 const LOG_PAUSE: Duration = Duration::from_secs(60);
-
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct HandlersReport {
-    pub handlers: Vec<HandlerReport>,
-    /// Number of `leave` calls that have failed. The node repeats them.
-    pub leaves_waiting: u64,
-}
 
 /// One handler of one namespace.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -70,7 +63,7 @@ pub(super) struct CallStats {
     failed: AtomicU64,
     recent: Mutex<Recent>,
     failures_logged: LogLimit,
-    unpublished_logged: LogLimit,
+    warnings_logged: LogLimit,
 }
 
 #[derive(Debug, Default)]
@@ -135,7 +128,7 @@ impl CallStats {
             failed: AtomicU64::new(0),
             recent: Mutex::default(),
             failures_logged: LogLimit::new(LOG_PAUSE),
-            unpublished_logged: LogLimit::new(LOG_PAUSE),
+            warnings_logged: LogLimit::new(LOG_PAUSE),
         }
     }
 
@@ -181,11 +174,11 @@ impl CallStats {
         self.failed.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Logs that the messages of an answer can't be published.
-    pub(super) fn not_published(&self, error: &BrokerError, now: Time) {
-        if self.unpublished_logged.allows(now) {
+    /// Logs an error that an answer of the handler has caused.
+    pub(super) fn warn(&self, message: &str, error: &dyn fmt::Display, now: Time) {
+        if self.warnings_logged.allows(now) {
             let Self { namespace, url, .. } = self;
-            log::warn!(%namespace, %url, %error, "cannot publish a message of the handler");
+            log::warn!(%namespace, %url, %error, "{message}");
         }
     }
 

@@ -1,7 +1,6 @@
 //! Sends requests over HTTP/1.1.
 //!
 //! - `connect` resolves the name of a handler, checks its IP address with `address`, and connects.
-//! - `connection` sends requests one after the other.
 //! - `pool` keeps idle connections for the next requests.
 //!
 //! Invariants:
@@ -15,22 +14,20 @@
 
 mod address;
 mod connect;
-mod connection;
 mod pool;
 
-use std::error::Error as _;
+use std::error::Error;
 use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use http::uri::Authority;
-use http::{Uri, header};
-use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
+use http::{Method, Uri, header};
 use waxwing_config::secrets::reason;
+use waxwing_runtime::http_client::{self, BodyError, Origin};
 
 use super::transport::{Request, RequestError, Transport};
-use connect::{Origin, Roots, connect};
+use connect::{Roots, connect};
 use pool::Pool;
 
 /// Longest valid answer, in bytes.
@@ -39,10 +36,10 @@ const USER_AGENT: &str = concat!("waxwing/", env!("CARGO_PKG_VERSION"));
 
 /// Connections to all handlers.
 #[derive(Debug, Default)]
-pub struct HttpTransport(Arc<Shared>);
+pub struct HttpTransport(Arc<Connections>);
 
 #[derive(Debug, Default)]
-struct Shared {
+struct Connections {
     pool: Pool,
     roots: Roots,
 }
@@ -55,9 +52,9 @@ impl HttpTransport {
 
 impl Transport for HttpTransport {
     fn send(&self, request: Request) -> BoxFuture<'static, Result<Bytes, RequestError>> {
-        let (shared, within) = (self.0.clone(), request.handler.timeout());
+        let (connections, within) = (self.0.clone(), request.timeout);
         Box::pin(async move {
-            let exchange = Box::pin(shared.exchange(&request));
+            let exchange = Box::pin(connections.exchange(&request));
             let answer = tokio::time::timeout(within, exchange).await;
             answer.unwrap_or(Err(RequestError::TimedOut(within)))
         })
@@ -68,7 +65,7 @@ impl Transport for HttpTransport {
     }
 }
 
-impl Shared {
+impl Connections {
     async fn exchange(&self, request: &Request) -> Result<Bytes, RequestError> {
         let invalid = || RequestError::Unreachable("the url is invalid".to_owned());
         let uri: Uri = request.handler.url().parse().map_err(|_| invalid())?;
@@ -88,7 +85,7 @@ impl Shared {
         let (mut connection, response) = match answered {
             Some(answered) => answered,
             None => {
-                let connecting = connect(&origin, &self.roots, request.handler.timeout());
+                let connecting = connect(&origin, &self.roots, request.timeout);
                 let mut connection = connecting
                     .await
                     .map_err(|why| sent.unwrap_or(RequestError::Unreachable(why)))?;
@@ -99,35 +96,28 @@ impl Shared {
         if !response.status().is_success() {
             return Err(RequestError::Status(response.status().as_u16()));
         }
-        let body = Limited::new(response.into_body(), ANSWER_LEN_MAX).collect();
-        let body = connection.drive(body).await.map_err(|error| {
-            if error.is::<LengthLimitError>() {
-                RequestError::Invalid("is longer than 1 MiB".to_owned())
-            } else {
-                RequestError::Broken(error.to_string())
-            }
-        })?;
+        let body =
+            connection.body(response, ANSWER_LEN_MAX).await.map_err(|error| match error {
+                BodyError::TooLong => RequestError::Invalid("is longer than 1 MiB".to_owned()),
+                BodyError::Broken(why) => RequestError::Broken(why),
+            })?;
         self.pool.put(origin, connection);
-        Ok(body.to_bytes())
+        Ok(body)
     }
 }
 
-fn encode(uri: &Uri, request: &Request) -> http::Result<http::Request<Full<Bytes>>> {
-    let Request { handler, id, at_s, body } = request;
-    // An address can have a query and no path. `to_string` adds the missing `/`.
-    let target = uri.path_and_query().map_or_else(|| "/".to_owned(), ToString::to_string);
-    http::Request::post(target)
-        .header(header::HOST, uri.authority().map_or("", Authority::as_str))
+fn encode(uri: &Uri, request: &Request) -> http::Result<http::Request<Bytes>> {
+    let Request { handler, id, at_s, body, .. } = request;
+    http_client::request(Method::POST, uri)
         .header(header::CONTENT_TYPE, "application/json")
-        .header(header::ACCEPT, "application/json")
         .header(header::USER_AGENT, USER_AGENT)
         .header("webhook-id", &**id)
         .header("webhook-timestamp", *at_s)
         .header("webhook-signature", handler.sign(id, *at_s, body))
-        .body(Full::new(body.clone()))
+        .body(body.clone())
 }
 
-fn broken(error: &hyper::Error) -> RequestError {
+fn broken(error: &impl Error) -> RequestError {
     let cause = error.source().and_then(|cause| cause.downcast_ref::<io::Error>());
     RequestError::Broken(cause.map_or_else(|| error.to_string(), reason))
 }

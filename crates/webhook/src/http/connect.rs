@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::Uri;
 use parking_lot::Mutex;
 use rustls::RootCertStore;
 use tokio::net::{TcpStream, lookup_host};
@@ -13,32 +12,14 @@ use tokio::sync::OnceCell;
 use tokio::time::timeout;
 use waxwing_base::types::Time;
 use waxwing_config::secrets::reason;
+use waxwing_runtime::http_client::{Connection, Origin};
 use waxwing_runtime::supervise::Clock;
 use waxwing_runtime::tls::outgoing;
 
 use super::address;
-use super::connection::Connection;
 
 /// The node reads the certificate authorities of the system again after this time.
 const ROOTS_FOR: Duration = Duration::from_secs(3_600);
-
-/// The part of a URL that requests on one connection have in common.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct Origin {
-    is_tls: bool,
-    /// A name or an IP address, without brackets.
-    host: Box<str>,
-    port: u16,
-}
-
-impl Origin {
-    pub(super) fn of(uri: &Uri) -> Self {
-        let is_tls = uri.scheme_str() == Some("https");
-        let host = uri.host().unwrap_or_default().trim_start_matches('[').trim_end_matches(']');
-        let port = uri.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
-        Self { is_tls, host: host.into(), port }
-    }
-}
 
 /// The certificate authorities of the system.
 #[derive(Debug)]
@@ -108,8 +89,8 @@ async fn connect_to(address: SocketAddr, to: &Origin, roots: &Roots) -> io::Resu
     let tcp = TcpStream::connect(address).await?;
     tcp.set_nodelay(true)?;
     if to.is_tls {
-        Connection::open(outgoing::connect(tcp, &to.host, &roots.get().await).await?).await
+        Connection::tls(tcp, &to.host, &roots.get().await).await
     } else {
-        Connection::open(tcp).await
+        Connection::plain(tcp).await
     }
 }

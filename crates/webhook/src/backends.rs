@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use waxwing_base::types::{Namespace, Time};
 use waxwing_runtime::supervise::Task;
 
-use super::backend::{Backend, BackendDeps};
+use super::backend::{Backend, BackendDeps, Protocol};
 use super::report::HandlerReport;
 
 /// An entry without calls is removed after this time.
@@ -17,32 +17,33 @@ pub(super) const KEPT_FOR: Duration = Duration::from_secs(600);
 const UPKEEP_EVERY: Duration = Duration::from_secs(15);
 
 #[derive(Debug)]
-pub(super) struct Backends {
+pub struct Backends<P: Protocol> {
     deps: BackendDeps,
-    table: Arc<Mutex<Table>>,
+    table: Arc<Mutex<Table<P>>>,
 }
 
-#[derive(Debug, Default)]
-struct Table {
-    by_address: HashMap<(Namespace, Box<str>), Entry>,
+#[derive(Debug)]
+struct Table<P: Protocol> {
+    by_address: HashMap<(Namespace, Box<str>), Entry<P>>,
     /// Whether `upkeep` runs. It stops when the table is empty.
     has_upkeep: bool,
 }
 
 #[derive(Debug)]
-struct Entry {
-    backend: Arc<Backend>,
+struct Entry<P: Protocol> {
+    backend: Arc<Backend<P>>,
     last_call: Time,
 }
 
-impl Backends {
-    pub(super) fn new(deps: BackendDeps) -> Self {
-        Self { deps, table: Arc::default() }
+impl<P: Protocol> Backends<P> {
+    pub fn new(deps: BackendDeps) -> Self {
+        let table = Table { by_address: HashMap::new(), has_upkeep: false };
+        Self { deps, table: Arc::new(Mutex::new(table)) }
     }
 
     /// The backend for this address. Each namespace has its own backend, with its own queue and
     /// limits, even if several namespaces have the same address.
-    pub(super) fn of(&self, namespace: &Namespace, url: &str) -> Arc<Backend> {
+    pub fn of(&self, namespace: &Namespace, url: &str) -> Arc<Backend<P>> {
         let now = self.deps.clock.now();
         let new = || {
             let backend = Arc::new(Backend::new(self.deps.clone(), namespace, url));
@@ -64,7 +65,7 @@ impl Backends {
     }
 
     /// One row for each entry, sorted by namespace and address.
-    pub(super) fn report(&self) -> Vec<HandlerReport> {
+    pub fn report(&self) -> Vec<HandlerReport> {
         let table = self.table.lock();
         let mut rows: Vec<_> =
             table.by_address.values().map(|entry| entry.backend.report()).collect();
@@ -74,7 +75,7 @@ impl Backends {
 }
 
 /// Closes unused connections, and removes unused entries.
-async fn upkeep(deps: BackendDeps, table: Arc<Mutex<Table>>) {
+async fn upkeep<P: Protocol>(deps: BackendDeps, table: Arc<Mutex<Table<P>>>) {
     loop {
         tokio::select! {
             () = tokio::time::sleep(UPKEEP_EVERY) => {}
@@ -101,6 +102,7 @@ mod tests {
     use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor};
 
     use super::*;
+    use crate::backend::tests::Words;
     use crate::transport::{Request, RequestError, Transport};
 
     #[derive(Debug)]
@@ -114,7 +116,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn unused_backends_are_removed() {
-        let backends = Backends::new(BackendDeps {
+        let backends = Backends::<Words>::new(BackendDeps {
             transport: Arc::new(Unused),
             limits: LimitsHandle::default(),
             supervisor: Supervisor::new(Shutdown::new()),

@@ -11,6 +11,7 @@ use waxwing_rights::development::HANDLER_SECRET;
 use waxwing_rights::handler::RawHandler;
 
 use super::*;
+use crate::Call;
 
 const BODY: &[u8] = br#"{"id":"a"}"#;
 const OK: &str = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}";
@@ -28,8 +29,12 @@ fn handler(url: &str) -> Arc<Handler> {
 }
 
 async fn send(transport: &HttpTransport, handler: &Arc<Handler>) -> Result<Bytes, RequestError> {
-    let (handler, body) = (handler.clone(), Bytes::from_static(BODY));
-    transport.send(Request { handler, id: "a_1".into(), at_s: 1_700_000_000, body }).await
+    transport.send(request(handler)).await
+}
+
+fn request(handler: &Arc<Handler>) -> Request {
+    let call = Call { id: "a_1".into(), kind: "a", body: str::from_utf8(BODY).unwrap().into() };
+    Request::new(handler.clone(), &[call], 1_700_000_000_000)
 }
 
 async fn read(socket: &mut (impl AsyncRead + Unpin)) -> String {
@@ -178,8 +183,7 @@ async fn connection_that_ends_during_request_is_broken() {
 fn url_without_path_requests_root() {
     let handler = handler("http://localhost?x=1");
     let uri = handler.url().parse().unwrap();
-    let request = Request { handler, id: "a_1".into(), at_s: 1, body: Bytes::new() };
-    assert_eq!(encode(&uri, &request).unwrap().uri(), "/?x=1");
+    assert_eq!(encode(&uri, &request(&handler)).unwrap().uri(), "/?x=1");
 }
 
 #[tokio::test]
@@ -233,7 +237,7 @@ async fn handler_needs_trusted_certificate() {
     let trusting = |certificate: &rcgen::Certificate| {
         let mut store = RootCertStore::empty();
         store.add(certificate.der().clone()).unwrap();
-        HttpTransport(Arc::new(Shared { pool: Pool::default(), roots: Roots::of(store) }))
+        HttpTransport(Arc::new(Connections { pool: Pool::default(), roots: Roots::of(store) }))
     };
     let requests = async {
         let why = send(&trusting(&certified().cert), &handler).await.unwrap_err();

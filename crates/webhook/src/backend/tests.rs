@@ -1,19 +1,47 @@
 //! Tests with a handler that answers when the test decides.
 
-use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use serde_json::Value;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
-use waxwing_base::types::SessionId;
 use waxwing_config::limits::Limits;
 use waxwing_rights::development::HANDLER_SECRET;
 use waxwing_rights::handler::RawHandler;
 use waxwing_runtime::supervise::Shutdown;
 
 use super::*;
-use crate::call::{Participant, Purpose};
+
+/// Calls and answers are words. A follow-up receives the answer and the reply.
+#[derive(Debug)]
+pub(crate) struct Words;
+
+impl Protocol for Words {
+    type Key = u8;
+    type Answer = String;
+    type FollowUp = oneshot::Sender<(GuardedAnswer<Self>, Reply<Self>)>;
+    type Error = CallError;
+
+    const ANSWER_WITHIN: Duration = Duration::from_secs(7);
+
+    fn parse(body: &Bytes, calls: usize, _: bool) -> Result<Vec<String>, String> {
+        let answers = words(body);
+        if answers.len() == calls { Ok(answers) } else { Err("has another length".to_owned()) }
+    }
+
+    fn follow_up(work: Self::FollowUp, answered: GuardedAnswer<Self>, reply: Reply<Self>) {
+        work.send((answered, reply)).unwrap();
+    }
+}
+
+/// The words of `a` or `[a,b]`.
+fn words(body: &[u8]) -> Vec<String> {
+    let text = str::from_utf8(body).unwrap();
+    text.trim_matches(['[', ']']).split(',').map(str::to_owned).collect()
+}
+
+fn call(word: &str) -> Call {
+    Call { id: word.into(), kind: "word", body: word.into() }
+}
 
 #[derive(Debug)]
 struct ManualTransport(mpsc::Sender<Sent>);
@@ -27,7 +55,7 @@ struct Sent {
 
 impl Transport for ManualTransport {
     fn send(&self, request: Request) -> BoxFuture<'static, Result<Bytes, RequestError>> {
-        let within = request.handler.timeout();
+        let within = request.timeout;
         let (answer, answered) = oneshot::channel();
         self.0.try_send(Sent { request, answer }).unwrap();
         Box::pin(async move {
@@ -40,13 +68,8 @@ impl Transport for ManualTransport {
 }
 
 impl Sent {
-    /// The events of the request, in their order.
-    fn events(&self) -> Vec<String> {
-        let calls = match serde_json::from_slice(&self.request.body).unwrap() {
-            Value::Array(calls) => calls,
-            call => vec![call],
-        };
-        calls.iter().map(|call| call["event"].as_str().unwrap().to_owned()).collect()
+    fn calls(&self) -> Vec<String> {
+        words(&self.request.body)
     }
 
     fn succeed(self, answer: &'static str) {
@@ -59,7 +82,7 @@ impl Sent {
 }
 
 struct Setup {
-    backend: Arc<Backend>,
+    backend: Arc<Backend<Words>>,
     requests: mpsc::Receiver<Sent>,
     shutdown: Shutdown,
 }
@@ -93,34 +116,24 @@ fn handler(calls: u32, timeout: &str) -> Arc<Handler> {
 impl Setup {
     fn call(
         &self,
-        client: u8,
-        event: &str,
-    ) -> impl Future<Output = Result<GuardedAnswer, HandlerError>> + use<> {
-        self.call_with(&handler(1, "5s"), client, event)
+        key: u8,
+        word: &str,
+    ) -> impl Future<Output = Result<GuardedAnswer<Words>, CallError>> + use<> {
+        self.call_with(&handler(1, "5s"), key, word)
     }
 
     fn call_with(
         &self,
         handler: &Arc<Handler>,
-        client: u8,
-        event: &str,
-    ) -> impl Future<Output = Result<GuardedAnswer, HandlerError>> + use<> {
-        let participant = Participant {
-            channel: Channel {
-                namespace: Namespace::default(),
-                topic: "room:1".into(),
-                client: SessionId([client; 16]),
-            },
-            user: None,
-            info: None,
-        };
-        let call = Call::new(&participant, None, Purpose::Event { event, payload: b"1" }, 0);
-        self.backend.call(handler, participant.channel, call, None)
+        key: u8,
+        word: &str,
+    ) -> impl Future<Output = Result<GuardedAnswer<Words>, CallError>> + use<> {
+        self.backend.call(handler, key, call(word), None)
     }
 
     /// The error of a call that is refused at once.
-    fn refused(&self, client: u8) -> HandlerError {
-        let result = self.call(client, "refused").now_or_never();
+    fn refused(&self, key: u8) -> CallError {
+        let result = self.call(key, "refused").now_or_never();
         result.expect("the call does not wait").unwrap_err()
     }
 
@@ -138,16 +151,16 @@ impl Setup {
 }
 
 #[tokio::test(start_paused = true)]
-async fn next_call_of_channel_waits_for_last_answer() {
+async fn next_call_of_key_waits_for_last_answer() {
     let mut setup = start(|_| ());
     let (first, second, other) = (setup.call(1, "a"), setup.call(1, "b"), setup.call(2, "c"));
     let sent = [setup.next().await, setup.next().await];
-    assert_eq!(sent.each_ref().map(Sent::events), [["a"], ["c"]]);
+    assert_eq!(sent.each_ref().map(Sent::calls), [["a"], ["c"]]);
     setup.expect_no_request().await;
-    sent.into_iter().for_each(|sent| sent.succeed(r#"{"response":{"x":1}}"#));
+    sent.into_iter().for_each(|sent| sent.succeed("x"));
     setup.expect_no_request().await;
     let answered = first.await.unwrap();
-    assert_eq!(answered.answer.response.get(), r#"{"x":1}"#);
+    assert_eq!(answered.answer, "x");
     setup.expect_no_request().await;
     drop(answered);
     setup.next().await.succeed("");
@@ -156,19 +169,35 @@ async fn next_call_of_channel_waits_for_last_answer() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn follow_up_runs_without_caller_and_delays_its_key() {
+    let mut setup = start(|_| ());
+    let (work, started) = oneshot::channel();
+    let first = setup.backend.call(&handler(1, "5s"), 1, call("a"), Some(work));
+    let _second = setup.call(1, "b");
+    let sent = setup.next().await;
+    drop(first);
+    sent.succeed("x");
+    let (answered, _reply) = started.await.unwrap();
+    assert_eq!(answered.answer, "x");
+    setup.expect_no_request().await;
+    drop(answered);
+    assert_eq!(setup.next().await.request.body, "b");
+}
+
+#[tokio::test(start_paused = true)]
 async fn number_of_requests_is_limited() {
     let mut setup = start(|limits| limits.handler_requests = 2);
-    let pending = [(1, "a"), (2, "b"), (3, "c")].map(|(client, event)| setup.call(client, event));
+    let pending = [(1, "a"), (2, "b"), (3, "c")].map(|(key, word)| setup.call(key, word));
     let (first, second) = (setup.next().await, setup.next().await);
-    assert_eq!((first.events(), second.events()), (vec!["a".to_owned()], vec!["b".to_owned()]));
+    assert_eq!((first.calls(), second.calls()), (vec!["a".to_owned()], vec!["b".to_owned()]));
     setup.expect_no_request().await;
     second.succeed("");
     let third = setup.next().await;
-    assert_eq!(third.events(), ["c"]);
+    assert_eq!(third.calls(), ["c"]);
     first.succeed("");
     third.succeed("");
     for pending in pending {
-        assert!(pending.await.unwrap().answer.is_ok);
+        pending.await.unwrap();
     }
 }
 
@@ -183,20 +212,20 @@ async fn call_that_waits_too_long_is_not_sent() {
         (failure, clock.now().as_millis() / 1_000)
     });
     let results = tokio::join!(first, second);
-    assert_eq!(results, ((HandlerError::NoAnswer, 5), (HandlerError::Busy, 4)));
+    assert_eq!(results, ((CallError::NoAnswer, 5), (CallError::Busy, 2)));
     setup.expect_no_request().await;
-    assert_eq!(hanging.events(), ["a"]);
+    assert_eq!(hanging.calls(), ["a"]);
     assert!(setup.backend.is_idle());
 }
 
 #[tokio::test(start_paused = true)]
-async fn call_of_disconnected_client_is_not_sent() {
+async fn call_of_absent_caller_is_not_sent() {
     let mut setup = start(|limits| limits.handler_requests = 1);
     let (first, lost, last) = (setup.call(1, "a"), setup.call(2, "b"), setup.call(3, "c"));
     drop(lost);
     setup.next().await.succeed("");
     let sent = setup.next().await;
-    assert_eq!(sent.events(), ["c"]);
+    assert_eq!(sent.calls(), ["c"]);
     sent.succeed("");
     drop((first.await.unwrap(), last.await.unwrap()));
     assert!(setup.backend.is_idle());
@@ -208,18 +237,18 @@ async fn handler_that_is_down_receives_only_probes() {
     while !setup.backend.report().is_down {
         let pending = setup.call(1, "a");
         setup.next().await.fail(RequestError::Unreachable("refused".to_owned()));
-        assert_eq!(pending.await.unwrap_err(), HandlerError::Down);
+        assert_eq!(pending.await.unwrap_err(), CallError::Down);
     }
     let refused = RequestError::Unreachable("refused".to_owned());
     assert_eq!(setup.backend.report().failing(), Some(&refused));
-    for client in 1..50 {
-        assert_eq!(setup.refused(client), HandlerError::Down);
+    for key in 1..50 {
+        assert_eq!(setup.refused(key), CallError::Down);
     }
     setup.expect_no_request().await;
 
     sleep(Duration::from_millis(500)).await;
     let probe = setup.call(1, "b");
-    assert_eq!(setup.refused(2), HandlerError::Down);
+    assert_eq!(setup.refused(2), CallError::Down);
     setup.next().await.succeed("");
     probe.await.unwrap();
     let report = setup.backend.report();
@@ -230,20 +259,20 @@ async fn handler_that_is_down_receives_only_probes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn probe_without_answer_delays_no_other_client() {
+async fn probe_without_answer_delays_no_other_caller() {
     let mut setup = start(|limits| limits.handler_requests = 1);
     while !setup.backend.report().is_down {
         let pending = setup.call(1, "a");
         let hanging = setup.next().await;
-        assert_eq!(pending.await.unwrap_err(), HandlerError::NoAnswer);
+        assert_eq!(pending.await.unwrap_err(), CallError::NoAnswer);
         drop(hanging);
     }
     sleep(Duration::from_millis(500)).await;
     let probe = setup.call(1, "b");
     let hanging = setup.next().await;
     sleep(Duration::from_millis(500)).await;
-    assert_eq!(setup.refused(2), HandlerError::Down);
-    assert_eq!(probe.await.unwrap_err(), HandlerError::NoAnswer);
+    assert_eq!(setup.refused(2), CallError::Down);
+    assert_eq!(probe.await.unwrap_err(), CallError::NoAnswer);
     drop(hanging);
 }
 
@@ -262,25 +291,21 @@ async fn request_has_calls_of_one_rule_only() {
     ];
     let pending: Vec<_> = (1..)
         .zip(calls)
-        .map(|(client, (handler, event))| setup.call_with(handler, client, event))
+        .map(|(key, (handler, word))| setup.call_with(handler, key, word))
         .collect();
-    let requests: [(&[&str], &str); 5] = [
-        (&["a"], "[{}]"),
-        (&["b", "c", "d"], r#"[{}, {"status": "error"}, {}]"#),
-        (&["e"], "[{}]"),
-        (&["f"], ""),
-        (&["g"], "[{}]"),
-    ];
-    for (events, answer) in requests {
+    let requests: [(&str, &str); 5] =
+        [("[a]", "A"), ("[b,c,d]", "B,C,D"), ("[e]", "E"), ("[f]", "F"), ("[g]", "G")];
+    for (body, answer) in requests {
         let sent = setup.next().await;
-        assert_eq!(sent.events(), events);
+        assert_eq!(sent.request.body, body);
+        assert!(sent.request.id.starts_with("list_"));
         sent.succeed(answer);
     }
     let mut results = Vec::new();
     for pending in pending {
-        results.push(pending.await.unwrap().answer.is_ok);
+        results.push(pending.await.unwrap().answer);
     }
-    assert_eq!(results, [true, true, false, true, true, true, true]);
+    assert_eq!(results, ["A", "B", "C", "D", "E", "F", "G"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -290,11 +315,11 @@ async fn invalid_answers_do_not_mark_handler_down() {
         let pending = setup.call(1, "a");
         let sent = setup.next().await;
         if number % 2 == 0 {
-            sent.succeed("<html>");
+            sent.succeed("a,b");
         } else {
             sent.fail(RequestError::Status(403));
         }
-        assert_eq!(pending.await.unwrap_err(), HandlerError::NoAnswer);
+        assert_eq!(pending.await.unwrap_err(), CallError::NoAnswer);
     }
     let report = setup.backend.report();
     assert_eq!((report.is_down, report.failed, report.answered), (false, 10, 0));
@@ -304,8 +329,8 @@ async fn invalid_answers_do_not_mark_handler_down() {
 #[tokio::test(start_paused = true)]
 async fn full_queue_refuses_calls_at_once() {
     let mut setup = start(|limits| limits.handler_calls = 2);
-    let pending = [1, 2].map(|client| setup.call(client, "a"));
-    assert_eq!(setup.refused(3), HandlerError::Busy);
+    let pending = [1, 2].map(|key| setup.call(key, "a"));
+    assert_eq!(setup.refused(3), CallError::Busy);
     assert_eq!(setup.backend.report().waiting, 2);
     for pending in pending {
         setup.next().await.succeed("");
@@ -314,8 +339,8 @@ async fn full_queue_refuses_calls_at_once() {
     let pending = setup.call(3, "b");
     setup.next().await.succeed("");
     pending.await.unwrap();
-    let small = start(|limits| limits.handler_bytes = 10);
-    assert_eq!(small.refused(1), HandlerError::Busy);
+    let small = start(|limits| limits.handler_bytes = 6);
+    assert_eq!(small.refused(1), CallError::Busy);
 }
 
 #[tokio::test(start_paused = true)]
@@ -326,6 +351,6 @@ async fn stopping_node_does_not_wait_for_handler() {
     setup.shutdown.cancel();
     let all_ended = setup.backend.deps.supervisor.all_ended();
     timeout(Duration::from_secs(1), all_ended).await.expect("the tasks end");
-    assert_eq!(pending.await.unwrap_err(), HandlerError::NoAnswer);
+    assert_eq!(pending.await.unwrap_err(), CallError::NoAnswer);
     drop(hanging);
 }

@@ -3,9 +3,7 @@
 use std::collections::HashMap;
 
 use parking_lot::Mutex;
-
-use super::connect::Origin;
-use super::connection::Connection;
+use waxwing_runtime::http_client::{Connection, Origin};
 
 #[derive(Debug, Default)]
 pub(super) struct Pool(Mutex<HashMap<Origin, Vec<Idle>>>);

@@ -8,10 +8,12 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use waxwing_rights::Handler;
 
+use super::call::{Call, random_id};
+
 /// A request with one or more calls.
 #[derive(Debug, Clone)]
 pub struct Request {
-    /// Has the address, the time limit and the secret for the signature.
+    /// Has the address and the secret for the signature.
     pub handler: Arc<Handler>,
     /// Part of the signature. If the handler's rule allows one call in a request, this is its id.
     pub id: Box<str>,
@@ -19,6 +21,23 @@ pub struct Request {
     pub at_s: u64,
     /// One JSON object, or a list of them.
     pub body: Bytes,
+    /// Time limit for the answer.
+    pub timeout: Duration,
+}
+
+impl Request {
+    /// A request with the handler's time limit. Its body is a list if the handler's rule allows
+    /// several calls in one request.
+    pub fn new(handler: Arc<Handler>, calls: &[Call], at_ms: u64) -> Self {
+        let (id, body) = match calls {
+            [call] if handler.calls() == 1 => (call.id.clone(), call.body.to_string()),
+            _ => {
+                let bodies: Vec<&str> = calls.iter().map(|call| &*call.body).collect();
+                (random_id("list"), format!("[{}]", bodies.join(",")))
+            }
+        };
+        Self { id, at_s: at_ms / 1_000, body: body.into(), timeout: handler.timeout(), handler }
+    }
 }
 
 /// Why a request has no valid answer.
@@ -96,7 +115,7 @@ impl RequestError {
 }
 
 pub trait Transport: fmt::Debug + Send + Sync {
-    /// Sends a request, and returns the body of the answer within `Handler::timeout`.
+    /// Sends a request, and returns the body of the answer within `Request::timeout`.
     fn send(&self, request: Request) -> BoxFuture<'static, Result<Bytes, RequestError>>;
 
     /// Closes the connections that were not used since the last call of this function.

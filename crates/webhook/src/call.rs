@@ -1,0 +1,26 @@
+//! Calls and their ids.
+//!
+//! Invariant: an id contains no dot, which separates the parts that are signed.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+
+/// A call, ready to be sent any number of times.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Call {
+    pub id: Box<str>,
+    /// The type of the call, which is a label of metrics.
+    pub kind: &'static str,
+    /// A JSON object.
+    pub body: Box<str>,
+}
+
+pub fn call_id(kind: &str, bytes: &[u8]) -> Box<str> {
+    format!("{kind}_{}", URL_SAFE_NO_PAD.encode(bytes)).into()
+}
+
+pub fn random_id(kind: &str) -> Box<str> {
+    let mut random = [0; 16];
+    getrandom::fill(&mut random).expect("the operating system provides random numbers");
+    call_id(kind, &random)
+}
