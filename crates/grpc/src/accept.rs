@@ -14,7 +14,7 @@ use std::task::{Context, Poll, ready};
 use axum::Extension;
 use futures_util::Stream;
 use futures_util::task::AtomicWaker;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead as _, ReadBuf};
 use tokio::sync::mpsc;
 use tokio::time::Sleep;
 use tokio_util::sync::WaitForCancellationFutureOwned;
@@ -22,7 +22,7 @@ use tonic::Code;
 use tonic::body::Body;
 use tonic::transport::server::Connected;
 use waxwing_config::limits::LimitsHandle;
-use waxwing_runtime::net::{self, AcceptLoop};
+use waxwing_runtime::net::{self, AcceptLoop, Guard, Guarded};
 use waxwing_runtime::supervise::Shutdown;
 use waxwing_runtime::supervise::descriptors::{
     Descriptor, Descriptors, Place, ReservedConnections,
@@ -57,18 +57,17 @@ impl Caller {
     }
 }
 
-/// A client's connection. It fails if no valid request arrives in time, and when `cut` is
-/// cancelled.
+pub(super) type Connection = Guarded<ClientGuard>;
+
+/// Ends a client's connection if no valid request arrives in time, and when `cut` is cancelled.
 #[derive(Debug)]
-pub(super) struct Connection {
-    tcp: net::Stream,
+pub(super) struct ClientGuard {
     caller: Caller,
     /// Set until the client is authenticated.
     deadline: Option<Pin<Box<Sleep>>>,
     /// How many more bytes are read before the client is authenticated.
     unauthenticated_bytes: usize,
     cut: Pin<Box<WaitForCancellationFutureOwned>>,
-    /// Declared after `tcp`, so that the socket closes before its descriptor is released.
     _descriptor: Descriptor,
 }
 
@@ -141,18 +140,19 @@ impl Acceptor {
         descriptor: Descriptor,
         cut: Shutdown,
     ) -> Connection {
-        Connection {
-            tcp: match &self.tls {
-                Some(tls) => tls.accept(Front::Grpc, tcp),
-                None => tcp,
-            },
+        let stream = match &self.tls {
+            Some(tls) => tls.accept(Front::Grpc, tcp),
+            None => tcp,
+        };
+        let guard = ClientGuard {
             caller: Caller { address, auth: Arc::default() },
             // The TLS handshake also counts against the deadline.
             deadline: Some(Box::pin(tokio::time::sleep(self.limits.get().handshake))),
             unauthenticated_bytes: self.unauthenticated_bytes,
             cut: Box::pin(cut.cancelled_owned()),
             _descriptor: descriptor,
-        }
+        };
+        Guarded::new(stream, guard)
     }
 }
 
@@ -163,7 +163,7 @@ pub(super) async fn refuse(Extension(caller): Extension<Caller>) -> http::Respon
     convert::status(Code::Unavailable, "too_many_connections", message).into_http()
 }
 
-impl Connection {
+impl ClientGuard {
     fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         if self.cut.as_mut().poll(cx).is_ready() {
             return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the node stops"));
@@ -183,22 +183,11 @@ impl Connection {
         Ok(())
     }
 
-    /// Checks the deadline during writes as well, because a TLS handshake can happen in one.
-    fn checked<T>(
-        &mut self,
-        cx: &mut Context<'_>,
-        written: Poll<io::Result<T>>,
-    ) -> Poll<io::Result<T>> {
-        if written.is_pending() && self.deadline.is_some() {
-            self.check(cx)?;
-        }
-        written
-    }
-
     /// Reads at most `unauthenticated_bytes` in total. The rest stays in the kernel until the
     /// client is authenticated or its deadline passes.
     fn poll_read_unauthenticated(
         &mut self,
+        stream: &mut net::Stream,
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
@@ -208,16 +197,17 @@ impl Connection {
             return Poll::Pending;
         }
         let mut part = ReadBuf::new(&mut room[..most]);
-        ready!(Pin::new(&mut self.tcp).poll_read(cx, &mut part))?;
+        ready!(Pin::new(stream).poll_read(cx, &mut part))?;
         self.unauthenticated_bytes -= part.filled().len();
         buf.put_slice(part.filled());
         Poll::Ready(Ok(()))
     }
 }
 
-impl AsyncRead for Connection {
+impl Guard for ClientGuard {
     fn poll_read(
-        mut self: Pin<&mut Self>,
+        &mut self,
+        stream: &mut net::Stream,
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
@@ -226,55 +216,24 @@ impl AsyncRead for Connection {
             // open.
             self.check(cx)?;
         }
-        let this = &mut *self;
-        if this.deadline.is_some() && this.unauthenticated_bytes < usize::MAX {
-            return this.poll_read_unauthenticated(cx, buf);
+        if self.deadline.is_some() && self.unauthenticated_bytes < usize::MAX {
+            return self.poll_read_unauthenticated(stream, cx, buf);
         }
-        match Pin::new(&mut this.tcp).poll_read(cx, buf) {
+        match Pin::new(stream).poll_read(cx, buf) {
             Poll::Pending => {
-                this.check(cx)?;
+                self.check(cx)?;
                 Poll::Pending
             }
             ready @ Poll::Ready(_) => ready,
         }
     }
-}
 
-impl AsyncWrite for Connection {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.tcp).poll_write(cx, buf);
-        self.checked(cx, written)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bufs: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.tcp).poll_write_vectored(cx, bufs);
-        self.checked(cx, written)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.tcp.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let written = Pin::new(&mut self.tcp).poll_flush(cx);
-        self.checked(cx, written)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        ready!(Pin::new(&mut self.tcp).poll_shutdown(cx))?;
-        Poll::Ready(Ok(()))
+    fn check_write(&mut self, cx: &mut Context<'_>, is_pending: bool) -> io::Result<()> {
+        if is_pending && self.deadline.is_some() { self.check(cx) } else { Ok(()) }
     }
 }
 
-impl Connected for Connection {
+impl Connected for ClientGuard {
     type ConnectInfo = Caller;
 
     fn connect_info(&self) -> Caller {

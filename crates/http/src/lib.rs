@@ -19,7 +19,6 @@ mod pages;
 mod presence;
 mod publish;
 mod server;
-mod stall;
 #[cfg(test)]
 mod tests;
 mod topics;

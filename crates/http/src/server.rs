@@ -21,7 +21,7 @@ use waxwing_broker::{AuthContext, Authenticator, bearer};
 use waxwing_config::limits::LimitsHandle;
 use waxwing_runtime::log;
 use waxwing_runtime::metrics::names;
-use waxwing_runtime::net::{self, AcceptLoop};
+use waxwing_runtime::net::{self, AcceptLoop, Guarded, StallGuard};
 use waxwing_runtime::supervise::descriptors::{Descriptors, Place, ReservedConnections};
 use waxwing_runtime::supervise::{Shutdown, Supervisor, Task};
 use waxwing_runtime::tls::{Front, Tls};
@@ -29,7 +29,6 @@ use waxwing_runtime::tls::{Front, Tls};
 use super::backend::Backend;
 use super::error::ApiError;
 use super::operator::is_own_page;
-use super::stall::StallGuard;
 use super::{HEAD_BYTES_MAX, HEADERS_MAX, STOP_WITHIN};
 
 /// Size of hyper's read buffer. A request head between `HEAD_BYTES_MAX` and this size gets a JSON
@@ -133,7 +132,8 @@ async fn connection(
         Some(tls) => tls.accept(Front::Http, stream),
         None => stream,
     };
-    let io = StallGuard::new(TokioIo::new(stream), limits.idle);
+    // Reads have other limits: hyper's for heads, and those of `body` for bodies.
+    let io = TokioIo::new(Guarded::new(stream, StallGuard::new(limits.idle)));
     let service = service_fn(move |mut request: hyper::Request<Incoming>| {
         request.extensions_mut().insert(ClientAddress(from));
         routes.clone().oneshot(request.map(Body::new))

@@ -13,12 +13,12 @@ use std::time::Duration;
 
 use futures_util::task::AtomicWaker;
 use futures_util::{Stream, stream};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead as _, ReadBuf};
 use tokio::time::Sleep;
 use tonic::transport::server::Connected;
 use waxwing_base::types::{Incarnation, NodeName};
 use waxwing_runtime::metrics::names;
-use waxwing_runtime::net::{self, AcceptLoop};
+use waxwing_runtime::net::{self, AcceptLoop, Guard, Guarded};
 use waxwing_runtime::tls::{CallerName, Tls};
 
 use super::LinkLimits;
@@ -88,10 +88,9 @@ impl ConnectionGuard {
     }
 }
 
-/// A TCP connection with the limits of its guard.
+/// Applies the limits of a connection's stage to its socket.
 #[derive(Debug)]
-pub(super) struct GuardedStream {
-    tcp: net::Stream,
+pub(super) struct StageLimits {
     guard: ConnectionGuard,
     deadline: Pin<Box<Sleep>>,
     ending: bool,
@@ -126,7 +125,7 @@ pub(super) fn accept_all(
     listener: net::Listener,
     limits: LinkLimits,
     tls: Option<Tls>,
-) -> impl Stream<Item = Result<GuardedStream, io::Error>> + Send {
+) -> impl Stream<Item = Result<Guarded<StageLimits>, io::Error>> + Send {
     let open = Arc::new(AtomicUsize::new(0));
     let all = (AcceptLoop::new("peer"), listener, limits, tls, open);
     stream::unfold(all, async |mut all| {
@@ -134,7 +133,7 @@ pub(super) fn accept_all(
         let permit = |_: &net::Stream, _| Counted::try_new(open, limits.connections);
         let (tcp, _, counted) = accept_loop.next(|| listener.accept(), permit).await;
         let (tcp, certified) = start_tls(tcp, tls.as_ref());
-        let stream = GuardedStream::new(tcp, certified, limits, counted);
+        let stream = Guarded::new(tcp, StageLimits::new(certified, limits, counted));
         Some((Ok(stream), all))
     })
 }
@@ -148,13 +147,8 @@ fn start_tls(tcp: net::Stream, tls: Option<&Tls>) -> (net::Stream, Option<Caller
     }
 }
 
-impl GuardedStream {
-    fn new(
-        tcp: net::Stream,
-        certified: Option<CallerName>,
-        limits: &LinkLimits,
-        counted: Counted,
-    ) -> Self {
+impl StageLimits {
+    fn new(certified: Option<CallerName>, limits: &LinkLimits, counted: Counted) -> Self {
         let state = GuardState {
             stage: AtomicU8::new(UNAUTHENTICATED),
             reader: AtomicWaker::new(),
@@ -162,26 +156,12 @@ impl GuardedStream {
             caller: OnceLock::new(),
         };
         Self {
-            tcp,
             guard: ConnectionGuard(Arc::new(state)),
             deadline: Box::pin(tokio::time::sleep(limits.handshake)),
             ending: false,
             budget: limits.handshake_bytes,
             _counted: counted,
         }
-    }
-
-    /// Applies the deadline to writes too, because a write may run the TLS handshake.
-    fn checked<T>(
-        &mut self,
-        cx: &mut Context<'_>,
-        written: Poll<io::Result<T>>,
-    ) -> Poll<io::Result<T>> {
-        let stage = self.guard.0.stage.load(Ordering::Acquire);
-        if written.is_pending() && matches!(stage, UNAUTHENTICATED | GREETING) {
-            self.poll_deadline(cx)?;
-        }
-        written
     }
 
     fn poll_deadline(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
@@ -192,70 +172,46 @@ impl GuardedStream {
     }
 }
 
-impl AsyncRead for GuardedStream {
+impl Guard for StageLimits {
     fn poll_read(
-        mut self: Pin<&mut Self>,
+        &mut self,
+        stream: &mut net::Stream,
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let this = &mut *self;
-        this.guard.0.reader.register(cx.waker());
-        let stage = this.guard.0.stage.load(Ordering::Acquire);
+        self.guard.0.reader.register(cx.waker());
+        let stage = self.guard.0.stage.load(Ordering::Acquire);
         match stage {
-            PROVEN => return Pin::new(&mut this.tcp).poll_read(cx, buf),
-            ENDING if !this.ending => {
-                this.ending = true;
-                this.deadline = Box::pin(tokio::time::sleep(GOODBYE));
+            PROVEN => return Pin::new(stream).poll_read(cx, buf),
+            ENDING if !self.ending => {
+                self.ending = true;
+                self.deadline = Box::pin(tokio::time::sleep(GOODBYE));
             }
             _ => {}
         }
-        this.poll_deadline(cx)?;
+        self.poll_deadline(cx)?;
         let before = buf.filled().len();
-        ready!(Pin::new(&mut this.tcp).poll_read(cx, buf))?;
+        ready!(Pin::new(stream).poll_read(cx, buf))?;
         let read = buf.filled().len() - before;
-        if read > this.budget {
+        if read > self.budget {
             let err = "too much data before authentication";
             return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, err)));
         }
-        this.budget -= read;
+        self.budget -= read;
         Poll::Ready(Ok(()))
     }
-}
 
-impl AsyncWrite for GuardedStream {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.tcp).poll_write(cx, buf);
-        self.checked(cx, written)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bufs: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.tcp).poll_write_vectored(cx, bufs);
-        self.checked(cx, written)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.tcp.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let written = Pin::new(&mut self.tcp).poll_flush(cx);
-        self.checked(cx, written)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.tcp).poll_shutdown(cx)
+    fn check_write(&mut self, cx: &mut Context<'_>, is_pending: bool) -> io::Result<()> {
+        if is_pending
+            && matches!(self.guard.0.stage.load(Ordering::Acquire), UNAUTHENTICATED | GREETING)
+        {
+            self.poll_deadline(cx)?;
+        }
+        Ok(())
     }
 }
 
-impl Connected for GuardedStream {
+impl Connected for StageLimits {
     type ConnectInfo = ConnectionGuard;
 
     fn connect_info(&self) -> ConnectionGuard {

@@ -7,7 +7,9 @@
 
 mod accept;
 mod datagrams;
+mod guarded;
 mod listener;
+mod stall;
 mod stream;
 
 use std::net::{IpAddr, SocketAddr};
@@ -20,7 +22,9 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream, UdpSocket};
 
 pub use accept::AcceptLoop;
 pub use datagrams::{DatagramSocket, Datagrams};
+pub use guarded::{Guard, Guarded};
 pub use listener::{Accept, Listener};
+pub use stall::StallGuard;
 pub use stream::{Duplex, Stream};
 
 pub type SharedNetwork = Arc<dyn Network>;

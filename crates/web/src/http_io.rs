@@ -8,7 +8,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use hyper::rt::{Read, ReadBufCursor, Write};
-use tokio::time::Sleep;
+use waxwing_runtime::net::{Guard as _, StallGuard};
 use waxwing_runtime::tls::client_socket::Io;
 
 /// Number of bytes that are read at once.
@@ -17,28 +17,19 @@ const READ_BYTES: usize = 4096;
 #[derive(Debug)]
 pub(super) struct HttpIo {
     pub(super) io: Io,
-    /// Longest time that a write may wait for the client.
-    stall: Duration,
-    /// Set while a write waits.
-    waiting: Option<Pin<Box<Sleep>>>,
+    stall: StallGuard,
 }
 
 impl HttpIo {
     pub(super) const fn new(io: Io, stall: Duration) -> Self {
-        Self { io, stall, waiting: None }
+        Self { io, stall: StallGuard::new(stall) }
     }
 
     /// Waits until the socket accepts bytes.
     fn poll_writable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if let Poll::Ready(ready) = self.io.poll_write_ready(cx) {
-            self.waiting = None;
-            return Poll::Ready(ready);
-        }
-        let stall = self.stall;
-        let waiting = self.waiting.get_or_insert_with(|| Box::pin(tokio::time::sleep(stall)));
-        ready!(waiting.as_mut().poll(cx));
-        let what = "the client does not read the response";
-        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, what)))
+        let writable = self.io.poll_write_ready(cx);
+        self.stall.check_write(cx, writable.is_pending())?;
+        writable
     }
 }
 

@@ -14,7 +14,7 @@ pub enum Stream {
     Other(Box<dyn Duplex>),
 }
 
-/// Connection of another network.
+/// A connection with TLS, or one of another network.
 pub trait Duplex: AsyncRead + AsyncWrite + fmt::Debug + Send + Sync + Unpin + 'static {}
 
 impl<T: AsyncRead + AsyncWrite + fmt::Debug + Send + Sync + Unpin + 'static> Duplex for T {}
