@@ -13,6 +13,7 @@ mod floods;
 mod grpc;
 mod handlers;
 mod history;
+mod http;
 mod idle;
 mod incidents;
 mod leases;

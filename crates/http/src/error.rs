@@ -111,3 +111,35 @@ impl From<BrokerError> for ApiError {
         Self::new(status, error.code(), error.to_string(), error.hint())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use waxwing_base::types::topic::BadTopic;
+
+    use super::*;
+
+    #[test]
+    fn unknown_outcome_invites_no_retry() {
+        for (code, invites) in [("draining", true), (UNKNOWN_OUTCOME, false)] {
+            let error = ApiError::new(StatusCode::SERVICE_UNAVAILABLE, code, "", "");
+            let response = error.into_response();
+            assert_eq!(response.headers().contains_key("retry-after"), invites, "{code}");
+        }
+    }
+
+    #[test]
+    fn broker_errors_keep_their_codes() {
+        for (error, status) in [
+            (BrokerError::Topic(BadTopic::Empty), 400),
+            (BrokerError::PayloadTooLarge { size: 2, max: 1 }, 413),
+            (BrokerError::HeadersTooLarge { size: 2, max: 1 }, 431),
+            (BrokerError::TooManyTopics { max: 1 }, 429),
+            (BrokerError::UnknownSession("x".into()), 404),
+            (BrokerError::Draining, 503),
+        ] {
+            let code = error.code();
+            let mapped = ApiError::from(error);
+            assert_eq!((mapped.status.as_u16(), mapped.body.code), (status, code));
+        }
+    }
+}

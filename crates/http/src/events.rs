@@ -14,14 +14,18 @@ use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use serde::Serialize;
-use waxwing_broker::{DisconnectReason, EventEncoder, GoAway, Welcome};
+use waxwing_broker::{
+    AuthContext, ConnectRequest, DisconnectReason, EventEncoder, GoAway, Welcome,
+};
 use waxwing_front::request::EVENT_STREAM;
 use waxwing_presence::VisiblePresence;
 use waxwing_replicator::{Listed, Update, UpdateKind};
 use waxwing_runtime::log;
 
-use super::error::ErrorBody;
+use super::context::HttpContext;
+use super::error::{ApiError, ErrorBody};
 use super::presence::{CountRow, KeyRow, MetaRow, by_key, meta_row};
+use super::server::ClientAddress;
 
 /// Encoded events. An `Err` is the last item and ends the stream.
 pub(super) type Events = Pin<Box<dyn Stream<Item = Result<Bytes, DisconnectReason>> + Send>>;
@@ -30,6 +34,17 @@ pub(super) type Events = Pin<Box<dyn Stream<Item = Result<Bytes, DisconnectReaso
 /// after 30 s.
 const QUIET_MAX: Duration = Duration::from_secs(15);
 const COMMENT: &[u8] = b":\n\n";
+/// Number of bytes of events to send in one chunk.
+const WRITE_BYTES_MAX: usize = 256 << 10;
+
+/// A client that watches a topic's presence.
+#[derive(Debug)]
+pub(super) struct PresenceWatcher {
+    pub counts_only: bool,
+    /// The `User-Agent` header.
+    pub client: String,
+    pub address: ClientAddress,
+}
 
 /// Data of a `snapshot` event. The complete list comes in one or more of them, and replaces the
 /// client's list.
@@ -74,7 +89,7 @@ struct EntryRow {
 
 /// Encodes the broker's events for an HTTP client.
 #[derive(Debug)]
-pub(super) struct SseEncoder;
+struct SseEncoder;
 
 impl EventEncoder for SseEncoder {
     fn welcome(&self, _: &Welcome) -> Option<Bytes> {
@@ -89,6 +104,37 @@ impl EventEncoder for SseEncoder {
     fn presence(&self, update: &Update) -> Option<Bytes> {
         Some(update.text(encode).clone())
     }
+}
+
+/// Opens a session that watches the topic. The session ends with the stream.
+pub(super) async fn watch_presence(
+    context: &HttpContext,
+    auth: AuthContext,
+    topic: &str,
+    watcher: PresenceWatcher,
+) -> Result<Events, ApiError> {
+    let permit = context.stream_permit()?;
+    let PresenceWatcher { counts_only, client, address } = watcher;
+    let connect_request = ConnectRequest {
+        auth,
+        front: context.front,
+        client,
+        address: address.0.to_string(),
+        token: Vec::new(),
+        epoch: 0,
+        // The client gets no token, so it can't resume the session.
+        linger: Some(Duration::ZERO),
+        overlap: false,
+    };
+    let attachment = context.broker.open(connect_request, &SseEncoder).await?;
+    let pending_watch = attachment.watch(topic, counts_only)?;
+    attachment.begin_watch(pending_watch);
+    let mut receiver = attachment.receiver();
+    Ok(Box::pin(stream::poll_fn(move |cx| {
+        // The closure owns both, so that they end with the stream.
+        let _ = (&attachment, &permit);
+        receiver.poll_take(cx, WRITE_BYTES_MAX).map(Some)
+    })))
 }
 
 pub(super) fn response(events: Events) -> Response {

@@ -15,7 +15,7 @@ use waxwing_broker::{AuthContext, BrokerError, HistoryDeletion};
 use waxwing_front::history::{EncodedPage, encode_page};
 use waxwing_front::json::Json;
 
-use super::backend::Backend;
+use super::context::HttpContext;
 use super::error::ApiError;
 use super::pages;
 use super::publish::percent_decode;
@@ -62,7 +62,7 @@ pub(super) fn history_path(path: &str) -> Option<(&str, Option<&str>)> {
 
 /// Handles `GET /v1/topics/{topic}/history?since=&limit=`.
 pub(super) async fn get(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
     method: Method,
     uri: Uri,
@@ -79,8 +79,8 @@ pub(super) async fn get(
     if limit == Some(0) {
         return Err(bad("limit must be at least 1"));
     }
-    let page = backend.history(&auth, &topic, &since, limit.unwrap_or(0)).await?;
-    let page = encode_page(page, backend.limits().get().frame, codec::encode);
+    let page = context.broker.read_history(&auth, &topic, &since, limit.unwrap_or(0)).await?;
+    let page = encode_page(page, context.limits.get().frame, codec::encode);
     let EncodedPage { messages, position, more, reason } = page;
     let recovered = reason.is_none();
     let page = Page { topic: &topic, messages, position, more, recovered, reason };
@@ -90,7 +90,7 @@ pub(super) async fn get(
 /// Handles `DELETE /v1/topics/{topic}/history` and `.../history/{id}`, with `?user=` for the
 /// messages of one user.
 pub(super) async fn delete(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
     method: Method,
     uri: Uri,
@@ -103,12 +103,12 @@ pub(super) async fn delete(
         return Err(BrokerError::Topic(BadTopic::Empty).into());
     }
     let (id, user) = (id.unwrap_or_default(), user(&uri)?.unwrap_or_default());
-    respond(&backend, &auth, HistoryDeletion { topic: &topic, id: &id, user: &user }).await
+    respond(&context, &auth, HistoryDeletion { topic: &topic, id: &id, user: &user }).await
 }
 
 /// Handles `DELETE /v1/history?user=`.
 pub(super) async fn delete_of_user(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
     uri: Uri,
 ) -> Result<Response, ApiError> {
@@ -116,15 +116,15 @@ pub(super) async fn delete_of_user(
         let message = "name a user in the query";
         return Err(ApiError::bad_request("bad_query", message, "?user="));
     };
-    respond(&backend, &auth, HistoryDeletion { user: &user, ..HistoryDeletion::default() }).await
+    respond(&context, &auth, HistoryDeletion { user: &user, ..HistoryDeletion::default() }).await
 }
 
 async fn respond(
-    backend: &Arc<dyn Backend>,
+    context: &HttpContext,
     auth: &AuthContext,
     deletion: HistoryDeletion<'_>,
 ) -> Result<Response, ApiError> {
-    let deleted = backend.history_delete(auth, deletion).await?;
+    let deleted = context.broker.delete_history(auth, deletion).await?;
     let missing: Vec<String> = deleted.missing.iter().map(ToString::to_string).collect();
     let row = serde_json::json!({ "messages": deleted.messages, "missing": missing });
     Ok(Json(row).into_response())

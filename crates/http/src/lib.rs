@@ -8,8 +8,8 @@
 //!   sends no CORS headers, and refuses changes from other pages. So a foreign page can't publish
 //!   through its visitor's machine.
 
-mod backend;
 mod body;
+mod context;
 mod error;
 mod events;
 mod history;
@@ -19,8 +19,6 @@ mod pages;
 mod presence;
 mod publish;
 mod server;
-#[cfg(test)]
-mod tests;
 mod topics;
 
 use std::sync::Arc;
@@ -36,7 +34,7 @@ use waxwing_runtime::supervise::{Shutdown, Supervisor};
 use waxwing_runtime::tls::Tls;
 use waxwing_status::StatusHandle;
 
-use backend::{Backend, NodeBackend};
+use context::HttpContext;
 pub use topics::TopicRoutes;
 
 pub(crate) const FRONT: &str = "http";
@@ -68,41 +66,41 @@ pub struct HttpDeps {
 #[derive(Debug)]
 pub struct HttpFront {
     supervisor: Supervisor,
-    limits: LimitsHandle,
     tls: Option<Tls>,
-    backend: Arc<dyn Backend>,
+    context: Arc<HttpContext>,
 }
 
 impl HttpFront {
     pub fn new(deps: HttpDeps) -> Self {
         let HttpDeps { status, broker, router, limits, supervisor, exporter, tls } = deps;
-        let backend = Arc::new(NodeBackend {
+        let context = Arc::new(HttpContext {
             status,
             broker,
             router,
-            limits: limits.clone(),
+            limits,
             exporter,
             front: FRONT,
             streams: Some(Arc::default()),
         });
-        Self { supervisor, limits, tls, backend }
+        Self { supervisor, tls, context }
     }
 
     /// Serves until `shutdown`, then waits for requests in progress. The caller binds `listener`,
     /// so that a port in use makes the node's start fail.
     pub async fn run(self, listener: TcpListener, shutdown: Shutdown) {
         let routes = server::Routes {
-            all: routes(self.backend.clone()),
-            reserved: reserved_routes(self.backend.clone()),
+            all: routes(self.context.clone()),
+            reserved: reserved_routes(self.context.clone()),
         };
-        let Self { supervisor, limits, tls, .. } = &self;
-        let requires_auth = self.backend.authenticator().requires_auth();
+        let Self { supervisor, tls, context } = &self;
+        let limits = &context.limits;
+        let requires_auth = context.broker.authenticator().requires_auth();
         server::run(supervisor, limits, requires_auth, tls.as_ref(), routes, listener, shutdown)
             .await;
     }
 }
 
-fn routes(backend: Arc<dyn Backend>) -> Router {
+fn routes(context: Arc<HttpContext>) -> Router {
     use axum::routing::{get, post};
     Router::new()
         .route("/", get(pages::index))
@@ -116,13 +114,13 @@ fn routes(backend: Arc<dyn Backend>) -> Router {
         .merge(topics::routes())
         .fallback(pages::not_found)
         .method_not_allowed_fallback(pages::method_not_allowed)
-        .layer(axum::middleware::from_fn_with_state(backend.clone(), server::guard))
-        .with_state(backend)
+        .layer(axum::middleware::from_fn_with_state(context.clone(), server::guard))
+        .with_state(context)
 }
 
 /// The paths of connections over a limit. So health checks, operators and Prometheus get answers
 /// even if clients have all connections. The status page works, too.
-fn reserved_routes(backend: Arc<dyn Backend>) -> Router {
+fn reserved_routes(context: Arc<HttpContext>) -> Router {
     use axum::routing::get;
     Router::new()
         .route("/", get(pages::index))
@@ -132,7 +130,7 @@ fn reserved_routes(backend: Arc<dyn Backend>) -> Router {
         .route("/status", get(pages::status))
         .route("/metrics", get(pages::metrics))
         .fallback(server::refuse)
-        .layer(axum::middleware::from_fn_with_state(backend.clone(), server::guard))
+        .layer(axum::middleware::from_fn_with_state(context.clone(), server::guard))
         .layer(axum::middleware::map_response(server::close_connection))
-        .with_state(backend)
+        .with_state(context)
 }

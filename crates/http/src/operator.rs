@@ -7,7 +7,6 @@
 //! | `POST /status/test` | to publish to the topic |
 //! | `POST /status/disconnect` | to administer |
 
-mod backend;
 mod own_page;
 mod request;
 
@@ -19,37 +18,37 @@ use axum::http::{HeaderMap, Uri};
 use axum::response::{IntoResponse as _, Response};
 use axum::{Extension, Router};
 use futures_util::StreamExt as _;
-use waxwing_broker::{AuthContext, DisconnectReason, View};
+use waxwing_broker::{AuthContext, BrokerError, DisconnectReason, View};
 use waxwing_front::json::{Json, json_response};
 use waxwing_front::request::accepts_events;
+use waxwing_rights::AuthError;
 use waxwing_status::{Question, TopicName};
 
-use super::backend::Backend;
+use super::context::HttpContext;
 use super::error::ApiError;
 use super::events;
 use super::publish::wait_for_result;
 
-pub(super) use backend::OperatorBackend;
 pub(super) use own_page::is_own_page;
 use request::{
     ClusterQuery, DisconnectRequest, FollowRequest, TestRequest, WhyQuery, query, read_json, view,
 };
 
 /// The paths that read.
-pub(super) fn reading_routes() -> Router<Arc<dyn Backend>> {
+pub(super) fn reading_routes() -> Router<Arc<HttpContext>> {
     use axum::routing::get;
     Router::new().route("/status/cluster", get(cluster)).route("/status/why", get(why))
 }
 
 /// The paths that read, for connections over the limit. Only few such connections can exist, so
 /// they have no streams.
-pub(super) fn reserved_routes() -> Router<Arc<dyn Backend>> {
+pub(super) fn reserved_routes() -> Router<Arc<HttpContext>> {
     use axum::routing::get;
     Router::new().route("/status/cluster", get(current_cluster)).route("/status/why", get(why))
 }
 
 /// The paths that change something.
-pub(super) fn changing_routes() -> Router<Arc<dyn Backend>> {
+pub(super) fn changing_routes() -> Router<Arc<HttpContext>> {
     use axum::routing::post;
     Router::new()
         .route("/status/test", post(send_test))
@@ -61,35 +60,38 @@ pub(super) fn changing_routes() -> Router<Arc<dyn Backend>> {
 /// with an event `overview` every second, else the current document. If the port has its maximum of
 /// event streams, all clients get the current document. A stream ends when the client's key does.
 async fn cluster(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let view = cluster_view(&auth, &uri)?;
     if accepts_events(&headers)
-        && let Ok(permit) = backend.stream_permit()
+        && let Ok(permit) = context.stream_permit()
     {
-        let documents = backend.operator().watch_overview(view);
+        let documents = context.status.watch_overview(view);
         let events = documents.map(move |json| -> Result<_, DisconnectReason> {
             // The closure owns the permit, so that it ends with the stream.
             let _ = &permit;
-            backend.recheck_auth(&auth)?;
+            context.broker.recheck_auth(&auth).map_err(|error| match error {
+                BrokerError::Auth(AuthError::Expired) => DisconnectReason::Expired,
+                _ => DisconnectReason::Revoked,
+            })?;
             Ok(events::event_of("overview", &json))
         });
         return Ok(events::response(Box::pin(events)));
     }
-    Ok(json_response(serde_json::to_vec(&backend.operator().overview(&view).await)))
+    Ok(json_response(serde_json::to_vec(&context.status.overview(&view).await)))
 }
 
 /// Like `cluster`, but never returns a stream.
 async fn current_cluster(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
     uri: Uri,
 ) -> Result<Response, ApiError> {
     let view = cluster_view(&auth, &uri)?;
-    Ok(json_response(serde_json::to_vec(&backend.operator().overview(&view).await)))
+    Ok(json_response(serde_json::to_vec(&context.status.overview(&view).await)))
 }
 
 fn cluster_view(auth: &AuthContext, uri: &Uri) -> Result<View, ApiError> {
@@ -99,56 +101,56 @@ fn cluster_view(auth: &AuthContext, uri: &Uri) -> Result<View, ApiError> {
 
 /// Handles `GET /status/why?about=&topic=&namespace=`.
 async fn why(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
     uri: Uri,
 ) -> Result<Response, ApiError> {
     let WhyQuery { about, topic, namespace } = query(&uri, "?about=&topic=&namespace=")?;
     let view = view(&auth, &namespace)?;
-    let answer = backend.operator().why(&Question { about, topic }, &view).await?;
+    let answer = context.status.why(&Question { about, topic }, &view).await?;
     Ok(json_response(serde_json::to_vec(&answer)))
 }
 
 /// Handles `POST /status/test` with `{"topic"}`. Returns who has received the message. The topic is
 /// in the client's namespace.
 async fn send_test(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, ApiError> {
     let example = r#"{"topic":"room:1"}"#;
-    let TestRequest { topic } = read_json(&backend, &headers, body, example).await?;
-    let result = wait_for_result(backend.operator().send_test(&auth, &topic)).await?;
+    let TestRequest { topic } = read_json(&context, &headers, body, example).await?;
+    let result = wait_for_result(context.status.send_test(&auth, &topic)).await?;
     Ok(json_response(serde_json::to_vec(&result)))
 }
 
 /// Handles `POST /status/follow` with `{"namespace", "topic"}`. `GET /status/why` then lists the
 /// messages of the next 5 minutes.
 async fn follow(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, ApiError> {
     auth.may_observe()?;
     let example = r#"{"namespace":"default","topic":"room:1"}"#;
-    let FollowRequest { namespace, topic } = read_json(&backend, &headers, body, example).await?;
+    let FollowRequest { namespace, topic } = read_json(&context, &headers, body, example).await?;
     let view = view(&auth, &namespace)?;
-    backend.operator().follow(&TopicName { namespace, topic }, &view)?;
+    context.status.follow(&TopicName { namespace, topic }, &view)?;
     Ok(Json(serde_json::json!({})).into_response())
 }
 
 /// Handles `POST /status/disconnect` with `{"session"}`.
 async fn disconnect(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, ApiError> {
     auth.may_admin()?;
     let example = r#"{"session":"SESSION"}"#;
-    let DisconnectRequest { session } = read_json(&backend, &headers, body, example).await?;
-    backend.operator().disconnect(&session).await?;
+    let DisconnectRequest { session } = read_json(&context, &headers, body, example).await?;
+    context.status.disconnect(&session).await?;
     Ok(Json(serde_json::json!({})).into_response())
 }

@@ -10,12 +10,10 @@ use waxwing_broker::{AuthContext, bearer};
 use waxwing_front::request::accepts_html;
 use waxwing_runtime::log;
 
-use super::backend::Backend;
+use super::context::HttpContext;
 use super::error::ApiError;
 use super::history::history_path;
 use super::page;
-
-type Shared = State<Arc<dyn Backend>>;
 
 const INDEX: &str = "\
 This is a Waxwing node. It serves pub/sub and presence.
@@ -61,13 +59,13 @@ pub(super) async fn index(headers: HeaderMap) -> Response {
 }
 
 pub(super) async fn status(
-    State(backend): Shared,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
 ) -> Response {
     if let Err(error) = auth.may_observe() {
         return ApiError::from(error).into_response();
     }
-    let report = backend.status();
+    let report = context.status.report();
     match serde_json::to_vec_pretty(&report) {
         Ok(mut json) => {
             json.push(b'\n');
@@ -84,12 +82,13 @@ pub(super) async fn status(
 }
 
 pub(super) async fn metrics(
-    State(backend): Shared,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
 ) -> Result<Response, ApiError> {
     auth.may_observe()?;
     let kind = "text/plain; version=0.0.4; charset=utf-8";
-    Ok(([(header::CONTENT_TYPE, kind)], backend.metrics()).into_response())
+    let metrics = context.exporter.render(|| context.status.set_gauges());
+    Ok(([(header::CONTENT_TYPE, kind)], metrics).into_response())
 }
 
 pub(super) async fn healthz() -> &'static str {
@@ -98,13 +97,13 @@ pub(super) async fn healthz() -> &'static str {
 
 /// Reports whether this node accepts clients. Only clients with the `observe` right get the reason.
 pub(super) async fn readyz(
-    State(backend): Shared,
+    State(context): State<Arc<HttpContext>>,
     headers: HeaderMap,
 ) -> Result<&'static str, ApiError> {
-    backend.ready().map(|()| "ready\n").map_err(|reason| {
+    context.status.ready().map(|()| "ready\n").map_err(|reason| {
         let credential =
             headers.get(header::AUTHORIZATION).and_then(|value| bearer(value.as_bytes()));
-        let (reason, hint) = if backend.authenticator().may_observe("http", credential) {
+        let (reason, hint) = if context.broker.authenticator().may_observe("http", credential) {
             (reason, "see: waxwing status")
         } else {
             let reason = "this node does not accept clients".to_owned();

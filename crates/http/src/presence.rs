@@ -22,9 +22,10 @@ use waxwing_front::request::{FromPage, accepts_events, presence_path};
 use waxwing_presence::Count;
 use waxwing_replicator::{Listed, Page, Query};
 
-use super::backend::{Backend, PresenceWatcher};
 use super::body::{self, Bound};
+use super::context::HttpContext;
 use super::error::ApiError;
+use super::events::PresenceWatcher;
 use super::publish::{percent_decode, refuse_encoded};
 use super::server::ClientAddress;
 use super::{events, pages};
@@ -83,7 +84,7 @@ impl From<Count> for CountRow {
 /// Handles `GET /v1/topics/{topic}/presence` and `.../presence/count`. Returns an event stream if
 /// the client accepts one, else the current list or count.
 pub(super) async fn get(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
     Extension(address): Extension<ClientAddress>,
     method: Method,
@@ -103,11 +104,12 @@ pub(super) async fn get(
         let agent = headers.get(header::USER_AGENT).map(|agent| agent.as_bytes());
         let client = String::from_utf8_lossy(agent.unwrap_or_default()).into_owned();
         let watcher = PresenceWatcher { counts_only: of_count.is_some(), client, address };
-        return Ok(events::response(backend.presence_watch(&auth, &topic, watcher).await?));
+        let events = events::watch_presence(&context, auth, &topic, watcher);
+        return Ok(events::response(events.await?));
     }
     if let Some(encoded) = of_count {
         let topic = percent_decode(encoded)?;
-        let count = backend.presence_count(&auth, &topic)?;
+        let count = context.broker.presence_count(&auth, &topic)?;
         return Ok(Json(CountRow::from(count)).into_response());
     }
     let Some(encoded) = path.strip_suffix("/presence") else {
@@ -115,14 +117,14 @@ pub(super) async fn get(
     };
     let topic = percent_decode(encoded)?;
     let query = query(&uri)?;
-    let page = backend.presence_list(&auth, &topic, &query)?;
+    let page = context.broker.presence_list(&auth, &topic, &query)?;
     Ok(Json(listing(&topic, &page)).into_response())
 }
 
 /// Handles `PUT /v1/topics/{topic}/presence/{key}/{id}?ttl=30s`. The body is the metadata.
 /// Repeating the request on any node renews the presence.
 pub(super) async fn put(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
     from_page: Option<Extension<FromPage>>,
     method: Method,
@@ -135,7 +137,7 @@ pub(super) async fn put(
     };
     let ttl = ttl(&uri)?;
     refuse_encoded(&headers)?;
-    let limits = backend.limits().get();
+    let limits = context.limits.get();
     let bound = Bound { bytes_max: limits.metadata, limit: Some("metadata"), within: limits.idle };
     let meta = body::read(body, bound).await.map_err(|mut error| {
         // The other fronts use this code for metadata, too.
@@ -146,14 +148,14 @@ pub(super) async fn put(
     })?;
     let meta = if from_page.is_some() { with_info(meta, None)? } else { meta };
     let request = TrackRequest { topic, key, id, meta, revision: 0 };
-    let reference = backend.presence_put(&auth, request, ttl).await?;
+    let reference = context.broker.presence_put(&auth, request, ttl).await?;
     Ok(Json(serde_json::json!({ "ref": reference, "ttl_s": ttl.as_secs_f64() })).into_response())
 }
 
 /// Handles `DELETE /v1/topics/{topic}/presence/{key}/{id}`. Succeeds even if the presence does not
 /// exist.
 pub(super) async fn delete(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
     method: Method,
     uri: Uri,
@@ -161,7 +163,7 @@ pub(super) async fn delete(
     let Some((topic, key, id)) = entry_path(&uri)? else {
         return Err(pages::method_not_allowed(method, uri).await);
     };
-    backend.presence_delete(&auth, &topic, &key, &id).await?;
+    context.broker.presence_delete(&auth, &topic, &key, &id).await?;
     Ok(Json(serde_json::json!({})).into_response())
 }
 

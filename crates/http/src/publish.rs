@@ -19,10 +19,10 @@ use waxwing_config::Limits;
 use waxwing_front::json::Json;
 use waxwing_front::request::{self, BadName};
 use waxwing_pubsub::{Messages, MessagesBuilder};
-use waxwing_router::Confirm;
+use waxwing_router::{Confirm, DeliveryScope};
 
-use super::backend::{Backend, Receipt};
 use super::body::{self, Bound};
+use super::context::HttpContext;
 use super::error::{ApiError, ErrorBody, UNKNOWN_OUTCOME};
 use super::{ANSWER_WITHIN, ITEMS_MAX, pages};
 
@@ -48,7 +48,7 @@ enum ItemResult {
 
 /// Handles `POST /v1/topics/{topic}/publish`.
 pub(super) async fn publish_one(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
     method: Method,
     uri: Uri,
@@ -75,7 +75,7 @@ pub(super) async fn publish_one(
             }
         };
     refuse_encoded(&headers)?;
-    let limits = backend.limits().get();
+    let limits = context.limits.get();
     let bound = Bound { bytes_max: limits.payload, limit: Some("payload"), within: limits.idle };
     let payload = body::read(body, bound).await?;
 
@@ -86,8 +86,8 @@ pub(super) async fn publish_one(
         builder.push(&payload, event, []);
         builder.finish()
     };
-    let receipt = publish(&backend, &auth, &topic, messages, confirm).await?;
-    let Some(published) = receipt_rows(receipt).next() else {
+    let published = publish(&context, &auth, &topic, messages, confirm).await?;
+    let Some(published) = published.into_iter().next() else {
         let message = "the node returned no receipt";
         return Err(ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", message, ""));
     };
@@ -97,7 +97,7 @@ pub(super) async fn publish_one(
 /// Handles `POST /v1/publish`. Publishes the messages in their order. The results have the same
 /// order, with an error for each message that failed.
 pub(super) async fn publish_many(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
     uri: Uri,
     headers: HeaderMap,
@@ -106,7 +106,7 @@ pub(super) async fn publish_many(
     let confirm = confirm(&uri)?;
     refuse_encoded(&headers)?;
     body::require_json(&headers)?;
-    let limits = auth.limits(backend.limits());
+    let limits = auth.limits(&context.limits);
     let bound = Bound { bytes_max: limits.frame, limit: Some("frame"), within: limits.idle };
     let json = body::read(body, bound).await?;
     let example = "[{\"topic\":\"room:1\",\"payload\":\"hello\"}]";
@@ -117,11 +117,11 @@ pub(super) async fn publish_many(
         match run {
             Run::Invalid(error) => results.push(ItemResult::Refused { error: error.body }),
             Run::Valid { topic, messages } => {
-                for messages in backend.split(&auth, &topic, messages) {
+                for messages in split(&context, &auth, &topic, messages) {
                     let count = messages.len();
-                    match publish(&backend, &auth, &topic, messages, confirm).await {
-                        Ok(receipt) => {
-                            results.extend(receipt_rows(receipt).map(ItemResult::Published))
+                    match publish(&context, &auth, &topic, messages, confirm).await {
+                        Ok(published) => {
+                            results.extend(published.into_iter().map(ItemResult::Published))
                         }
                         Err(error) => results.extend(
                             (0..count).map(|_| ItemResult::Refused { error: error.body.clone() }),
@@ -134,15 +134,67 @@ pub(super) async fn publish_many(
     Ok(Json(serde_json::json!({ "results": results })).into_response())
 }
 
-/// Publishes messages to one topic.
+/// Splits messages into the parts that are published together, because history keeps each part
+/// completely or not at all.
+fn split(
+    context: &HttpContext,
+    auth: &AuthContext,
+    topic: &str,
+    messages: Messages,
+) -> Vec<Messages> {
+    let HttpContext { router, limits, .. } = context;
+    let topic = router.hasher().topic(auth.namespace(), topic, limits.get().topic);
+    let parts = topic.ok().and_then(|topic| router.split_by_history(&topic, &messages));
+    parts.unwrap_or_else(|| vec![messages])
+}
+
+/// Publishes messages to one topic. Returns one result for each of them.
 async fn publish(
-    backend: &Arc<dyn Backend>,
+    context: &HttpContext,
     auth: &AuthContext,
     topic: &str,
     messages: Messages,
     confirm: Confirm,
-) -> Result<Receipt, ApiError> {
-    wait_for_result(backend.publish(auth, topic, messages, confirm)).await
+) -> Result<Vec<Published>, ApiError> {
+    wait_for_result(async move {
+        let count = messages.len() as u64;
+        context.status.count_published_by_http(count);
+        let mut publish_count = PublishCount { context, count, is_refused: false };
+        let published = context
+            .broker
+            .publish_once(auth, topic, messages, DeliveryScope::Cluster, confirm)
+            .await
+            .inspect_err(|_| publish_count.is_refused = true)?;
+        if let Some(slow) = published.slow {
+            waxwing_router::pace(slow).await;
+        }
+        let rows = (0..count).map(|i| Published {
+            id: context.router.message_id(published.first + i),
+            members: published.members,
+            subscriptions: published.subscriptions,
+            unknown: published.unknown,
+            copies: published.copies,
+        });
+        Ok(rows.collect())
+    })
+    .await
+}
+
+/// Takes messages out of the count if the node has not published them.
+struct PublishCount<'a> {
+    context: &'a HttpContext,
+    count: u64,
+    is_refused: bool,
+}
+
+impl Drop for PublishCount<'_> {
+    fn drop(&mut self) {
+        // Publishes wait until the node is ready. Before that, a timeout or the end of the
+        // connection drops them.
+        if self.is_refused || !self.context.broker.is_ready() {
+            self.context.status.uncount_published_by_http(self.count);
+        }
+    }
 }
 
 /// Waits for the result of a publish. A timeout does not undo the publish, so that error reports an
@@ -159,11 +211,6 @@ pub(super) async fn wait_for_result<T>(
             Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, UNKNOWN_OUTCOME, message, hint))
         }
     }
-}
-
-fn receipt_rows(receipt: Receipt) -> impl Iterator<Item = Published> {
-    let Receipt { ids, members, subscriptions, unknown, copies } = receipt;
-    ids.into_iter().map(move |id| Published { id, members, subscriptions, unknown, copies })
 }
 
 #[derive(Debug, Deserialize)]
@@ -326,4 +373,32 @@ pub(super) fn percent_decode(text: &str) -> Result<String, ApiError> {
         let hint = "percent-encode names as UTF-8: caf%C3%A9";
         ApiError::bad_request("bad_topic_encoding", message, hint)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn query_chooses_the_confirmation() {
+        for (uri, expected) in [
+            ("/", Confirm::None),
+            ("/?confirm=none", Confirm::None),
+            ("/?confirm=node", Confirm::Node),
+            ("/?confirm=cluster", Confirm::Cluster),
+        ] {
+            assert_eq!(confirm(&Uri::from_static(uri)).unwrap(), expected, "{uri}");
+        }
+    }
+
+    #[test]
+    fn consecutive_messages_of_a_topic_stay_together() {
+        let items = r#"[{"topic":"a"},{"topic":"a"},{"topic":"b"},{"topic":"a"}]"#;
+        let runs = runs(serde_json::from_str(items).unwrap(), &Limits::default());
+        let sizes = runs.iter().map(|run| match run {
+            Run::Valid { topic, messages } => (topic.as_str(), messages.len()),
+            Run::Invalid(error) => panic!("{error:?}"),
+        });
+        assert_eq!(sizes.collect::<Vec<_>>(), [("a", 2), ("b", 1), ("a", 1)]);
+    }
 }

@@ -26,7 +26,7 @@ use waxwing_runtime::supervise::descriptors::{Descriptors, Place, ReservedConnec
 use waxwing_runtime::supervise::{Shutdown, Supervisor, Task};
 use waxwing_runtime::tls::{Front, Tls};
 
-use super::backend::Backend;
+use super::context::HttpContext;
 use super::error::ApiError;
 use super::operator::is_own_page;
 use super::{HEAD_BYTES_MAX, HEADERS_MAX, STOP_WITHIN};
@@ -92,7 +92,7 @@ pub(super) async fn run(
 
 /// Refuses a request on a connection over a limit.
 pub(super) async fn refuse(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     Extension(ClientAddress(from)): Extension<ClientAddress>,
 ) -> ApiError {
     let descriptors = Descriptors::of_process();
@@ -101,7 +101,7 @@ pub(super) async fn refuse(
         "no file descriptors left for clients".to_owned()
     } else {
         metrics::counter!(names::LIMIT_REJECTIONS, "limit" => "http_connections").increment(1);
-        format!("its {} HTTP connections", backend.limits().get().http_connections)
+        format!("its {} HTTP connections", context.limits.get().http_connections)
     };
     let (status, message) = (StatusCode::SERVICE_UNAVAILABLE, format!("this node has {has}"));
     ApiError::new(status, "too_many_connections", message, "try again, or use another node")
@@ -164,11 +164,11 @@ async fn connection(
 /// Middleware for all paths: validates the request head, authenticates the client and forbids
 /// caching. While the node drains, it closes the connection after the response.
 pub(super) async fn guard(
-    State(backend): State<Arc<dyn Backend>>,
+    State(context): State<Arc<HttpContext>>,
     mut request: Request,
     next: Next,
 ) -> Response {
-    let authenticator = backend.authenticator();
+    let authenticator = context.broker.authenticator();
     let validated = validate(&request, authenticator.requires_auth())
         .and_then(|()| authenticate(authenticator, &request));
     let mut response = match validated {
@@ -181,7 +181,7 @@ pub(super) async fn guard(
     let headers = response.headers_mut();
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-    if backend.is_draining() {
+    if context.broker.is_draining() {
         // Behind a load balancer, the client's next connection reaches another node.
         headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
     }

@@ -13,7 +13,7 @@ use tower::ServiceExt as _;
 use waxwing_broker::AuthContext;
 use waxwing_front::request::presence_path;
 
-use super::backend::{Backend, NodeBackend};
+use super::context::HttpContext;
 use super::error::ApiError;
 use super::server::ClientAddress;
 use super::{HttpDeps, history, pages, presence, publish};
@@ -21,7 +21,7 @@ use super::{HttpDeps, history, pages, presence, publish};
 /// Name of the front that has these routes, in metrics and reports.
 const FRONT: &str = "web";
 
-pub(super) fn routes() -> Router<Arc<dyn Backend>> {
+pub(super) fn routes() -> Router<Arc<HttpContext>> {
     let methods = post(publish::publish_one).get(get).put(presence::put).delete(remove);
     Router::new()
         .route("/v1/topics/{*rest}", methods)
@@ -30,7 +30,7 @@ pub(super) fn routes() -> Router<Arc<dyn Backend>> {
 
 /// A topic may contain slashes, so the last part of the path decides.
 async fn get(
-    backend: State<Arc<dyn Backend>>,
+    context: State<Arc<HttpContext>>,
     auth: Extension<AuthContext>,
     address: Extension<ClientAddress>,
     method: Method,
@@ -38,23 +38,23 @@ async fn get(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     if uri.path().ends_with("/history") {
-        history::get(backend, auth, method, uri).await
+        history::get(context, auth, method, uri).await
     } else {
-        presence::get(backend, auth, address, method, uri, headers).await
+        presence::get(context, auth, address, method, uri, headers).await
     }
 }
 
 /// A path that can name a presence does so, because the id of a presence can be `history`.
 async fn remove(
-    backend: State<Arc<dyn Backend>>,
+    context: State<Arc<HttpContext>>,
     auth: Extension<AuthContext>,
     method: Method,
     uri: Uri,
 ) -> Result<Response, ApiError> {
     if presence_path(uri.path()).is_none() && history::history_path(uri.path()).is_some() {
-        history::delete(backend, auth, method, uri).await
+        history::delete(context, auth, method, uri).await
     } else {
-        presence::delete(backend, auth, method, uri).await
+        presence::delete(context, auth, method, uri).await
     }
 }
 
@@ -67,12 +67,12 @@ impl TopicRoutes {
     pub fn new(deps: HttpDeps) -> Self {
         let HttpDeps { status, broker, router, limits, exporter, .. } = deps;
         let (front, streams) = (FRONT, None);
-        let backend: Arc<dyn Backend> =
-            Arc::new(NodeBackend { status, broker, router, limits, exporter, front, streams });
+        let context =
+            Arc::new(HttpContext { status, broker, router, limits, exporter, front, streams });
         let routes = routes()
             .fallback(pages::not_found)
             .method_not_allowed_fallback(pages::method_not_allowed);
-        Self(routes.with_state(backend))
+        Self(routes.with_state(context))
     }
 
     /// Responds to a client with these rights. The caller has checked the origin, and whether the

@@ -1,8 +1,6 @@
 //! Reads the requests of operators. A name that a path does not know is an error, so that a mistake
 //! can't widen what a request does.
 
-use std::sync::Arc;
-
 use axum::body::Body;
 use axum::extract::Query;
 use axum::http::{HeaderMap, Uri};
@@ -11,8 +9,8 @@ use serde::de::DeserializeOwned;
 use waxwing_base::types::Namespace;
 use waxwing_broker::{AuthContext, View};
 
-use super::super::backend::Backend;
 use super::super::body::{self, Bound};
+use super::super::context::HttpContext;
 use super::super::error::ApiError;
 use super::super::publish::refuse_encoded;
 
@@ -76,14 +74,14 @@ pub(super) fn view(auth: &AuthContext, namespace: &str) -> Result<View, ApiError
 
 /// Reads an object. `example` is a valid one, for the error.
 pub(super) async fn read_json<T: DeserializeOwned>(
-    backend: &Arc<dyn Backend>,
+    context: &HttpContext,
     headers: &HeaderMap,
     body: Body,
     example: &'static str,
 ) -> Result<T, ApiError> {
     refuse_encoded(headers)?;
     body::require_json(headers)?;
-    let within = backend.limits().get().idle;
+    let within = context.limits.get().idle;
     let bound = Bound { bytes_max: BODY_BYTES_MAX, limit: None, within };
     body::parse_json(&body::read(body, bound).await?, example)
 }
