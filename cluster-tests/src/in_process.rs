@@ -136,7 +136,7 @@ impl Cluster {
     pub async fn of(configs: impl IntoIterator<Item = Config>) -> Self {
         let mut cluster = Self::default();
         for config in configs {
-            cluster.join(config).await;
+            Box::pin(cluster.join(config)).await;
         }
         cluster.converged(&cluster.nodes.keys().map(String::as_str).collect::<Vec<_>>()).await;
         cluster
@@ -156,7 +156,7 @@ impl Cluster {
         }
         let names = names.iter().map(ToString::to_string).collect();
         let proxies = Some(Proxies { mesh, names, _supervisor: supervisor });
-        Self { proxies, ..Self::of(configs).await }
+        Self { proxies, ..Box::pin(Self::of(configs)).await }
     }
 
     /// Returns the proxy of the connections that `from` opens to `to`. Gossip isn't affected.

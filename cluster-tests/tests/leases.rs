@@ -6,7 +6,7 @@ use std::time::Duration;
 use cluster_tests::cluster::Cluster;
 use cluster_tests::leases::{self, Faults, Plan};
 use cluster_tests::process::{self, Process};
-use cluster_tests::{binary, check, gate};
+use cluster_tests::{binary, check};
 use nix::sys::signal::Signal;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -63,7 +63,6 @@ const SOON: Duration = Duration::from_secs(10);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lease_run_starts_one_command_at_a_time() {
-    let _measuring = gate::measuring().await;
     let cluster = Cluster::start(3, leases::options(3, None)).await;
     let dir = cluster.dir();
     let (log, file) = (dir.join("run.log"), dir.join("ticks"));

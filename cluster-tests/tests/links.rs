@@ -5,7 +5,6 @@ use std::time::Duration;
 use cluster_tests::check;
 use cluster_tests::client::{Client, Got};
 use cluster_tests::cluster::{Cluster, Options};
-use cluster_tests::gate;
 use cluster_tests::history::Numbered;
 use waxwing::proto::v1::Confirm;
 use waxwing::proto::v1::gap::Reason;
@@ -60,7 +59,6 @@ async fn settle(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn short_link_cut_loses_no_messages() {
-    let _measuring = gate::measuring().await;
     let cluster = Cluster::start(3, Options::proxied()).await;
     let mut behind = cluster.client(1, "behind-the-cut").await;
     let mut elsewhere = cluster.client(2, "elsewhere").await;
@@ -192,7 +190,6 @@ async fn slow_or_held_link_loses_no_messages() {
 /// The peer does not respond, as if its host had lost power.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn half_open_link_is_detected_and_reconnected() {
-    let _measuring = gate::measuring().await;
     let cluster = Cluster::start(3, Options::proxied()).await;
     let mut subscriber = cluster.client(1, "subscriber").await;
     subscriber.subscribe_everywhere(&["t"], &[]).await.unwrap();
@@ -217,7 +214,6 @@ async fn half_open_link_is_detected_and_reconnected() {
 /// Both sides of a partition serve their clients and merge afterwards.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn isolated_node_serves_clients_and_rejoins() {
-    let _measuring = gate::measuring().await;
     let cluster = Cluster::start(3, Options::proxied()).await;
     let mut subscribers = Vec::new();
     for i in 0..3 {
@@ -273,7 +269,6 @@ async fn isolated_node_serves_clients_and_rejoins() {
 /// Messages of a killed member may be lost, so its subscribers receive a possible gap.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_node_causes_possible_gap() {
-    let _measuring = gate::measuring().await;
     let cluster = Cluster::start(3, Options::default()).await;
     let mut subscriber = cluster.client(0, "subscriber").await;
     subscriber.subscribe_everywhere(&["t"], &[]).await.unwrap();

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use cluster_tests::cluster::{Cluster, FORM_TIMEOUT, Options, Order};
-use cluster_tests::{figures, gate};
+use cluster_tests::figures;
 use waxwing::proxy::{FaultTarget, ProxyHandle};
 
 const LOST_MAX: Duration = Duration::from_secs(3);
@@ -52,7 +52,6 @@ async fn form_five(order: Order, figure: &str) -> Cluster {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn five_nodes_detect_kill_restart_and_leave() {
-    let _measuring = gate::measuring().await;
     let cluster = form_five(Order::Given, "membership.form.given_order").await;
     let all = ["a", "b", "c", "d", "e"];
 
@@ -95,13 +94,11 @@ async fn five_nodes_detect_kill_restart_and_leave() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn five_nodes_form_with_seed_last() {
-    let _measuring = gate::measuring().await;
     form_five(Order::Reversed, "membership.form.seed_last").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn five_nodes_form_from_middle_outwards() {
-    let _measuring = gate::measuring().await;
     form_five(Order::MiddleFirst, "membership.form.middle_first").await;
 }
 
@@ -109,7 +106,6 @@ async fn five_nodes_form_from_middle_outwards() {
 async fn suspended_node_declares_no_member_dead() {
     const SLEEP: Duration = Duration::from_secs(10);
     const WATCHED: Duration = Duration::from_secs(5);
-    let _measuring = gate::measuring().await;
     let cluster = Cluster::start(3, Options::default()).await;
 
     cluster.sigstop(2);
@@ -182,7 +178,6 @@ async fn unreliable_datagrams_keep_members_ready() {
 /// report the problem and recover when the fault ends.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unheard_node_reports_the_problem() {
-    let _measuring = gate::measuring().await;
     let cluster = Cluster::start(3, Options::proxied()).await;
     let mesh = cluster.mesh();
     let from_c: Vec<_> = (0..2)

@@ -6,8 +6,8 @@ use std::time::Duration;
 use cluster_tests::check::presence::{self as check, Name};
 use cluster_tests::client::{Client as RawClient, TIMEOUT};
 use cluster_tests::cluster::{Cluster, Options};
+use cluster_tests::figures;
 use cluster_tests::watching::Watcher;
-use cluster_tests::{figures, gate};
 use nix::sys::signal::Signal;
 use waxwing::client::{PresenceEntry, PresenceEvent};
 use waxwing::proto::v1;
@@ -31,6 +31,8 @@ async fn tracker_without_reconnect(
     let hello = v1::Hello { linger: linger.try_into().ok(), ..v1::Hello::default() };
     let mut client =
         RawClient::attach(&address, prefix, 0, hello, cluster.recorder()).await.unwrap();
+    // The node reports tracks that arrive together in few events, which the checkers replay faster.
+    let mut requests = Vec::new();
     for number in 0..count {
         let track = v1::TrackRequest {
             topic: TOPIC.to_owned(),
@@ -39,7 +41,10 @@ async fn tracker_without_reconnect(
             revision: 1,
             ..v1::TrackRequest::default()
         };
-        client.request(RequestKind::Track(track)).await.unwrap();
+        requests.push(client.send(RequestKind::Track(track)).await.unwrap());
+    }
+    for request in requests {
+        assert_eq!(client.reply(request).await.unwrap().error, None);
     }
     client
 }
@@ -54,7 +59,6 @@ fn sessions() -> usize {
 /// Kills node a together with the clients of its presences.
 async fn kill9(linger: Duration, figure: &str, most: Duration) {
     const COUNT: usize = 1_000;
-    let _measuring = gate::measuring().await;
     let cluster = Cluster::start(3, Options::default()).await;
     let watchers = watchers(&cluster, &[1, 2]).await;
     let _living = tracker(&cluster, 1, "lives", 20).await;
@@ -109,7 +113,6 @@ async fn killed_clients_leave_once_after_linger() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_of_killed_node_return_unnoticed() {
-    let _measuring = gate::measuring().await;
     let cluster = Cluster::start(3, Options::default()).await;
     let watchers = watchers(&cluster, &[1, 2]).await;
     let mut clients = Vec::new();
@@ -147,7 +150,6 @@ async fn clients_of_killed_node_return_unnoticed() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rolling_restart_is_invisible_to_watchers() {
     let clients_wanted = sessions();
-    let _measuring = gate::measuring().await;
     let cluster = Cluster::start(3, Options::default()).await;
     let mut clients = Vec::new();
     for number in 0..clients_wanted {
@@ -209,7 +211,6 @@ fn from_full(watcher: &Watcher, count: usize) -> Vec<check::WatchRecord> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn suspended_node_leaves_no_ghosts() {
-    let _measuring = gate::measuring().await;
     let cluster = Cluster::start(3, Options::default()).await;
     let watchers = watchers(&cluster, &[0, 2]).await;
     let _living = tracker(&cluster, 0, "lives", 20).await;

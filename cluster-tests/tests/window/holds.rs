@@ -132,7 +132,6 @@ async fn short_hold_counts_exactly_the_lost_messages() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn long_hold_causes_one_possible_gap() {
-    let _measuring = gate::measuring().await;
     let held = HoldSettings::new();
     let cluster = Cluster::start(2, held.options()).await;
     let mut subscriber = cluster.client(1, "subscriber").await;
