@@ -149,6 +149,8 @@ async fn pages_need_the_printed_token() {
     let port = dev.base_port + 4;
     assert_eq!(request(port, &token).await, 200);
     assert_eq!(request(port, "a.b.c").await, 401);
+    dev.keys("q").await;
+    dev.wait().await;
 }
 
 #[tokio::test]

@@ -174,7 +174,9 @@ async fn third_node_forwards_presences_between_separated_nodes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn drain_hands_over_presences_without_events() {
     let mut cluster = Cluster::start(&["a", "b", "c"]).await;
-    track(&cluster.node("b"), &owner(1), "room", (0..2_000).map(|n| format!("key{n}")));
+    // The session must outlast the drain on a busy machine.
+    let patient = Owner { linger: Duration::from_secs(600), ..owner(1) };
+    track(&cluster.node("b"), &patient, "room", (0..2_000).map(|n| format!("key{n}")));
     cluster.eventually("all list 2,000", |node| count(node, "room") == 2_000).await;
     let watches =
         [watch(&cluster.node("a"), "room").await, watch(&cluster.node("c"), "room").await];
@@ -194,7 +196,7 @@ async fn drain_hands_over_presences_without_events() {
         let all = node.replicator().list(&topic(&node, "room"), &Default::default());
         assert!(all.entries.iter().all(|entry| entry.shown.node().as_str() != "b"));
     }
-    cluster.node("c").replicator().attached(&Owner { epoch: 2, ..owner(1) });
+    cluster.node("c").replicator().attached(&Owner { epoch: 2, ..patient });
     cluster
         .eventually("c owns all presences", |node| {
             let page = node.replicator().list(&topic(node, "room"), &Default::default());

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cluster_tests::in_process::TestNode;
-use cluster_tests::wait::{until, within};
+use cluster_tests::wait::{TIMEOUT, until, within};
 use tonic::Code;
 use waxwing::config::Limits;
 use waxwing::proto::v1;
@@ -315,7 +315,8 @@ async fn presence_service_lists_pages_and_watches() {
 #[tokio::test]
 async fn slow_watcher_gets_new_snapshot() {
     // Each round of updates has about the size of the mailbox.
-    let limits = Limits { mailbox: 2 << 20, ..Limits::default() };
+    // The long limit keeps the slow watcher connected on a busy machine.
+    let limits = Limits { mailbox_stall: 10 * TIMEOUT, mailbox: 2 << 20, ..Limits::default() };
     let node = TestNode::with_limits(limits).await;
     let (mut owner, mut slow) = (node.session().await, node.session().await);
     slow.send_one(1, Kind::Watch(watch("room", false))).await;

@@ -30,6 +30,9 @@ async fn cluster() -> (Cluster, String) {
     let service = Caller::with_key(&key).service(&cluster.node("a")).await;
     let namespace = v1::CreateNamespaceRequest { name: "default".to_owned(), quota: None };
     ControlClient::new(service).create_namespace(namespace).await.unwrap();
+    let applied = |node: &NodeHandle| node.control().report().group.map(|group| group.applied);
+    let created = applied(&cluster.node("a"));
+    cluster.eventually("all nodes have the namespace", |node| applied(node) >= created).await;
     (cluster, key)
 }
 
