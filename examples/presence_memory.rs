@@ -11,8 +11,8 @@
 use std::time::Duration;
 
 use waxwing::presence::{
-    Claim, Delta, Diff, Entry, Fields, FullStateScan, Kind, RequestStamp, SHARDS, ScanProgress,
-    Tracker, shard_of,
+    Claim, Delta, DeltaEntry, Diff, Fields, FullStateScan, Kind, RequestStamp, SHARDS,
+    ScanProgress, Tracker, shard_of,
 };
 use waxwing::types::{
     ClusterName, Incarnation, Namespace, NodeName, Replica, SessionId, Time, Topic, TopicHasher,
@@ -41,7 +41,7 @@ fn key(number: u64) -> String {
     format!("{:012}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15) % 1_000_000_000_000)
 }
 
-fn entry(topic: &Topic, number: u64, counter: u64, short_id: bool) -> anyhow::Result<Entry> {
+fn entry(topic: &Topic, number: u64, counter: u64, short_id: bool) -> anyhow::Result<DeltaEntry> {
     let mut session = [0; 16];
     session[..8].copy_from_slice(&number.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_le_bytes());
     let session = SessionId(session);
@@ -59,7 +59,7 @@ fn entry(topic: &Topic, number: u64, counter: u64, short_id: bool) -> anyhow::Re
         requested: RequestStamp { epoch: 1, counter },
         linger: Duration::from_secs(5),
     })?;
-    Ok(Entry { counter, topic: topic.clone(), claim })
+    Ok(DeltaEntry { counter, topic: topic.clone(), claim })
 }
 
 struct Fill {

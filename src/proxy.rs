@@ -60,12 +60,12 @@ pub struct Proxy;
 /// traffic. Clones are cheap. Dropping a handle does not stop the proxy.
 #[derive(Debug, Clone)]
 pub struct ProxyHandle {
-    shared: Arc<Shared>,
+    shared: Arc<ProxyInner>,
     fault_targets: Vec<FaultTarget>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct ProxyInner {
     addr: SocketAddr,
     target: SocketAddr,
     clock: Clock,
@@ -137,7 +137,7 @@ impl Proxy {
         outbound.set_nonblocking(true)?;
         let outbound = tokio::net::UdpSocket::from_std(outbound)?;
 
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ProxyInner {
             addr,
             target,
             clock,

@@ -109,7 +109,7 @@ pub enum Op {
     /// The presences that a node lists after a long time without changes.
     Listed {
         topic: String,
-        entries: Vec<Entry>,
+        entries: Vec<ListedPresence>,
     },
     GoAway,
     Lease(LeaseCall),
@@ -179,16 +179,16 @@ pub struct PresenceUpdate {
     pub snapshot: bool,
     pub more: bool,
     pub reset: bool,
-    pub joins: Vec<Entry>,
-    pub updates: Vec<Entry>,
-    pub leaves: Vec<Entry>,
+    pub joins: Vec<ListedPresence>,
+    pub updates: Vec<ListedPresence>,
+    pub leaves: Vec<ListedPresence>,
     pub presences: u64,
     pub keys: u64,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Entry {
+pub struct ListedPresence {
     pub key: String,
     pub id: String,
     pub reference: String,
@@ -356,7 +356,10 @@ mod tests {
             },
             Op::Presence(PresenceUpdate {
                 topic: "t".to_owned(),
-                updates: vec![Entry { before: "x".to_owned(), ..Entry::default() }],
+                updates: vec![ListedPresence {
+                    before: "x".to_owned(),
+                    ..ListedPresence::default()
+                }],
                 ..PresenceUpdate::default()
             }),
         ];

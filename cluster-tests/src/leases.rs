@@ -63,13 +63,13 @@ pub struct Plan {
 /// Running lease clients.
 #[derive(Debug)]
 pub struct LeaseClients {
-    shared: Shared,
+    shared: LeaseRun,
     clients: JoinSet<()>,
 }
 
 /// State that the clients of a run share.
 #[derive(Debug, Clone)]
-pub(crate) struct Shared {
+pub(crate) struct LeaseRun {
     nodes: Nodes,
     recorder: Recorder,
     names: usize,
@@ -81,7 +81,7 @@ pub(crate) struct Shared {
     resource: Arc<Mutex<BTreeMap<String, u64>>>,
 }
 
-impl Shared {
+impl LeaseRun {
     fn new(nodes: Nodes, recorder: &Recorder, plan: &Plan, prefix: &str) -> Self {
         Self {
             nodes,
@@ -141,7 +141,7 @@ pub fn options(nodes: usize, durable: Option<&std::path::Path>) -> Options {
 /// Runs the planned operations under `faults`. Then ends all faults and checks that every lease can
 /// be acquired. The cluster's recorder has the history.
 pub async fn run(cluster: &Cluster, plan: &Plan, faults: Faults) -> Result<Tally, String> {
-    let shared = Shared::new(cluster.as_nodes(), cluster.recorder(), plan, "lease:");
+    let shared = LeaseRun::new(cluster.as_nodes(), cluster.recorder(), plan, "lease:");
     acquire_all(&shared, "first").await?;
     let mut rng = Rng::new(plan.seed);
     let holders = LeaseClients::spawn(shared.clone(), plan.clients, &mut rng);
@@ -168,18 +168,18 @@ pub async fn run(cluster: &Cluster, plan: &Plan, faults: Faults) -> Result<Tally
 /// before the first fault, because faults can delay the bootstrap.
 pub async fn until_available(nodes: Nodes, recorder: &Recorder) -> Result<(), String> {
     let plan = Plan { operations: u64::MAX, clients: 0, names: 1, seed: 0 };
-    acquire_all(&Shared::new(nodes, &recorder.discarding(), &plan, "first:"), "first").await
+    acquire_all(&LeaseRun::new(nodes, &recorder.discarding(), &plan, "first:"), "first").await
 }
 
 impl LeaseClients {
     /// Starts the clients. `prefix` begins the lease names. No other history may use the same
     /// prefix, because the checker knows only the holders in its own history.
     pub fn start(nodes: Nodes, recorder: &Recorder, plan: &Plan, prefix: &str) -> Self {
-        let shared = Shared::new(nodes, recorder, plan, prefix);
+        let shared = LeaseRun::new(nodes, recorder, plan, prefix);
         Self::spawn(shared, plan.clients, &mut Rng::new(plan.seed))
     }
 
-    fn spawn(shared: Shared, clients: usize, rng: &mut Rng) -> Self {
+    fn spawn(shared: LeaseRun, clients: usize, rng: &mut Rng) -> Self {
         let mut holders = JoinSet::new();
         for number in 0..clients {
             holders.spawn(holder::run(shared.clone(), number, rng.fork()));
@@ -203,7 +203,7 @@ impl LeaseClients {
 }
 
 /// Acquires every lease on every node, with a new owner each time.
-async fn acquire_all(shared: &Shared, client: &str) -> Result<(), String> {
+async fn acquire_all(shared: &LeaseRun, client: &str) -> Result<(), String> {
     let clock = shared.recorder.clock();
     for node in 0..shared.nodes.names.len() {
         for name in 0..shared.names {

@@ -26,7 +26,7 @@ pub(crate) struct Cluster {
     pub(crate) sim: Sim<'static>,
     /// Addresses of the nodes.
     pub(crate) addresses: Vec<IpAddr>,
-    pub(crate) shared: host::Shared,
+    pub(crate) shared: host::HostContext,
     /// Has the simulated time.
     pub(crate) recorder: Recorder,
     now_us: Arc<AtomicU64>,
@@ -46,7 +46,7 @@ impl Cluster {
             .udp_capacity(4_096)
             .rng_seed(rng.draw())
             .build();
-        let shared = host::Shared::new(Switchboard::new(rng.fork()));
+        let shared = host::HostContext::new(Switchboard::new(rng.fork()));
         let addresses = (0..nodes).map(|node| sim.lookup(host::name(node))).collect();
         let now_us = Arc::new(AtomicU64::new(0));
         let recorder = Recorder::for_simulation(now_us.clone());

@@ -52,7 +52,7 @@ pub(crate) enum DrainState {
 
 /// What the simulation shares with its nodes.
 #[derive(Debug, Clone)]
-pub(crate) struct Shared {
+pub(crate) struct HostContext {
     pub(crate) switchboard: Switchboard,
     /// By name of the node.
     pub(crate) observations: Rc<RefCell<BTreeMap<String, NodeObservation>>>,
@@ -62,7 +62,7 @@ pub(crate) struct Shared {
     pub(crate) history_rules: Option<HistoryRules>,
 }
 
-impl Shared {
+impl HostContext {
     pub(crate) fn new(switchboard: Switchboard) -> Self {
         Self {
             switchboard,
@@ -128,8 +128,12 @@ impl Drop for Disks {
 }
 
 /// Runs the node until the host crashes. The host's wall clock is ahead by `clock_step_ms`.
-pub(crate) async fn run(config: Config, shared: Shared, clock_step_ms: u64) -> turmoil::Result {
-    let Shared { switchboard, observations, drains, history_rules } = shared;
+pub(crate) async fn run(
+    config: Config,
+    shared: HostContext,
+    clock_step_ms: u64,
+) -> turmoil::Result {
+    let HostContext { switchboard, observations, drains, history_rules } = shared;
     let name = config.node.name.as_str().to_owned();
     let local = turmoil::lookup(name.as_str());
     let elapsed = turmoil::sim_elapsed().unwrap_or_default();

@@ -34,11 +34,11 @@ pub(crate) struct Plan {
     pub(crate) interest_differs: bool,
     /// The nodes bootstrap a Raft group, and clients use leases and namespaces.
     pub(crate) group: bool,
-    pub(crate) steps: Vec<Step>,
+    pub(crate) steps: Vec<PlanStep>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Step {
+pub(crate) struct PlanStep {
     pub(crate) at: Duration,
     pub(crate) action: Action,
 }
@@ -147,7 +147,7 @@ impl Plan {
     }
 
     fn step(&mut self, at: Duration, action: Action) {
-        self.steps.push(Step { at, action });
+        self.steps.push(PlanStep { at, action });
     }
 }
 

@@ -14,7 +14,7 @@ use waxwing::injected_bugs::InjectedBug;
 use crate::clients::{Clients, PROFILE};
 use crate::cluster::{CLIENTS, Cluster};
 use crate::host;
-use crate::plan::{Action, FAULTS_UNTIL, Mode, Plan, Step};
+use crate::plan::{Action, FAULTS_UNTIL, Mode, Plan, PlanStep};
 use crate::verdict::{self, Verdict};
 
 /// Time in which the majority detects dead nodes and broken links.
@@ -93,7 +93,7 @@ impl Simulation {
         })
     }
 
-    fn execute(&mut self, steps: &[Step]) -> turmoil::Result {
+    fn execute(&mut self, steps: &[PlanStep]) -> turmoil::Result {
         let workload = self.clients.workload.clone();
         let liveness = self.plan.mode == Mode::Liveness;
         // In liveness mode, only the first half of the plan runs, so that some faults don't end.

@@ -10,7 +10,7 @@ use waxwing_base::types::Time;
 
 use super::faults::TargetFaults;
 use super::rng::{Odds, Rng};
-use super::{FaultTarget, Shared, add};
+use super::{FaultTarget, ProxyInner, add};
 
 /// Maximum number of queued datagrams. Further ones are dropped and counted.
 pub(super) const WAITING_MAX: usize = 4_096;
@@ -40,7 +40,7 @@ impl DatagramRngs {
     }
 }
 
-pub(super) async fn run(shared: Arc<Shared>, inbound: UdpSocket, outbound: UdpSocket) {
+pub(super) async fn run(shared: Arc<ProxyInner>, inbound: UdpSocket, outbound: UdpSocket) {
     let counters = &shared.counters;
     let mut faults = shared.faults.subscribe();
     let mut rngs = DatagramRngs::new();
@@ -103,7 +103,7 @@ pub(super) async fn run(shared: Arc<Shared>, inbound: UdpSocket, outbound: UdpSo
     }
 }
 
-async fn reached(shared: &Shared, due: Option<Time>) {
+async fn reached(shared: &ProxyInner, due: Option<Time>) {
     let Some(due) = due else { return std::future::pending().await };
     let wait = due.since(shared.clock.now());
     if !wait.is_zero() {

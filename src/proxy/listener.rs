@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::{Supervisor, Task};
 
-use super::{Shared, stream};
+use super::{ProxyInner, stream};
 
 /// How often to check whether the target accepts connections again.
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
@@ -42,7 +42,7 @@ pub(super) fn listen(addr: SocketAddr) -> io::Result<TcpListener> {
 /// Accepts connections. `_reservation` reserves the port number while the listener is closed.
 pub(super) async fn run(
     supervisor: Supervisor,
-    shared: Arc<Shared>,
+    shared: Arc<ProxyInner>,
     _reservation: Socket,
     first: TcpListener,
 ) {

@@ -13,7 +13,7 @@ use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::mpsc;
 use waxwing_base::types::Time;
 
-use super::{FaultTarget, Shared, add};
+use super::{FaultTarget, ProxyInner, add};
 
 /// Maximum number of queued bytes in one direction of a connection. At the limit, the proxy stops
 /// reading.
@@ -33,7 +33,7 @@ struct Traffic {
 /// Forwards a connection. `cuts` is the number of cuts when the proxy accepted it. `ended` is
 /// notified when the target's side has ended.
 pub(super) async fn run(
-    shared: Arc<Shared>,
+    shared: Arc<ProxyInner>,
     mut client: TcpStream,
     cuts: u64,
     ended: mpsc::Sender<()>,
@@ -107,7 +107,7 @@ fn reset(end: &TcpStream) {
 
 /// Forwards data until `from` has ended and everything is written. Then ends the stream to `to`.
 async fn pump(
-    shared: &Shared,
+    shared: &ProxyInner,
     fault_target: FaultTarget,
     traffic: &Traffic,
     mut from: ReadHalf<'_>,
@@ -167,7 +167,7 @@ async fn pump(
 
 /// Writes the front of the queue when it is due. Cancel safe: a dropped future has written nothing.
 async fn write_when_due(
-    shared: &Shared,
+    shared: &ProxyInner,
     to: &mut WriteHalf<'_>,
     front: Option<(Time, Bytes)>,
 ) -> io::Result<usize> {

@@ -16,7 +16,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tokio::sync::watch;
 use waxwing::config::Config;
-use waxwing::control::model::State;
+use waxwing::control::model::ControlState;
 use waxwing::control::raft::store::{FILE, Store};
 use waxwing::node::NodeHandle;
 use waxwing::rights::access::AuthError;
@@ -153,7 +153,7 @@ async fn store_reads_raft_state_of_release() {
             assert_eq!(state.applied(), last, "{at}");
             let backup = fs::read(copy.path("control.backup")).unwrap();
             let state = state.state();
-            assert_eq!(*state, State::from_snapshot(&backup).unwrap(), "{at}");
+            assert_eq!(*state, ControlState::from_snapshot(&backup).unwrap(), "{at}");
             // The release can read what this version writes.
             assert!(state.to_snapshot().unwrap() == backup, "{at}: other bytes");
         }

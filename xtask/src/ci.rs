@@ -41,7 +41,7 @@ pub(crate) enum Lane {
     Second,
 }
 
-pub(crate) struct Step {
+pub(crate) struct CiStep {
     pub(crate) name: &'static str,
     about: &'static str,
     /// Earlier steps that must have passed.
@@ -90,11 +90,11 @@ pub(crate) fn ci(arguments: &[&str]) -> Result<()> {
     STEPS.iter().filter(|step| names.contains(&step.name)).try_for_each(|step| (step.run)())
 }
 
-fn log(step: &Step) -> PathBuf {
+fn log(step: &CiStep) -> PathBuf {
     target(format!("ci/logs/{}.log", step.name))
 }
 
-fn read_log(step: &Step) -> String {
+fn read_log(step: &CiStep) -> String {
     String::from_utf8_lossy(&fs::read(log(step)).unwrap_or_default()).into_owned()
 }
 
@@ -123,10 +123,10 @@ fn run_all() -> Result<()> {
 
 /// Runs each step as soon as its needs and its lanes allow. `run` returns whether it has passed.
 #[expect(clippy::disallowed_methods, reason = "the clock of a node is not needed here")]
-pub(crate) fn schedule(steps: &[Step], run: impl Fn(&Step) -> bool + Sync) -> Vec<Outcome> {
+pub(crate) fn schedule(steps: &[CiStep], run: impl Fn(&CiStep) -> bool + Sync) -> Vec<Outcome> {
     let begin = Instant::now();
     let outcomes: Vec<OnceLock<Outcome>> = steps.iter().map(|_| OnceLock::new()).collect();
-    let run_in_turn = |index: usize, step: &Step| {
+    let run_in_turn = |index: usize, step: &CiStep| {
         let mut can_run = true;
         for (earlier, outcome) in steps[..index].iter().zip(&outcomes) {
             if step.needs.contains(&earlier.name) {

@@ -51,7 +51,7 @@ fn name(entry: &PresenceEntry) -> Name {
 /// A change of a watcher's list. A snapshot after the first one causes a step for each difference
 /// from the previous list.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Step {
+struct WatchStep {
     at: Time,
     name: Name,
     before: Option<String>,
@@ -71,7 +71,7 @@ struct First {
 /// snapshot, and the errors.
 struct Replay {
     list: List,
-    steps: Vec<Step>,
+    steps: Vec<WatchStep>,
     first: Option<First>,
     /// Whether a complete snapshot of the current node has arrived.
     is_known: bool,
@@ -145,9 +145,9 @@ fn replay(history: &[WatchRecord]) -> Replay {
 
 impl Replay {
     /// Returns all changes. The entries of the first snapshot count as joins.
-    fn all_steps(&self) -> impl Iterator<Item = Step> {
+    fn all_steps(&self) -> impl Iterator<Item = WatchStep> {
         let first = self.first.iter().flat_map(|First { at, list, record }| {
-            list.iter().map(|(name, reference)| Step {
+            list.iter().map(|(name, reference)| WatchStep {
                 at: *at,
                 name: name.clone(),
                 before: None,
@@ -180,7 +180,7 @@ impl Replay {
             for name in names {
                 let (before, after) = (self.list.get(&name).cloned(), list.get(&name).cloned());
                 if before != after {
-                    self.steps.push(Step { at, name, before, after, record });
+                    self.steps.push(WatchStep { at, name, before, after, record });
                 }
             }
         }
@@ -217,7 +217,7 @@ impl Replay {
                 Some(after) => self.list.insert(name.clone(), after.clone()),
                 None => self.list.remove(&name),
             };
-            self.steps.push(Step { at, name, before, after, record });
+            self.steps.push(WatchStep { at, name, before, after, record });
         }
     }
 }
@@ -266,7 +266,7 @@ pub fn one_leave_each(history: &[WatchRecord], names: &BTreeSet<Name>, since: Ti
 /// Finds leaves of presences whose clients are alive all the time.
 pub fn no_false_leaves(history: &[WatchRecord], living: &BTreeSet<Name>) -> Vec<String> {
     let replay = replay(history);
-    let left = |step: &&Step| step.after.is_none() && living.contains(&step.name);
+    let left = |step: &&WatchStep| step.after.is_none() && living.contains(&step.name);
     replay.steps.iter().filter(left).map(|step| format!("false leave: {step:?}")).collect()
 }
 

@@ -10,7 +10,7 @@ use waxwing::proto::v1::{
 };
 
 use super::{Client, ClientError, TIMEOUT};
-use crate::history::{Entry, Kind, Op, Presence, PresenceUpdate};
+use crate::history::{Kind, ListedPresence, Op, Presence, PresenceUpdate};
 
 impl Client {
     /// Tracks a presence and returns the reference of its new state.
@@ -77,7 +77,7 @@ impl Client {
 
     /// Returns all presences of a topic and records them. Call it only after a long time without
     /// changes, because checkers compare recorded lists.
-    pub async fn list(&mut self, topic: &str) -> Result<Vec<Entry>, ClientError> {
+    pub async fn list(&mut self, topic: &str) -> Result<Vec<ListedPresence>, ClientError> {
         let mut client = PresenceClient::new(self.connection.clone());
         let mut entries = Vec::new();
         let mut page = String::new();
@@ -123,8 +123,8 @@ pub(super) fn to_update(event: &PresenceEvent) -> PresenceUpdate {
     }
 }
 
-fn entry(entry: &PresenceEntry) -> Entry {
-    Entry {
+fn entry(entry: &PresenceEntry) -> ListedPresence {
+    ListedPresence {
         key: entry.key.clone(),
         id: entry.id.clone(),
         reference: entry.r#ref.clone(),

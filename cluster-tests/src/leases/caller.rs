@@ -10,7 +10,7 @@ use waxwing::proto::v1::control_client::ControlClient;
 use waxwing::proto::v1::{AcquireLeaseRequest, ReleaseLeaseRequest, RenewLeaseRequest};
 use waxwing::types::Time;
 
-use super::Shared;
+use super::LeaseRun;
 use crate::history::{Actor, Kind, LeaseCall, LeaseWhat, Op};
 
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -31,13 +31,13 @@ pub(super) enum Answer {
 }
 
 pub(super) struct Caller {
-    shared: Shared,
+    shared: LeaseRun,
     actor: Actor,
     channels: Vec<Option<ControlClient<Channel>>>,
 }
 
 impl Caller {
-    pub(super) fn new(shared: &Shared, proc: String) -> Self {
+    pub(super) fn new(shared: &LeaseRun, proc: String) -> Self {
         let actor = Actor { proc, attachment: 0, node: String::new() };
         let channels = shared.nodes.names.iter().map(|_| None).collect();
         Self { shared: shared.clone(), actor, channels }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use waxwing::proto::v1::Hello;
 use waxwing::types::Time;
 
-use super::Shared;
+use super::LeaseRun;
 use super::caller::{Answer, Caller, Proof};
 use crate::client::Client;
 use crate::rng::Rng;
@@ -20,7 +20,7 @@ const ATTEMPTS: usize = 3;
 const BYE_TIMEOUT: Duration = Duration::from_millis(200);
 const ATTACHED_WITHIN: Duration = Duration::from_secs(2);
 
-pub(super) async fn run(shared: Shared, number: usize, mut rng: Rng) {
+pub(super) async fn run(shared: LeaseRun, number: usize, mut rng: Rng) {
     let mut caller = Caller::new(&shared, format!("client{number}"));
     let mut turn = 0;
     while !shared.is_over() {
@@ -46,7 +46,7 @@ pub(super) async fn run(shared: Shared, number: usize, mut rng: Rng) {
 
 /// Acquires and releases a lease that no other client holds.
 pub(super) async fn acquire_once(
-    shared: &Shared,
+    shared: &LeaseRun,
     node: usize,
     name: usize,
     client_name: &str,
@@ -72,7 +72,7 @@ pub(super) async fn acquire_once(
 }
 
 struct Holding<'a> {
-    shared: &'a Shared,
+    shared: &'a LeaseRun,
     proof: Proof,
     lease: String,
     ttl: Duration,
@@ -82,7 +82,7 @@ struct Holding<'a> {
 }
 
 impl<'a> Holding<'a> {
-    fn new(shared: &'a Shared, proof: Proof, rng: &mut Rng) -> Self {
+    fn new(shared: &'a LeaseRun, proof: Proof, rng: &mut Rng) -> Self {
         let lease = shared.lease(rng.below(shared.names));
         let ttl = Duration::from_millis(*rng.pick(&TTLS_MS));
         Self { shared, proof, lease, ttl, token: 0, until: Time::ZERO }
@@ -160,7 +160,7 @@ struct Session {
 }
 
 impl Session {
-    async fn run_once(&mut self, shared: &Shared, caller: &mut Caller, rng: &mut Rng) {
+    async fn run_once(&mut self, shared: &LeaseRun, caller: &mut Caller, rng: &mut Rng) {
         let linger = Duration::from_millis(*rng.pick(&LINGERS_MS));
         let linger = prost_types::Duration::try_from(linger).ok();
         self.node = rng.below(shared.nodes.names.len());
@@ -202,7 +202,7 @@ impl Session {
     /// Disconnects and resumes the session on another node.
     async fn resume_elsewhere(
         &mut self,
-        shared: &Shared,
+        shared: &LeaseRun,
         linger: Option<prost_types::Duration>,
         rng: &mut Rng,
     ) {
@@ -215,7 +215,7 @@ impl Session {
         self.attach(shared, hello).await;
     }
 
-    async fn attach(&mut self, shared: &Shared, hello: Hello) {
+    async fn attach(&mut self, shared: &LeaseRun, hello: Hello) {
         // Other checkers don't need the events of this session.
         let discarding = shared.recorder.discarding();
         let attaching = async {

@@ -24,7 +24,7 @@ use waxwing_runtime::metrics::names;
 use waxwing_runtime::supervise::Clock;
 
 use crate::usage::{NamespaceUsages, NamespaceWatch};
-use crate::{AuthContext, Broker, BrokerError, Incidents, Shared};
+use crate::{AuthContext, Broker, BrokerError, BrokerInner, Incidents};
 
 /// Authenticates clients by the node's access policy. Cheap to clone.
 #[derive(Clone)]
@@ -367,7 +367,7 @@ impl Broker {
     }
 }
 
-impl Shared {
+impl BrokerInner {
     /// Rejects a client whose key was revoked after it authenticated.
     pub(crate) fn check_not_revoked(&self, auth: &AuthContext) -> Result<(), BrokerError> {
         let Some(access) = &self.authenticator.0.access else { return Ok(()) };

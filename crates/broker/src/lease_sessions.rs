@@ -17,7 +17,7 @@ use waxwing_control::model::reports::SessionState;
 use crate::error::SessionNotHere;
 use crate::sessions::decisions::Output;
 use crate::sessions::open::parse_token;
-use crate::{AuthContext, Broker, BrokerError, Shared, Table};
+use crate::{AuthContext, Broker, BrokerError, BrokerInner, Table};
 
 #[derive(Debug, Default)]
 pub(crate) struct LeaseSessions {
@@ -130,7 +130,7 @@ impl LeaseSessions {
 /// the session are noted.
 #[derive(Debug)]
 pub struct LeaseSessionGuard {
-    shared: Arc<Shared>,
+    shared: Arc<BrokerInner>,
     session: SessionId,
     epoch: u64,
 }

@@ -68,10 +68,10 @@ use waxwing_runtime::supervise::{Clock, Supervisor, Task};
 /// The node's sessions and its authenticator. Cheap to clone.
 #[derive(Clone)]
 pub struct Broker {
-    shared: Arc<Shared>,
+    shared: Arc<BrokerInner>,
 }
 
-struct Shared {
+struct BrokerInner {
     node: NodeName,
     router: RouterHandle,
     replicator: ReplicatorHandle,
@@ -123,7 +123,7 @@ impl fmt::Debug for Broker {
     }
 }
 
-impl fmt::Debug for Shared {
+impl fmt::Debug for BrokerInner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Shared").field("node", &self.node).finish_non_exhaustive()
     }
@@ -141,7 +141,7 @@ impl Broker {
         authenticator: Authenticator,
     ) -> Self {
         let clock = authenticator.clock();
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(BrokerInner {
             node,
             router,
             replicator,
@@ -293,7 +293,7 @@ pub fn check_sizes(
     Ok(())
 }
 
-impl Shared {
+impl BrokerInner {
     async fn until_ready(&self) {
         if !self.is_ready.load(Ordering::Acquire) {
             // This cannot fail: `self` owns the sender.

@@ -40,7 +40,7 @@ struct UsageMap {
 }
 
 pub(crate) struct NamespaceUsage {
-    state: Mutex<State>,
+    state: Mutex<UsageState>,
     /// Orders the clients that wait until the namespace is under its rate.
     rate_queue: tokio::sync::Mutex<()>,
     /// Whether the quota has a rate.
@@ -72,7 +72,7 @@ pub struct NamespaceCounts {
     pub topics: u64,
 }
 
-struct State {
+struct UsageState {
     quota: Arc<Quota>,
     messages: Option<Bucket>,
     bytes: Option<Bucket>,
@@ -192,7 +192,7 @@ impl NamespaceUsage {
         let has_rules = AtomicBool::new(quota.rules.is_some());
         let has_handlers = AtomicBool::new(have_handlers(&quota));
         let (messages, bytes) = (None, None);
-        let state = State { quota, messages, bytes, watches: 0, published: 0, limits: None };
+        let state = UsageState { quota, messages, bytes, watches: 0, published: 0, limits: None };
         Self {
             state: Mutex::new(state),
             rate_queue: tokio::sync::Mutex::default(),
@@ -245,7 +245,7 @@ impl NamespaceUsage {
         is_closing
     }
 
-    fn set_counting(&self, state: &State) {
+    fn set_counting(&self, state: &UsageState) {
         let is_counting = state.quota.has_rate() || state.watches > 0;
         self.is_counting.store(is_counting, Ordering::Relaxed);
     }
@@ -360,7 +360,7 @@ impl NamespaceUsage {
 /// Counts the messages that clients of a namespace publish on this node, until it is dropped.
 pub struct NamespaceWatch {
     usage: Arc<NamespaceUsage>,
-    /// `State::published` when the watch began.
+    /// `UsageState::published` when the watch began.
     before: u64,
 }
 

@@ -6,7 +6,7 @@ use super::value::Value;
 
 /// One setting of the file.
 #[derive(Debug, PartialEq)]
-pub(super) struct Entry {
+pub(super) struct FileSetting {
     pub(super) line: usize,
     pub(super) section: String,
     /// Empty if the file has a plain value instead of a section.
@@ -21,7 +21,7 @@ pub(super) struct SyntaxFault {
 }
 
 /// Returns all entries and all syntax errors. A line with a syntax error has no entry.
-pub(super) fn parse(text: &str) -> (Vec<Entry>, Vec<SyntaxFault>) {
+pub(super) fn parse(text: &str) -> (Vec<FileSetting>, Vec<SyntaxFault>) {
     let (document, errors) = DeTable::parse_recoverable(text);
     let mut faults: Vec<SyntaxFault> = errors
         .iter()
@@ -37,13 +37,13 @@ pub(super) fn parse(text: &str) -> (Vec<Entry>, Vec<SyntaxFault>) {
     for (section, content) in document.get_ref() {
         let name = section.get_ref().to_string();
         match content.get_ref() {
-            DeValue::Table(table) => entries.extend(table.iter().map(|(key, value)| Entry {
+            DeValue::Table(table) => entries.extend(table.iter().map(|(key, value)| FileSetting {
                 line: line_of(text, key.span().start),
                 section: name.clone(),
                 name: key.get_ref().to_string(),
                 value: read(value.get_ref()),
             })),
-            other => entries.push(Entry {
+            other => entries.push(FileSetting {
                 line: line_of(text, section.span().start),
                 section: name,
                 name: String::new(),

@@ -33,7 +33,7 @@ pub enum Kind {
     Entry = 5,
     /// Position and membership of a snapshot.
     SnapshotMeta = 6,
-    /// The complete `State`.
+    /// The complete `ControlState`.
     State = 7,
     /// A request to another member.
     Call = 8,

@@ -1,7 +1,7 @@
 //! The replicated state machine of control.
 //!
-//! Invariant: the result of `State::apply` depends only on its arguments. It uses no clock, no
-//! random numbers and no order of a hash map. So members that applied the same entries have the
+//! Invariant: the result of `ControlState::apply` depends only on its arguments. It uses no clock,
+//! no random numbers and no order of a hash map. So members that applied the same entries have the
 //! same bytes.
 //!
 //! Start with `command` and `state`. `namespaces`, `keys` and `leases` apply the commands.
@@ -28,4 +28,4 @@ pub mod topic_rules;
 pub use command::{Acquire, Answer, Answers, Batch, Change, Command, Refusal};
 pub use leases::{check_lease_key, check_ttl};
 pub use records::{GroupId, Lease, LeaseKey, LeaseState, MemberAt, Owner};
-pub use state::{AccessChange, Applied, State};
+pub use state::{AccessChange, Applied, ControlState};

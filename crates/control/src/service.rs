@@ -32,7 +32,7 @@ use waxwing_base::types::{ClusterName, NodeName};
 use waxwing_link::CallHandler;
 use waxwing_runtime::supervise::{Clock, Shutdown, blocking};
 
-use super::model::{Answer, Batch, Change, Command, GroupId, MemberAt, State};
+use super::model::{Answer, Batch, Change, Command, ControlState, GroupId, MemberAt};
 use super::raft::calls::{ProposalError, RpcTransport};
 use super::raft::group_config::keeps_vote;
 use super::raft::leader_tasks::Members as _;
@@ -70,16 +70,16 @@ pub struct ControlConfig {
 /// Control on this node. Run `run` and `write` as tasks.
 #[derive(Debug, Clone)]
 pub struct Control {
-    shared: Arc<Shared>,
+    shared: Arc<ControlInner>,
 }
 
 /// Access to control for the rest of the node. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct ControlHandle {
-    shared: Arc<Shared>,
+    shared: Arc<ControlInner>,
 }
 
-struct Shared {
+struct ControlInner {
     config: ControlConfig,
     transport: Arc<dyn RpcTransport>,
     cluster_view: ClusterView,
@@ -126,7 +126,7 @@ pub struct ControlReport {
     pub leases: u64,
 }
 
-impl fmt::Debug for Shared {
+impl fmt::Debug for ControlInner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Shared").field("name", &self.config.name).finish_non_exhaustive()
     }
@@ -170,7 +170,7 @@ impl Control {
     ) -> anyhow::Result<Self> {
         let (proposal_sender, proposals) = mpsc::channel(WAITING_MAX);
         let identity = store.identity().clone();
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ControlInner {
             config,
             transport,
             cluster_view,
@@ -215,7 +215,7 @@ impl Control {
     }
 }
 
-impl Shared {
+impl ControlInner {
     fn group(&self) -> Option<Group> {
         self.current.read().group.clone()
     }
@@ -272,7 +272,7 @@ impl Shared {
 
     /// Starts a new group from `state`, with this node as the only voter. The store loses its
     /// earlier content.
-    async fn recover(&self, by: &str, mut state: State) -> anyhow::Result<GroupId> {
+    async fn recover(&self, by: &str, mut state: ControlState) -> anyhow::Result<GroupId> {
         let mut store = self.store.lock().await;
         let store = opened(&mut store)?;
         let (id, group) = (random_u64().map_err(anyhow::Error::msg)?, new_group()?);
@@ -311,7 +311,7 @@ impl Shared {
 
 impl ControlHandle {
     /// The newest state that this node has applied. Empty if the node never had a group.
-    pub fn state(&self) -> Arc<State> {
+    pub fn state(&self) -> Arc<ControlState> {
         self.shared.reader().state()
     }
 

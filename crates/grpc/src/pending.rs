@@ -15,7 +15,7 @@ use waxwing_router::{Confirm, Confirmed, EnqueuedPublish, Published, RouterHandl
 
 use super::codec::{Events, PublishFlags};
 use super::subscriptions::codec::{self, Names};
-use super::subscriptions::{self, ChangeQueue, ChangeRequest, Step};
+use super::subscriptions::{self, ChangeQueue, ChangeRequest, ChangeStep};
 use super::tracks::TrackBatcher;
 
 /// The node stops reading when this many requests wait for confirmation.
@@ -332,12 +332,14 @@ impl Pending {
             && let Poll::Ready(step) = self.changes.poll_step(cx)
         {
             match step {
-                Step::CarryOut(request) => self.carry_out(request),
-                Step::Answer(Change::Subscribed(subscribe)) => self.subscribed(*subscribe),
-                Step::Answer(Change::Unsubscribed { id, names, results }) => {
+                ChangeStep::CarryOut(request) => self.carry_out(request),
+                ChangeStep::Answer(Change::Subscribed(subscribe)) => self.subscribed(*subscribe),
+                ChangeStep::Answer(Change::Unsubscribed { id, names, results }) => {
                     self.events.unsubscribed(id, &names, &results);
                 }
-                Step::Answer(Change::Refused { id, error }) => self.events.refused(id, &error),
+                ChangeStep::Answer(Change::Refused { id, error }) => {
+                    self.events.refused(id, &error)
+                }
             }
         }
         while let Poll::Ready(Some((targets, published))) = self.publishes.poll_next_unpin(cx) {

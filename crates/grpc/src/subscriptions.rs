@@ -32,7 +32,7 @@ pub(super) struct ChangeRequest {
 
 /// What the session has to do next.
 #[derive(Debug)]
-pub(super) enum Step<T> {
+pub(super) enum ChangeStep<T> {
     Answer(T),
     /// The request has waited, and can be carried out.
     CarryOut(ChangeRequest),
@@ -154,18 +154,18 @@ impl<T: Send + 'static> ChangeQueue<T> {
     }
 
     /// Call this until it returns `Pending`, and after each change.
-    pub(super) fn poll_step(&mut self, cx: &mut Context<'_>) -> Poll<Step<T>> {
+    pub(super) fn poll_step(&mut self, cx: &mut Context<'_>) -> Poll<ChangeStep<T>> {
         loop {
             while let Some((request, _)) = self.retried.pop_front() {
                 self.names_bytes -= request.names.bytes();
                 if let Some(request) = self.admit(request) {
-                    return Poll::Ready(Step::CarryOut(request));
+                    return Poll::Ready(ChangeStep::CarryOut(request));
                 }
             }
             if let Poll::Ready(Some(done)) = self.ordered.poll_next_unpin(cx) {
                 self.names_bytes -= done.names_bytes;
                 self.subscribes -= usize::from(done.subscribes);
-                return Poll::Ready(Step::Answer(done.answer));
+                return Poll::Ready(ChangeStep::Answer(done.answer));
             }
             if let Some(reading) = &mut self.reading {
                 match reading.poll_next_unpin(cx) {
@@ -173,7 +173,7 @@ impl<T: Send + 'static> ChangeQueue<T> {
                         self.names_bytes -= done.names_bytes;
                         self.used.remove(&done.hashes);
                         self.has_read = true;
-                        return Poll::Ready(Step::Answer(done.answer));
+                        return Poll::Ready(ChangeStep::Answer(done.answer));
                     }
                     Poll::Ready(None) => self.reading = None,
                     Poll::Pending => {}
@@ -261,7 +261,7 @@ mod tests {
 
     use tokio::sync::oneshot;
 
-    use super::{ChangeQueue, ChangeRequest, Names, Step};
+    use super::{ChangeQueue, ChangeRequest, ChangeStep, Names};
 
     fn names(topics: &[&str]) -> Names {
         let topics = topics.iter().map(|name| (*name).to_owned()).collect();
@@ -279,8 +279,8 @@ mod tests {
         let mut steps = Vec::new();
         while let Poll::Ready(step) = queue.poll_step(&mut cx) {
             steps.push(match step {
-                Step::Answer(answer) => answer,
-                Step::CarryOut(request) => {
+                ChangeStep::Answer(answer) => answer,
+                ChangeStep::CarryOut(request) => {
                     if request.id == 1 {
                         queue.push_reading(names(&["a"]), |_| pending());
                     }

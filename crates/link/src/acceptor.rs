@@ -31,13 +31,13 @@ use super::monitor::{PeerName, bytes_counter};
 use super::session::{Input, Output, Session, Up};
 use super::stream::{LinkReader, decode};
 use super::writer::{WriterBody, WriterHandle};
-use super::{Direction, FRAME_LEN_MAX, OPEN_PATH, SERVICE_NAME, Shared, nonce};
+use super::{Direction, FRAME_LEN_MAX, LinksInner, OPEN_PATH, SERVICE_NAME, nonce};
 
 /// Connections have this much time to end after the node starts to stop.
 const STOP_MAX: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// Accepts links and calls until `shutdown`.
-pub(super) async fn serve(shared: Arc<Shared>, listener: Listener, shutdown: Shutdown) {
+pub(super) async fn serve(shared: Arc<LinksInner>, listener: Listener, shutdown: Shutdown) {
     let limits = shared.config.limits.clone();
     let incoming = guard::accept_all(listener, limits.clone(), shared.config.tls.clone());
     let service = LinkService { shared: shared.clone(), shutdown: shutdown.clone() };
@@ -68,7 +68,7 @@ pub(super) async fn serve(shared: Arc<Shared>, listener: Listener, shutdown: Shu
 
 #[derive(Clone)]
 struct LinkService {
-    shared: Arc<Shared>,
+    shared: Arc<LinksInner>,
     shutdown: Shutdown,
 }
 
@@ -120,7 +120,7 @@ impl LinkService {
 
 /// One caller, before its link is up.
 struct Handshake {
-    shared: Arc<Shared>,
+    shared: Arc<LinksInner>,
     shutdown: Shutdown,
     frames: Deframer<Body>,
     ending: CloseOnDrop,
@@ -249,7 +249,7 @@ impl Handshake {
 
 /// Claims the epoch of an authenticated peer, and waits until the older epoch's reader has ended.
 async fn begin_epoch(
-    shared: &Shared,
+    shared: &LinksInner,
     shutdown: &Shutdown,
     peer: &NodeName,
     epoch: LinkEpoch,

@@ -26,7 +26,7 @@ pub(super) use server::CallService;
 
 use waxwing_base::types::{Incarnation, NodeName};
 
-use super::links::Shared;
+use super::links::LinksInner;
 use super::session::Credentials;
 use client::PeerConnection;
 
@@ -108,7 +108,7 @@ impl Calls {
 }
 
 /// This node's credentials, with the setting for calls.
-fn credentials(shared: &Shared) -> Arc<Credentials> {
+fn credentials(shared: &LinksInner) -> Arc<Credentials> {
     let settings = BTreeMap::from([(SETTING.0.to_owned(), SETTING.1.to_owned())]);
     Arc::new(Credentials { settings, ..(*shared.credentials()).clone() })
 }

@@ -30,7 +30,7 @@ use super::monitor::{PeerName, bytes_counter};
 use super::session::{Dial, Input, Output, Session, Up};
 use super::stream::{LinkReader, decode};
 use super::writer::{WriterBody, WriterHandle};
-use super::{Direction, FRAME_LEN_MAX, OPEN_PATH, Shared, nonce};
+use super::{Direction, FRAME_LEN_MAX, LinksInner, OPEN_PATH, nonce};
 
 /// After a link breaks, the dialer keeps the shortest pause for this long. Messages wait in a
 /// window that may soon expire, and many interruptions are short.
@@ -48,7 +48,11 @@ pub(super) struct Target {
 
 impl Target {
     /// Returns `None` if `peer` should not be dialed: it is unknown, leaving, or this node.
-    pub(super) fn find(shared: &Shared, members: &SharedMembers, peer: &NodeName) -> Option<Self> {
+    pub(super) fn find(
+        shared: &LinksInner,
+        members: &SharedMembers,
+        peer: &NodeName,
+    ) -> Option<Self> {
         let member = members.get(peer)?;
         if member.me || member.state == MemberState::Leaving {
             return None;
@@ -64,7 +68,7 @@ impl Target {
 }
 
 /// Keeps a link to `peer`. Never returns. Dropping the future ends the link.
-pub(super) async fn keep_link(shared: Arc<Shared>, peer: NodeName) {
+pub(super) async fn keep_link(shared: Arc<LinksInner>, peer: NodeName) {
     let mut view = shared.directory.watch();
     let limits = &shared.config.limits;
     let mut backoff = Backoff::new(limits.backoff_first, limits.backoff_most);
@@ -115,7 +119,7 @@ async fn changed(view: &mut watch::Receiver<SharedMembers>) {
 
 /// Returns when one of the two incarnations is outdated.
 async fn outdated(
-    shared: &Shared,
+    shared: &LinksInner,
     mut view: watch::Receiver<SharedMembers>,
     peer: &NodeName,
     target: Target,
@@ -131,7 +135,7 @@ async fn outdated(
 
 /// Returns when `peer` has another target.
 async fn retarget(
-    shared: &Shared,
+    shared: &LinksInner,
     view: &mut watch::Receiver<SharedMembers>,
     peer: &NodeName,
     target: Target,
@@ -147,7 +151,7 @@ async fn retarget(
 
 /// Runs one link from its dial to its end. Sets `was_up` when the link comes up.
 async fn try_link(
-    shared: &Arc<Shared>,
+    shared: &Arc<LinksInner>,
     peer: &NodeName,
     target: Target,
     was_up: &mut bool,
@@ -185,7 +189,7 @@ async fn try_link(
 }
 
 pub(super) async fn connect(
-    shared: &Shared,
+    shared: &LinksInner,
     peer: &NodeName,
     target: Target,
 ) -> Result<Stream, LinkError> {
@@ -202,7 +206,7 @@ pub(super) async fn connect(
 }
 
 pub(super) async fn secure(
-    shared: &Shared,
+    shared: &LinksInner,
     peer: &NodeName,
     tcp: Stream,
 ) -> Result<Stream, LinkError> {
@@ -217,7 +221,7 @@ pub(super) async fn secure(
 
 /// Opens the HTTP/2 connection and the link's stream.
 async fn open(
-    shared: &Shared,
+    shared: &LinksInner,
     peer: &NodeName,
     tcp: Stream,
     writer: &Arc<WriterHandle>,
@@ -261,7 +265,7 @@ async fn open(
 }
 
 async fn handshake(
-    shared: &Shared,
+    shared: &LinksInner,
     peer: &NodeName,
     target: Target,
     frames: &mut Deframer<Incoming>,

@@ -46,7 +46,7 @@ pub use calls::{CallError, CallHandler};
 pub use directory::PeerDirectory;
 pub use frame::{Refusal, RefusalCode};
 pub use links::{HistoryCaller, Links, LinksHandle};
-use links::{Shared, nonce};
+use links::{LinksInner, nonce};
 use waxwing_base::types::{ClusterName, Incarnation, LinkEpoch, NodeName};
 use waxwing_config::Secret;
 use waxwing_config::limits::{HEADERS_CEILING, PAYLOAD_CEILING};

@@ -30,7 +30,7 @@ use super::{
 const EXPIRE_EVERY: Duration = Duration::from_secs(1);
 
 /// State that the tasks of this module share.
-pub(super) struct Shared {
+pub(super) struct LinksInner {
     pub config: LinkConfig,
     credentials: RwLock<Arc<Credentials>>,
     pub directory: Arc<dyn PeerDirectory>,
@@ -46,13 +46,13 @@ pub(super) struct Shared {
     attempts: AtomicU64,
 }
 
-impl fmt::Debug for Shared {
+impl fmt::Debug for LinksInner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Shared").field("name", &self.config.name).finish_non_exhaustive()
     }
 }
 
-impl Shared {
+impl LinksInner {
     pub(super) fn credentials(&self) -> Arc<Credentials> {
         self.credentials.read().clone()
     }
@@ -73,7 +73,7 @@ pub(super) fn nonce() -> Result<Nonce, LinkError> {
 /// Calls members about topics with history. Its reference to the links is weak, because the links
 /// keep its owner.
 #[derive(Debug, Clone)]
-pub struct HistoryCaller(Weak<Shared>);
+pub struct HistoryCaller(Weak<LinksInner>);
 
 impl HistoryCaller {
     /// The call has no time limit of its own.
@@ -86,12 +86,12 @@ impl HistoryCaller {
 
 #[derive(Debug)]
 pub struct Links {
-    shared: Arc<Shared>,
+    shared: Arc<LinksInner>,
 }
 
 #[derive(Debug, Clone)]
 pub struct LinksHandle {
-    shared: Arc<Shared>,
+    shared: Arc<LinksInner>,
 }
 
 impl Links {
@@ -112,7 +112,7 @@ impl Links {
             settings: config.settings.clone(),
         };
         Self {
-            shared: Arc::new(Shared {
+            shared: Arc::new(LinksInner {
                 config,
                 credentials: RwLock::new(Arc::new(credentials)),
                 directory,
@@ -192,7 +192,7 @@ impl LinksHandle {
 }
 
 /// Runs one dialer for each member, and ends links whose incarnations are outdated.
-async fn follow_members(shared: Arc<Shared>, shutdown: Shutdown) {
+async fn follow_members(shared: Arc<LinksInner>, shutdown: Shutdown) {
     let mut dialers = BTreeMap::<NodeName, TaskHandle>::new();
     let mut view = shared.directory.watch();
     let mut expiry = shared.clock.ticks(EXPIRE_EVERY);
@@ -234,7 +234,7 @@ async fn follow_members(shared: Arc<Shared>, shutdown: Shutdown) {
 
 /// Starts dialers for new members. Returns the dialers of peers that have left.
 fn retain_members(
-    shared: &Arc<Shared>,
+    shared: &Arc<LinksInner>,
     members: &SharedMembers,
     dialers: &mut BTreeMap<NodeName, TaskHandle>,
 ) -> Vec<TaskHandle> {

@@ -25,10 +25,10 @@ use super::sequence::Silence;
 use super::session::{Input, Output, Session, Up, Violation};
 use super::window::{BadAck, Resumed};
 use super::writer::{WindowWriter, WriterHandle, WriterSources};
-use super::{Direction, LinkInfo, LinkSource, Pace, Pause, ResumeState, Shared};
+use super::{Direction, LinkInfo, LinkSource, LinksInner, Pace, Pause, ResumeState};
 
 pub(super) struct LinkReader {
-    shared: Arc<Shared>,
+    shared: Arc<LinksInner>,
     link: LinkInfo,
     writer: Arc<WriterHandle>,
     rtt: Rtt,
@@ -41,7 +41,7 @@ pub(super) struct LinkReader {
 impl LinkReader {
     /// Starts a link that this node dialed, at the peer's position in `accepted`.
     pub(super) fn dialed(
-        shared: Arc<Shared>,
+        shared: Arc<LinksInner>,
         up: Up,
         accepted: Accepted,
         writer: Arc<WriterHandle>,
@@ -64,7 +64,7 @@ impl LinkReader {
 
     /// Starts a link that the peer dialed. The older epoch's reader must have ended.
     pub(super) fn accepted(
-        shared: Arc<Shared>,
+        shared: Arc<LinksInner>,
         up: Up,
         writer: Arc<WriterHandle>,
         reader_guard: ReaderGuard,
@@ -84,7 +84,7 @@ impl LinkReader {
     }
 
     fn begin(
-        shared: Arc<Shared>,
+        shared: Arc<LinksInner>,
         direction: Direction,
         up: Up,
         resume_state: ResumeState,

@@ -13,7 +13,7 @@ use waxwing_runtime::supervise::backoff::Backoff;
 use super::config::IncarnationStore;
 use super::envelope::Control;
 use super::gossip::{Gossip, GossipTiming};
-use super::shared::{Shared, TickOutcome};
+use super::shared::{MembershipInner, TickOutcome};
 
 /// Every known member receives a datagram at this interval, even if it is down.
 const LIVENESS_EVERY: Duration = Duration::from_secs(1);
@@ -32,7 +32,7 @@ enum RunEnd {
 
 /// Runs chitchat, and restarts it when it ends. State that must survive is in `shared`. Returns
 /// only at shutdown.
-pub(super) async fn run(shared: Arc<Shared>, shutdown: Shutdown) {
+pub(super) async fn run(shared: Arc<MembershipInner>, shutdown: Shutdown) {
     let timing = GossipTiming {
         interval: shared.config.gossip_interval,
         forget_after: shared.config.forget_after,
@@ -85,7 +85,7 @@ pub(super) async fn run(shared: Arc<Shared>, shutdown: Shutdown) {
     shutdown.cancelled().await;
 }
 
-async fn drive(shared: &Shared, gossip: &Gossip) -> RunEnd {
+async fn drive(shared: &MembershipInner, gossip: &Gossip) -> RunEnd {
     let (period, known) = {
         let core = shared.core.lock();
         let known: Vec<_> = core.view.addresses().map(|(_, address)| address).collect();
@@ -120,7 +120,7 @@ async fn drive(shared: &Shared, gossip: &Gossip) -> RunEnd {
 }
 
 /// Sends the message to every known member.
-pub(super) async fn send_to_all(shared: &Shared, control: &Control) {
+pub(super) async fn send_to_all(shared: &MembershipInner, control: &Control) {
     let addresses: Vec<_> =
         shared.core.lock().view.addresses().map(|(_, address)| address).collect();
     for address in addresses {
@@ -130,7 +130,7 @@ pub(super) async fn send_to_all(shared: &Shared, control: &Control) {
 
 /// Gossips with seeds that are not live members, at first often and then every few seconds. This
 /// reunites the parts of a partition that have forgotten each other.
-async fn seek(shared: &Shared, gossip: &Gossip) -> RunEnd {
+async fn seek(shared: &MembershipInner, gossip: &Gossip) -> RunEnd {
     let mut backoff = Backoff::new(SEEK_FIRST, SEEK_MOST);
     loop {
         let (seeds, live) = {
@@ -182,7 +182,7 @@ pub(super) async fn store_incarnation(
     }
 }
 
-async fn reincarnate(shared: &Shared, above: Incarnation, why: &str) {
+async fn reincarnate(shared: &MembershipInner, above: Incarnation, why: &str) {
     let store = shared.config.incarnations.as_ref();
     let mine = shared.core.lock().me.replica.incarnation;
     let next = next_incarnation(above.max(mine), store, shared.clock.unix_ms());

@@ -46,7 +46,7 @@ use waxwing_runtime::log;
 
 use self::envelope::Control;
 use self::seal::Keyring;
-use self::shared::{Reply, Shared};
+use self::shared::{MembershipInner, Reply};
 pub use config::{IncarnationStore, MembershipConfig, MembershipError};
 pub use member::{
     Addresses, ControlGroup, Load, Member, MemberState, Members, RaftMembership, SharedMembers,
@@ -76,11 +76,11 @@ pub enum LinkEvidence {
 #[derive(Debug, Clone)]
 pub struct MembershipHandle {
     view: watch::Receiver<SharedMembers>,
-    shared: Arc<Shared>,
+    shared: Arc<MembershipInner>,
 }
 
 impl MembershipHandle {
-    fn new(shared: Arc<Shared>) -> Self {
+    fn new(shared: Arc<MembershipInner>) -> Self {
         Self { view: shared.members.subscribe(), shared }
     }
 

@@ -14,19 +14,19 @@ use waxwing_runtime::supervise::Shutdown;
 use super::envelope::{Answer, Control, Kind, Refusal, Sender};
 use super::gossip_socket::Opened;
 use super::seal::DATAGRAM_MAX;
-use super::shared::Shared;
+use super::shared::MembershipInner;
 
 /// Pause after a socket error, to avoid a busy loop.
 const AFTER_ERROR: Duration = Duration::from_millis(50);
 
-pub(super) async fn run(shared: Arc<Shared>, shutdown: Shutdown) {
+pub(super) async fn run(shared: Arc<MembershipInner>, shutdown: Shutdown) {
     tokio::select! {
         () = shutdown.cancelled() => {}
         () = receive(&shared) => {}
     }
 }
 
-async fn receive(shared: &Shared) {
+async fn receive(shared: &MembershipInner) {
     // A longer datagram is cut to this length, and rejected as too long.
     let mut buffer = [0; DATAGRAM_MAX + 1];
     loop {
@@ -44,7 +44,7 @@ async fn receive(shared: &Shared) {
     }
 }
 
-async fn take(shared: &Shared, opened: Opened, source: SocketAddr) {
+async fn take(shared: &MembershipInner, opened: Opened, source: SocketAddr) {
     let Opened { sender, kind, body } = opened;
     refuse(shared, &sender).await;
     let taken = match kind {
@@ -66,7 +66,7 @@ async fn take(shared: &Shared, opened: Opened, source: SocketAddr) {
 }
 
 /// Records a sign of life of the sender. Refuses the sender if it cannot be a member.
-async fn refuse(shared: &Shared, sender: &Sender) {
+async fn refuse(shared: &MembershipInner, sender: &Sender) {
     if sender.incarnation.0 == 0 {
         return;
     }
@@ -93,7 +93,12 @@ async fn refuse(shared: &Shared, sender: &Sender) {
     }
 }
 
-async fn handle_control(shared: &Shared, sender: &Sender, control: Control, source: SocketAddr) {
+async fn handle_control(
+    shared: &MembershipInner,
+    sender: &Sender,
+    control: Control,
+    source: SocketAddr,
+) {
     match control {
         Control::Liveness => {}
         Control::Query { nonce } => {
@@ -123,7 +128,7 @@ async fn handle_control(shared: &Shared, sender: &Sender, control: Control, sour
     }
 }
 
-fn answer(shared: &Shared, sender: &Sender) -> Answer {
+fn answer(shared: &MembershipInner, sender: &Sender) -> Answer {
     let now = shared.clock.now();
     let members: Vec<_> = {
         let members = shared.members.borrow();

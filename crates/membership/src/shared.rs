@@ -42,7 +42,7 @@ const LOG_ALONE_EVERY: Duration = Duration::from_secs(600);
 const PROBE_AFTER: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
-pub(super) struct Shared {
+pub(super) struct MembershipInner {
     pub(super) config: MembershipConfig,
     pub(super) clock: Clock,
     pub(super) gossip_socket: Arc<GossipSocket>,
@@ -133,7 +133,7 @@ pub(super) enum TickOutcome {
     Reincarnate(Incarnation),
 }
 
-impl Shared {
+impl MembershipInner {
     pub(super) fn new(
         config: MembershipConfig,
         clock: Clock,

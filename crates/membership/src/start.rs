@@ -21,7 +21,7 @@ use super::member::{Load, MemberState};
 use super::record::NodeRecord;
 use super::seal::Keyring;
 use super::seeds::OwnAddresses;
-use super::shared::{Core, Reply, Shared};
+use super::shared::{Core, MembershipInner, Reply};
 use super::view::{LocalNode, Timing, View};
 use super::{MembershipHandle, driver, own_address, receiver};
 
@@ -80,7 +80,7 @@ async fn prepare(
     config: MembershipConfig,
     socket: Datagrams,
     clock: Clock,
-) -> Result<Shared, MembershipError> {
+) -> Result<MembershipInner, MembershipError> {
     let bound = socket.local_addr().map_err(|source| MembershipError::Socket { source })?;
     let advertised = own_address::resolve(&config.advertised.peer, bound).await?;
     let boot = getrandom::u64().map_err(|error| MembershipError::Random(error.to_string()))?;
@@ -110,11 +110,11 @@ async fn prepare(
     };
     let timing = Timing::new(config.gossip_interval, config.forget_after);
     let view = View::new(timing, config.members_max, now);
-    Ok(Shared::new(config, clock, gossip_socket, me, view))
+    Ok(MembershipInner::new(config, clock, gossip_socket, me, view))
 }
 
 /// Chooses this node's incarnation, and creates a view that has only this node.
-async fn settle(shared: &Shared) -> Result<(), MembershipError> {
+async fn settle(shared: &MembershipInner) -> Result<(), MembershipError> {
     let SeedReport { highest: heard, members } = query_seeds(shared).await?;
     let store = shared.config.incarnations.as_ref();
     let incarnation = next_incarnation(heard, store, shared.clock.unix_ms());
@@ -140,7 +140,7 @@ struct SeedReport {
     members: BTreeSet<NodeName>,
 }
 
-async fn query_seeds(shared: &Shared) -> Result<SeedReport, MembershipError> {
+async fn query_seeds(shared: &MembershipInner) -> Result<SeedReport, MembershipError> {
     let mut found = SeedReport::default();
     for left in (0..QUERIES).rev() {
         let seeds = shared.resolve(&shared.config.seeds).await;

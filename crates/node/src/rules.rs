@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use waxwing_base::injected_bugs::{self, InjectedBug};
-use waxwing_control::model::State;
+use waxwing_control::model::ControlState;
 use waxwing_rights::cluster::MissingRules;
 use waxwing_runtime::log;
 
@@ -60,7 +60,7 @@ impl RulesGuard {
         let Parts { broker, control, membership, .. } = &*self.parts;
         let copy = match control.has_copy() {
             false => OwnCopy::None,
-            true if control.read(State::is_written) => OwnCopy::Written,
+            true if control.read(ControlState::is_written) => OwnCopy::Written,
             true => OwnCopy::Empty,
         };
         self.parts.access.catch_up();

@@ -12,7 +12,7 @@ pub type Dot = crdts::OrdDot<Replica>;
 
 /// A claim that exists, and the operation that made it. The replica is that of the delta.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
+pub struct DeltaEntry {
     pub counter: u64,
     pub topic: Topic,
     pub claim: Claim,
@@ -56,7 +56,7 @@ pub struct Delta {
     /// ... up to this one.
     pub to: u64,
     /// In the order of their counters.
-    pub adds: Vec<Entry>,
+    pub adds: Vec<DeltaEntry>,
     pub removes: Vec<Removal>,
     pub kind: Kind,
     /// How long the replica has been down, as seen by the sender.
@@ -75,7 +75,7 @@ pub enum Kind {
 /// Approximate size of an encoded removal, in bytes.
 const REMOVAL_SIZE: usize = 40;
 
-impl Entry {
+impl DeltaEntry {
     /// Approximate encoded size in bytes.
     pub fn size(&self) -> usize {
         let names = self.topic.name().len() + self.claim.key().len() + self.claim.id().len();
@@ -86,7 +86,7 @@ impl Entry {
 impl Delta {
     /// Approximate encoded size in bytes.
     pub fn size(&self) -> usize {
-        let adds = self.adds.iter().map(Entry::size).sum::<usize>();
+        let adds = self.adds.iter().map(DeltaEntry::size).sum::<usize>();
         adds + self.removes.len() * REMOVAL_SIZE
     }
 
@@ -112,7 +112,7 @@ impl Delta {
 #[derive(Debug)]
 pub struct Parts {
     frame: Delta,
-    adds: std::vec::IntoIter<Entry>,
+    adds: std::vec::IntoIter<DeltaEntry>,
     removes: std::vec::IntoIter<Removal>,
     size_max: usize,
     started: bool,

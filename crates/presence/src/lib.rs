@@ -37,7 +37,7 @@ use waxwing_base::types::Topic;
 
 pub use claim::{BadName, Claim, Fields, RequestStamp};
 pub use delta::{
-    Answer, Delta, DeltaRequest, Dot, Entry, Kind, MergeError, Merged, Parts, Removal,
+    Answer, Delta, DeltaEntry, DeltaRequest, Dot, Kind, MergeError, Merged, Parts, Removal,
     UntrackRecord, VersionEntry,
 };
 pub use diff::{Change, Diff};

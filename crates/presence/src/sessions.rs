@@ -22,7 +22,7 @@ pub(super) const IDLE_KEPT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[cfg_attr(test, derive(Hash))]
-pub(super) enum State {
+pub(super) enum SessionState {
     Attached {
         since: Time,
     },
@@ -41,7 +41,7 @@ pub(super) enum State {
 pub(super) struct Session {
     pub(super) epoch: u64,
     pub(super) linger: Duration,
-    pub(super) state: State,
+    pub(super) state: SessionState,
     /// Number of this node's claims that the session owns.
     pub(super) holds: usize,
     pub(super) expires: Option<Time>,
@@ -171,12 +171,12 @@ impl Sessions {
     /// Epoch of the session's attachment to this node.
     pub(super) fn attached(&self, session: SessionId) -> Option<u64> {
         let session = self.known.get(&session)?;
-        matches!(session.state, State::Attached { .. }).then_some(session.epoch)
+        matches!(session.state, SessionState::Attached { .. }).then_some(session.epoch)
     }
 
     /// Returns `None` if the session is known to have a newer attachment, on this node or another.
     pub(super) fn admit(&mut self, owner: &Owner, now: Time) -> Option<&mut Session> {
-        let state = State::Attached { since: now };
+        let state = SessionState::Attached { since: now };
         let session = self.get_or_insert(owner.session, || Session {
             epoch: owner.epoch,
             linger: owner.linger,
@@ -191,9 +191,9 @@ impl Sessions {
         }
         let is_new = owner.epoch > session.epoch;
         match session.state {
-            State::Attached { .. } if !is_new => (),
+            SessionState::Attached { .. } if !is_new => (),
             // The known attachment with this epoch is on another node.
-            State::Moved { .. } if !is_new => return None,
+            SessionState::Moved { .. } if !is_new => return None,
             _ => {
                 session.state = state;
                 session.epoch = owner.epoch;
@@ -209,7 +209,7 @@ impl Sessions {
         let held = self.get_or_insert(session, || Session {
             epoch,
             linger,
-            state: State::Held,
+            state: SessionState::Held,
             holds: 0,
             expires: None,
             adopts_from: 0,
@@ -217,12 +217,12 @@ impl Sessions {
         });
         let later = match held.state {
             // The presences were claimed under a later attachment than the known one.
-            State::Attached { .. } => epoch > held.epoch,
-            State::Moved { .. } => epoch >= held.epoch,
-            State::Held | State::Ended => true,
+            SessionState::Attached { .. } => epoch > held.epoch,
+            SessionState::Moved { .. } => epoch >= held.epoch,
+            SessionState::Held | SessionState::Ended => true,
         };
         if later {
-            held.state = State::Held;
+            held.state = SessionState::Held;
             held.epoch = held.epoch.max(epoch);
             held.expires = Some(until.max(held.expires.unwrap_or_default()));
         }

@@ -12,7 +12,7 @@ use super::name::Name;
 use super::names::{Names, Position};
 use super::owners::Owners;
 use super::slab::Slab;
-use super::{Claim, Count, Entry};
+use super::{Claim, Count, DeltaEntry};
 
 /// A claim with its links to other claims.
 #[derive(Debug)]
@@ -188,7 +188,7 @@ impl Set {
     /// Loads the memory that adding these entries will read. Independent reads run in parallel,
     /// which is much faster than waiting for each of them. Returns the run of each entry for
     /// `presence`.
-    pub(super) fn fetch(&self, entries: &[Entry]) -> Vec<Option<usize>> {
+    pub(super) fn fetch(&self, entries: &[DeltaEntry]) -> Vec<Option<usize>> {
         let name_of = |presence: PresenceId| self.presences[presence].name.name();
         let runs = entries.iter().map(|entry| {
             let order = &self.topic_entries[self.topic_entry(&entry.topic)?].order;

@@ -26,7 +26,7 @@ use super::claim_state::{ClaimEvent, ClaimState, LocalDetails};
 use super::ids::{PresenceId, ReplicaId, SlotId};
 use super::order::{Order, visible};
 use super::replica::{ReplicaState, ReplicaStatus, Replicas, hash_of_counter};
-use super::sessions::{Sessions, State};
+use super::sessions::{SessionState, Sessions};
 use super::set::{Set, Slot, TopicPresences};
 use super::timers::{Due, Timers};
 use super::waiting::PendingWithdrawals;
@@ -369,7 +369,7 @@ impl Tracker {
             known.holds = known.holds.saturating_sub(1);
             // A session with a deadline has no attachment that could make more claims.
             let is_attached =
-                matches!(known.state, State::Attached { .. }) && known.expires.is_none();
+                matches!(known.state, SessionState::Attached { .. }) && known.expires.is_none();
             if known.holds == 0 && !is_attached {
                 self.sessions.remove(session);
             }

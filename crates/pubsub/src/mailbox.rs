@@ -27,10 +27,10 @@ use waxwing_base::types::{SessionId, Time};
 use super::gap::GapCounts;
 use super::{Batch, Gap, GapReason, PatternRun, Subscriptions};
 use entry::run_of;
-use queue::{Awaited, State, UNLIMITED};
+use queue::{Awaited, QueueState, UNLIMITED};
 
 pub use behind::{Fill, Hole};
-pub use entry::{Entry, Marker};
+pub use entry::{MailboxEntry, Marker};
 pub use unanswered::Unanswered;
 
 mod behind;
@@ -61,7 +61,7 @@ pub struct Mailbox {
     /// subscribe and an unsubscribe of the same name never overlap. A request with many names has
     /// several steps, and the lock is free between them.
     pub subscriptions: Mutex<Subscriptions>,
-    state: Mutex<State>,
+    state: Mutex<QueueState>,
 }
 
 /// Reason why a mailbox accepts no more entries.
@@ -129,7 +129,7 @@ impl Mailbox {
             direct: OnceLock::new(),
             place: AtomicU32::new(0),
             subscriptions: Mutex::default(),
-            state: Mutex::new(State::new(limit)),
+            state: Mutex::new(QueueState::new(limit)),
         }
     }
 
@@ -219,7 +219,7 @@ impl Mailbox {
         batch: &Arc<Batch>,
         now: Time,
     ) -> (PushOutcome, Option<Waker>) {
-        self.push_entry(|| Entry::Batch(batch.clone()), batch, batch.cost(), now)
+        self.push_entry(|| MailboxEntry::Batch(batch.clone()), batch, batch.cost(), now)
     }
 
     /// Pushes copies for pattern subscriptions. Otherwise like `push_asleep`.
@@ -228,7 +228,7 @@ impl Mailbox {
         run: &Arc<PatternRun>,
         now: Time,
     ) -> (PushOutcome, Option<Waker>) {
-        self.push_entry(|| Entry::Match(run.clone()), run.batch(), run.cost(), now)
+        self.push_entry(|| MailboxEntry::Match(run.clone()), run.batch(), run.cost(), now)
     }
 
     /// Writes the entries of `push_asleep` on this thread, or wakes the writer's task. Call it
@@ -255,7 +255,7 @@ impl Mailbox {
 
     fn push_entry(
         &self,
-        entry: impl FnOnce() -> Entry,
+        entry: impl FnOnce() -> MailboxEntry,
         batch: &Batch,
         cost: usize,
         now: Time,
@@ -288,7 +288,7 @@ impl Mailbox {
     pub fn push_event(&self, run: Bytes) -> bool {
         let mut state = self.state.lock();
         if !state.is_closed() {
-            state.append(Entry::Event(run));
+            state.append(MailboxEntry::Event(run));
         }
         let has_room = state.has_room();
         let waker = state.waker();
@@ -402,7 +402,7 @@ impl Mailbox {
     /// Takes queued entries and joins them to one buffer of about `bytes_max` bytes. Returns `Err`
     /// if the mailbox is closed and has no more entries.
     pub fn poll_take(&self, cx: &mut Context<'_>, bytes_max: usize) -> Poll<Result<Bytes, Closed>> {
-        let mut taken = SmallVec::<[Entry; 16]>::new();
+        let mut taken = SmallVec::<[MailboxEntry; 16]>::new();
         {
             let mut state = self.state.lock();
             if !state.take(bytes_max, true, &mut |entry| taken.push(entry)) {
@@ -429,7 +429,7 @@ impl Mailbox {
 
     /// Passes about `bytes_max` bytes of entries to `take`. Links use it and call `register`
     /// before.
-    pub fn take_entries(&self, bytes_max: usize, take: &mut dyn FnMut(Entry)) {
+    pub fn take_entries(&self, bytes_max: usize, take: &mut dyn FnMut(MailboxEntry)) {
         let mut state = self.state.lock();
         if state.take(bytes_max, false, take) {
             let waiters = state.ready_waiters();
@@ -461,7 +461,7 @@ impl Mailbox {
         &self,
         cx: &Context<'_>,
         bytes_max: usize,
-        take: &mut dyn FnMut(Entry),
+        take: &mut dyn FnMut(MailboxEntry),
     ) -> Poll<Result<(), Closed>> {
         let mut state = self.state.lock();
         if !state.take(bytes_max, false, take) {

@@ -51,11 +51,11 @@ pub struct Targets<'a> {
 }
 
 #[derive(Debug, Default)]
-struct Entry {
+struct TopicEntry {
     subscribers: Subscribers,
 }
 
-type Stripe = HashMap<Topic, Entry, foldhash::fast::RandomState>;
+type Stripe = HashMap<Topic, TopicEntry, foldhash::fast::RandomState>;
 
 /// Result of a publish or a delivery.
 #[derive(Debug, Default)]
@@ -144,7 +144,7 @@ impl Registry {
         mailbox.note_topic();
         let entry = stripe.entry(topic.clone()).or_insert_with(|| {
             self.topics.fetch_add(1, Ordering::Relaxed);
-            Entry::default()
+            TopicEntry::default()
         });
         let added = entry.subscribers.add(mailbox);
         if added && entry.subscribers.len() == 1 {
@@ -348,7 +348,7 @@ impl Registry {
     }
 }
 
-impl Entry {
+impl TopicEntry {
     fn needs_slices(&self) -> bool {
         self.subscribers.len() > SLICE || self.subscribers.in_slices()
     }

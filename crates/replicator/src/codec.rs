@@ -14,8 +14,8 @@ use waxwing_base::types::{
     Incarnation, Namespace, NodeName, Replica, SessionId, Topic, TopicHasher,
 };
 use waxwing_presence::{
-    Claim, Delta, DeltaRequest, Dot, Entry, Fields, HandoverEntry, Kind, Removal, RequestStamp,
-    SHARDS, UntrackRecord, VersionEntry, shard_of,
+    Claim, Delta, DeltaEntry, DeltaRequest, Dot, Fields, HandoverEntry, Kind, Removal,
+    RequestStamp, SHARDS, UntrackRecord, VersionEntry, shard_of,
 };
 use waxwing_proto::peer as pb;
 
@@ -255,7 +255,7 @@ fn decode_delta(delta: pb::StateDelta, hasher: &TopicHasher) -> Result<Frame, Co
         if shard_of(&topic) != shard {
             return Err(CodecError::Bad("shard of a topic"));
         }
-        Ok(Entry { counter: counter(one.counter)?, topic, claim: decode_claim(&one)? })
+        Ok(DeltaEntry { counter: counter(one.counter)?, topic, claim: decode_claim(&one)? })
     };
     let removal = |one: pb::StateRemove| {
         let because = one.because.map(|dot| {

@@ -18,7 +18,7 @@ use waxwing_presence::{Answer, DeltaRequest, HandoverEntry, SHARDS, VersionEntry
 
 use super::codec::{self, Frame};
 use super::shard::{EncodedDelta, Shards};
-use super::transfer::{Step, Transfer};
+use super::transfer::{Transfer, TransferStep};
 
 /// Limit for the entries of one interval, and also for its removals.
 const INTERVAL_ENTRIES_MAX: usize = 500;
@@ -369,19 +369,19 @@ impl PeerInner {
         let step = transfer.advance(shards, now);
         let (replica, shard) = &transfer.log;
         match step {
-            Step::Reading => return true,
-            Step::Complete { to } => {
+            TransferStep::Reading => return true,
+            TransferStep::Complete { to } => {
                 if *replica == shards.me() {
                     self.cursors[*shard] = Some(to);
                 }
             }
-            Step::Part { delta, is_last } => {
+            TransferStep::Part { delta, is_last } => {
                 put.frame(Frame::Delta { shard: *shard, delta });
                 if is_last {
                     self.transfer = None;
                 }
             }
-            Step::Nothing => self.transfer = None,
+            TransferStep::Nothing => self.transfer = None,
         }
         false
     }

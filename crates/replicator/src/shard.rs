@@ -17,7 +17,7 @@ use waxwing_runtime::metrics::names;
 
 use super::records::RecordChanges;
 use super::update::Orphans;
-use super::watch::pending::{PendingChanges, Step};
+use super::watch::pending::{NetChanges, PendingChanges};
 use super::watch::scan::{SnapshotChunk, SnapshotScan};
 
 /// Limit for the remembered times of own operations. They show how long the oldest operation has
@@ -80,7 +80,7 @@ struct Counters {
 #[derive(Debug)]
 pub(super) struct TopicTick {
     /// Net changes since the last tick.
-    pub(super) step: Step,
+    pub(super) step: NetChanges,
     /// The first chunk of the list after those changes, if it was requested.
     pub(super) chunk: Option<SnapshotChunk>,
     pub(super) count: Count,

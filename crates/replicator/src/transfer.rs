@@ -24,7 +24,7 @@ enum Stage {
 }
 
 #[derive(Debug)]
-pub(super) enum Step {
+pub(super) enum TransferStep {
     /// More must be read before anything can be sent.
     Reading,
     /// The full state up to this counter is complete. Its parts follow.
@@ -45,24 +45,24 @@ impl Transfer {
         Self { log, stage }
     }
 
-    pub(super) fn advance(&mut self, shards: &Shards, now: Time) -> Step {
+    pub(super) fn advance(&mut self, shards: &Shards, now: Time) -> TransferStep {
         match &mut self.stage {
             Stage::Reading(reading) => {
                 let read =
                     shards.lock(self.log.1).tracker.read_full_state(reading, PIECE_ENTRIES, now);
                 match read {
-                    ScanProgress::More => Step::Reading,
-                    ScanProgress::Nothing => Step::Nothing,
+                    ScanProgress::More => TransferStep::Reading,
+                    ScanProgress::Nothing => TransferStep::Nothing,
                     ScanProgress::FullState(full_state) => {
                         let to = full_state.to;
                         self.stage = Stage::Sending(full_state.into_parts(PART_BYTES));
-                        Step::Complete { to }
+                        TransferStep::Complete { to }
                     }
                 }
             }
             Stage::Sending(parts) => match parts.next() {
-                Some(delta) => Step::Part { delta, is_last: parts.is_done() },
-                None => Step::Nothing,
+                Some(delta) => TransferStep::Part { delta, is_last: parts.is_done() },
+                None => TransferStep::Nothing,
             },
         }
     }

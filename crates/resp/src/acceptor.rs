@@ -21,7 +21,7 @@ use waxwing_runtime::supervise::{RedisClient, Shutdown};
 use waxwing_runtime::tls::client_socket::Io;
 use waxwing_runtime::tls::{Front, count_failure};
 
-use super::Shared;
+use super::RespInner;
 use super::connection::{CLOSE_TIME_MAX, Connection, UNAUTHENTICATED_BYTES_MAX, limits_of};
 use super::frame::{Arguments, Parsed};
 use super::input::{Input, Read};
@@ -32,7 +32,7 @@ use super::server::ConnectionPermit;
 const PENDING_MIN: usize = 100;
 
 pub(super) struct Acceptor {
-    shared: Arc<Shared>,
+    shared: Arc<RespInner>,
     /// The node's runtime. It serves connections after their first command.
     node: Handle,
     shutdown: Shutdown,
@@ -58,7 +58,7 @@ enum FirstRead {
 }
 
 impl Acceptor {
-    pub(super) const fn new(shared: Arc<Shared>, node: Handle, shutdown: Shutdown) -> Self {
+    pub(super) const fn new(shared: Arc<RespInner>, node: Handle, shutdown: Shutdown) -> Self {
         Self { shared, node, shutdown }
     }
 

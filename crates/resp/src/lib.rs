@@ -73,12 +73,12 @@ impl fmt::Debug for RespDeps {
 
 #[derive(Debug)]
 pub struct RespFront {
-    shared: Arc<Shared>,
+    shared: Arc<RespInner>,
 }
 
 /// State that all connections share.
 #[derive(Debug)]
-struct Shared {
+struct RespInner {
     deps: RespDeps,
     clients: Clients,
     scripts: ScriptCache,
@@ -103,7 +103,7 @@ impl RespFront {
         };
         let started = deps.clock.now();
         let id = cluster::node_id(deps.broker.node());
-        let shared = Shared {
+        let shared = RespInner {
             deps,
             clients: Clients::default(),
             scripts: ScriptCache::default(),
@@ -124,7 +124,7 @@ impl RespFront {
     }
 }
 
-impl Shared {
+impl RespInner {
     /// Whether clients must authenticate.
     fn requires_auth(&self) -> bool {
         self.deps.broker.authenticator().requires_auth() || self.deps.config.password.is_some()

@@ -15,13 +15,13 @@ use super::connection::ClientSession;
 use super::script::ScriptCache;
 use super::server_info::{NodeInfo, NodeStats, ServerStats};
 use super::session::{AuthFailure, ServerContext};
-use super::{RespDeps, Shared};
+use super::{RespDeps, RespInner};
 
 /// `DEBUG LOG` messages are truncated to this many characters.
 const LOGGED_LEN_MAX: usize = 256;
 
 pub(super) struct NodeContext<'a> {
-    shared: &'a Shared,
+    shared: &'a RespInner,
     client_id: u64,
     local: SocketAddr,
     auth: Option<&'a AuthContext>,
@@ -29,7 +29,7 @@ pub(super) struct NodeContext<'a> {
 
 impl<'a> NodeContext<'a> {
     pub(super) fn of(
-        shared: &'a Shared,
+        shared: &'a RespInner,
         entry: &ClientEntry,
         client: Option<&'a ClientSession>,
     ) -> Self {

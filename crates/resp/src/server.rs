@@ -11,13 +11,13 @@ use waxwing_runtime::log;
 use waxwing_runtime::supervise::descriptors::Descriptor;
 use waxwing_runtime::supervise::{Shutdown, Task};
 
-use super::Shared;
+use super::RespInner;
 use super::acceptor::Acceptor;
 
 /// Time that clients have to read their last messages when the node stops.
 const STOP_GRACE: Duration = Duration::from_secs(1);
 
-pub(super) async fn run(shared: &Arc<Shared>, listener: TcpListener, shutdown: Shutdown) {
+pub(super) async fn run(shared: &Arc<RespInner>, listener: TcpListener, shutdown: Shutdown) {
     let supervisor = &shared.deps.supervisor;
     // The acceptor's thread has its own runtime, which has to register the listener.
     let acceptor = listener.into_std().and_then(|listener| {
@@ -40,22 +40,22 @@ pub(super) async fn run(shared: &Arc<Shared>, listener: TcpListener, shutdown: S
 /// One connection's reference to the state that all connections share. Counts the connection until
 /// the permit is dropped.
 pub(super) struct ConnectionPermit {
-    shared: Arc<Shared>,
+    shared: Arc<RespInner>,
     _descriptor: Descriptor,
 }
 
 impl ConnectionPermit {
     /// Also returns the number of connections, including this one.
-    pub(super) fn take(shared: &Arc<Shared>, descriptor: Descriptor) -> (Self, usize) {
+    pub(super) fn take(shared: &Arc<RespInner>, descriptor: Descriptor) -> (Self, usize) {
         let number = shared.connections.fetch_add(1, Ordering::Relaxed) + 1;
         (Self { shared: shared.clone(), _descriptor: descriptor }, number)
     }
 }
 
 impl Deref for ConnectionPermit {
-    type Target = Arc<Shared>;
+    type Target = Arc<RespInner>;
 
-    fn deref(&self) -> &Arc<Shared> {
+    fn deref(&self) -> &Arc<RespInner> {
         &self.shared
     }
 }

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use smallvec::SmallVec;
-use waxwing_pubsub::mailbox::{Entry, Mailbox};
+use waxwing_pubsub::mailbox::{Mailbox, MailboxEntry};
 use waxwing_pubsub::{DirectWriter, Gap, GapReason, Resp};
 use waxwing_runtime::metrics::names;
 use waxwing_runtime::tls::client_socket::Io;
@@ -43,7 +43,7 @@ impl ClientSocket {
     #[inline(never)]
     fn write_entries(&self, output: &mut Output, mailbox: &Mailbox) -> bool {
         let mut written = 0;
-        let mut entries: SmallVec<[Entry; 4]> = SmallVec::new();
+        let mut entries: SmallVec<[MailboxEntry; 4]> = SmallVec::new();
         while written < WRITE_BYTES_MAX {
             if output.is_empty() {
                 mailbox.take_entries(WRITE_BYTES_MAX, &mut |entry| entries.push(entry));
@@ -83,14 +83,14 @@ impl DirectWriter for ClientSocket {
 }
 
 /// Encodes a mailbox entry for the client. Gaps have no encoding and are returned as errors.
-pub(super) fn run_of(entry: Entry, resp: Resp) -> Result<bytes::Bytes, Gap> {
+pub(super) fn run_of(entry: MailboxEntry, resp: Resp) -> Result<bytes::Bytes, Gap> {
     match entry {
-        Entry::Batch(batch) => Ok(batch.resp(resp).clone()),
-        Entry::Match(run) => Ok(run.resp(resp).clone()),
-        Entry::Event(run) => Ok(run),
-        Entry::Gap(gap) => Err(gap),
+        MailboxEntry::Batch(batch) => Ok(batch.resp(resp).clone()),
+        MailboxEntry::Match(run) => Ok(run.resp(resp).clone()),
+        MailboxEntry::Event(run) => Ok(run),
+        MailboxEntry::Gap(gap) => Err(gap),
         // Only mailboxes of links have these.
-        Entry::InterestBarrier(_) | Entry::Marker(_) => Ok(bytes::Bytes::new()),
+        MailboxEntry::InterestBarrier(_) | MailboxEntry::Marker(_) => Ok(bytes::Bytes::new()),
     }
 }
 

@@ -16,7 +16,7 @@ use waxwing_proto::peer as pb;
 use waxwing_proto::peer::session_known::Page;
 use waxwing_pubsub::history::{Stamp, Start};
 use waxwing_pubsub::interest::{Change, Subject};
-use waxwing_pubsub::mailbox::{Entry, Marker};
+use waxwing_pubsub::mailbox::{MailboxEntry, Marker};
 use waxwing_pubsub::{Batch, Gap, GapReason};
 
 use super::{PageProbe, PageState, SessionKnown, SessionMoved};
@@ -290,10 +290,10 @@ pub(super) fn parse_ping(bytes: Bytes) -> Result<(u64, u64), CodecError> {
 }
 
 /// Encodes an entry of a send queue as a content item. A batch is encoded once for all links.
-pub(super) fn item(entry: &Entry) -> Bytes {
+pub(super) fn item(entry: &MailboxEntry) -> Bytes {
     match entry {
-        Entry::Batch(batch) => batch.link(encode_batch).clone(),
-        Entry::Gap(gap) => {
+        MailboxEntry::Batch(batch) => batch.link(encode_batch).clone(),
+        MailboxEntry::Gap(gap) => {
             let topic = gap.topics.first();
             let gap = pb::Gap {
                 namespace: topic
@@ -304,16 +304,16 @@ pub(super) fn item(entry: &Entry) -> Bytes {
             };
             pb::Item { kind: Some(pb::item::Kind::Gap(gap)) }.encode_to_vec().into()
         }
-        &Entry::Marker(Marker { ticket, start, next }) => {
+        &MailboxEntry::Marker(Marker { ticket, start, next }) => {
             let marker = pb::Marker { ticket, start: start.to_string(), next };
             pb::Item { kind: Some(pb::item::Kind::Marker(marker)) }.encode_to_vec().into()
         }
-        &Entry::InterestBarrier(version) => {
+        &MailboxEntry::InterestBarrier(version) => {
             let barrier = pb::item::Kind::InterestPlace(pb::InterestPlace { version });
             pb::Item { kind: Some(barrier) }.encode_to_vec().into()
         }
         // Send queues never contain these.
-        Entry::Match(_) | Entry::Event(_) => Bytes::new(),
+        MailboxEntry::Match(_) | MailboxEntry::Event(_) => Bytes::new(),
     }
 }
 

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use waxwing_link::{ContentItem, LinkSource};
 use waxwing_pubsub::Mailbox;
 use waxwing_pubsub::interest::{LocalInterest, Snapshot, SnapshotPart};
-use waxwing_pubsub::mailbox::Entry;
+use waxwing_pubsub::mailbox::MailboxEntry;
 use waxwing_runtime::metrics::names;
 
 use super::codec::{self, Control};
@@ -210,11 +210,11 @@ impl LinkSource for Source {
 
     fn take_content(&self, out: &mut Vec<ContentItem>, bytes_max: usize) {
         let Some(send_queue) = &self.send_queue else { return };
-        let mut entries = smallvec::SmallVec::<[Entry; 32]>::new();
+        let mut entries = smallvec::SmallVec::<[MailboxEntry; 32]>::new();
         send_queue.take_entries(bytes_max, &mut |entry| entries.push(entry));
         let mut messages = 0;
         for entry in &entries {
-            if let Entry::Batch(batch) = entry {
+            if let MailboxEntry::Batch(batch) = entry {
                 messages += u64::from(batch.count());
             }
             out.push(ContentItem { bytes: codec::item(entry), cost: entry.cost() });

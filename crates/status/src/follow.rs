@@ -19,7 +19,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use waxwing_base::types::{Namespace, SessionId, Time, Topic};
 use waxwing_broker::{BrokerError, View};
-use waxwing_pubsub::mailbox::{Closed, Entry};
+use waxwing_pubsub::mailbox::{Closed, MailboxEntry};
 use waxwing_pubsub::{Copies, GapReason, Mailbox};
 use waxwing_router::{Confirmed, RouterHandle};
 use waxwing_runtime::supervise::{Clock, Shutdown, Task};
@@ -208,19 +208,19 @@ impl Follower {
         }
     }
 
-    fn record(&mut self, entries: &[Entry]) {
+    fn record(&mut self, entries: &[MailboxEntry]) {
         let now = self.clock.now();
         let receivers = Some(self.count_receivers(now));
         let (mut rows, mut more) = (Vec::new(), 0);
         for entry in entries.iter().rev() {
             match entry {
-                Entry::Batch(batch) => {
+                MailboxEntry::Batch(batch) => {
                     let of_batch = messages::rows(batch, ROWS_MAX - rows.len());
                     more += u64::from(batch.count()).saturating_sub(of_batch.len() as u64);
                     rows.extend(of_batch.into_iter().map(|row| MessageRow { receivers, ..row }));
                 }
                 // Messages for which the mailbox had no room.
-                Entry::Gap(gap) if gap.reason == GapReason::SlowSubscriber => {
+                MailboxEntry::Gap(gap) if gap.reason == GapReason::SlowSubscriber => {
                     more += gap.missing.unwrap_or(0);
                 }
                 _ => {}
@@ -248,9 +248,9 @@ impl Follower {
 }
 
 /// Waits for entries of the mailbox.
-async fn take(mailbox: &Mailbox) -> Result<Vec<Entry>, Closed> {
+async fn take(mailbox: &Mailbox) -> Result<Vec<MailboxEntry>, Closed> {
     let mut entries = Vec::new();
-    let mut push = |entry: Entry| entries.push(entry);
+    let mut push = |entry: MailboxEntry| entries.push(entry);
     poll_fn(|cx| mailbox.poll_entries(cx, TAKE_BYTES, &mut push)).await?;
     Ok(entries)
 }

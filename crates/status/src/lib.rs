@@ -88,11 +88,11 @@ pub struct StatusDeps {
 /// Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct StatusHandle {
-    shared: Arc<Shared>,
+    shared: Arc<StatusInner>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct StatusInner {
     deps: StatusDeps,
     started: Time,
     problems: Mutex<ProblemLog>,
@@ -115,7 +115,7 @@ impl StatusHandle {
         let probes = probe::ProbeCounter::default();
         let published_by_http = AtomicU64::new(0);
         let published_by_redis = AtomicU64::new(0);
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(StatusInner {
             deps,
             started,
             problems,

@@ -17,7 +17,7 @@ use waxwing_runtime::log;
 
 use super::overview::summary::NodeSummary;
 use super::why::facts::{ClientQuery, NodeClients, TopicFacts, TopicName};
-use super::{Shared, StatusHandle};
+use super::{StatusHandle, StatusInner};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -48,7 +48,7 @@ type TimedReply = (Reply, Duration);
 
 /// Answers the calls of other nodes. The reference is weak, because the links own the handler.
 #[derive(Debug)]
-pub(super) struct StatusCallHandler(pub(super) Weak<Shared>);
+pub(super) struct StatusCallHandler(pub(super) Weak<StatusInner>);
 
 impl CallHandler for StatusCallHandler {
     fn answer(&self, _: NodeName, _: Incarnation, payload: Bytes) -> BoxFuture<'_, Bytes> {

@@ -15,14 +15,14 @@ use super::limits::{AddressPermit, client_address};
 use super::listener::Peer;
 use super::refusal::Refusal;
 use super::session::{ClientLabel, TAB_PARAMETER, Tab};
-use super::{FRONT, Shared};
+use super::{FRONT, WebInner};
 
 /// Length of a `User-Agent` that is kept for operators.
 const AGENT_LEN_MAX: usize = 128;
 
 /// Admits a client with channels.
 pub(super) fn admit(
-    shared: &Shared,
+    shared: &WebInner,
     peer: &Peer,
     parts: &Parts,
     channels: Channels,
@@ -39,7 +39,7 @@ pub(super) fn admit(
     Ok((ClientStart { identity, credential, channels, tab, label }, permit))
 }
 
-impl Shared {
+impl WebInner {
     /// Like `take_connection`. Records a refusal for operators.
     pub(super) fn take_connection_of(
         &self,
@@ -65,7 +65,11 @@ impl Shared {
 }
 
 /// The client's address, and what operators see of the client.
-pub(super) fn label_of(shared: &Shared, peer: &Peer, headers: &HeaderMap) -> (IpAddr, ClientLabel) {
+pub(super) fn label_of(
+    shared: &WebInner,
+    peer: &Peer,
+    headers: &HeaderMap,
+) -> (IpAddr, ClientLabel) {
     let address = client_address(peer.address.ip(), &shared.deps.config.proxies, headers);
     let agent = headers.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
     let agent: String = agent.unwrap_or_default().chars().take(AGENT_LEN_MAX).collect();

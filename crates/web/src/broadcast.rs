@@ -17,7 +17,7 @@ use waxwing_front::request::{BodyError, percent_decode, read_body};
 use waxwing_pubsub::web::{is_of_channels, is_reserved};
 use waxwing_router::pace;
 
-use super::Shared;
+use super::WebInner;
 use super::identity::Credential;
 use super::refusal::Refusal;
 use super::topics::is_backend_of;
@@ -47,7 +47,7 @@ struct Message {
 
 /// Handles `POST api/broadcast` and `POST api/broadcast/T/events/E`.
 pub(super) async fn respond(
-    shared: &Shared,
+    shared: &WebInner,
     request: Request,
     target: Target<'_>,
 ) -> Result<Response, Refusal> {
@@ -73,7 +73,7 @@ pub(super) fn refuse(refusal: &Refusal) -> Response {
     response
 }
 
-async fn send(shared: &Shared, request: Request, target: Target<'_>) -> Result<(), Refusal> {
+async fn send(shared: &WebInner, request: Request, target: Target<'_>) -> Result<(), Refusal> {
     let (parts, body) = request.into_parts();
     if parts.method != Method::POST {
         let message = "this path requires POST";
@@ -111,7 +111,7 @@ async fn send(shared: &Shared, request: Request, target: Target<'_>) -> Result<(
 
 /// Sends the messages in their order, up to the first one that is refused.
 async fn send_many(
-    shared: &Shared,
+    shared: &WebInner,
     auth: &AuthContext,
     body: &Bytes,
     limits: &Limits,
@@ -136,7 +136,7 @@ async fn send_many(
 }
 
 async fn send_one(
-    shared: &Shared,
+    shared: &WebInner,
     auth: &AuthContext,
     event: ClientEvent<'_>,
 ) -> Result<(), Refusal> {

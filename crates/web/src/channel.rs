@@ -1,9 +1,9 @@
 //! The channels of one client, without sockets, tasks and clocks: what its messages mean, and what
 //! the connection has to do.
 //!
-//! `Client` passes each `ClientMessage` on, and carries out the returned `Step`s in their order.
-//! Joins, pushes and tracks take time. The connection continues to read meanwhile. `Client` reports
-//! the result of a join with its id, and sends the result of a push to its `ReplyTo`.
+//! `Client` passes each `ClientMessage` on, and carries out the returned `ChannelStep`s in their
+//! order. Joins, pushes and tracks take time. The connection continues to read meanwhile. `Client`
+//! reports the result of a join with its id, and sends the result of a push to its `ReplyTo`.
 //!
 //! - `machine` knows which channels a client has. `push` reads what a client sends in a joined
 //!   channel, and `options` reads those of a join.
@@ -41,7 +41,7 @@ use super::refusal::Refusal;
 pub(super) use machine::Channels;
 
 /// Steps that follow from one message. Most messages cause one.
-pub(super) type Steps = SmallVec<[Step; 2]>;
+pub(super) type Steps = SmallVec<[ChannelStep; 2]>;
 
 /// Identifies a join until its result is reported. Never reused on a connection.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
@@ -49,7 +49,7 @@ pub(super) struct JoinId(pub(super) u32);
 
 /// What the connection has to do.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Step {
+pub(super) enum ChannelStep {
     /// Send this behind everything that waits for the client.
     Send(Bytes),
     /// The join of this topic is refused. Send the reply after `Refusal::delay`, because the client

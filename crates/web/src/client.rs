@@ -38,8 +38,8 @@ use waxwing_handlers::Stay;
 use waxwing_pubsub::{Mailbox, WebForm};
 use waxwing_router::PublishError;
 
-use super::Shared;
-use super::channel::{Channels, PublishStep, ReplyTo, Step};
+use super::WebInner;
+use super::channel::{ChannelStep, Channels, PublishStep, ReplyTo};
 use super::identity::{Credential, Identity};
 use super::limits::Rates;
 use super::phoenix::ClientMessage;
@@ -82,7 +82,7 @@ pub(super) enum Ended {
 
 #[derive(Debug)]
 pub(super) struct Client {
-    shared: Arc<Shared>,
+    shared: Arc<WebInner>,
     identity: Identity,
     /// What `identity` comes from. Its rights can change while the client is connected.
     credential: Option<Credential>,
@@ -156,7 +156,7 @@ enum Done {
 }
 
 impl Client {
-    pub(super) fn new(shared: Arc<Shared>, start: ClientStart) -> Self {
+    pub(super) fn new(shared: Arc<WebInner>, start: ClientStart) -> Self {
         let ClientStart { identity, credential, channels, tab, label } = start;
         let rates = Rates::new(&shared.deps.limits.get(), shared.deps.clock.now());
         Self {
@@ -274,18 +274,20 @@ impl Client {
         let channels_max = self.shared.deps.limits.get().web_channels;
         for step in self.channels.receive(message, channels_max) {
             match step {
-                Step::Send(bytes) => self.send(bytes),
-                Step::Refuse { topic, refusal, reply } => {
+                ChannelStep::Send(bytes) => self.send(bytes),
+                ChannelStep::Refuse { topic, refusal, reply } => {
                     self.note_refusal(&refusal.of_request(RequestKind::Join, &topic));
                     self.send_later(reply);
                 }
-                Step::Report { topic, refusal } => self.report(&topic, refusal),
-                Step::Join(join) => self.join(join),
-                Step::Leave { topic } => self.leave(&topic),
-                Step::Publish(event) => self.publish(event),
-                Step::Track(track) => self.track(track),
-                Step::Untrack { topic, key, reply } => self.untrack(&topic, key.as_deref(), reply),
-                Step::Renew { token, reply } => self.renew(&token, reply),
+                ChannelStep::Report { topic, refusal } => self.report(&topic, refusal),
+                ChannelStep::Join(join) => self.join(join),
+                ChannelStep::Leave { topic } => self.leave(&topic),
+                ChannelStep::Publish(event) => self.publish(event),
+                ChannelStep::Track(track) => self.track(track),
+                ChannelStep::Untrack { topic, key, reply } => {
+                    self.untrack(&topic, key.as_deref(), reply)
+                }
+                ChannelStep::Renew { token, reply } => self.renew(&token, reply),
             }
         }
     }

@@ -6,7 +6,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use waxwing_rights::development;
 
-use super::Shared;
+use super::WebInner;
 use super::identity::parameter;
 use super::refusal::Refusal;
 
@@ -24,7 +24,7 @@ const FILES: [(&str, &str, &str); 3] = [
 
 /// Responds with a file, or with a token for the user in the query.
 pub(super) fn respond(
-    shared: &Shared,
+    shared: &WebInner,
     file: &str,
     query: Option<&str>,
 ) -> Result<Response, Refusal> {

@@ -2,7 +2,7 @@
 
 use bytes::{Bytes, BytesMut};
 use smallvec::SmallVec;
-use waxwing_pubsub::mailbox::Entry;
+use waxwing_pubsub::mailbox::MailboxEntry;
 use waxwing_pubsub::{Gap, WebForm};
 
 use super::channel::wire_name;
@@ -10,20 +10,22 @@ use super::phoenix;
 
 /// The shared bytes of an entry. A gap is returned as an error, because `encode_gap` needs the
 /// client's topics.
-pub(super) fn encode(entry: Entry, form: WebForm) -> Result<Bytes, Gap> {
+pub(super) fn encode(entry: MailboxEntry, form: WebForm) -> Result<Bytes, Gap> {
     match entry {
-        Entry::Batch(batch) => Ok(batch.web(form).clone()),
-        Entry::Event(run) => Ok(run),
-        Entry::Gap(gap) => Err(gap),
+        MailboxEntry::Batch(batch) => Ok(batch.web(form).clone()),
+        MailboxEntry::Event(run) => Ok(run),
+        MailboxEntry::Gap(gap) => Err(gap),
         // Clients of this port have no patterns, and only send queues have the others.
-        Entry::Match(_) | Entry::InterestBarrier(_) | Entry::Marker(_) => Ok(Bytes::new()),
+        MailboxEntry::Match(_) | MailboxEntry::InterestBarrier(_) | MailboxEntry::Marker(_) => {
+            Ok(Bytes::new())
+        }
     }
 }
 
 /// Joins the bytes of several entries to a part of an HTTP response. `joined` returns the names of
 /// all the client's topics.
 pub(super) fn encode_all<'a, T: Iterator<Item = &'a str>>(
-    entries: Vec<Entry>,
+    entries: Vec<MailboxEntry>,
     form: WebForm,
     joined: impl Fn() -> T,
 ) -> Bytes {
@@ -57,7 +59,7 @@ pub(super) fn encode_gap<'a>(
 
 #[cfg(test)]
 mod tests {
-    use waxwing_pubsub::mailbox::Entry;
+    use waxwing_pubsub::mailbox::MailboxEntry;
     use waxwing_pubsub::{Gap, GapReason, WebForm};
 
     use super::{encode_all, encode_gap};
@@ -72,8 +74,8 @@ mod tests {
 
     #[test]
     fn entries_keep_their_order() {
-        let gap = Entry::Gap(Gap::possible(None, GapReason::Link));
-        let event = |text: &'static str| Entry::Event(text.into());
+        let gap = MailboxEntry::Gap(Gap::possible(None, GapReason::Link));
+        let event = |text: &'static str| MailboxEntry::Event(text.into());
         let joined = || ["a"].into_iter();
         let run = encode_all(vec![event("1"), gap, event("2")], WebForm::Events, joined);
         assert!(run.starts_with(b"1event: gap\n") && run.ends_with(b"\n\n2"), "{run:?}");

@@ -30,7 +30,7 @@ use waxwing_broker::{
     Welcome,
 };
 use waxwing_front::request::EVENT_STREAM;
-use waxwing_pubsub::mailbox::Entry;
+use waxwing_pubsub::mailbox::MailboxEntry;
 use waxwing_pubsub::{Copies, WebForm};
 use waxwing_rights::AuthError;
 
@@ -40,7 +40,7 @@ use super::identity::Credential;
 use super::limits::AddressPermit;
 use super::listener::Peer;
 use super::refusal::Refusal;
-use super::{FRONT, Shared};
+use super::{FRONT, WebInner};
 use positions::Positions;
 
 /// The stream sends a comment after this time without an event. Some proxies close idle connections
@@ -82,7 +82,7 @@ impl EventEncoder for StreamEncoder {
 
 /// Handles `GET v1/events`.
 pub(super) async fn respond(
-    shared: &Shared,
+    shared: &WebInner,
     peer: &Peer,
     request: Request,
 ) -> Result<Response, Refusal> {
@@ -105,7 +105,7 @@ pub(super) fn refuse(refusal: Refusal) -> Response {
     }
 }
 
-async fn open(shared: &Shared, peer: &Peer, parts: &Parts) -> Result<Subscription, Refusal> {
+async fn open(shared: &WebInner, peer: &Peer, parts: &Parts) -> Result<Subscription, Refusal> {
     if parts.method != Method::GET {
         let message = "this path requires GET";
         return Err(Refusal::new(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", message));
@@ -195,8 +195,8 @@ impl Subscription {
             })
             .await?;
             for entry in &mut entries {
-                if let Entry::Batch(batch) = entry {
-                    *entry = Entry::Event(positions.events(batch));
+                if let MailboxEntry::Batch(batch) = entry {
+                    *entry = MailboxEntry::Event(positions.events(batch));
                 }
             }
             let events = encode_all(entries, WebForm::Events, || positions.topics());

@@ -11,7 +11,7 @@ use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use waxwing_broker::{AuthContext, BrokerError, bearer};
 use waxwing_rights::AuthError;
 
-use super::{FRONT, Shared};
+use super::{FRONT, WebInner};
 
 /// What precedes the token of phoenix.js in `Sec-WebSocket-Protocol`.
 const TOKEN_PROTOCOL: &str = "base64url.bearer.phx.";
@@ -86,7 +86,7 @@ pub(super) fn parameter(query: &str, name: &str) -> Option<String> {
     parameters.find(|(found, _)| found == name).map(|(_, value)| value.into_owned())
 }
 
-impl Shared {
+impl WebInner {
     /// Authenticates a client. Without a credential, this fails only if the node requires one.
     pub(super) fn authenticate(
         &self,

@@ -103,14 +103,14 @@ impl fmt::Debug for WebDeps {
 
 #[derive(Debug)]
 pub struct WebFront {
-    shared: Arc<Shared>,
+    shared: Arc<WebInner>,
 }
 
 /// State that all connections share.
 #[derive(Debug)]
-struct Shared {
+struct WebInner {
     deps: WebDeps,
-    /// Lasting connections. `Shared::take_connection` counts them.
+    /// Lasting connections. `WebInner::take_connection` counts them.
     addresses: Arc<AddressTable>,
     /// Sockets of every kind.
     sockets: Arc<AddressTable>,
@@ -127,7 +127,7 @@ struct Shared {
 
 impl WebFront {
     pub fn new(deps: WebDeps) -> Self {
-        let shared = Shared {
+        let shared = WebInner {
             addresses: Arc::default(),
             sockets: Arc::default(),
             requests: RequestTable::default(),

@@ -14,7 +14,7 @@ use waxwing_config::web::AddressRange;
 use waxwing_rights::bucket::{Bucket, Rate};
 use waxwing_runtime::log;
 
-use super::Shared;
+use super::WebInner;
 use super::refusal::Refusal;
 
 /// Size limit of a message, or of a request with several, from a client without a valid token.
@@ -55,7 +55,7 @@ fn forwarded_address(entry: &[u8]) -> Option<IpAddr> {
     text.parse::<IpAddr>().or_else(|_| text.parse::<SocketAddr>().map(|address| address.ip())).ok()
 }
 
-impl Shared {
+impl WebInner {
     /// Counts a socket of this address until it is closed. `None` if the address has too many.
     pub(super) fn take_socket(&self, address: IpAddr) -> Option<AddressPermit> {
         let most = self.deps.limits.get().web_connections.saturating_mul(SOCKETS_PER_CONNECTION);

@@ -32,7 +32,7 @@ use waxwing_runtime::tls::{WebTls, count_failure};
 
 use super::http_io::HttpIo;
 use super::limits::AddressPermit;
-use super::{FRONT, Shared, respond};
+use super::{FRONT, WebInner, respond};
 
 /// Size limit of a request's head.
 const HEAD_BYTES_MAX: usize = 16 << 10;
@@ -56,7 +56,7 @@ pub(super) fn handshakes_max() -> usize {
     std::thread::available_parallelism().map_or(1, |processors| processors.get().div_ceil(2))
 }
 
-pub(super) async fn run(shared: &Arc<Shared>, listener: TcpListener, shutdown: Shutdown) {
+pub(super) async fn run(shared: &Arc<WebInner>, listener: TcpListener, shutdown: Shutdown) {
     let port_closed = shared.deps.broker.drain_signals().ports_closed.clone();
     let permit = |_: &TcpStream, from: SocketAddr| {
         Some((shared.take_socket(from.ip())?, shared.descriptors.take(FRONT, from)?))
@@ -76,7 +76,7 @@ pub(super) async fn run(shared: &Arc<Shared>, listener: TcpListener, shutdown: S
     shutdown.cancelled().await;
 }
 
-async fn serve(shared: Arc<Shared>, stream: TcpStream, peer: Arc<Peer>, shutdown: Shutdown) {
+async fn serve(shared: Arc<WebInner>, stream: TcpStream, peer: Arc<Peer>, shutdown: Shutdown) {
     let limits = shared.deps.limits.get();
     let opened = tokio::time::timeout(limits.handshake, open(&shared, stream, &peer)).await;
     let io = match opened {
@@ -125,7 +125,7 @@ async fn serve(shared: Arc<Shared>, stream: TcpStream, peer: Arc<Peer>, shutdown
 }
 
 /// Does the TLS handshake, or accepts plain text. `None` if the connection is not allowed.
-async fn open(shared: &Shared, stream: TcpStream, peer: &Peer) -> Option<Io> {
+async fn open(shared: &WebInner, stream: TcpStream, peer: &Peer) -> Option<Io> {
     stream.set_nodelay(true).ok()?;
     let mut first = [0];
     // Some load balancers check a node by a connection without any bytes.
@@ -169,7 +169,7 @@ const fn check_transport(
 
 /// The client's first message has arrived. The response to it needs a signature, which takes longer
 /// than everything else.
-async fn handshake(shared: &Shared, io: &Io) -> io::Result<()> {
+async fn handshake(shared: &WebInner, io: &Io) -> io::Result<()> {
     let mut handshake = pin!(io.handshake());
     let responded = {
         // The semaphore is never closed.

@@ -10,7 +10,7 @@ use axum::response::{IntoResponse as _, Response};
 use waxwing_config::web::{AllowedOrigin, host_and_port, is_loopback_host, is_loopback_origin};
 use waxwing_runtime::log;
 
-use super::Shared;
+use super::WebInner;
 
 /// Time in seconds for which a browser may remember an answer.
 const MAX_AGE_S: &str = "86400";
@@ -25,7 +25,7 @@ pub(super) enum OriginRefused {
     Host(String),
 }
 
-impl Shared {
+impl WebInner {
     /// Checks the page that sends a request, and logs a refusal.
     pub(super) fn check_origin(&self, headers: &HeaderMap) -> Result<(), OriginRefused> {
         // Every program on the network may use such a node, so a page gains nothing.

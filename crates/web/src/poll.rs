@@ -30,7 +30,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use waxwing_front::request::read_body;
 
-use super::Shared;
+use super::WebInner;
 use super::admission::admit;
 use super::channel::Channels;
 use super::identity::parameter;
@@ -81,7 +81,7 @@ impl PollTable {
 }
 
 pub(super) async fn respond(
-    shared: &Arc<Shared>,
+    shared: &Arc<WebInner>,
     peer: &Peer,
     request: Request,
 ) -> Result<Response, Refusal> {
@@ -139,7 +139,7 @@ fn token_of(headers: &HeaderMap, query: &str) -> Option<String> {
 }
 
 /// Opens a session and returns its token.
-fn connect(shared: &Arc<Shared>, peer: &Peer, parts: &Parts) -> Result<Arc<str>, Refusal> {
+fn connect(shared: &Arc<WebInner>, peer: &Peer, parts: &Parts) -> Result<Arc<str>, Refusal> {
     let vsn = parameter(parts.uri.query().unwrap_or_default(), "vsn");
     if Version::parse(vsn.as_deref()) != Some(Version::V2) {
         let message = "long polling requires vsn=2.0.0";
@@ -185,7 +185,7 @@ async fn poll(token: &str, session: &SessionHandle, is_draining: impl Fn() -> bo
 }
 
 /// Hands the client's messages to the session, and waits until they are carried out.
-async fn push(shared: &Shared, session: &SessionHandle, body: Body) -> Response {
+async fn push(shared: &WebInner, session: &SessionHandle, body: Body) -> Response {
     let limits = shared.deps.limits.get();
     let is_known = session.is_known.load(Ordering::Relaxed);
     let bytes_max = if is_known { limits.frame } else { UNKNOWN_BYTES_MAX };

@@ -14,12 +14,16 @@ use super::limits::client_address;
 use super::listener::Peer;
 use super::refusal::Refusal;
 use super::route::Route;
-use super::{Shared, broadcast, demo, events, origin, poll, topics, websocket};
+use super::{WebInner, broadcast, demo, events, origin, poll, topics, websocket};
 
 /// Longest path and query of a request.
 const URI_LEN_MAX: usize = 8 << 10;
 
-pub(super) async fn respond(shared: &Arc<Shared>, peer: &Arc<Peer>, request: Request) -> Response {
+pub(super) async fn respond(
+    shared: &Arc<WebInner>,
+    peer: &Arc<Peer>,
+    request: Request,
+) -> Response {
     let mut response = match Route::of(request.uri().path()) {
         // Load balancers check nodes under any host name. The responses contain nothing to protect.
         Some(Route::Healthz | Route::Readyz) => {
@@ -38,7 +42,7 @@ pub(super) async fn respond(shared: &Arc<Shared>, peer: &Arc<Peer>, request: Req
 }
 
 /// Responds to a request that a web page may have sent.
-async fn respond_to_page(shared: &Arc<Shared>, peer: &Arc<Peer>, request: Request) -> Response {
+async fn respond_to_page(shared: &Arc<WebInner>, peer: &Arc<Peer>, request: Request) -> Response {
     let (uri, headers) = (request.uri().clone(), request.headers());
     if shared.check_origin(headers).is_err() {
         Refusal::delay().await;
@@ -67,7 +71,7 @@ async fn respond_to_page(shared: &Arc<Shared>, peer: &Arc<Peer>, request: Reques
 }
 
 async fn serve(
-    shared: &Arc<Shared>,
+    shared: &Arc<WebInner>,
     peer: &Arc<Peer>,
     request: Request,
 ) -> Result<Response, Refusal> {
@@ -94,7 +98,7 @@ async fn serve(
 }
 
 /// Returns whether the node accepts clients, without the reason.
-fn ready(shared: &Shared) -> Result<Response, Refusal> {
+fn ready(shared: &WebInner) -> Result<Response, Refusal> {
     let not_ready = |_| {
         let message = "this node does not accept clients";
         Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "not_ready", message)

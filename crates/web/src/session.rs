@@ -21,7 +21,7 @@ use waxwing_pubsub::web::WebFrame;
 use waxwing_pubsub::{Copies, WebForm};
 use waxwing_replicator::Update;
 
-use super::{FRONT, Shared, presence};
+use super::{FRONT, WebInner, presence};
 
 /// Parameter of the connection with a secret that the page keeps.
 pub(super) const TAB_PARAMETER: &str = "tab";
@@ -94,7 +94,7 @@ impl Tab {
 
 impl WebSession {
     pub(super) async fn open(
-        shared: &Shared,
+        shared: &WebInner,
         auth: AuthContext,
         tab: &mut Tab,
         form: WebForm,

@@ -24,7 +24,7 @@ use waxwing_broker::AuthContext;
 use waxwing_front::request::{FromPage, accepts_events, percent_decode, presence_path};
 use waxwing_pubsub::web::is_reserved;
 
-use super::Shared;
+use super::WebInner;
 use super::channel::reserved_event;
 use super::identity::Credential;
 use super::limits::{AddressPermit, client_address};
@@ -34,7 +34,7 @@ use super::refusal::Refusal;
 
 /// Passes the request on, without the prefix.
 pub(super) async fn respond(
-    shared: &Shared,
+    shared: &WebInner,
     peer: &Peer,
     request: Request,
     path: &str,
@@ -62,7 +62,7 @@ pub(super) async fn respond(
 
 /// The client's rights, and its place if the response can be an event stream.
 fn admit(
-    shared: &Shared,
+    shared: &WebInner,
     parts: &Parts,
     address: IpAddr,
     path: &str,
@@ -82,7 +82,7 @@ fn admit(
 }
 
 /// Whether the client may add and remove the presence of this path.
-fn may_have(shared: &Shared, auth: &AuthContext, path: &str) -> bool {
+fn may_have(shared: &WebInner, auth: &AuthContext, path: &str) -> bool {
     // The route answers paths that name no presence.
     let Some([_, key, id]) = presence_path(path) else { return true };
     let (Ok(key), Ok(id)) = (percent_decode(key), percent_decode(id)) else { return true };
@@ -93,13 +93,13 @@ fn may_have(shared: &Shared, auth: &AuthContext, path: &str) -> bool {
 }
 
 /// Whether the client is a backend for the topic of this presence.
-fn is_backend(shared: &Shared, auth: &AuthContext, path: &str) -> bool {
+fn is_backend(shared: &WebInner, auth: &AuthContext, path: &str) -> bool {
     let Some([topic, ..]) = presence_path(path) else { return false };
     percent_decode(topic).is_ok_and(|topic| is_backend_of(shared, auth, &topic))
 }
 
 /// Whether the client is no user, and may publish to the topic.
-pub(super) fn is_backend_of(shared: &Shared, auth: &AuthContext, topic: &str) -> bool {
+pub(super) fn is_backend_of(shared: &WebInner, auth: &AuthContext, topic: &str) -> bool {
     let topic_max = shared.deps.limits.get().topic;
     let topic = shared.deps.router.hasher().topic(auth.namespace(), topic, topic_max);
     auth.subject().is_none() && topic.is_ok_and(|topic| auth.may_publish_to(&topic).is_ok())

@@ -4,7 +4,7 @@ use cluster_tests::caller::{Action, Caller, Service};
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::{Cluster, TestNode};
 use tonic::{Code, Status};
-use waxwing::control::model::State;
+use waxwing::control::model::ControlState;
 use waxwing::node::NodeHandle;
 use waxwing::proto::v1;
 use waxwing::proto::v1::control_client::ControlClient;
@@ -48,13 +48,13 @@ async fn rule_closes_topic_on_all_nodes() {
     }
     let invalid = control.set_topic_rule(request("", Some("off"), false)).await.unwrap_err();
     assert_eq!(code(&invalid), "bad_rule");
-    assert_eq!(a.control().read(State::format), 1, "an earlier version can still join");
+    assert_eq!(a.control().read(ControlState::format), 1, "an earlier version can still join");
 
     let set = control.set_topic_rule(request("room:*", Some("off"), false)).await.unwrap();
     let v1::SetTopicRuleResponse { namespace, not_applied } = set.into_inner();
     assert_eq!(not_applied, [""; 0]);
     assert_eq!(namespace.unwrap().rules.len(), 1);
-    assert_eq!(a.control().read(State::format), 2);
+    assert_eq!(a.control().read(ControlState::format), 2);
     // All nodes apply the rule before the response.
     let mut again = open(&client, &b).await.unwrap();
     assert_eq!(again.run(Action::Subscribe("room:2")).await, Err("topic_off".to_owned()));
@@ -111,7 +111,7 @@ async fn disconnected_user_returns_with_a_new_token_only() {
     let elsewhere = v1::DisconnectUserRequest { namespace: "shop".to_owned(), ..request.clone() };
     let unknown = control.disconnect_user(elsewhere).await.unwrap_err();
     assert_eq!(code(&unknown), "no_namespace");
-    let format = cluster.node("a").control().read(State::format);
+    let format = cluster.node("a").control().read(ControlState::format);
     assert_eq!(format, 1, "an earlier version can still join");
     control.disconnect_user(request.clone()).await.unwrap();
     assert_eq!(code(&sessions[0].end().await), "revoked");

@@ -6,17 +6,21 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use super::Lane::{Cargo, First, Second};
-use super::{Lane, Step, released};
+use super::{CiStep, Lane, released};
 use crate::apt::{self, Need, optional, required};
 use crate::check;
 use crate::shell::{Run as _, command, path_with, program};
 use crate::workspace::target;
 
-pub(crate) const fn step(name: &'static str, about: &'static str, run: fn() -> Result<()>) -> Step {
-    Step { name, about, needs: &[], lanes: &[], is_idle: false, run }
+pub(crate) const fn step(
+    name: &'static str,
+    about: &'static str,
+    run: fn() -> Result<()>,
+) -> CiStep {
+    CiStep { name, about, needs: &[], lanes: &[], is_idle: false, run }
 }
 
-impl Step {
+impl CiStep {
     pub(crate) const fn needs(mut self, needs: &'static [&'static str]) -> Self {
         self.needs = needs;
         self
@@ -36,7 +40,7 @@ impl Step {
 const TOOLS: &[&str] = &["build", "pip", "npm"];
 
 /// Checks with nodes spend most of their time waiting. The idle steps compile and simulate then.
-pub(crate) const STEPS: &[Step] = &[
+pub(crate) const STEPS: &[CiStep] = &[
     step("apt", "install packages of Debian", || apt::install(DEBIAN)),
     step("pip", "install packages for Python", pip).needs(&["apt"]),
     step("npm", "install packages for Node.js", npm).needs(&["apt"]),

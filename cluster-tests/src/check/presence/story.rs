@@ -20,7 +20,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::history::{Entry, Kind, Op, Presence, PresenceUpdate, Record};
+use crate::history::{Kind, ListedPresence, Op, Presence, PresenceUpdate, Record};
 
 const TOPIC: &str = "t";
 
@@ -161,9 +161,9 @@ impl Writer {
     }
 }
 
-fn state(text: &str) -> Entry {
+fn state(text: &str) -> ListedPresence {
     let (key, reference) = (text[..1].to_owned(), text[1..].to_owned());
-    Entry { key, id: "1".to_owned(), reference, ..Entry::default() }
+    ListedPresence { key, id: "1".to_owned(), reference, ..ListedPresence::default() }
 }
 
 fn presence(text: &str) -> Presence {

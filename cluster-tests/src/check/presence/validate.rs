@@ -11,9 +11,9 @@ use waxwing::types::Time;
 
 use super::faults::FaultTimes;
 use super::requests::{End, OPEN, RequestedPresences, Span};
-use super::{List, Replay, Step, WatchEvent, WatchRecord, replay};
+use super::{List, Replay, WatchEvent, WatchRecord, WatchStep, replay};
 use crate::check::{Guarantee, Violation};
-use crate::history::{Entry, Kind, Op, Presence, PresenceUpdate, Record};
+use crate::history::{Kind, ListedPresence, Op, Presence, PresenceUpdate, Record};
 
 /// After this time, faults and requests have taken effect on all connected nodes. It covers the
 /// longest linger of a test, the detection of a death and a repair.
@@ -113,7 +113,7 @@ impl Watch {
 }
 
 fn event(update: &PresenceUpdate) -> PresenceEvent {
-    let all = |entries: &[Entry]| entries.iter().map(entry).collect();
+    let all = |entries: &[ListedPresence]| entries.iter().map(entry).collect();
     PresenceEvent {
         topic: update.topic.clone(),
         snapshot: update.snapshot,
@@ -127,7 +127,7 @@ fn event(update: &PresenceUpdate) -> PresenceEvent {
     }
 }
 
-fn entry(entry: &Entry) -> PresenceEntry {
+fn entry(entry: &ListedPresence) -> PresenceEntry {
     PresenceEntry {
         key: entry.key.clone(),
         id: entry.id.clone(),
@@ -147,12 +147,12 @@ struct Watcher<'a> {
 }
 
 impl Watcher<'_> {
-    fn presence(&self, step: &Step) -> Presence {
+    fn presence(&self, step: &WatchStep) -> Presence {
         let (key, id) = step.name.clone();
         Presence { topic: self.topic.to_owned(), key, id }
     }
 
-    fn node(&self, step: &Step) -> &str {
+    fn node(&self, step: &WatchStep) -> &str {
         &self.watch.nodes[step.record]
     }
 

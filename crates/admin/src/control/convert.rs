@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use tonic::{Code, Status};
-use waxwing_control::model::State;
+use waxwing_control::model::ControlState;
 use waxwing_control::model::records::{
     AuditLine, KeyEntry, NamespaceEntry, QuotaRecord, RightsRecord,
 };
@@ -62,7 +62,7 @@ fn quota(record: &QuotaRecord) -> v1::Quota {
 }
 
 pub(super) fn namespace_info(
-    state: &State,
+    state: &ControlState,
     name: &str,
     entry: &NamespaceEntry,
     overridden: bool,

@@ -8,7 +8,7 @@ use waxwing_base::types::Namespace;
 use waxwing_control::model::bounds::NOTE_LEN_MAX;
 use waxwing_control::model::refused_tokens::REFUSED_TOKENS;
 use waxwing_control::model::topic_rules::TOPIC_RULES;
-use waxwing_control::model::{Answer, Change, Refusal, State};
+use waxwing_control::model::{Answer, Change, ControlState, Refusal};
 use waxwing_control::service::FormatError;
 use waxwing_grpc::{GrpcDeps, RequestContext, convert::status};
 use waxwing_proto::v1::{
@@ -106,7 +106,7 @@ pub(super) async fn disconnect_user(
 }
 
 fn set_field(
-    state: &State,
+    state: &ControlState,
     namespace: &str,
     field: u16,
     value: Option<Box<[u8]>>,
@@ -126,7 +126,7 @@ fn set_field(
 async fn change_field(
     deps: &Arc<GrpcDeps>,
     by: &str,
-    change: impl Fn(&State) -> Result<Change, Status>,
+    change: impl Fn(&ControlState) -> Result<Change, Status>,
 ) -> Result<u64, Status> {
     // An invalid change must not change the format of the state.
     deps.control.read(&change)?;

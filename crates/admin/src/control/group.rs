@@ -7,7 +7,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_stream::StreamExt as _;
 use tonic::{Code, Request, Response, Status, Streaming};
 use waxwing_control::codec::FRAME_LEN_MAX;
-use waxwing_control::model::{GroupId, State};
+use waxwing_control::model::{ControlState, GroupId};
 use waxwing_control::service::BootstrapError;
 use waxwing_grpc::{GrpcDeps, RequestContext, convert::status};
 use waxwing_proto::v1::{
@@ -86,7 +86,7 @@ pub(super) async fn control_status(
     let mut answer = ControlStatusResponse {
         members,
         problem: problem.unwrap_or_default(),
-        written: deps.control.read(State::is_written),
+        written: deps.control.read(ControlState::is_written),
         ..ControlStatusResponse::default()
     };
     if let Some(group) = group {
@@ -162,7 +162,7 @@ pub(super) async fn restore_control(
     }
     // Checked here too, so that an invalid backup changes nothing.
     let (sealed, state) = run_blocking(move || {
-        let state = State::from_snapshot(&sealed);
+        let state = ControlState::from_snapshot(&sealed);
         (sealed, state)
     })
     .await?;

@@ -12,7 +12,7 @@ use waxwing_rights::cluster::MissingRules;
 use waxwing_rights::{AccessPolicy, JoinRule};
 
 use crate::sessions::state::AttachmentState;
-use crate::{AuthContext, Authenticator, Broker, BrokerError, DisconnectReason, Shared};
+use crate::{AuthContext, Authenticator, Broker, BrokerError, BrokerInner, DisconnectReason};
 
 /// How long a change of the rules waits for other nodes.
 const APPLIED_MAX: Duration = Duration::from_secs(5);
@@ -38,7 +38,7 @@ impl Authenticator {
     }
 }
 
-impl Shared {
+impl BrokerInner {
     pub(crate) fn end_clients_without_rules(&self) {
         if self.authenticator.missing_rules().is_none() {
             return;

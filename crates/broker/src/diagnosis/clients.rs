@@ -18,7 +18,7 @@ use waxwing_pubsub::mailbox::MailboxReport;
 use crate::diagnosis::incidents::{ClientName, EndedConnection, RefusedRequest, short};
 use crate::diagnosis::reports::Row;
 use crate::sessions::state::ClientInfo;
-use crate::{Broker, BrokerError, NamespaceWatch, RefusalCounts, Requester, Shared, View};
+use crate::{Broker, BrokerError, BrokerInner, NamespaceWatch, RefusalCounts, Requester, View};
 use search_term::SearchTerm;
 pub use search_term::without_secret;
 
@@ -155,7 +155,7 @@ impl Broker {
     }
 }
 
-impl Shared {
+impl BrokerInner {
     /// The sessions that fit the search, the latest first.
     fn clients_like(
         &self,

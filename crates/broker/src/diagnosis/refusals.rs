@@ -2,7 +2,8 @@
 //! where the broker returns it to the front.
 
 use crate::{
-    Attachment, AuthContext, BrokerError, ConnectRequest, Refusal, RequestKind, Requester, Shared,
+    Attachment, AuthContext, BrokerError, BrokerInner, ConnectRequest, Refusal, RequestKind,
+    Requester,
 };
 
 impl Attachment {
@@ -25,7 +26,7 @@ impl Attachment {
     }
 }
 
-impl Shared {
+impl BrokerInner {
     /// Counts and records a refused request of a client without a session.
     #[cold]
     pub(crate) fn refuse(

@@ -12,7 +12,7 @@ use waxwing_control::model::bounds::ITEMS_MAX;
 use waxwing_control::model::command::SessionReport;
 use waxwing_control::model::records::Owner;
 use waxwing_control::model::reports::{SessionState, of_ended, of_session};
-use waxwing_control::model::{Answer, Change, MemberAt, State};
+use waxwing_control::model::{Answer, Change, ControlState, MemberAt};
 use waxwing_control::service::{ChangeCursor, ControlHandle};
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::Shutdown;
@@ -143,7 +143,7 @@ impl Reporter {
 /// Returns the report about one session. If the session has returned since it ended, its present
 /// state counts.
 fn report_of(
-    state: &State,
+    state: &ControlState,
     me: &MemberAt,
     session: SessionId,
     known: SessionState,

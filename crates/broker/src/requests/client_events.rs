@@ -15,7 +15,7 @@ use waxwing_pubsub::MessagesBuilder;
 use waxwing_router::{Confirm, DeliveryScope, EnqueuedPublish, Publish, PublishError, Published};
 
 use crate::auth::admissions::{self, Admissions};
-use crate::{Attachment, AuthContext, Broker, BrokerError, RequestKind, Shared, check_sizes};
+use crate::{Attachment, AuthContext, Broker, BrokerError, BrokerInner, RequestKind, check_sizes};
 
 /// An event that a user sends to a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -132,7 +132,7 @@ impl Broker {
 
 /// Checks the event, and charges the rate of its namespace.
 fn checked(
-    shared: &Shared,
+    shared: &BrokerInner,
     auth: &AuthContext,
     ClientEvent { topic, event, payload }: ClientEvent<'_>,
     exclude: Option<SessionId>,

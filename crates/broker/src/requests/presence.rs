@@ -19,7 +19,7 @@ use crate::error::BadKey;
 use crate::sessions::state::{AttachmentState, Watch};
 use crate::usage::WatchPermit;
 use crate::{
-    Attachment, AuthContext, BrokerError, DisconnectReason, EventEncoder, RequestKind, Shared,
+    Attachment, AuthContext, BrokerError, BrokerInner, DisconnectReason, EventEncoder, RequestKind,
 };
 pub(crate) use page::Page;
 
@@ -235,7 +235,7 @@ impl Attachment {
     }
 }
 
-impl Shared {
+impl BrokerInner {
     pub(crate) fn topic(
         &self,
         namespace: &Namespace,

@@ -16,7 +16,7 @@ use waxwing_router::{PublishError, SessionMoved};
 use crate::auth::admissions;
 use crate::auth::http_writers::WriterEntry;
 use crate::requests::presence::{TrackRequest, Verb};
-use crate::{AuthContext, BadKey, Broker, BrokerError, RequestKind, Shared};
+use crate::{AuthContext, BadKey, Broker, BrokerError, BrokerInner, RequestKind};
 
 /// gRPC libraries accept messages of 4 MiB by default.
 const PAGE_BYTES_MAX: usize = 3 << 20;
@@ -108,7 +108,7 @@ impl Broker {
         };
         let (track, _) = self.validate_track(auth, request)?;
         let session = SessionId::of_writer(&track.topic, key, id);
-        let Shared { replicator, router, clock, .. } = &*self.shared;
+        let BrokerInner { replicator, router, clock, .. } = &*self.shared;
         let epoch = replicator.last_epoch(session);
         {
             let mut table = self.shared.table.lock();

@@ -15,11 +15,11 @@ use waxwing_runtime::supervise::Shutdown;
 
 use crate::sessions::decisions::{AttachmentId, Input};
 use crate::sessions::state::{AttachmentState, ClientInfo};
-use crate::{AuthContext, BrokerError, DisconnectReason, EventReceiver, RequestKind, Shared};
+use crate::{AuthContext, BrokerError, BrokerInner, DisconnectReason, EventReceiver, RequestKind};
 
 #[derive(Debug)]
 pub struct Attachment {
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<BrokerInner>,
     pub(crate) state: Arc<AttachmentState>,
     /// The client, as `AttachmentState::info` returns it.
     pub(crate) info: Arc<ClientInfo>,

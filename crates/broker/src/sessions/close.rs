@@ -17,7 +17,7 @@ use crate::diagnosis::incidents::short;
 use crate::requests::name_steps::NAMES_AT_ONCE;
 use crate::sessions::decisions::Input;
 use crate::sessions::state::{AttachmentState, ClientInfo};
-use crate::{Attachment, DisconnectReason, EndedConnection, Shared};
+use crate::{Attachment, BrokerInner, DisconnectReason, EndedConnection};
 
 /// The number of topics that are kept of an ended connection.
 const TOPICS_MAX: usize = 8;
@@ -84,7 +84,7 @@ impl Attachment {
 
 /// The subscriptions and watches of an ended attachment.
 struct Remains {
-    shared: Arc<Shared>,
+    shared: Arc<BrokerInner>,
     state: Arc<AttachmentState>,
     info: Arc<ClientInfo>,
     topics: IntoIter<Topic>,

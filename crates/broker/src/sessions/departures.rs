@@ -22,7 +22,7 @@ use crate::sessions::decisions::AttachmentId;
 use crate::sessions::endpoints::{self, Random};
 use crate::sessions::state::AttachmentState;
 use crate::sessions::table::Table;
-use crate::{Attachment, Broker, DisconnectReason, GoAway, Shared};
+use crate::{Attachment, Broker, BrokerInner, DisconnectReason, GoAway};
 
 /// Clients leave spread over this time, so that they do not all reconnect at once.
 const SPREAD: Duration = Duration::from_millis(800);
@@ -80,7 +80,7 @@ pub(crate) enum Departure {
     Deferred(Option<Waker>),
     /// The front must end it.
     Due {
-        /// A clone of `Shared::finishing`.
+        /// A clone of `BrokerInner::finishing`.
         _counted: Arc<()>,
     },
 }
@@ -256,7 +256,7 @@ impl Table {
     }
 }
 
-impl Shared {
+impl BrokerInner {
     /// Requests a client to move. If its protocol has no GOAWAY, the client stays until the ports
     /// close, and is then disconnected.
     pub(crate) fn send_away(&self, state: &AttachmentState, away: &GoAway, random: &mut Random) {

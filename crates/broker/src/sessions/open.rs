@@ -15,7 +15,7 @@ use crate::sessions::decisions::{AttachmentId, Hello, Input, Output};
 use crate::sessions::departures::Pace;
 use crate::sessions::endpoints;
 use crate::sessions::state::{AttachmentState, ClientInfo, EventEncoder};
-use crate::{AuthContext, Broker, BrokerError, Shared};
+use crate::{AuthContext, Broker, BrokerError, BrokerInner};
 
 /// No node ever assigns a higher epoch.
 const EPOCH_MAX: u64 = u64::MAX / 2;
@@ -236,7 +236,7 @@ impl Broker {
     }
 }
 
-impl Shared {
+impl BrokerInner {
     fn answered(
         &self,
         session: SessionId,

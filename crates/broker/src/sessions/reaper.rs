@@ -13,7 +13,7 @@ use waxwing_runtime::supervise::{Clock, LazyTicks, Shutdown, Tick};
 use crate::sessions::decisions::Input;
 use crate::sessions::endpoints::Random;
 use crate::sessions::state::{AttachmentState, KeepAlive};
-use crate::{DisconnectReason, Shared, apply_effects};
+use crate::{BrokerInner, DisconnectReason, apply_effects};
 
 const TICK: Duration = Duration::from_millis(100);
 
@@ -24,7 +24,7 @@ pub fn keep_alive_interval(limits: &Limits) -> Duration {
 }
 
 /// Runs until the shutdown.
-pub(crate) async fn run(shared: Weak<Shared>, clock: Clock, shutdown: Shutdown) {
+pub(crate) async fn run(shared: Weak<BrokerInner>, clock: Clock, shutdown: Shutdown) {
     let mut ticks = LazyTicks::new(clock, TICK);
     let new_deadline = shared.upgrade().map(|shared| shared.table.lock().new_deadline.clone());
     let (new_deadline, mut has_deadlines) = (new_deadline.unwrap_or_default(), false);
@@ -43,7 +43,7 @@ pub(crate) async fn run(shared: Weak<Shared>, clock: Clock, shutdown: Shutdown) 
     }
 }
 
-impl Shared {
+impl BrokerInner {
     /// `round` is the number of the round that begins with this tick. Only a round visits every
     /// attachment. Returns whether the table has later deadlines.
     fn tick(&self, round: Option<u32>) -> bool {

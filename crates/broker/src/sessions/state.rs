@@ -15,7 +15,7 @@ use waxwing_config::Limits;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_presence::Owner;
 use waxwing_pubsub::DirectWriter;
-use waxwing_pubsub::mailbox::{Closed, Entry, Mailbox};
+use waxwing_pubsub::mailbox::{Closed, Mailbox, MailboxEntry};
 use waxwing_replicator::{Update, WatchId};
 use waxwing_runtime::supervise::Shutdown;
 
@@ -270,7 +270,7 @@ impl AttachmentState {
         limits: &LimitsHandle,
         cx: &Context<'_>,
         bytes_max: usize,
-        take: &mut dyn FnMut(Entry),
+        take: &mut dyn FnMut(MailboxEntry),
     ) -> Poll<Result<(), DisconnectReason>> {
         let taken = ready!(self.mailbox.poll_entries(cx, bytes_max, take));
         Poll::Ready(taken.map_err(|closed| self.ended(limits, closed)))
@@ -299,7 +299,7 @@ impl Attachment {
         &self,
         cx: &Context<'_>,
         bytes_max: usize,
-        take: &mut dyn FnMut(Entry),
+        take: &mut dyn FnMut(MailboxEntry),
     ) -> Poll<Result<(), DisconnectReason>> {
         self.state.poll_entries(&self.shared.limits, cx, bytes_max, take)
     }
@@ -338,7 +338,7 @@ impl EventReceiver {
         &mut self,
         cx: &Context<'_>,
         bytes_max: usize,
-        take: &mut dyn FnMut(Entry),
+        take: &mut dyn FnMut(MailboxEntry),
     ) -> Poll<Result<(), DisconnectReason>> {
         self.state.poll_entries(&self.limits, cx, bytes_max, take)
     }

@@ -18,7 +18,7 @@ use crate::sessions::departures::Departures;
 use crate::sessions::state::{AttachmentState, ClientInfo};
 use crate::sessions::users::Users;
 use crate::usage::SessionPermit;
-use crate::{AuthContext, BrokerError, DisconnectReason, Shared};
+use crate::{AuthContext, BrokerError, BrokerInner, DisconnectReason};
 
 #[derive(Debug, Default)]
 pub(crate) struct Table {
@@ -56,7 +56,7 @@ pub(crate) enum AttachmentEffect {
     End(Arc<AttachmentState>, DisconnectReason),
 }
 
-impl Shared {
+impl BrokerInner {
     /// Applies an input to the session table and returns the outputs. Outputs that need no waiting
     /// are carried out already.
     pub(crate) fn decide(&self, input: Input) -> Vec<Output> {
@@ -213,7 +213,7 @@ pub(crate) fn apply_effects(effects: Vec<AttachmentEffect>) {
 
 /// Answers the router's requests about sessions. The reference is weak, because the broker owns the
 /// router.
-pub(crate) struct Directory(pub(crate) Weak<Shared>);
+pub(crate) struct Directory(pub(crate) Weak<BrokerInner>);
 
 impl SessionDirectory for Directory {
     fn moved(&self, moved: SessionMoved) -> SessionKnown {

@@ -8,7 +8,7 @@ use waxwing_pubsub::Messages;
 use waxwing_rights::bucket::Bucket;
 use waxwing_runtime::supervise::Clock;
 
-use super::{NamespaceUsage, State};
+use super::{NamespaceUsage, UsageState};
 use crate::BrokerError;
 
 /// A publish is rejected at once if the namespace would have to wait longer.
@@ -42,7 +42,7 @@ impl NamespaceUsage {
             return None;
         }
         let mut state = self.state.lock();
-        let State { quota, messages, bytes, .. } = &mut *state;
+        let UsageState { quota, messages, bytes, .. } = &mut *state;
         let left = [(quota.publish, messages), (quota.publish_bytes, bytes)]
             .into_iter()
             .filter_map(|(rate, bucket)| bucket.as_mut()?.has_any(rate?, now.as_micros()).err())
@@ -53,7 +53,7 @@ impl NamespaceUsage {
     /// Whether the namespace has used more of a rate than has been refilled since.
     pub(super) fn has_rate_debt(&self, now: Time) -> bool {
         let mut state = self.state.lock();
-        let State { quota, messages, bytes, .. } = &mut *state;
+        let UsageState { quota, messages, bytes, .. } = &mut *state;
         let now_us = now.as_micros();
         [(quota.publish, messages), (quota.publish_bytes, bytes)].into_iter().any(
             |(rate, bucket)| match (rate, bucket) {
@@ -70,7 +70,8 @@ impl NamespaceUsage {
             return Ok(());
         }
         let mut state = self.state.lock();
-        let State { quota, messages: of_messages, bytes: of_bytes, published, .. } = &mut *state;
+        let UsageState { quota, messages: of_messages, bytes: of_bytes, published, .. } =
+            &mut *state;
         let now_us = now.as_micros();
         let bytes = || -> u64 {
             messages.iter().map(|(payload, fields)| (payload.len() + fields.len()) as u64).sum()

@@ -2,7 +2,7 @@
 //! the same commands.
 //!
 //! A changed limit changes the result of old log entries when they are applied again. So it needs a
-//! new format of `Kind::State`.
+//! new format of `Kind::ControlState`.
 
 pub const NAMESPACES_MAX: usize = 10_000;
 /// The access file has the same limit.

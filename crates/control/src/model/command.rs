@@ -84,8 +84,8 @@ pub enum Change {
     /// Stores the state in this format from here on. Members that do not read it can no longer take
     /// part.
     UseFormat(u16),
-    /// Sets or deletes a field of a namespace. With `expected`, only if `State::field_revision` is
-    /// still the same.
+    /// Sets or deletes a field of a namespace. With `expected`, only if
+    /// `ControlState::field_revision` is still the same.
     SetNamespaceField {
         name: Box<str>,
         field: u16,

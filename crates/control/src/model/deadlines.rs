@@ -2,10 +2,10 @@
 //! state.
 //!
 //! A lease expires one TTL after this leader first saw its current version. A new leader starts
-//! again from `State`, so each expiring lease gets a full TTL. A change of leader or a slow clock
-//! therefore makes leases longer, never shorter.
+//! again from `ControlState`, so each expiring lease gets a full TTL. A change of leader or a slow
+//! clock therefore makes leases longer, never shorter.
 //!
-//! An expired lease stays due until `State` no longer has it. `due` returns it again after
+//! An expired lease stays due until `ControlState` no longer has it. `due` returns it again after
 //! `RETRY_AFTER`.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +16,7 @@ use waxwing_base::types::Time;
 use super::bounds::ITEMS_MAX;
 use super::command::Due;
 use super::records::{Lease, LeaseKey, LeaseState};
-use super::state::State;
+use super::state::ControlState;
 
 /// A proposal may get lost, so it is repeated after this time.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -36,7 +36,7 @@ struct Running {
 
 impl Deadlines {
     /// The deadlines of a new leader.
-    pub fn of(state: &State, now: Time) -> Self {
+    pub fn of(state: &ControlState, now: Time) -> Self {
         let mut this = Self::default();
         for (key, lease) in state.leases() {
             this.note(key, Some(lease), now);

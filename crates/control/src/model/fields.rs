@@ -12,7 +12,7 @@ use super::bounds::FIELD_LEN_MAX;
 use super::command::{Answer, Refusal};
 use super::index::size_of_field;
 use super::records::{validate_note, validate_template};
-use super::state::{AccessChange, ApplyContext, State};
+use super::state::{AccessChange, ApplyContext, ControlState};
 
 /// The first format of the state that has fields.
 pub const FIELDS_FORMAT: u16 = 2;
@@ -38,7 +38,7 @@ pub(super) struct FieldChange<'a> {
     pub(super) what: &'a str,
 }
 
-impl State {
+impl ControlState {
     /// The format in which the group stores its state.
     pub const fn format(&self) -> u16 {
         if self.fields.is_some() { FIELDS_FORMAT } else { 1 }

@@ -6,7 +6,7 @@ use waxwing_base::types::SessionId;
 
 use super::fields::Field;
 use super::records::{KeyEntry, Lease, LeaseKey, Owner};
-use super::state::State;
+use super::state::ControlState;
 
 /// Data derived from the other fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -52,7 +52,7 @@ pub(super) fn size_of_lease(key: &LeaseKey, lease: &Lease) -> u64 {
 
 impl Index {
     /// Builds the index of a complete state.
-    pub(super) fn of(state: &State) -> Self {
+    pub(super) fn of(state: &ControlState) -> Self {
         let mut index = Self::default();
         index.bytes += state.namespaces.keys().map(|name| size_of_namespace(name)).sum::<u64>();
         let fields = state.fields.iter().flatten();

@@ -7,9 +7,9 @@ use super::bounds::KEYS_MAX;
 use super::command::{Answer, Bound, NewKey, Refusal};
 use super::index::size_of_key;
 use super::records::{KeyEntry, validate_namespace, validate_note};
-use super::state::{AccessChange, ApplyContext, State};
+use super::state::{AccessChange, ApplyContext, ControlState};
 
-impl State {
+impl ControlState {
     /// Idempotent, because a client repeats the command after a lost answer.
     pub(super) fn create_key(
         &mut self,

@@ -12,9 +12,9 @@ use super::index::size_of_lease;
 use super::records::{
     Lease, LeaseKey, LeaseState, MemberAt, Owner, OwnerId, validate_lease, validate_note,
 };
-use super::state::{ApplyContext, State};
+use super::state::{ApplyContext, ControlState};
 
-impl State {
+impl ControlState {
     /// Idempotent: the holder gets the same token again.
     pub(super) fn acquire(
         &mut self,
@@ -214,7 +214,7 @@ impl State {
     }
 }
 
-impl State {
+impl ControlState {
     /// Leases of one namespace whose names start with `prefix`, by name.
     pub fn leases_in<'a>(
         &'a self,

@@ -6,9 +6,9 @@ use super::bounds::NAMESPACES_MAX;
 use super::command::{Answer, Bound, Refusal};
 use super::index::{size_of_fields, size_of_namespace};
 use super::records::{LeaseKey, NamespaceEntry, QuotaRecord, validate_template};
-use super::state::{AccessChange, ApplyContext, State};
+use super::state::{AccessChange, ApplyContext, ControlState};
 
-impl State {
+impl ControlState {
     /// Whether a namespace of this name exists, by its own entry or by a template. Without any
     /// entry, every name exists.
     pub fn is_namespace(&self, name: &str) -> bool {

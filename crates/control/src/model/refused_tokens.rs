@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use waxwing_rights::refused::RefusedTokens;
 
-use super::state::State;
+use super::state::ControlState;
 
 /// Number of the field. It is part of the format and is never reused.
 pub const REFUSED_TOKENS: u16 = 2;
@@ -80,7 +80,7 @@ impl Entry {
     }
 }
 
-impl State {
+impl ControlState {
     /// The disconnected users of a namespace, to change them.
     pub fn disconnected_users(&self, namespace: &str) -> Result<DisconnectedUsers, String> {
         let stored = self.field(namespace, REFUSED_TOKENS);

@@ -13,7 +13,7 @@ use waxwing_base::types::SessionId;
 
 use super::command::{SessionReport, SessionStatus};
 use super::records::{LeaseState, MemberAt, Owner};
-use super::state::State;
+use super::state::ControlState;
 
 /// State of a session in a member's session table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub enum SessionState {
 
 /// Reports of member `me` about all sessions that hold leases.
 pub fn of_sessions(
-    state: &State,
+    state: &ControlState,
     me: &MemberAt,
     known: impl Fn(SessionId) -> SessionState,
 ) -> Vec<SessionReport> {
@@ -43,7 +43,7 @@ pub fn of_sessions(
 
 /// The report about one session, if the replicated state differs from `known`.
 pub fn of_session(
-    state: &State,
+    state: &ControlState,
     me: &MemberAt,
     session: SessionId,
     known: SessionState,
@@ -67,7 +67,7 @@ pub fn of_session(
 
 /// The report about a session that has ended here at `epoch`.
 pub fn of_ended(
-    state: &State,
+    state: &ControlState,
     me: &MemberAt,
     session: SessionId,
     epoch: u64,
@@ -83,7 +83,7 @@ pub fn of_ended(
 }
 
 /// Members that have attached leases but are down, as the leader sees it.
-pub fn of_members(state: &State, is_live: impl Fn(&MemberAt) -> bool) -> BTreeSet<MemberAt> {
+pub fn of_members(state: &ControlState, is_live: impl Fn(&MemberAt) -> bool) -> BTreeSet<MemberAt> {
     let attached = state.leases().filter(|(_, lease)| lease.state == LeaseState::Attached);
     let members = attached.filter_map(|(_, lease)| match &lease.owner {
         Owner::Session { at, .. } => Some(at),

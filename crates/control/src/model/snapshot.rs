@@ -10,7 +10,7 @@ use super::bounds::{
 };
 use super::fields::{FIELDS_FORMAT, Fields};
 use super::index::Index;
-use super::state::State;
+use super::state::ControlState;
 use crate::codec::{CodecError, Kind, decode, seal, seal_as, verify};
 
 /// How much a lease can grow although the state is full. Its session can move to a node with a
@@ -18,7 +18,7 @@ use crate::codec::{CodecError, Kind, decode, seal, seal_as, verify};
 /// use the difference for a longer note.
 const LEASE_GROWTH_MAX: u64 = (NAME_LEN_MAX + 4 * NOTE_LEN_MAX) as u64;
 
-impl State {
+impl ControlState {
     /// Equal states give equal bytes on every member. Format 2 is format 1, followed by the fields.
     pub fn to_snapshot(&self) -> Result<Vec<u8>, CodecError> {
         match &self.fields {

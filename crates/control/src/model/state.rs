@@ -29,7 +29,7 @@ const TOKENS_SKIPPED: u64 = 1 << 32;
 /// The serialized fields are format 1 of the state, which never changes. `snapshot` adds what later
 /// formats have.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct State {
+pub struct ControlState {
     pub(super) group: Option<GroupId>,
     pub(super) written: bool,
     pub(super) dissolved: Option<GroupId>,
@@ -80,7 +80,7 @@ pub(super) struct ApplyContext<'a> {
     pub(super) touched: &'a mut Touched,
 }
 
-impl State {
+impl ControlState {
     pub const fn group(&self) -> Option<GroupId> {
         self.group
     }

@@ -11,20 +11,20 @@ use waxwing_base::types::SessionId;
 
 use super::command::{Acquire, Answer, Batch, Change, Command, NewKey};
 use super::records::{GroupId, LeaseKey, MemberAt, Owner, RightsRecord};
-use super::state::State;
+use super::state::ControlState;
 
 const GROUP: GroupId = GroupId([7; 16]);
 const FIRST_TOKEN: u64 = 100 << 16;
 
-fn bootstrapped() -> State {
-    let mut state = State::default();
+fn bootstrapped() -> ControlState {
+    let mut state = ControlState::default();
     apply(&mut state, Change::Bootstrap { group: GROUP, at_s: 100 });
     state
 }
 
 /// Applies one command in its own batch. Checks that the index stays correct, and that a refusal
 /// changes nothing.
-fn apply(state: &mut State, change: Change) -> Answer {
+fn apply(state: &mut ControlState, change: Change) -> Answer {
     let command = Command { by: "test".into(), change };
     let before = state.clone();
     let applied = state.apply(&Batch { at_ms: 5, commands: vec![command] });

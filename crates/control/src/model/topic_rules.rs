@@ -14,7 +14,7 @@ use waxwing_rights::Handler;
 use waxwing_rights::handler::RawHandler;
 use waxwing_rights::topic_rules::{JoinRule, Keep, RawTopicRule, TopicRules};
 
-use super::state::State;
+use super::state::ControlState;
 
 /// Number of the field. It is part of the format and is never reused.
 pub const TOPIC_RULES: u16 = 1;
@@ -166,7 +166,7 @@ fn closed() -> TopicRules {
     TopicRules::new(vec![all]).unwrap_or_default()
 }
 
-impl State {
+impl ControlState {
     /// The stored rules of a namespace or template, to change them.
     pub fn stored_rules(&self, name: &str) -> Result<StoredRules, String> {
         self.field(name, TOPIC_RULES).map_or_else(|| Ok(StoredRules::default()), StoredRules::parse)

@@ -57,10 +57,10 @@ pub enum GroupError {
 /// Cheap to clone.
 #[derive(Clone)]
 pub struct Group {
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<GroupInner>,
 }
 
-pub(super) struct Shared {
+pub(super) struct GroupInner {
     pub(super) raft: Raft<TypeConfig>,
     pub(super) network: Network,
     reader: StateReader,
@@ -139,7 +139,7 @@ impl Group {
         let _ = network.metrics.set(raft.metrics());
         let incoming = Mutex::new(None);
         Ok(Self {
-            shared: Arc::new(Shared {
+            shared: Arc::new(GroupInner {
                 raft,
                 network,
                 reader,

@@ -74,7 +74,7 @@ pub enum MemberHealth {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Step {
+pub enum ConfigStep {
     AddLearner(RaftId, RaftMember),
     /// Updates the address or incarnation of a member.
     Update(RaftId, RaftMember),
@@ -82,7 +82,7 @@ pub enum Step {
     Remove(RaftId),
 }
 
-impl fmt::Display for Step {
+impl fmt::Display for ConfigStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::AddLearner(id, member) => write!(f, "add {} as member {id}", member.name),
@@ -109,14 +109,14 @@ pub enum VotersProblem {
 
 /// The next step, or `None` if nothing is due or possible. `seen` must list every member of the
 /// group; see `Missing`.
-pub fn next(group_config: &GroupConfig, seen: &[ObservedMember], now: Time) -> Option<Step> {
+pub fn next(group_config: &GroupConfig, seen: &[ObservedMember], now: Time) -> Option<ConfigStep> {
     if group_config.changing {
         return None;
     }
     // A leader has a majority of both sets, so it can always finish the change. Other voters need a
     // separate change.
     if let Some(voters) = &group_config.unfinished {
-        return Some(Step::SetVoters(voters.clone()));
+        return Some(ConfigStep::SetVoters(voters.clone()));
     }
     let view = View::of(seen, group_config.format, now);
     let may_learn =
@@ -125,22 +125,22 @@ pub fn next(group_config: &GroupConfig, seen: &[ObservedMember], now: Time) -> O
         let Some(id) = seen.id else { continue };
         match group_config.members.get(&id) {
             None if seen.format >= group_config.format => {
-                return Some(Step::AddLearner(id, seen.member.clone()));
+                return Some(ConfigStep::AddLearner(id, seen.member.clone()));
             }
             Some(known) if *known != seen.member => {
-                return Some(Step::Update(id, seen.member.clone()));
+                return Some(ConfigStep::Update(id, seen.member.clone()));
             }
             _ => {}
         }
     }
     let target = view.voters(group_config);
     if target != group_config.voters && view.is_reachable(&target) {
-        return Some(Step::SetVoters(target));
+        return Some(ConfigStep::SetVoters(target));
     }
     let gone = |id: &&RaftId| {
         !group_config.voters.contains(id) && view.tenure(group_config, **id).is_over()
     };
-    group_config.members.keys().find(gone).map(|id| Step::Remove(*id))
+    group_config.members.keys().find(gone).map(|id| ConfigStep::Remove(*id))
 }
 
 /// Whether this draining voter keeps its vote, so that it need not wait for a change of the voters.

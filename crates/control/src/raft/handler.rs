@@ -16,7 +16,7 @@ use super::group::{Group, Incoming};
 use super::network::Network;
 use super::types::{Ballot, RaftId, TypeConfig};
 use crate::codec::{CodecError, FRAME_LEN_MAX, Kind, open, seal};
-use crate::model::{GroupId, State};
+use crate::model::{ControlState, GroupId};
 
 /// Terms further ahead are invalid: no group has held so many elections.
 const TERMS_AHEAD_MAX: u64 = 1 << 40;
@@ -152,7 +152,7 @@ impl Group {
         }
         drop(slot);
         // openraft would stop for good if it could not install the snapshot.
-        blocking(|| State::from_snapshot(&incoming.bytes).map(drop))
+        blocking(|| ControlState::from_snapshot(&incoming.bytes).map(drop))
             .map_err(|error| unreadable(&error, self.shared.clock.now()))?;
         let snapshot = Box::new(Cursor::new(incoming.bytes));
         Ok(Some((vote, Snapshot { meta, snapshot })))

@@ -14,7 +14,7 @@ use super::store::ChangeSet;
 use crate::model::command::Due;
 use crate::model::deadlines::Deadlines;
 use crate::model::reports::of_members;
-use crate::model::{Change, Command, MemberAt, State};
+use crate::model::{Change, Command, ControlState, MemberAt};
 
 /// How often a member that does not lead checks the voters.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
@@ -110,7 +110,7 @@ impl LeaderTasks {
     }
 
     /// Leases that have expired. Each new leader starts with new deadlines.
-    fn due(&mut self, term: u64, change_set: &ChangeSet, state: &State) -> Vec<Due> {
+    fn due(&mut self, term: u64, change_set: &ChangeSet, state: &ControlState) -> Vec<Due> {
         let now = self.clock.now();
         match &mut self.leading {
             Some((since, deadlines)) if *since == term && !change_set.all => {

@@ -33,8 +33,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use waxwing_runtime::log;
 
 use super::group::{Group, GroupError, PROPOSE_MAX};
-use super::group_config::{GroupConfig, Step};
-use crate::model::State;
+use super::group_config::{ConfigStep, GroupConfig};
+use crate::model::ControlState;
 
 /// A learner that lacks more entries than this does not vote yet.
 const BEHIND_MAX: u64 = 100;
@@ -60,29 +60,29 @@ impl Group {
             changing,
             unfinished: configs.last().filter(|_| configs.len() > 1).cloned(),
             behind: behind.collect(),
-            format: self.reader().read(State::format),
+            format: self.reader().read(ControlState::format),
         }
     }
 
     /// Applies one step as the leader. After an error the configuration may still have changed: see
     /// the table above.
-    pub async fn change_config(&self, step: Step) -> Result<(), GroupError> {
+    pub async fn change_config(&self, step: ConfigStep) -> Result<(), GroupError> {
         use openraft::ChangeMembers::{RemoveNodes, ReplaceAllVoters, SetNodes};
         let raft = &self.shared.raft;
-        let changes_voters = matches!(step, Step::SetVoters(_));
+        let changes_voters = matches!(step, ConfigStep::SetVoters(_));
         if changes_voters {
             log::debug!("control: voter change begins");
         }
         let changed = async {
             match step {
-                Step::AddLearner(id, member) => raft.add_learner(id, member, false).await,
-                Step::Update(id, member) => {
+                ConfigStep::AddLearner(id, member) => raft.add_learner(id, member, false).await,
+                ConfigStep::Update(id, member) => {
                     raft.change_membership(SetNodes(BTreeMap::from([(id, member)])), true).await
                 }
-                Step::SetVoters(voters) => {
+                ConfigStep::SetVoters(voters) => {
                     raft.change_membership(ReplaceAllVoters(voters), true).await
                 }
-                Step::Remove(id) => {
+                ConfigStep::Remove(id) => {
                     raft.change_membership(RemoveNodes(BTreeSet::from([id])), true).await
                 }
             }

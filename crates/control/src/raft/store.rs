@@ -36,7 +36,7 @@ use openraft::CommittedLeaderId;
 use waxwing_base::types::ClusterName;
 
 use super::types::{Ballot, Membership, Position, RaftId, RaftMember, SnapshotMeta};
-use crate::model::{GroupId, State};
+use crate::model::{ControlState, GroupId};
 use disk::Disk;
 use records::StoreContents;
 
@@ -188,7 +188,7 @@ impl Store {
         &mut self,
         (id, member): (RaftId, RaftMember),
         group: GroupId,
-        state: &State,
+        state: &ControlState,
     ) -> Result<(), StoreIoError> {
         let cluster = self.identity.cluster.clone();
         let identity = Identity { cluster, raft_id: id, group: Some(group) };

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use waxwing_membership::{Member, MemberState};
 
 use super::super::model::fields::FIELDS_FORMAT;
-use super::super::model::{Answer, Change, Refusal, State};
+use super::super::model::{Answer, Change, ControlState, Refusal};
 use super::super::raft::calls::ProposalError;
 use super::super::raft::group_config::GroupConfig;
 use super::super::raft::types::RaftId;
@@ -55,7 +55,7 @@ impl KnownFormats {
 impl ControlHandle {
     /// Returns when the group stores fields of namespaces.
     pub async fn use_fields(&self) -> Result<(), FormatError> {
-        if self.read(State::format) >= FIELDS_FORMAT {
+        if self.read(ControlState::format) >= FIELDS_FORMAT {
             return Ok(());
         }
         let old = self.members_below(FIELDS_FORMAT);

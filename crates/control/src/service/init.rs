@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use waxwing_runtime::supervise::blocking;
 
-use super::super::model::{GroupId, State};
+use super::super::model::{ControlState, GroupId};
 use super::ControlHandle;
 
 /// Limit for starting a group. The members must settle, and the other voters must answer.
@@ -68,11 +68,12 @@ impl ControlHandle {
     /// Starts a group from a backup, if no group here was written to. Leases from the backup expire
     /// unless their holders renew them.
     pub async fn restore(&self, by: &str, backup: &[u8]) -> Result<GroupId, BootstrapError> {
-        let state = blocking(|| State::from_snapshot(backup))
+        let state = blocking(|| ControlState::from_snapshot(backup))
             .map_err(|error| BootstrapError::BadBackup(error.to_string()))?;
         let own = self.shared.group();
-        let own =
-            own.filter(|group| group.reader().read(State::is_written)).map(|group| group.id());
+        let own = own
+            .filter(|group| group.reader().read(ControlState::is_written))
+            .map(|group| group.id());
         let others = self.shared.cluster_view.live_members();
         let mut others =
             others.iter().filter_map(|member| member.group).filter(|group| group.written);
@@ -86,7 +87,7 @@ impl ControlHandle {
         self.recover(by, state).await
     }
 
-    async fn recover(&self, by: &str, state: State) -> Result<GroupId, BootstrapError> {
+    async fn recover(&self, by: &str, state: ControlState) -> Result<GroupId, BootstrapError> {
         let recovered = self.shared.recover(by, state).await;
         recovered.map_err(|error| BootstrapError::Failed(format!("{error:#}")))?;
         self.wait_for_leader().await

@@ -11,7 +11,7 @@ use waxwing_base::types::{NodeName, Time};
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::{LazyTicks, Shutdown};
 
-use super::super::model::{Change, Command, GroupId, State};
+use super::super::model::{Change, Command, ControlState, GroupId};
 use super::super::raft::Group;
 use super::super::raft::bootstrap::{
     BootstrapConfig, Decision, GroupInfo, LiveMember, OwnGroup, WaitReason, decide,
@@ -19,7 +19,7 @@ use super::super::raft::bootstrap::{
 use super::super::raft::group_config::has_all_members;
 use super::super::raft::leader_tasks::{LeaderTasks, Members as _};
 use super::super::raft::types::{RaftId, RaftMember};
-use super::{GroupStatus, Shared, new_group};
+use super::{ControlInner, GroupStatus, new_group};
 
 /// Upper limit for the delay of lease expiries, voter changes and new groups, unless the loop is
 /// idle.
@@ -30,7 +30,7 @@ const REVIVE_INTERVAL: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(10);
 
 struct ReconcileLoop {
-    shared: Arc<Shared>,
+    shared: Arc<ControlInner>,
     /// The live members in the last round, and the time of their last change.
     live: Vec<LiveMember>,
     settled: Time,
@@ -47,7 +47,7 @@ struct ReconcileLoop {
     is_alone: bool,
 }
 
-pub(super) async fn run(shared: Arc<Shared>, shutdown: Shutdown) {
+pub(super) async fn run(shared: Arc<ControlInner>, shutdown: Shutdown) {
     let mut reconcile = ReconcileLoop {
         live: Vec::new(),
         settled: shared.clock.now(),
@@ -127,7 +127,7 @@ impl ReconcileLoop {
                 has_quorum && decision == Decision::Stay && self.is_complete(group, now);
             group.set_ticking(!(is_stable && own.leads && self.live.len() == 1));
             // Only a tick ends a lease that has expired.
-            self.is_idle = is_stable && group.reader().read(State::lease_count) == 0;
+            self.is_idle = is_stable && group.reader().read(ControlState::lease_count) == 0;
             self.is_alone = self.is_idle
                 && own.leads
                 && self.live.len() == 1
@@ -145,7 +145,7 @@ impl ReconcileLoop {
     /// Whether the group has begun, and has all members of the cluster.
     fn is_complete(&self, group: &Group, now: Time) -> bool {
         let seen = self.shared.cluster_view.observed_members();
-        group.reader().read(State::group).is_some()
+        group.reader().read(ControlState::group).is_some()
             && has_all_members(&group.group_config(), &seen, now)
     }
 
@@ -268,7 +268,7 @@ impl ReconcileLoop {
     }
 }
 
-struct LeaderMembers(Arc<Shared>);
+struct LeaderMembers(Arc<ControlInner>);
 
 impl super::super::raft::leader_tasks::Members for LeaderMembers {
     fn observed_members(&self) -> Vec<super::super::raft::group_config::ObservedMember> {
@@ -292,7 +292,7 @@ fn own_group(group: &Group, without_quorum: Duration) -> OwnGroup {
         group: group_info(group),
         leads: group.report().leads,
         without_quorum,
-        dissolved: group.reader().read(State::dissolved),
+        dissolved: group.reader().read(ControlState::dissolved),
         voters: group_config.voters.iter().filter_map(voter).collect(),
         has_older_disk: group.has_older_disk(),
     }

@@ -5,9 +5,9 @@ use std::sync::atomic::Ordering;
 use waxwing_runtime::supervise::blocking;
 
 use super::super::raft::store::Store;
-use super::{Shared, open_store, opened, random_u64};
+use super::{ControlInner, open_store, opened, random_u64};
 
-impl Shared {
+impl ControlInner {
     /// Joins the group of the store, if it has one. Call it after the store was opened.
     pub(super) async fn resume(&self, store: &mut Store) -> anyhow::Result<()> {
         if store.was_reset() {

@@ -9,11 +9,11 @@ use waxwing_link::CallHandler;
 use waxwing_runtime::log;
 
 use super::super::raft::handler::{join_target, refusal};
-use super::Shared;
+use super::ControlInner;
 
-/// Holds a weak reference. Links keep this handler, and `Shared` keeps the links, so a strong one
-/// would keep the store open.
-pub(super) struct RaftRpcHandler(pub(super) Weak<Shared>);
+/// Holds a weak reference. Links keep this handler, and `ControlInner` keeps the links, so a strong
+/// one would keep the store open.
+pub(super) struct RaftRpcHandler(pub(super) Weak<ControlInner>);
 
 impl CallHandler for RaftRpcHandler {
     fn answer(

@@ -9,7 +9,7 @@ use waxwing_rights::cluster::{ClusterAccess, ClusterKey, ClusterKeys, ClusterQuo
 use waxwing_rights::key::KeyHash;
 
 use super::super::model::records::{KeyEntry, NamespaceEntry};
-use super::super::model::{AccessChange, LeaseKey, State};
+use super::super::model::{AccessChange, ControlState, LeaseKey};
 use super::super::raft::types::RaftId;
 use super::{ChangeCursor, ControlHandle};
 
@@ -48,7 +48,7 @@ impl Role {
 impl ControlHandle {
     /// Reads the applied state. Keep `read` short, because it blocks the application of new
     /// entries.
-    pub fn read<T>(&self, read: impl FnOnce(&State) -> T) -> T {
+    pub fn read<T>(&self, read: impl FnOnce(&ControlState) -> T) -> T {
         self.shared.reader().read(read)
     }
 
@@ -180,15 +180,15 @@ impl ClusterKeys for ControlHandle {
     }
 
     fn len(&self) -> usize {
-        self.read(State::key_count)
+        self.read(ControlState::key_count)
     }
 }
 
-fn quotas(state: &State) -> ClusterQuotas {
+fn quotas(state: &ControlState) -> ClusterQuotas {
     state.namespaces().map(|(name, entry)| (name.into(), quota(state, name, entry))).collect()
 }
 
-fn quota(state: &State, name: &str, entry: &NamespaceEntry) -> Arc<Quota> {
+fn quota(state: &ControlState, name: &str, entry: &NamespaceEntry) -> Arc<Quota> {
     let rules = state.topic_rules(name).map(Arc::new);
     Arc::new(Quota { rules, ..entry.quota.quota() })
 }

@@ -11,7 +11,7 @@ use waxwing_runtime::supervise::Shutdown;
 use super::super::model::bounds::COMMANDS_MAX;
 use super::super::model::{Answer, Command, Refusal};
 use super::super::raft::calls::ProposalError;
-use super::Shared;
+use super::ControlInner;
 
 /// Pause before the next check for a leader.
 const RETRY_INTERVAL: Duration = Duration::from_millis(25);
@@ -25,7 +25,7 @@ pub(super) struct PendingProposal {
     pub(super) reply: oneshot::Sender<Result<Vec<Answer>, ProposalError>>,
 }
 
-pub(super) async fn run(shared: &Shared, shutdown: Shutdown) {
+pub(super) async fn run(shared: &ControlInner, shutdown: Shutdown) {
     // The lock keeps a second writer out if the supervisor restarts this task.
     let mut proposals = shared.proposals.lock().await;
     let mut new = Vec::new();
@@ -55,7 +55,7 @@ pub(super) async fn run(shared: &Shared, shutdown: Shutdown) {
 }
 
 /// Writes the oldest proposals as one entry.
-async fn write_some(shared: &Shared, waiting: &mut VecDeque<PendingProposal>) {
+async fn write_some(shared: &ControlInner, waiting: &mut VecDeque<PendingProposal>) {
     // Drops proposals whose callers are gone. None of them was written.
     waiting.retain(|proposal| !proposal.reply.is_closed());
     let mut many = 0;
@@ -106,7 +106,10 @@ async fn write_some(shared: &Shared, waiting: &mut VecDeque<PendingProposal>) {
     }
 }
 
-async fn write(shared: &Shared, commands: Vec<Command>) -> Result<Vec<Answer>, ProposalError> {
+async fn write(
+    shared: &ControlInner,
+    commands: Vec<Command>,
+) -> Result<Vec<Answer>, ProposalError> {
     match shared.group() {
         Some(group) => {
             let answers = group.propose(commands).await?.answers.0;

@@ -12,7 +12,7 @@ use waxwing_membership::{Member, MemberState, Members};
 use waxwing_replicator::RecordChange;
 
 use super::Stays;
-use super::record::{Record, State};
+use super::record::{Record, StayState};
 use super::table::{FollowResult, SeenRecord, Table};
 
 /// Number of changes that are applied while the table is locked.
@@ -61,7 +61,7 @@ impl Stays {
         if followed != FollowResult::Unchanged && !is_own {
             self.end_record(&channel);
         }
-        if !is_there && state != State::Done {
+        if !is_there && state != StayState::Done {
             let owner = self.locate(&channel).owner;
             if let Some(wait) = wait(members, |name| self.hash(owner, name)) {
                 table.inherit(&channel, epoch, user.as_deref(), now, wait);

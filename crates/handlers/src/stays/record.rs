@@ -32,12 +32,12 @@ pub(super) struct Record {
     pub(super) user: Option<String>,
     pub(super) epoch: u64,
     #[serde(default)]
-    pub(super) state: State,
+    pub(super) state: StayState,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum State {
+pub(super) enum StayState {
     /// The node sends the `join`, or waits for the answer.
     Joining,
     /// The handler has accepted the client.
@@ -96,7 +96,7 @@ impl Location {
 mod tests {
     use waxwing_base::types::{ClusterName, Namespace, SessionId, TopicHasher};
 
-    use super::{Channel, Location, Record, State};
+    use super::{Channel, Location, Record, StayState};
 
     #[test]
     fn record_of_other_version_is_readable() {
@@ -107,7 +107,7 @@ mod tests {
             topic: "a".to_owned(),
             user: None,
             epoch: 7,
-            state: State::In,
+            state: StayState::In,
         };
         assert_eq!(record, expected);
         let json = expected.encode().unwrap();

@@ -12,7 +12,7 @@ use waxwing_membership::MemberState;
 
 use super::Stays;
 use super::follow::is_cut_off;
-use super::record::{Record, State};
+use super::record::{Record, StayState};
 use crate::Handlers;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -69,7 +69,7 @@ impl Stays {
         }
         let mut of_others = 0;
         for shown in deps.replicator.all_records(&self.0.namespace) {
-            let record = Record::read(&shown).filter(|(_, record)| record.state != State::Done);
+            let record = Record::read(&shown).filter(|(_, record)| record.state != StayState::Done);
             let Some((channel, Record { user, epoch, .. })) = record else { continue };
             let holder = members.get(shown.node());
             match holder.filter(|member| !member.me && member.state.is_live()) {

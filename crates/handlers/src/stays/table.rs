@@ -20,7 +20,7 @@ use std::time::Duration;
 use waxwing_base::types::Time;
 
 use super::StayEnd;
-use super::record::{Record, State};
+use super::record::{Record, StayState};
 use crate::call::Channel;
 
 /// How long a stay is kept in the phase `Done`.
@@ -106,7 +106,7 @@ pub(super) struct Leave {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct SeenRecord {
     pub(super) epoch: u64,
-    pub(super) state: State,
+    pub(super) state: StayState,
     /// Whether this node holds the record.
     pub(super) is_own: bool,
     /// Whether the record still exists.
@@ -138,7 +138,7 @@ impl Phase {
     }
 }
 
-impl State {
+impl StayState {
     /// What the handler knows of a client whose record has this state.
     pub(super) const fn known(self) -> Knowledge {
         match self {
@@ -216,7 +216,7 @@ impl Table {
             return FollowResult::Unchanged;
         };
         let is_current = entry.epoch == seen.epoch;
-        let is_reported = is_current && matches!(seen.state, State::Left | State::Done);
+        let is_reported = is_current && matches!(seen.state, StayState::Left | StayState::Done);
         let followed = match entry.phase {
             Phase::Here if is_reported => FollowResult::Reported,
             _ => FollowResult::Dropped,
@@ -232,7 +232,7 @@ impl Table {
             && seen.is_there
             && self.change(channel, seen.epoch, is_early, |entry| {
                 (entry.phase, entry.due) = match seen.state {
-                    State::Done => (Phase::Done, Some(now + DONE_TIME)),
+                    StayState::Done => (Phase::Done, Some(now + DONE_TIME)),
                     _ => (Phase::leaving(now), Some(now)),
                 };
             });
@@ -354,11 +354,11 @@ impl Table {
     pub(super) fn record(&self, channel: &Channel) -> Option<Record> {
         let entry = self.entries.get(channel)?;
         let state = match entry.phase {
-            Phase::Here | Phase::Lost if entry.known == Knowledge::Accepted => State::In,
-            Phase::Here | Phase::Lost => State::Joining,
+            Phase::Here | Phase::Lost if entry.known == Knowledge::Accepted => StayState::In,
+            Phase::Here | Phase::Lost => StayState::Joining,
             Phase::Orphaned => return None,
-            Phase::Leaving { .. } => State::Left,
-            Phase::Done => State::Done,
+            Phase::Leaving { .. } => StayState::Left,
+            Phase::Done => StayState::Done,
         };
         let (namespace, topic) = (channel.namespace.to_string(), channel.topic.to_string());
         let user = entry.user.as_deref().map(str::to_owned);

@@ -20,7 +20,7 @@ use waxwing_runtime::supervise::Task;
 use super::super::deframer::Deframer;
 use super::super::dialer::{Connection, Target, connect, refuse, secure};
 use super::super::error::LinkError;
-use super::super::links::{Shared, nonce};
+use super::super::links::{LinksInner, nonce};
 use super::super::session::{Dial, Input, Output, Session};
 use super::super::stream::decode;
 use super::super::writer::{WriterBody, WriterHandle};
@@ -60,7 +60,7 @@ impl FrameSource for Once {
 }
 
 pub(crate) async fn call(
-    shared: &Arc<Shared>,
+    shared: &Arc<LinksInner>,
     kind: CallKind,
     peer: &NodeName,
     payload: Bytes,
@@ -105,7 +105,7 @@ fn check_response(response: &http::Response<Incoming>) -> Result<(), LinkError> 
 
 /// Waits for a connection. An error gives the reason why there is none.
 async fn connected(
-    shared: &Arc<Shared>,
+    shared: &Arc<LinksInner>,
     kind: CallKind,
     peer: &NodeName,
 ) -> Result<Requests, String> {
@@ -125,7 +125,7 @@ async fn connected(
 
 /// Returns the state of the connection to `peer`. Opens a connection if none is usable.
 fn state_of(
-    shared: &Arc<Shared>,
+    shared: &Arc<LinksInner>,
     kind: CallKind,
     peer: &NodeName,
 ) -> Result<watch::Receiver<State>, String> {
@@ -157,7 +157,12 @@ fn state_of(
 }
 
 /// Opens a connection and keeps it until it ends.
-async fn keep(shared: Arc<Shared>, peer: NodeName, target: Target, sender: watch::Sender<State>) {
+async fn keep(
+    shared: Arc<LinksInner>,
+    peer: NodeName,
+    target: Target,
+    sender: watch::Sender<State>,
+) {
     let limit = shared.config.limits.handshake.min(shared.config.limits.silence);
     let writer = WriterHandle::new(&shared.config.limits);
     let shutdown = shared.supervisor.shutdown().clone();
@@ -187,7 +192,7 @@ async fn keep(shared: Arc<Shared>, peer: NodeName, target: Target, sender: watch
 }
 
 /// Returns when one of the two incarnations is outdated.
-async fn replaced(shared: &Shared, peer: &NodeName, target: Target) {
+async fn replaced(shared: &LinksInner, peer: &NodeName, target: Target) {
     let mut view = shared.directory.watch();
     loop {
         let members = view.borrow_and_update().clone();
@@ -203,7 +208,7 @@ async fn replaced(shared: &Shared, peer: &NodeName, target: Target) {
 type Dialed = (Requests, Deframer<Incoming>, Connection);
 
 async fn dial(
-    shared: &Shared,
+    shared: &LinksInner,
     peer: &NodeName,
     target: Target,
     writer: &Arc<WriterHandle>,
@@ -249,7 +254,7 @@ async fn dial(
 }
 
 async fn handshake(
-    shared: &Shared,
+    shared: &LinksInner,
     peer: &NodeName,
     tcp: Stream,
 ) -> Result<(Requests, Connection), LinkError> {

@@ -24,7 +24,7 @@ use super::super::deframer::Deframer;
 use super::super::error::LinkError;
 use super::super::frame::{Accepted, Frame, Refusal, RefusalCode};
 use super::super::guard::ConnectionGuard;
-use super::super::links::{Shared, nonce};
+use super::super::links::{LinksInner, nonce};
 use super::super::session::{Input, Output, Session, Up};
 use super::super::stream::decode;
 use super::super::writer::{WriterBody, WriterHandle};
@@ -32,7 +32,7 @@ use super::{CallKind, GREET_PATH, SERVICE_NAME, credentials};
 
 #[derive(Clone)]
 pub(crate) struct CallService {
-    shared: Arc<Shared>,
+    shared: Arc<LinksInner>,
     shutdown: Shutdown,
 }
 
@@ -78,7 +78,7 @@ impl Service<http::Request<Body>> for CallService {
 }
 
 impl CallService {
-    pub(crate) fn new(shared: Arc<Shared>, shutdown: Shutdown) -> Self {
+    pub(crate) fn new(shared: Arc<LinksInner>, shutdown: Shutdown) -> Self {
         Self { shared, shutdown }
     }
 
@@ -141,7 +141,7 @@ fn response<S: FrameSource + Unpin>(body: FrameBody<S>) -> http::Response<Body> 
 }
 
 /// Whether this is the member's current incarnation.
-fn is_current(shared: &Shared, name: &NodeName, incarnation: Incarnation) -> bool {
+fn is_current(shared: &LinksInner, name: &NodeName, incarnation: Incarnation) -> bool {
     let members = shared.directory.watch();
     let members = members.borrow();
     members.get(name).is_some_and(|member| !member.me && member.incarnation == incarnation)
@@ -149,7 +149,7 @@ fn is_current(shared: &Shared, name: &NodeName, incarnation: Incarnation) -> boo
 
 /// One caller, during and after its handshake.
 struct Handshake {
-    shared: Arc<Shared>,
+    shared: Arc<LinksInner>,
     shutdown: Shutdown,
     frames: Deframer<Body>,
     ending: CloseOnDrop,

@@ -11,7 +11,7 @@ use std::hash::{Hash, Hasher};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 
 use super::super::InjectedBug;
-use super::tiny::{NODES, Step, Tiny};
+use super::tiny::{NODES, Tiny, TinyStep};
 
 /// Agreement is checked from one in this many states. Each check needs a complete run to the end,
 /// and checking all states would take ten times as long.
@@ -19,16 +19,16 @@ const AGREEING: u64 = 20;
 
 /// Steps that could be repeated without end: an index into `State::spent`, and how often each kind
 /// may happen after the scene.
-fn budget(step: Step) -> Option<(usize, u8)> {
+fn budget(step: TinyStep) -> Option<(usize, u8)> {
     match step {
-        Step::Attach { .. } => Some((0, 3)),
-        Step::Stale { .. } => Some((1, 1)),
-        Step::Crash { .. } | Step::Reincarnate { .. } => Some((2, 1)),
-        Step::Forget { .. } => Some((3, 1)),
-        Step::Drain { .. } => Some((4, 1)),
-        Step::Pass => Some((5, 2)),
-        Step::Down { .. } => Some((6, 1)),
-        Step::PullWhole { .. } => Some((7, 1)),
+        TinyStep::Attach { .. } => Some((0, 3)),
+        TinyStep::Stale { .. } => Some((1, 1)),
+        TinyStep::Crash { .. } | TinyStep::Reincarnate { .. } => Some((2, 1)),
+        TinyStep::Forget { .. } => Some((3, 1)),
+        TinyStep::Drain { .. } => Some((4, 1)),
+        TinyStep::Pass => Some((5, 2)),
+        TinyStep::Down { .. } => Some((6, 1)),
+        TinyStep::PullWhole { .. } => Some((7, 1)),
         _ => None,
     }
 }
@@ -75,9 +75,9 @@ impl Scene {
         if matches!(self, Self::Moved | Self::ThereAndBack) { 3 } else { 2 }
     }
 
-    fn steps(self) -> Vec<Step> {
-        let attach = |session, node| Step::Attach { session, node };
-        let pull = |to, from, of| Step::Pull { to, from, of };
+    fn steps(self) -> Vec<TinyStep> {
+        let attach = |session, node| TinyStep::Attach { session, node };
+        let pull = |to, from, of| TinyStep::Pull { to, from, of };
         let all_know = |of: usize| {
             let others = (0..NODES).filter(move |to| *to != of);
             others.map(move |to| pull(to, of, of)).collect::<Vec<_>>()
@@ -90,10 +90,15 @@ impl Scene {
             Self::ThereAndBack => vec![attach(0, 1), pull(2, 1, 1), pull(0, 1, 1), attach(0, 0)],
             Self::Twice => return vec![attach(0, 0), attach(1, 1)],
             Self::TakenOver => vec![attach(1, 1), pull(0, 1, 1)],
-            Self::Drained => vec![Step::Drain { from: 0, to: 1 }],
-            Self::Crashed => vec![attach(1, 0), pull(1, 0, 0), Step::Crash { node: 0 }],
+            Self::Drained => vec![TinyStep::Drain { from: 0, to: 1 }],
+            Self::Crashed => vec![attach(1, 0), pull(1, 0, 0), TinyStep::Crash { node: 0 }],
             Self::Forgotten => {
-                vec![attach(1, 0), pull(1, 0, 0), Step::Crash { node: 0 }, Step::Forget { at: 2 }]
+                vec![
+                    attach(1, 0),
+                    pull(1, 0, 0),
+                    TinyStep::Crash { node: 0 },
+                    TinyStep::Forget { at: 2 },
+                ]
             }
         };
         [settled, more].concat()
@@ -155,7 +160,7 @@ const AGREE: &str = "all nodes agree when everything is delivered";
 
 impl Model for Search {
     type State = State;
-    type Action = Step;
+    type Action = TinyStep;
 
     fn init_states(&self) -> Vec<State> {
         let mut tiny = Tiny::new(self.injected_bug);
@@ -166,21 +171,21 @@ impl Model for Search {
         vec![State { tiny, spent: [0; BUDGETS], depth: 0, error }]
     }
 
-    fn actions(&self, state: &State, actions: &mut Vec<Step>) {
+    fn actions(&self, state: &State, actions: &mut Vec<TinyStep>) {
         if state.depth == self.depth || state.error.is_some() {
             return;
         }
         let affordable =
-            |step: &Step| budget(*step).is_none_or(|(of, most)| state.spent[of] < most);
-        let changes = |step: &Step| match step {
-            Step::Up { at, node } => !state.tiny.is_up(*at, *node),
+            |step: &TinyStep| budget(*step).is_none_or(|(of, most)| state.spent[of] < most);
+        let changes = |step: &TinyStep| match step {
+            TinyStep::Up { at, node } => !state.tiny.is_up(*at, *node),
             _ => true,
         };
         let choices = state.tiny.choices().into_iter();
         actions.extend(choices.filter(affordable).filter(changes));
     }
 
-    fn next_state(&self, state: &State, step: Step) -> Option<State> {
+    fn next_state(&self, state: &State, step: TinyStep) -> Option<State> {
         let mut next = state.clone();
         next.depth += 1;
         if let Some((of, _)) = budget(step) {

@@ -226,7 +226,7 @@ fn extracted_state_contains_only_replicas_known_to_remote_replica() {
         requested: RequestStamp { epoch: 1, counter: 1 },
         linger: Duration::ZERO,
     });
-    let entry = Entry { counter: 1, topic: topic("room"), claim: claim.unwrap() };
+    let entry = DeltaEntry { counter: 1, topic: topic("room"), claim: claim.unwrap() };
     let delta = Delta {
         replica: unknown.clone(),
         from: 0,

@@ -33,7 +33,7 @@ const RETURNED: &str = "forgotten node returned with a claim";
 pub(super) const RARE: [&str; 5] = [ADOPTED, FULL_STATE, WAITING, REINCARNATED, RETURNED];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Step {
+pub(super) enum TinyStep {
     /// A session attaches and tracks the presence again.
     Attach {
         session: usize,
@@ -191,52 +191,52 @@ impl Tiny {
     }
 
     /// Steps that are possible in this state.
-    pub(super) fn choices(&self) -> Vec<Step> {
+    pub(super) fn choices(&self) -> Vec<TinyStep> {
         let mut steps = Vec::new();
         let pairs = (0..NODES).flat_map(|one| (0..NODES).map(move |other| (one, other)));
         let pairs: Vec<_> = pairs.filter(|(one, other)| one != other).collect();
         for session in 0..SESSIONS {
             for node in 0..NODES {
-                steps.push(Step::Attach { session, node });
+                steps.push(TinyStep::Attach { session, node });
                 let client = &self.sessions[session];
                 if client.known.iter().any(|(at, epoch)| *at == node && *epoch < client.epoch) {
-                    steps.push(Step::Stale { session, node });
-                    steps.push(Step::Moved { session, node });
-                    steps.push(Step::Lingers { session, node });
+                    steps.push(TinyStep::Stale { session, node });
+                    steps.push(TinyStep::Moved { session, node });
+                    steps.push(TinyStep::Lingers { session, node });
                 }
             }
         }
         for (from, to) in pairs {
             if self.nodes[from].own_counter() > self.sent[from][to] {
-                steps.push(Step::Send { from, to });
+                steps.push(TinyStep::Send { from, to });
             }
             if self.in_transit[from][to].is_some() {
-                steps.push(Step::Deliver { from, to });
+                steps.push(TinyStep::Deliver { from, to });
             }
             for of in (0..NODES).filter(|of| *of != to) {
                 let replica = self.nodes[of].me();
                 let has = |at: usize| self.nodes[at].counter_of(replica).unwrap_or(0);
                 if has(from) > has(to) {
-                    steps.push(Step::Pull { to, from, of });
-                    steps.push(Step::PullWhole { to, from, of });
+                    steps.push(TinyStep::Pull { to, from, of });
+                    steps.push(TinyStep::PullWhole { to, from, of });
                 }
             }
             if !self.dead.is_empty() {
-                steps.push(Step::PullDead { to, from });
+                steps.push(TinyStep::PullDead { to, from });
             }
-            steps.push(Step::Down { at: from, node: to });
-            steps.push(Step::Up { at: from, node: to });
-            steps.push(Step::Drain { from, to });
-            steps.push(Step::Reincarnate { node: from, forgotten_at: Some(to) });
+            steps.push(TinyStep::Down { at: from, node: to });
+            steps.push(TinyStep::Up { at: from, node: to });
+            steps.push(TinyStep::Drain { from, to });
+            steps.push(TinyStep::Reincarnate { node: from, forgotten_at: Some(to) });
         }
         for node in 0..NODES {
-            steps.push(Step::Crash { node });
-            steps.push(Step::Reincarnate { node, forgotten_at: None });
+            steps.push(TinyStep::Crash { node });
+            steps.push(TinyStep::Reincarnate { node, forgotten_at: None });
             if !self.dead.is_empty() {
-                steps.push(Step::Forget { at: node });
+                steps.push(TinyStep::Forget { at: node });
             }
         }
-        steps.push(Step::Pass);
+        steps.push(TinyStep::Pass);
         steps
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::super::InjectedBug;
-use super::tiny::{RARE, Step, Tiny};
+use super::tiny::{RARE, Tiny, TinyStep};
 
 /// Linear congruential generator.
 fn random(state: &mut u64) -> usize {
@@ -12,18 +12,21 @@ fn random(state: &mut u64) -> usize {
 }
 
 /// Weight of each step. Crashes and passing time are rare, because they would hide everything else.
-fn weight(step: Step) -> usize {
+fn weight(step: TinyStep) -> usize {
     match step {
-        Step::Deliver { .. } | Step::Send { .. } | Step::Pull { .. } => 12,
-        Step::PullWhole { .. } | Step::PullDead { .. } => 6,
-        Step::Attach { .. } | Step::Lingers { .. } | Step::Stale { .. } | Step::Moved { .. } => 4,
-        Step::Up { .. } => 2,
-        Step::Down { .. }
-        | Step::Crash { .. }
-        | Step::Forget { .. }
-        | Step::Drain { .. }
-        | Step::Reincarnate { .. } => 1,
-        Step::Pass => 0,
+        TinyStep::Deliver { .. } | TinyStep::Send { .. } | TinyStep::Pull { .. } => 12,
+        TinyStep::PullWhole { .. } | TinyStep::PullDead { .. } => 6,
+        TinyStep::Attach { .. }
+        | TinyStep::Lingers { .. }
+        | TinyStep::Stale { .. }
+        | TinyStep::Moved { .. } => 4,
+        TinyStep::Up { .. } => 2,
+        TinyStep::Down { .. }
+        | TinyStep::Crash { .. }
+        | TinyStep::Forget { .. }
+        | TinyStep::Drain { .. }
+        | TinyStep::Reincarnate { .. } => 1,
+        TinyStep::Pass => 0,
     }
 }
 
@@ -37,15 +40,15 @@ fn walk(
     let mut tiny = Tiny::new(injected_bug);
     let mut done = Vec::new();
     // Most walks have no crashes, so that no leave is excused.
-    let is_allowed = |step: &Step| match step {
-        Step::Crash { .. } | Step::Forget { .. } => seed.is_multiple_of(4),
-        Step::Drain { .. } => seed % 4 != 2,
-        Step::Reincarnate { .. } => seed % 4 == 3,
+    let is_allowed = |step: &TinyStep| match step {
+        TinyStep::Crash { .. } | TinyStep::Forget { .. } => seed.is_multiple_of(4),
+        TinyStep::Drain { .. } => seed % 4 != 2,
+        TinyStep::Reincarnate { .. } => seed % 4 == 3,
         _ => true,
     };
     let length = 5 + random(&mut state) % 40;
     for _ in 0..length {
-        let choices: Vec<Step> = tiny.choices().into_iter().filter(is_allowed).collect();
+        let choices: Vec<TinyStep> = tiny.choices().into_iter().filter(is_allowed).collect();
         let total: usize = choices.iter().map(|step| weight(*step)).sum();
         let mut at = random(&mut state) % total;
         let chosen = choices.into_iter().find(|step| {

@@ -6,7 +6,7 @@ use waxwing_base::types::{NodeName, SessionId, Time};
 
 use super::super::claim_state::ClaimState;
 use super::super::replica::ReplicaStatus;
-use super::super::sessions::State;
+use super::super::sessions::SessionState;
 use super::super::{Diff, RequestStamp, Tracker};
 use super::Slot;
 use super::work::TURN;
@@ -16,11 +16,11 @@ impl Tracker {
     /// The session has ended on all nodes. `epoch` is that of its last attachment.
     pub fn ended_everywhere(&mut self, session: SessionId, epoch: u64, now: Time, diff: &mut Diff) {
         if let Some(known) = self.sessions.get_mut(session)
-            && matches!(known.state, State::Moved { .. } | State::Held)
+            && matches!(known.state, SessionState::Moved { .. } | SessionState::Held)
             && known.epoch <= epoch
         {
             // What is left here waited for the session, which doesn't return.
-            known.state = State::Attached { since: now };
+            known.state = SessionState::Attached { since: now };
         }
         self.ended(session, now, diff);
         let is_older = |slot: &Slot| slot.replica != self.me && slot.claim.epoch() <= epoch;

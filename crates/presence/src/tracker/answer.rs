@@ -11,7 +11,7 @@ use waxwing_base::types::{Replica, Time};
 
 use super::super::claim_state::ClaimState;
 use super::super::replica::{ReplicaState, ReplicaStatus};
-use super::super::{Answer, Delta, Entry, InjectedBug, Kind, Removal, Tracker, VersionEntry};
+use super::super::{Answer, Delta, DeltaEntry, InjectedBug, Kind, Removal, Tracker, VersionEntry};
 use crate::ids::ReplicaId;
 
 /// Scan of a replica's full state. The caller locks the shard for one step at a time.
@@ -21,7 +21,7 @@ pub struct FullStateScan {
     start: Option<ScanStart>,
     /// All entries up to this counter have been read.
     after: u64,
-    adds: Vec<Entry>,
+    adds: Vec<DeltaEntry>,
     /// Removals of entries that waited for their successor when they were read.
     removes: Vec<Removal>,
 }
@@ -222,7 +222,7 @@ impl Tracker {
     }
 
     /// Claims that were added in (from, to] and still exist, withdrawn or not.
-    fn entries(&self, known: &ReplicaState, from: u64, to: u64, most: usize) -> Vec<Entry> {
+    fn entries(&self, known: &ReplicaState, from: u64, to: u64, most: usize) -> Vec<DeltaEntry> {
         let slots = &self.set.slots;
         let place = known.dots.seek(|slot| slots[slot].counter.cmp(&(from + 1)));
         let found = known.dots.iter_from(place).map(|slot| &slots[slot]);
@@ -231,7 +231,7 @@ impl Tracker {
             slot.state != ClaimState::Withdrawn
                 || self.injected_bug != Some(InjectedBug::WaitingLeftOut)
         });
-        let entry = |slot: &super::Slot| Entry {
+        let entry = |slot: &super::Slot| DeltaEntry {
             counter: slot.counter,
             topic: self.set.topic(slot.presence).clone(),
             claim: slot.claim.clone(),
@@ -241,12 +241,12 @@ impl Tracker {
 
     /// Removals for entries that wait for their successor. A node that gets such an entry must also
     /// learn of the successor.
-    fn withdrawn(&self, adds: &[Entry], known: &ReplicaState) -> Vec<Removal> {
+    fn withdrawn(&self, adds: &[DeltaEntry], known: &ReplicaState) -> Vec<Removal> {
         if self.waiting.len() == 0 {
             return Vec::new();
         }
         let slots = &self.set.slots;
-        let waits = |entry: &Entry| {
+        let waits = |entry: &DeltaEntry| {
             let slot = known.dots.find(|slot| slots[slot].counter.cmp(&entry.counter))?;
             let because = self.waiting.get(slot)?.successor.clone();
             Some(Removal { counter: entry.counter, because: Some(because), untracked: None })

@@ -9,7 +9,7 @@ use std::time::Duration;
 use waxwing_base::types::{NodeName, Replica, Time};
 
 use super::super::claim_state::ClaimState;
-use super::super::{Delta, Dot, Entry, Kind, MergeError, Merged, Removal, Tracker};
+use super::super::{Delta, DeltaEntry, Dot, Kind, MergeError, Merged, Removal, Tracker};
 use super::merge::{FETCH, by_counter};
 use super::work::Work;
 use crate::ids::ReplicaId;
@@ -26,7 +26,7 @@ const BEHIND_BYTES_MAX: usize = 16 << 20;
 #[cfg_attr(test, derive(Clone))]
 pub(super) struct IncomingFullState {
     to: u64,
-    adds: Vec<Entry>,
+    adds: Vec<DeltaEntry>,
     removes: Vec<Removal>,
     received_at: Time,
 }
@@ -35,7 +35,7 @@ pub(super) struct IncomingFullState {
 #[cfg_attr(test, derive(Clone))]
 pub(super) struct ApplyingFullState {
     to: u64,
-    adds: Vec<Entry>,
+    adds: Vec<DeltaEntry>,
     removes: HashMap<u64, Removal>,
     /// Number of `adds` that are applied.
     added: usize,

@@ -6,7 +6,7 @@ use waxwing_base::types::{Replica, SessionId, Time};
 
 use super::super::order::visible;
 use super::super::replica::{ADOPTION_TRAVELS, ReplicaStatus};
-use super::super::sessions::State;
+use super::super::sessions::SessionState;
 use super::super::timers::Due;
 use super::super::{Diff, Fields, HandoverEntry, Tracker};
 use crate::ids::SlotId;
@@ -37,18 +37,18 @@ impl Tracker {
             let slot = &self.set.slots[slot];
             let session = slot.claim.session();
             let Some(known) = self.sessions.get_mut(session) else { continue };
-            if known.state == State::Ended {
+            if known.state == SessionState::Ended {
                 continue;
             }
             let held = *held.entry(session).or_insert_with(|| match known.state {
-                State::Moved { since } => HoldPeriod::Since(since),
+                SessionState::Moved { since } => HoldPeriod::Since(since),
                 _ => known
                     .expires
                     .or_else(|| lingering.get(&session).copied())
                     .map_or(HoldPeriod::Since(now), HoldPeriod::Until),
             });
-            if !matches!(known.state, State::Moved { .. }) {
-                known.state = State::Moved { since: now };
+            if !matches!(known.state, SessionState::Moved { .. }) {
+                known.state = SessionState::Moved { since: now };
                 known.expires = None;
                 self.timers.set(now + ADOPTION_TRAVELS, Due::Session(session));
             }
@@ -69,9 +69,9 @@ impl Tracker {
             self.sessions.hold(session, claim.epoch(), claim.linger(), now + remaining);
             let Some(known) = self.sessions.get(session) else { continue };
             let (epoch, linger) = match known.state {
-                State::Attached { .. } => (known.epoch, known.linger),
-                State::Held => (claim.epoch(), claim.linger()),
-                State::Moved { .. } | State::Ended => continue,
+                SessionState::Attached { .. } => (known.epoch, known.linger),
+                SessionState::Held => (claim.epoch(), claim.linger()),
+                SessionState::Moved { .. } | SessionState::Ended => continue,
             };
             if let Some(until) = known.expires {
                 self.timers.set(until, Due::Session(session));
@@ -86,7 +86,7 @@ impl Tracker {
             if outdone {
                 // The presence has a newer claim. A session without claims needs no record.
                 self.set.drop_if_empty(presence);
-                if known.holds == 0 && known.state == State::Held {
+                if known.holds == 0 && known.state == SessionState::Held {
                     self.sessions.remove(session);
                 }
                 continue;

@@ -9,7 +9,7 @@ use super::super::claim::check_name;
 use super::super::claim_state::ClaimEvent;
 use super::super::order::visible;
 use super::super::replica::ADOPTION_TRAVELS;
-use super::super::sessions::{IDLE_KEPT, State};
+use super::super::sessions::{IDLE_KEPT, SessionState};
 use super::super::timers::Due;
 use super::super::{
     Claim, Diff, Fields, NO_SESSION, Outcome, Owner, RequestStamp, SHARDS, Track, TrackError,
@@ -290,12 +290,12 @@ impl Tracker {
     /// there within their linger leave.
     pub fn moved(&mut self, session: SessionId, epoch: u64, now: Time) {
         let Some(known) = self.sessions.get_mut(session) else { return };
-        if known.epoch >= epoch || known.state == State::Ended {
+        if known.epoch >= epoch || known.state == SessionState::Ended {
             return;
         }
         known.epoch = epoch;
         known.expires = None;
-        known.state = State::Moved { since: now };
+        known.state = SessionState::Moved { since: now };
         if known.holds == 0 {
             self.sessions.remove(session);
         } else {
@@ -310,14 +310,14 @@ impl Tracker {
     /// others.
     pub fn ended(&mut self, session: SessionId, now: Time, diff: &mut Diff) {
         let Some(known) = self.sessions.get_mut(session) else { return };
-        if !matches!(known.state, State::Attached { .. }) {
+        if !matches!(known.state, SessionState::Attached { .. }) {
             return;
         }
         if known.holds == 0 {
             self.sessions.remove(session);
             return;
         }
-        known.state = State::Ended;
+        known.state = SessionState::Ended;
         self.work.push_back(Work::End { session });
         self.proceed_with(TURN / SHARDS, now, diff);
     }
@@ -344,7 +344,7 @@ impl Tracker {
         match self.sessions.get(session) {
             Some(known)
                 if known.holds > 0
-                    && matches!(known.state, State::Attached { .. })
+                    && matches!(known.state, SessionState::Attached { .. })
                     && known.epoch == last =>
             {
                 last

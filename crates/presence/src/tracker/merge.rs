@@ -9,7 +9,8 @@ use waxwing_base::types::{NodeName, Time};
 use super::super::claim_state::{ClaimEvent, ClaimState};
 use super::super::replica::ReplicaStatus;
 use super::super::{
-    Delta, Diff, Dot, Entry, InjectedBug, Kind, MergeError, Merged, Removal, Tracker, UntrackRecord,
+    Delta, DeltaEntry, Diff, Dot, InjectedBug, Kind, MergeError, Merged, Removal, Tracker,
+    UntrackRecord,
 };
 use crate::ids::{ReplicaId, SlotId};
 
@@ -113,7 +114,7 @@ impl Tracker {
     pub(super) fn add(
         &mut self,
         id: ReplicaId,
-        entry: &Entry,
+        entry: &DeltaEntry,
         near: Option<usize>,
         to: u64,
         now: Time,

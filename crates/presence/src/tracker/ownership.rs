@@ -8,7 +8,7 @@ use waxwing_base::types::{SessionId, Time};
 use super::super::claim_state::ClaimState;
 use super::super::order::{Order, visible};
 use super::super::replica::ReplicaStatus;
-use super::super::sessions::State;
+use super::super::sessions::SessionState;
 use super::super::set::Slot;
 use super::super::{Fields, InjectedBug, Owner, RequestStamp, Tracker, UntrackRecord};
 use crate::ids::{PresenceId, SlotId};
@@ -195,7 +195,7 @@ impl Tracker {
         let session = self.set.slots[slot].claim.session();
         let state = self.sessions.get(session).map(|session| session.state);
         self.set.slots[slot].state == ClaimState::Released
-            || matches!(state, Some(State::Moved { .. } | State::Held))
+            || matches!(state, Some(SessionState::Moved { .. } | SessionState::Held))
     }
 
     /// The session of this claim, if it is attached to this node and has not untracked the

@@ -6,7 +6,7 @@ use waxwing_base::types::{SessionId, Time};
 use super::super::claim_state::ClaimState;
 use super::super::log::KEPT;
 use super::super::replica::ReplicaStatus;
-use super::super::sessions::{IDLE_KEPT, State};
+use super::super::sessions::{IDLE_KEPT, SessionState};
 use super::super::timers::Due;
 use super::super::{Diff, Owner, Tracker};
 use crate::ids::{PresenceId, ReplicaId, SlotId};
@@ -111,7 +111,7 @@ impl Tracker {
                 Some(work)
             }
             Work::End { session } => {
-                let ended = |state: State| state == State::Ended;
+                let ended = |state: SessionState| state == SessionState::Ended;
                 self.sessions.get(session).filter(|session| ended(session.state))?;
                 let own = self.set.owned_by(session);
                 let own = own.filter(|(_, slot)| self.can_end(slot));
@@ -192,18 +192,18 @@ impl Tracker {
             if known.holds == 0 {
                 self.sessions.remove(session);
             } else {
-                known.state = State::Ended;
+                known.state = SessionState::Ended;
                 self.work.push_back(Work::End { session });
             }
             return;
         }
         match known.state {
-            State::Attached { since } => {
+            SessionState::Attached { since } => {
                 if known.holds == 0 && now.since(since) >= IDLE_KEPT {
                     self.sessions.remove(session);
                 }
             }
-            State::Moved { since } => {
+            SessionState::Moved { since } => {
                 let own = self.set.owned_by(session);
                 let own = own.filter(|(_, slot)| self.can_end(slot));
                 let until = |slot: &super::Slot| Self::moved_until(since, slot.claim.linger());
@@ -223,7 +223,7 @@ impl Tracker {
                     self.timers.set(at, Due::Session(session));
                 }
             }
-            State::Held | State::Ended => (),
+            SessionState::Held | SessionState::Ended => (),
         }
     }
 

@@ -30,7 +30,7 @@ pub use self::cursor::Cursor;
 pub use self::known::End;
 pub(super) use self::known::OLD_AFTER;
 use self::known::{KnownStart, LogCopy};
-pub use self::plan::{Action, CopyPlan, Step};
+pub use self::plan::{Action, CopyPlan, KeeperCall};
 use waxwing_base::history_rules::HistoryRules;
 
 use super::log::{Deletion, Items, Log, LogLimits, LogReport, NewerTopics};

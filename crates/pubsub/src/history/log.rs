@@ -96,7 +96,7 @@ pub struct Log {
 
 /// The content at a number.
 #[derive(Debug, Clone, Copy)]
-enum Entry<'a> {
+enum LogContent<'a> {
     /// The last message of a batch.
     Batch(&'a Topic),
     Trace(&'a Item),
@@ -229,8 +229,8 @@ impl Log {
         let mut upto = self.upto.max(number);
         for (last, entry) in self.entries(number) {
             let item = match entry {
-                Entry::Batch(topic) => self.topics.get(topic).and_then(|log| log.item(last)),
-                Entry::Trace(item) => Some(item.clone()),
+                LogContent::Batch(topic) => self.topics.get(topic).and_then(|log| log.item(last)),
+                LogContent::Trace(item) => Some(item.clone()),
             };
             let Some(item) = item else { continue };
             bytes += match &item.content {
@@ -307,16 +307,18 @@ impl Log {
     pub fn report(&self) -> LogReport {
         let total = self.sizes.total();
         let first = self.batches.first_key_value();
-        let oldest = first.and_then(|(last, topic)| self.published(*last, Entry::Batch(topic)));
+        let oldest =
+            first.and_then(|(last, topic)| self.published(*last, LogContent::Batch(topic)));
         let topics = self.topics.len() as u64;
         LogReport { topics, messages: total.messages, bytes: total.bytes, oldest }
     }
 
     /// What follows a number, in order.
-    fn entries(&self, number: u64) -> impl Iterator<Item = (u64, Entry<'_>)> {
+    fn entries(&self, number: u64) -> impl Iterator<Item = (u64, LogContent<'_>)> {
         let behind = (Excluded(number), Unbounded);
-        let batches = self.batches.range(behind).map(|(last, topic)| (*last, Entry::Batch(topic)));
-        let traces = self.traces.range(behind).map(|(last, item)| (*last, Entry::Trace(item)));
+        let batches =
+            self.batches.range(behind).map(|(last, topic)| (*last, LogContent::Batch(topic)));
+        let traces = self.traces.range(behind).map(|(last, item)| (*last, LogContent::Trace(item)));
         let (mut batches, mut traces) = (batches.peekable(), traces.peekable());
         std::iter::from_fn(move || {
             let is_trace = match (batches.peek(), traces.peek()) {
@@ -327,10 +329,10 @@ impl Log {
         })
     }
 
-    fn published(&self, last: u64, entry: Entry<'_>) -> Option<Time> {
+    fn published(&self, last: u64, entry: LogContent<'_>) -> Option<Time> {
         match entry {
-            Entry::Batch(topic) => self.topics.get(topic)?.published(last),
-            Entry::Trace(item) => Some(item.at),
+            LogContent::Batch(topic) => self.topics.get(topic)?.published(last),
+            LogContent::Trace(item) => Some(item.at),
         }
     }
 
@@ -357,7 +359,7 @@ impl Log {
     }
 }
 
-impl<'a> Entry<'a> {
+impl<'a> LogContent<'a> {
     fn topic(self) -> Option<&'a Topic> {
         match self {
             Self::Batch(topic) => Some(topic),

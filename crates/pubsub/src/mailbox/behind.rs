@@ -34,8 +34,8 @@ use parking_lot::MutexGuard;
 use waxwing_base::types::{Time, Topic};
 
 use self::ahead::Ahead;
-use super::queue::State;
-use super::{Entry, Mailbox, PushOutcome, wake};
+use super::queue::QueueState;
+use super::{Mailbox, MailboxEntry, PushOutcome, wake};
 use crate::history::Position;
 use crate::{Batch, Gap, GapReason};
 
@@ -219,7 +219,7 @@ impl Mailbox {
 
 /// Wakes the writer if there is an entry for it, and the tasks that wait for room. Later messages
 /// that leave the mailbox make room, although the writer has not taken them.
-fn wake_after_change(mut state: MutexGuard<'_, State>) {
+fn wake_after_change(mut state: MutexGuard<'_, QueueState>) {
     let (waker, waiters) = (state.waker(), state.ready_waiters());
     drop(state);
     wake(waker);
@@ -239,7 +239,7 @@ impl Behind {
     }
 }
 
-impl State {
+impl QueueState {
     fn push_kept(&mut self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
         if self.is_closed() {
             return PushOutcome::Closed;
@@ -276,7 +276,7 @@ impl State {
             return skipped;
         }
         if !self.is_too_much(batch, cost) {
-            return self.push(|| Entry::Batch(batch.clone()), batch, cost, now);
+            return self.push(|| MailboxEntry::Batch(batch.clone()), batch, cost, now);
         }
         if is_mark {
             return skipped;
@@ -292,7 +292,7 @@ impl State {
         let cost = batch.cost();
         if !self.is_too_much(batch, cost) {
             match self.behind.as_mut().and_then(|behind| behind.topics.get_mut(batch.topic())) {
-                None => return self.push(|| Entry::Batch(batch.clone()), batch, cost, now),
+                None => return self.push(|| MailboxEntry::Batch(batch.clone()), batch, cost, now),
                 Some(Missing::Filling { later: Some(later), .. }) => {
                     later.push(batch.clone());
                     self.bytes += cost;
@@ -312,7 +312,7 @@ impl State {
     fn push_without_log(&mut self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
         let is_behind = |behind: &Behind| behind.topics.contains_key(batch.topic());
         if !self.behind.as_deref().is_some_and(is_behind) {
-            return self.push(|| Entry::Batch(batch.clone()), batch, batch.cost(), now);
+            return self.push(|| MailboxEntry::Batch(batch.clone()), batch, batch.cost(), now);
         }
         let missing = u64::from(batch.count());
         self.count_dropped(missing);
@@ -371,13 +371,13 @@ impl State {
             self.push_gap(gap);
         }
         for batch in fill.batches {
-            self.append(Entry::Batch(batch));
+            self.append(MailboxEntry::Batch(batch));
         }
         match (fill.reached, later) {
             (Some(reached), _) => self.fall_behind(topic, reached),
             (None, None) => self.fall_behind(topic, filled.upto.clone()),
             (None, Some(later)) => {
-                later.into_iter().for_each(|batch| self.append(Entry::Batch(batch)));
+                later.into_iter().for_each(|batch| self.append(MailboxEntry::Batch(batch)));
                 false
             }
         }

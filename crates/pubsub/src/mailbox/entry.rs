@@ -15,7 +15,7 @@ pub(super) const EVENT_OVERHEAD: usize = 128;
 
 /// Entry of the queue.
 #[derive(Debug, Clone)]
-pub enum Entry {
+pub enum MailboxEntry {
     Batch(Arc<Batch>),
     /// Copies for subscriptions of which at least one is a pattern. Only mailboxes with
     /// `Copies::EachMatch` have it.
@@ -47,7 +47,7 @@ impl Marker {
     }
 }
 
-impl Entry {
+impl MailboxEntry {
     /// Approximate memory that the entry pins, in bytes.
     pub fn cost(&self) -> usize {
         match self {
@@ -69,13 +69,13 @@ impl Entry {
 }
 
 /// The gRPC form of an entry.
-pub(super) fn run_of(entry: &Entry) -> Bytes {
+pub(super) fn run_of(entry: &MailboxEntry) -> Bytes {
     match entry {
-        Entry::Batch(batch) => batch.grpc().clone(),
-        Entry::Match(run) => run.batch().grpc().clone(),
-        Entry::Gap(gap) => encode::gap(gap),
-        Entry::Event(run) => run.clone(),
+        MailboxEntry::Batch(batch) => batch.grpc().clone(),
+        MailboxEntry::Match(run) => run.batch().grpc().clone(),
+        MailboxEntry::Gap(gap) => encode::gap(gap),
+        MailboxEntry::Event(run) => run.clone(),
         // Only links have these, and links take entries without encoding them here.
-        Entry::InterestBarrier(_) | Entry::Marker(_) => Bytes::new(),
+        MailboxEntry::InterestBarrier(_) | MailboxEntry::Marker(_) => Bytes::new(),
     }
 }

@@ -9,7 +9,7 @@ use std::collections::{HashMap, VecDeque};
 
 use waxwing_base::types::Namespace;
 
-use super::Entry;
+use super::MailboxEntry;
 
 /// Size of a turn. Large entries are not split, so a turn can exceed it.
 const QUANTUM_BYTES: i64 = 16 << 10;
@@ -23,11 +23,11 @@ const FREE_TIMES: usize = 8;
 pub(super) struct SharedQueue {
     /// Bytes that were taken and that the peer has not acknowledged. They count against the limit.
     pub(super) unsettled: usize,
-    /// Namespace of all entries in `State::queue`, while `fair_queue` is `None`.
+    /// Namespace of all entries in `QueueState::queue`, while `fair_queue` is `None`.
     tenant: Option<Namespace>,
     /// Whether more than one namespace has used the queue.
     several: bool,
-    /// Present while several namespaces have waiting entries. `State::queue` is empty then.
+    /// Present while several namespaces have waiting entries. `QueueState::queue` is empty then.
     pub(super) fair_queue: Option<FairQueue>,
     /// Namespaces whose new messages are dropped until the queue is half empty.
     pub(super) dropping: Vec<Namespace>,
@@ -38,7 +38,7 @@ impl SharedQueue {
     pub(super) fn note(
         &mut self,
         namespace: &Namespace,
-        queue: &mut VecDeque<Entry>,
+        queue: &mut VecDeque<MailboxEntry>,
         is_dropping: bool,
     ) {
         if self.fair_queue.is_some() || self.tenant.as_ref().is_some_and(|one| namespace.is_of(one))
@@ -114,25 +114,25 @@ struct Section {
     /// Namespaces in the order of their turns. The first namespace has the current turn.
     ring: VecDeque<Namespace>,
     /// Entry for all namespaces, after all other entries of this section.
-    end: Option<Entry>,
+    end: Option<MailboxEntry>,
 }
 
 #[derive(Debug)]
 struct Queue {
-    entries: VecDeque<Entry>,
+    entries: VecDeque<MailboxEntry>,
     /// Bytes that are left of the turn. Negative if the namespace exceeded its turn.
     left: i64,
 }
 
-fn tenant_of(entry: &Entry) -> Option<Namespace> {
+fn tenant_of(entry: &MailboxEntry) -> Option<Namespace> {
     match entry {
-        Entry::Gap(gap) => gap.topics.first().map(|topic| topic.namespace().tenant()),
+        MailboxEntry::Gap(gap) => gap.topics.first().map(|topic| topic.namespace().tenant()),
         _ => entry.batch().map(|batch| batch.topic().namespace().tenant()),
     }
 }
 
 impl FairQueue {
-    pub(super) fn push(&mut self, entry: Entry) {
+    pub(super) fn push(&mut self, entry: MailboxEntry) {
         if self.sections.back().is_none_or(|section| section.end.is_some()) {
             self.sections.push_back(Section::default());
         }
@@ -146,13 +146,13 @@ impl FairQueue {
         }
     }
 
-    pub(super) fn next(&self) -> Option<&Entry> {
+    pub(super) fn next(&self) -> Option<&MailboxEntry> {
         let section = self.sections.front()?;
         let queue = section.ring.front().and_then(|tenant| section.queues.get(tenant));
         queue.map_or(section.end.as_ref(), |queue| queue.entries.front())
     }
 
-    pub(super) fn pop(&mut self) -> Option<Entry> {
+    pub(super) fn pop(&mut self) -> Option<MailboxEntry> {
         let section = self.sections.front_mut()?;
         let entry = section.pop().or_else(|| section.end.take())?;
         if section.ring.is_empty() && section.end.is_none() {
@@ -174,13 +174,13 @@ impl FairQueue {
     }
 
     /// The newest entry, if it concerns all namespaces.
-    pub(super) fn last(&mut self) -> Option<&mut Entry> {
+    pub(super) fn last(&mut self) -> Option<&mut MailboxEntry> {
         self.sections.back_mut()?.end.as_mut()
     }
 }
 
 impl Section {
-    fn push(&mut self, tenant: Namespace, entry: Entry) {
+    fn push(&mut self, tenant: Namespace, entry: MailboxEntry) {
         if let Some(queue) = self.queues.get_mut(&tenant) {
             queue.entries.push_back(entry);
             return;
@@ -190,7 +190,7 @@ impl Section {
         self.queues.insert(tenant, Queue { entries: VecDeque::from([entry]), left });
     }
 
-    fn pop(&mut self) -> Option<Entry> {
+    fn pop(&mut self) -> Option<MailboxEntry> {
         let queue = self.queues.get_mut(self.ring.front()?)?;
         let entry = queue.entries.pop_front()?;
         queue.left -= i64::try_from(entry.cost()).unwrap_or(i64::MAX);

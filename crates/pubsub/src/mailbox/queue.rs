@@ -19,7 +19,7 @@ use waxwing_base::types::Time;
 use super::behind::Behind;
 use super::fair_queue::SharedQueue;
 use super::unanswered::HeldMessages;
-use super::{Closed, Entry, Marker, PushOutcome};
+use super::{Closed, MailboxEntry, Marker, PushOutcome};
 use crate::mailbox::entry::GAP_COST;
 use crate::{Batch, Gap, GapReason};
 use rare::RareState;
@@ -32,16 +32,16 @@ const KEPT_ENTRIES_MAX: usize = 4;
 /// A receiver that has taken nothing for this long no longer slows its publishers down.
 const PACE_PATIENCE: Duration = Duration::from_millis(100);
 
-/// The value of `State::credit` for a client that never sent credit. Only HTTP/2 limits the writer
-/// then.
+/// The value of `QueueState::credit` for a client that never sent credit. Only HTTP/2 limits the
+/// writer then.
 pub(super) const UNLIMITED: i64 = i64::MAX;
 
 /// State of a mailbox. A node has very many mailboxes and most are idle, so fields that few need
 /// are boxed.
 #[derive(Debug)]
-pub(super) struct State {
-    pub(super) queue: VecDeque<Entry>,
-    /// Number of `Entry::Event` in `queue`.
+pub(super) struct QueueState {
+    pub(super) queue: VecDeque<MailboxEntry>,
+    /// Number of `MailboxEntry::Event` in `queue`.
     pub(super) events: u32,
     pub(super) bytes: usize,
     /// Present in send queues only.
@@ -68,7 +68,7 @@ pub(super) struct State {
     rare: Option<Box<RareState>>,
 }
 
-impl State {
+impl QueueState {
     pub(super) fn new(limit: usize) -> Self {
         Self {
             queue: VecDeque::new(),
@@ -95,11 +95,14 @@ impl State {
         if self.shared.is_some() { GapReason::Link } else { GapReason::SlowSubscriber }
     }
 
-    pub(super) fn append(&mut self, entry: Entry) {
+    pub(super) fn append(&mut self, entry: MailboxEntry) {
         match &entry {
-            Entry::Gap(gap) => self.count_gap(gap.reason),
-            Entry::Event(_) => self.events += 1,
-            Entry::Batch(_) | Entry::Match(_) | Entry::InterestBarrier(_) | Entry::Marker(_) => {}
+            MailboxEntry::Gap(gap) => self.count_gap(gap.reason),
+            MailboxEntry::Event(_) => self.events += 1,
+            MailboxEntry::Batch(_)
+            | MailboxEntry::Match(_)
+            | MailboxEntry::InterestBarrier(_)
+            | MailboxEntry::Marker(_) => {}
         }
         self.bytes += entry.cost();
         if let Some(held) = &mut self.held
@@ -116,7 +119,7 @@ impl State {
 
     /// The newest entry, if it can be determined. In a queue of several namespaces, only entries
     /// for all of them can.
-    fn last(&mut self) -> Option<&mut Entry> {
+    fn last(&mut self) -> Option<&mut MailboxEntry> {
         if let Some(held) = self.held.as_mut().filter(|held| !held.queue.is_empty()) {
             return held.queue.back_mut();
         }
@@ -133,12 +136,12 @@ impl State {
 
     fn cost_of(&self, at: usize) -> Option<usize> {
         match self.shared.as_ref().and_then(|shared| shared.fair_queue.as_ref()) {
-            Some(fair_queue) => fair_queue.next().map(Entry::cost),
-            None => self.queue.get(at).map(Entry::cost),
+            Some(fair_queue) => fair_queue.next().map(MailboxEntry::cost),
+            None => self.queue.get(at).map(MailboxEntry::cost),
         }
     }
 
-    fn remove(&mut self, at: usize) -> Option<Entry> {
+    fn remove(&mut self, at: usize) -> Option<MailboxEntry> {
         if let Some(fair_queue) = self.shared.as_mut().map(|shared| &mut shared.fair_queue)
             && let Some(queue) = fair_queue
         {
@@ -182,7 +185,7 @@ impl State {
     /// Queues an entry that carries `batch` in some form. `cost` is the cost of the entry.
     pub(super) fn push(
         &mut self,
-        entry: impl FnOnce() -> Entry,
+        entry: impl FnOnce() -> MailboxEntry,
         batch: &Batch,
         cost: usize,
         now: Time,
@@ -250,8 +253,8 @@ impl State {
             return;
         }
         match self.last() {
-            Some(Entry::InterestBarrier(last)) => *last = version,
-            _ => self.append(Entry::InterestBarrier(version)),
+            Some(MailboxEntry::InterestBarrier(last)) => *last = version,
+            _ => self.append(MailboxEntry::InterestBarrier(version)),
         }
     }
 
@@ -260,7 +263,7 @@ impl State {
             return;
         }
         let is_whole = !self.is_dropping();
-        self.append(Entry::Marker(if is_whole { marker } else { marker.without_claim() }));
+        self.append(MailboxEntry::Marker(if is_whole { marker } else { marker.without_claim() }));
     }
 
     /// Time since the last take that a call of this function has noticed.
@@ -298,14 +301,14 @@ impl State {
         }
         // Messages wait for credit, but replies may pass them. Otherwise a client that waits for a
         // reply before it sends credit would wait forever.
-        self.queue.iter().position(|entry| matches!(entry, Entry::Event(_)))
+        self.queue.iter().position(|entry| matches!(entry, MailboxEntry::Event(_)))
     }
 
     pub(super) fn take(
         &mut self,
         bytes_max: usize,
         large_alone: bool,
-        take: &mut dyn FnMut(Entry),
+        take: &mut dyn FnMut(MailboxEntry),
     ) -> bool {
         let mut bytes = 0;
         let mut any = false;
@@ -323,13 +326,15 @@ impl State {
             }
             any = true;
             let messages = match &entry {
-                Entry::Batch(batch) => u64::from(batch.count()),
-                Entry::Match(run) => u64::from(run.batch().count()) * run.copies(),
-                Entry::Event(_) => {
+                MailboxEntry::Batch(batch) => u64::from(batch.count()),
+                MailboxEntry::Match(run) => u64::from(run.batch().count()) * run.copies(),
+                MailboxEntry::Event(_) => {
                     self.events -= 1;
                     0
                 }
-                Entry::Gap(_) | Entry::InterestBarrier(_) | Entry::Marker(_) => 0,
+                MailboxEntry::Gap(_)
+                | MailboxEntry::InterestBarrier(_)
+                | MailboxEntry::Marker(_) => 0,
             };
             self.delivered += messages;
             if self.credit != UNLIMITED {
@@ -355,10 +360,10 @@ impl State {
     #[inline]
     pub(super) fn take_only_batch(&mut self) -> Option<Arc<Batch>> {
         let is_plain = self.shared.is_none() && self.rare.is_none() && self.credit == UNLIMITED;
-        if !is_plain || self.queue.len() != 1 || !matches!(self.queue[0], Entry::Batch(_)) {
+        if !is_plain || self.queue.len() != 1 || !matches!(self.queue[0], MailboxEntry::Batch(_)) {
             return None;
         }
-        let Some(Entry::Batch(batch)) = self.queue.pop_front() else { return None };
+        let Some(MailboxEntry::Batch(batch)) = self.queue.pop_front() else { return None };
         self.bytes -= batch.cost();
         self.delivered += u64::from(batch.count());
         self.note_take();
@@ -404,7 +409,7 @@ impl State {
     }
 }
 
-impl State {
+impl QueueState {
     pub(in crate::mailbox) fn push_gap(&mut self, gap: Gap) {
         if self.is_closed() {
             return;
@@ -415,7 +420,7 @@ impl State {
             !self.is_dropping() && self.held.as_ref().is_none_or(|held| !held.begins_with(&gap));
         let repeats = !gap.certain
             && may_join
-            && matches!(self.last(), Some(Entry::Gap(last)) if *last == gap);
+            && matches!(self.last(), Some(MailboxEntry::Gap(last)) if *last == gap);
         if repeats {
             return;
         }
@@ -423,7 +428,7 @@ impl State {
             return;
         }
         if !self.is_dropping() && self.pinned() + GAP_COST <= self.limit {
-            self.append(Entry::Gap(gap));
+            self.append(MailboxEntry::Gap(gap));
             return;
         }
         // The gap follows the losses that are counted already, with the same limits.
@@ -433,7 +438,7 @@ impl State {
 
     /// Adds the count of `gap` to the last entry if that is a gap for the same topics and origin.
     fn joins_last(&mut self, gap: &Gap) -> bool {
-        let Some(Entry::Gap(last)) = self.last().filter(|_| gap.certain) else {
+        let Some(MailboxEntry::Gap(last)) = self.last().filter(|_| gap.certain) else {
             return false;
         };
         let same = (last.reason, last.certain, &last.origin, &last.topics)
@@ -458,7 +463,7 @@ impl State {
             let Some(batch) = entry.batch() else {
                 self.queue.push_back(match entry {
                     // The gap for the messages before it follows it.
-                    Entry::Marker(marker) => Entry::Marker(marker.without_claim()),
+                    MailboxEntry::Marker(marker) => MailboxEntry::Marker(marker.without_claim()),
                     other => other,
                 });
                 continue;
@@ -489,7 +494,7 @@ impl State {
                 shared.dropping.clear();
             }
             for gap in (*dropped).into_gaps(self.reason()) {
-                self.append(Entry::Gap(gap));
+                self.append(MailboxEntry::Gap(gap));
             }
         }
     }
@@ -505,7 +510,7 @@ pub(in crate::mailbox) enum Awaited {
     End,
 }
 
-impl State {
+impl QueueState {
     /// A full mailbox without a reply has room for one. The writer takes replies without credit,
     /// but not messages. The session must read on to receive credit, and it reads only if there is
     /// room.

@@ -325,9 +325,9 @@ fn interest_barriers_keep_order_and_replace_adjacent_ones() {
         mailbox.push_interest_barrier(2 * number + 1);
     }
     mailbox.take_entries(1 << 20, &mut |entry| match entry {
-        Entry::Batch(batch) => pushed.push(format!("message {}", batch.head().first)),
-        Entry::InterestBarrier(version) => pushed.push(format!("barrier {version}")),
-        Entry::Gap(gap) => pushed.push(format!("gap {:?}", gap.missing)),
+        MailboxEntry::Batch(batch) => pushed.push(format!("message {}", batch.head().first)),
+        MailboxEntry::InterestBarrier(version) => pushed.push(format!("barrier {version}")),
+        MailboxEntry::Gap(gap) => pushed.push(format!("gap {:?}", gap.missing)),
         other => panic!("{other:?}"),
     });
     let kept = pushed.iter().filter(|one| one.starts_with("message")).count();
@@ -503,8 +503,8 @@ fn replies_keep_their_order_and_pass_held_messages() {
         let mut taken = Vec::new();
         mailbox.take_entries(usize::MAX, &mut |entry| {
             taken.push(match entry {
-                Entry::Event(run) => String::from_utf8(run.to_vec()).unwrap(),
-                Entry::Batch(batch) => format!("message {}", batch.head().first),
+                MailboxEntry::Event(run) => String::from_utf8(run.to_vec()).unwrap(),
+                MailboxEntry::Batch(batch) => format!("message {}", batch.head().first),
                 other => panic!("{other:?}"),
             });
         });

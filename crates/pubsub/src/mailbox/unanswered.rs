@@ -15,8 +15,8 @@ use foldhash::fast::RandomState;
 use parking_lot::MutexGuard;
 use waxwing_base::types::{Pattern, Topic};
 
-use super::queue::State;
-use super::{Entry, Mailbox, wake};
+use super::queue::QueueState;
+use super::{Mailbox, MailboxEntry, wake};
 use crate::Gap;
 use crate::pattern::PatternMap;
 
@@ -55,7 +55,7 @@ pub(super) struct HeldMessages {
     patterns: PatternMap<u32>,
     /// Whether all messages wait.
     all: bool,
-    pub(super) queue: VecDeque<Entry>,
+    pub(super) queue: VecDeque<MailboxEntry>,
     /// Number of entries in `queue` that `held_up_to` has checked.
     checked: usize,
 }
@@ -110,16 +110,16 @@ impl HeldMessages {
     }
 
     /// Whether the entry must follow an answer that is still missing.
-    fn needs_answer(&self, entry: &Entry) -> bool {
+    fn needs_answer(&self, entry: &MailboxEntry) -> bool {
         match entry {
-            Entry::Gap(gap) => self.covers_gap(gap),
+            MailboxEntry::Gap(gap) => self.covers_gap(gap),
             _ => entry.batch().is_some_and(|batch| self.covers(batch.topic())),
         }
     }
 
     /// Whether the new entry must wait here.
-    pub(super) fn must_hold(&self, entry: &Entry) -> bool {
-        !matches!(entry, Entry::Event(_))
+    pub(super) fn must_hold(&self, entry: &MailboxEntry) -> bool {
+        !matches!(entry, MailboxEntry::Event(_))
             && (self.all || !self.queue.is_empty() || self.needs_answer(entry))
     }
 
@@ -150,7 +150,7 @@ impl Mailbox {
         if state.is_closed() {
             return;
         }
-        state.append(Entry::Event(run));
+        state.append(MailboxEntry::Event(run));
         release(state, request);
     }
 
@@ -217,7 +217,7 @@ impl Mailbox {
 }
 
 /// Removes answered subscriptions, and lets their messages pass.
-fn release(mut state: MutexGuard<'_, State>, answered: &Unanswered) {
+fn release(mut state: MutexGuard<'_, QueueState>, answered: &Unanswered) {
     for (topics, patterns) in answered.parts() {
         if let Some(held) = &mut state.held {
             held.remove(topics, patterns);
@@ -230,7 +230,7 @@ fn release(mut state: MutexGuard<'_, State>, answered: &Unanswered) {
     wake(waker);
 }
 
-impl State {
+impl QueueState {
     /// Moves entries that no longer wait for an answer to the queue.
     pub(super) fn release(&mut self) {
         let Some(held) = self.held.as_mut().filter(|held| !held.all) else { return };

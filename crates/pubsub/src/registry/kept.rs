@@ -18,7 +18,7 @@ use waxwing_base::history_rules::Keep;
 use waxwing_base::types::{Time, Topic};
 
 use super::push::{Slices, is_excluded, push_send_queues};
-use super::{Delivery, Entry, Registry, SLICE};
+use super::{Delivery, Registry, SLICE, TopicEntry};
 use crate::history::progress::Arrival;
 use crate::history::{Deletion, History, Position, Start};
 use crate::mailbox::{Fill, Hole};
@@ -121,13 +121,13 @@ impl Registry {
     /// topic's subscribers, it gets its position. Subscribers by name skip a batch without a
     /// position: they have its messages, or will read them. Others get it in any case.
     #[inline]
-    pub(super) fn arrive(&self, batch: &Batch, entry: Option<&Entry>, now: Time) {
+    pub(super) fn arrive(&self, batch: &Batch, entry: Option<&TopicEntry>, now: Time) {
         if let Some(start) = batch.start() {
             self.arrive_kept(start, batch, entry, now);
         }
     }
 
-    fn arrive_kept(&self, start: Start, batch: &Batch, entry: Option<&Entry>, now: Time) {
+    fn arrive_kept(&self, start: Start, batch: &Batch, entry: Option<&TopicEntry>, now: Time) {
         let topic = batch.topic();
         if start != self.history.start() {
             self.history.turn_on();
@@ -188,7 +188,7 @@ impl Registry {
     }
 
     /// The position of this subscriber, if it is not behind.
-    fn position_of(&self, entry: &Entry, topic: &Topic, mailbox: &Mailbox) -> Position {
+    fn position_of(&self, entry: &TopicEntry, topic: &Topic, mailbox: &Mailbox) -> Position {
         let position = self.position_of_topic(topic);
         match entry.subscribers.batch_in_slices() {
             Some(batch) if entry.subscribers.awaits_slice(mailbox.id()) => {
@@ -208,7 +208,7 @@ impl Registry {
     }
 
     /// The caller has the topic's lock.
-    fn read_from_logs(&self, start: Start, topic: &Topic, entry: Option<&Entry>, upto: u64) {
+    fn read_from_logs(&self, start: Start, topic: &Topic, entry: Option<&TopicEntry>, upto: u64) {
         if let Some(entry) = entry {
             for mailbox in entry.subscribers.as_slice() {
                 self.fall_behind(entry, mailbox, topic);
@@ -218,7 +218,7 @@ impl Registry {
     }
 
     /// Redis clients have no positions, so they never fall behind.
-    fn fall_behind(&self, entry: &Entry, mailbox: &Arc<Mailbox>, topic: &Topic) {
+    fn fall_behind(&self, entry: &TopicEntry, mailbox: &Arc<Mailbox>, topic: &Topic) {
         if !mailbox.wants_each_match()
             && mailbox.fall_behind(topic, self.position_of(entry, topic, mailbox))
         {

@@ -11,7 +11,7 @@ use waxwing_base::types::{ClusterName, Incarnation, Namespace, NodeName, Session
 
 use super::*;
 use crate::batch::Head;
-use crate::mailbox::Entry as Queued;
+use crate::mailbox::MailboxEntry;
 use crate::{Messages, Origin};
 
 fn hasher() -> TopicHasher {
@@ -51,7 +51,7 @@ fn received(mailbox: &Mailbox) -> Vec<(String, u64)> {
     loop {
         let before = got.len();
         mailbox.take_entries(usize::MAX, &mut |entry| {
-            if let Queued::Batch(batch) = entry {
+            if let MailboxEntry::Batch(batch) = entry {
                 got.push((batch.topic().to_string(), batch.head().first));
             }
         });

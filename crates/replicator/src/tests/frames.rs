@@ -6,8 +6,8 @@ use bytes::Bytes;
 use waxwing_base::types::{Replica, Time, Topic};
 use waxwing_membership::MemberState;
 use waxwing_presence::{
-    Claim, Delta, DeltaRequest, Dot, Entry, Fields, HandoverEntry, Kind, Removal, RequestStamp,
-    Track, UntrackRecord, VersionEntry, shard_of,
+    Claim, Delta, DeltaEntry, DeltaRequest, Dot, Fields, HandoverEntry, Kind, Removal,
+    RequestStamp, Track, UntrackRecord, VersionEntry, shard_of,
 };
 use waxwing_runtime::supervise::Clock;
 
@@ -42,7 +42,7 @@ fn claim(key: &str, meta: &[u8]) -> Claim {
 }
 
 fn delta(replica: &Replica, topic: &Topic, from: u64, to: u64) -> Delta {
-    let entry = |counter| Entry { counter, topic: topic.clone(), claim: claim("ann", b"{}") };
+    let entry = |counter| DeltaEntry { counter, topic: topic.clone(), claim: claim("ann", b"{}") };
     Delta {
         replica: replica.clone(),
         from,

@@ -60,7 +60,7 @@ struct KeyChange {
 
 /// The net changes of one tick, each sorted by key and id.
 #[derive(Debug, Default)]
-pub(crate) struct Step {
+pub(crate) struct NetChanges {
     joins: Vec<Listed>,
     updates: Vec<(Listed, VisiblePresence)>,
     leaves: Vec<Listed>,
@@ -89,9 +89,9 @@ impl PendingChanges {
         }
     }
 
-    pub(crate) fn into_step(self) -> Step {
+    pub(crate) fn into_step(self) -> NetChanges {
         let Self { changes, mut keys } = self;
-        let mut step = Step::default();
+        let mut step = NetChanges::default();
         for net in changes.into_values() {
             match (net.before, net.after) {
                 (None, None) => {}
@@ -126,7 +126,7 @@ impl PendingChanges {
     }
 }
 
-impl Step {
+impl NetChanges {
     /// Splits the step into updates of limited size: first all joins, then all updates, then all
     /// leaves.
     pub(super) fn into_kinds(self) -> Vec<UpdateKind> {

@@ -10,7 +10,7 @@ use waxwing_pubsub::DirectWriter;
 
 use super::Connection;
 use crate::clients::ClientActivity;
-use crate::{FRONT, RespEncoder, Shared};
+use crate::{FRONT, RespEncoder, RespInner};
 
 /// The broker's session of a client.
 pub(crate) struct ClientSession {
@@ -19,7 +19,7 @@ pub(crate) struct ClientSession {
     /// namespace.
     sharded: Option<Box<Namespace>>,
     id: u64,
-    shared: Arc<Shared>,
+    shared: Arc<RespInner>,
 }
 
 impl ClientSession {

@@ -7,11 +7,11 @@ use smallvec::SmallVec;
 use waxwing_broker::DisconnectReason;
 use waxwing_config::OnGap;
 use waxwing_pubsub::Gap;
-use waxwing_pubsub::mailbox::Entry;
+use waxwing_pubsub::mailbox::MailboxEntry;
 use waxwing_runtime::tls::output::Output;
 
 use super::{ClientSession, Connection};
-use crate::Shared;
+use crate::RespInner;
 use crate::socket::{ClientSocket, WRITE_BYTES_MAX, count_gap, run_of};
 
 impl Connection {
@@ -135,12 +135,12 @@ fn poll_flush(
 fn poll_refill(
     client: Option<&mut ClientSession>,
     socket: &ClientSocket,
-    shared: &Shared,
+    shared: &RespInner,
     output: &mut Output,
     cx: &Context<'_>,
 ) -> Poll<Result<(), DisconnectReason>> {
     let Some(client) = client else { return Poll::Pending };
-    let mut entries: SmallVec<[Entry; 8]> = SmallVec::new();
+    let mut entries: SmallVec<[MailboxEntry; 8]> = SmallVec::new();
     while output.is_empty() {
         ready!(
             client.attachment.poll_entries(cx, WRITE_BYTES_MAX, &mut |entry| entries.push(entry))

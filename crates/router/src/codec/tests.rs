@@ -73,7 +73,7 @@ fn any_control() -> impl Strategy<Value = Control> {
 #[test]
 fn interest_barrier_is_its_own_summary() {
     let hasher = TopicHasher::new(&ClusterName::parse("test").unwrap());
-    let barrier = item(&Entry::InterestBarrier(7));
+    let barrier = item(&MailboxEntry::InterestBarrier(7));
     assert_eq!(summary(&barrier), barrier);
     let read = parse_item(barrier, &"a".into(), &hasher).unwrap();
     assert!(matches!(read, Item::InterestBarrier { version: 7 }), "{read:?}");

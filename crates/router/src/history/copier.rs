@@ -25,7 +25,7 @@ use tokio::sync::Notify;
 use waxwing_base::types::{NodeName, Replica};
 use waxwing_link::CallError;
 use waxwing_membership::{Member, MemberState, SharedMembers};
-use waxwing_pubsub::history::copies::{Action, CopyPlan, Part, Step};
+use waxwing_pubsub::history::copies::{Action, CopyPlan, KeeperCall, Part};
 use waxwing_pubsub::history::log::Items;
 use waxwing_pubsub::history::{SecondCopy, Start};
 use waxwing_runtime::log;
@@ -99,7 +99,7 @@ impl Router {
 
     /// Chooses the keeper, and sets in `Acks` what a second node has. Without history, nothing is
     /// copied, but the first publish with history already waits for a copy.
-    fn next_step(&self, plan: &mut CopyPlan, failures: &KeeperFailures) -> Option<Step> {
+    fn next_step(&self, plan: &mut CopyPlan, failures: &KeeperFailures) -> Option<KeeperCall> {
         let (history, copier) = (self.registry.history(), &self.history.copier);
         let (me, members) = (&self.config.name, self.membership.members());
         let candidates = self.keepers(me.as_str()).into_iter().filter(|keeper| keeper.name != *me);
@@ -119,8 +119,13 @@ impl Router {
         step
     }
 
-    async fn take_step(&self, plan: &mut CopyPlan, step: Step, failures: &mut KeeperFailures) {
-        let Step { keeper, generation, action } = step;
+    async fn take_step(
+        &self,
+        plan: &mut CopyPlan,
+        step: KeeperCall,
+        failures: &mut KeeperFailures,
+    ) {
+        let KeeperCall { keeper, generation, action } = step;
         let (start, node) = (self.registry.history().start(), &self.origin.name);
         let began = self.clock.now();
         let result = match action {

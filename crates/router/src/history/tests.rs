@@ -18,7 +18,7 @@ use waxwing_membership::{Addresses, MemberState, Membership, MembershipConfig};
 use waxwing_pubsub::batch::Head;
 use waxwing_pubsub::history::copies::Tail;
 use waxwing_pubsub::history::{Deletion, Log, LogPart, Loss, Position, ReadRange, Since, Start};
-use waxwing_pubsub::mailbox::Entry;
+use waxwing_pubsub::mailbox::MailboxEntry;
 use waxwing_pubsub::{Batch, Copies, GapReason, Mailbox, MessagesBuilder, Origin};
 use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor, Task};
 
@@ -171,7 +171,7 @@ impl Node {
 }
 
 /// The next entry of the mailbox.
-async fn next(mailbox: &Mailbox) -> Entry {
+async fn next(mailbox: &Mailbox) -> MailboxEntry {
     let mut next = None;
     let taken = std::future::poll_fn(|cx| mailbox.poll_entries(cx, 1, &mut |it| next = Some(it)));
     tokio::time::timeout(PATIENCE, taken).await.expect("an entry arrives").unwrap();
@@ -224,7 +224,7 @@ async fn returning_client_gets_missed_messages() {
         assert_eq!(position.get(start()), Some(before));
         for number in numbers {
             let entry = next(mailbox).await;
-            assert!(matches!(&entry, Entry::Batch(it) if it.last() == number), "{entry:?}");
+            assert!(matches!(&entry, MailboxEntry::Batch(it) if it.last() == number), "{entry:?}");
         }
         assert_eq!(mailbox.report().bytes, 0);
     }
@@ -244,8 +244,8 @@ async fn end_of_lost_member_comes_from_newest_copy() {
         node.router.read_ends().await;
         let entry = next(mailbox).await;
         let is_expected = match &entry {
-            Entry::Batch(batch) => is_read && batch.last() == 7,
-            Entry::Gap(gap) => !is_read && gap.reason == GapReason::MemberLost,
+            MailboxEntry::Batch(batch) => is_read && batch.last() == 7,
+            MailboxEntry::Gap(gap) => !is_read && gap.reason == GapReason::MemberLost,
             _ => false,
         };
         assert!(is_expected, "{entry:?}");
@@ -278,7 +278,7 @@ async fn subscriber_waits_for_copy_of_recent_message() {
     tokio::time::timeout(PATIENCE, has_read).await.expect("the subscriber reads");
     node.other.log.lock().append(&batch(7, 1), None, Keep::DEFAULT, Time::ZERO);
     let entry = next(mailbox).await;
-    assert!(matches!(&entry, Entry::Batch(it) if it.last() == 7), "{entry:?}");
+    assert!(matches!(&entry, MailboxEntry::Batch(it) if it.last() == 7), "{entry:?}");
 }
 
 /// The other member has an earlier version.

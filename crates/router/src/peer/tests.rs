@@ -1,7 +1,7 @@
 //! Tests of the gaps that peers cause.
 
 use waxwing_base::types::{ClusterName, Namespace, SessionId, TopicHasher};
-use waxwing_pubsub::mailbox::Entry;
+use waxwing_pubsub::mailbox::MailboxEntry;
 
 use super::*;
 
@@ -45,7 +45,8 @@ fn gap_for_earlier_messages_is_first_content() {
         let mut content = Vec::new();
         send_queue.take_entries(usize::MAX, &mut |entry| content.push(entry));
         let possible = Gap::possible(None, GapReason::Link);
-        let is_it = |entry: &Entry| matches!(entry, Entry::Gap(gap) if *gap == possible);
+        let is_it =
+            |entry: &MailboxEntry| matches!(entry, MailboxEntry::Gap(gap) if *gap == possible);
         assert!(content.len() == gaps && content.iter().all(is_it), "{pending_gap:?}: {content:?}");
     }
 }

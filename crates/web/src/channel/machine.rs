@@ -6,7 +6,7 @@ use serde_json::json;
 use waxwing_pubsub::WebForm;
 
 use super::{
-    Channel, JoinId, JoinOptions, JoinStep, Joining, Step, Steps, push, topic_of, wire_name,
+    Channel, ChannelStep, JoinId, JoinOptions, JoinStep, Joining, Steps, push, topic_of, wire_name,
 };
 use crate::phoenix::{
     CONTROL_TOPIC, ChannelName, ClientMessage, ClientPayload, Dialect, Status, Version, close,
@@ -193,11 +193,11 @@ impl Channels {
             Ok(options) => options,
             Err(refusal) => {
                 if has_replaced {
-                    steps.push(Step::Leave { topic: topic.clone() });
+                    steps.push(ChannelStep::Leave { topic: topic.clone() });
                 }
                 let is_final = refusal.is_final;
                 let reply = self.refusal(&message.topic, &join_ref, joining, &refusal, is_final);
-                steps.push(Step::Refuse { topic, refusal, reply });
+                steps.push(ChannelStep::Refuse { topic, refusal, reply });
                 return steps;
             }
         };
@@ -215,7 +215,7 @@ impl Channels {
         }
         let at = self.find(&topic).unwrap_or_else(|at| at);
         self.channels.insert(at, channel);
-        steps.push(Step::Join(JoinStep {
+        steps.push(ChannelStep::Join(JoinStep {
             id: self.last_id,
             topic,
             options,
@@ -255,7 +255,7 @@ impl Channels {
         let name = ChannelName { topic: &topic, join_ref: Some(&join_ref) };
         let refused = reply(self.form, name, Some(&join.reference), Status::Error, &refusal);
         let replaced = Some(join_ref).filter(|replaced| **replaced != *next);
-        steps.push(Step::Send(self.with_close(refused, &topic, replaced)));
+        steps.push(ChannelStep::Send(self.with_close(refused, &topic, replaced)));
         join.replaces
     }
 
@@ -291,14 +291,14 @@ impl Channels {
             // The result of the join undoes it. A client that leaves so early may join again, so it
             // gets no `phx_close`, except for the channel that this join has replaced.
             let left = self.with_close(left, &message.topic, join.replaces);
-            return Steps::from_iter([Step::Send(left)]);
+            return Steps::from_iter([ChannelStep::Send(left)]);
         }
         let left = left.into_iter().chain(close(self.form, name)).collect();
-        Steps::from_iter([Step::Leave { topic }, Step::Send(left)])
+        Steps::from_iter([ChannelStep::Leave { topic }, ChannelStep::Send(left)])
     }
 
     /// Keeps a message until its channel is joined.
-    fn hold(&mut self, message: ClientMessage) -> Option<Step> {
+    fn hold(&mut self, message: ClientMessage) -> Option<ChannelStep> {
         let bytes = |message: &ClientMessage| match &message.payload {
             ClientPayload::Json(bytes)
             | ClientPayload::Bytes(bytes)
@@ -311,13 +311,13 @@ impl Channels {
         }
         let refusal = Refusal::for_good("joining", "wait for the reply to the join");
         if message.reference.is_none() {
-            return Some(Step::Report { topic: topic_of(&message.topic).into(), refusal });
+            return Some(ChannelStep::Report { topic: topic_of(&message.topic).into(), refusal });
         }
         Some(self.answer(&message, message.join_ref.as_deref(), Status::Error, &refusal))
     }
 
     /// The reply to a message for a topic without a channel.
-    fn unmatched(&self, message: &ClientMessage) -> Option<Step> {
+    fn unmatched(&self, message: &ClientMessage) -> Option<ChannelStep> {
         message.reference.as_ref()?;
         Some(if &*message.event == "phx_leave" {
             self.answer(message, message.join_ref.as_deref(), Status::Ok, &json!({}))
@@ -332,9 +332,9 @@ impl Channels {
         join_ref: Option<&str>,
         status: Status,
         response: &impl Serialize,
-    ) -> Step {
+    ) -> ChannelStep {
         let name = ChannelName { topic: &message.topic, join_ref };
-        Step::Send(reply(self.form, name, message.reference.as_deref(), status, response))
+        ChannelStep::Send(reply(self.form, name, message.reference.as_deref(), status, response))
     }
 
     /// The place of a channel. An error has the place where it belongs.

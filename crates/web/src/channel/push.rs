@@ -12,7 +12,7 @@ use waxwing_pubsub::WebForm;
 use waxwing_pubsub::web::is_of_channels;
 
 use super::payload::Members;
-use super::{Channel, PublishStep, ReplyTo, Step, Steps, TrackStep, reserved_event};
+use super::{Channel, ChannelStep, PublishStep, ReplyTo, Steps, TrackStep, reserved_event};
 use crate::identity::Credential;
 use crate::phoenix::{ClientMessage, ClientPayload};
 use crate::refusal::Refusal;
@@ -40,8 +40,9 @@ pub(super) fn steps(form: WebForm, channel: &Channel, message: ClientMessage) ->
         Ok(step) => return step.into_iter().collect(),
         Err(refusal) => refusal,
     };
-    let reply = reply.map(|reply| Step::Send(reply.encode(&Err(refusal.clone()))));
-    let report = (!reads_reply).then(|| Step::Report { topic: channel.topic.clone(), refusal });
+    let reply = reply.map(|reply| ChannelStep::Send(reply.encode(&Err(refusal.clone()))));
+    let report =
+        (!reads_reply).then(|| ChannelStep::Report { topic: channel.topic.clone(), refusal });
     reply.into_iter().chain(report).collect()
 }
 
@@ -50,13 +51,13 @@ fn phoenix(
     event: Box<str>,
     payload: &ClientPayload,
     reply: Option<ReplyTo>,
-) -> Result<Option<Step>, Refusal> {
+) -> Result<Option<ChannelStep>, Refusal> {
     Ok(Some(match &*event {
         "track" => track(channel, json(payload)?, reply),
         "untrack" => untrack(channel, reply),
         "access_token" => {
             let token = token(payload).ok_or(invalid("access_token needs a token"))?;
-            Step::Renew { token, reply }
+            ChannelStep::Renew { token, reply }
         }
         _ => publish(channel, event, bytes(payload), reply)?,
     }))
@@ -67,7 +68,7 @@ fn supabase(
     event: &str,
     payload: &ClientPayload,
     reply: Option<ReplyTo>,
-) -> Result<Option<Step>, Refusal> {
+) -> Result<Option<ChannelStep>, Refusal> {
     let of_broadcast = |reply: Option<ReplyTo>| reply.filter(|_| channel.ack);
     if let ClientPayload::Broadcast { data, .. } = payload {
         return publish(channel, event.into(), data.clone(), of_broadcast(reply)).map(Some);
@@ -88,7 +89,7 @@ fn supabase(
             _ => return Err(invalid("the event of a presence must be track or untrack")),
         }),
         // These clients send `null` without a user, and expect no reply.
-        "access_token" => token(payload).map(|token| Step::Renew { token, reply: None }),
+        "access_token" => token(payload).map(|token| ChannelStep::Renew { token, reply: None }),
         _ => return Err(invalid("the event must be broadcast, presence or access_token")),
     })
 }
@@ -97,14 +98,14 @@ const fn invalid(message: &'static str) -> Refusal {
     Refusal::for_good("invalid", message)
 }
 
-fn track(channel: &Channel, meta: Bytes, reply: Option<ReplyTo>) -> Step {
+fn track(channel: &Channel, meta: Bytes, reply: Option<ReplyTo>) -> ChannelStep {
     let (topic, key) = (channel.topic.clone(), channel.presence_key.clone());
-    Step::Track(TrackStep { topic, key, meta, reply })
+    ChannelStep::Track(TrackStep { topic, key, meta, reply })
 }
 
-fn untrack(channel: &Channel, reply: Option<ReplyTo>) -> Step {
+fn untrack(channel: &Channel, reply: Option<ReplyTo>) -> ChannelStep {
     let (topic, key) = (channel.topic.clone(), channel.presence_key.clone());
-    Step::Untrack { topic, key, reply }
+    ChannelStep::Untrack { topic, key, reply }
 }
 
 fn publish(
@@ -112,13 +113,13 @@ fn publish(
     event: Box<str>,
     payload: Bytes,
     reply: Option<ReplyTo>,
-) -> Result<Step, Refusal> {
+) -> Result<ChannelStep, Refusal> {
     // A handler may receive the other reserved events.
     if is_of_channels(&event) {
         return Err(reserved_event());
     }
     let (topic, echo) = (channel.topic.clone(), channel.echo);
-    Ok(Step::Publish(PublishStep { topic, event, payload, echo, reply }))
+    Ok(ChannelStep::Publish(PublishStep { topic, event, payload, echo, reply }))
 }
 
 fn token(payload: &ClientPayload) -> Option<Credential> {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde_json::json;
 use waxwing_pubsub::WebForm;
 
-use super::{Channels, JoinId, Step, topic_of, wire_name};
+use super::{ChannelStep, Channels, JoinId, topic_of, wire_name};
 use crate::phoenix::{Version, decode_binary, decode_text};
 use crate::refusal::Refusal;
 
@@ -24,7 +24,7 @@ impl Connection {
         steps.into_iter().flat_map(shown).collect()
     }
 
-    fn held(&mut self) -> Vec<Step> {
+    fn held(&mut self) -> Vec<ChannelStep> {
         let mut steps = Vec::new();
         while let Some(message) = self.0.take_held() {
             steps.extend(self.0.receive(message, CHANNELS_MAX));
@@ -66,27 +66,27 @@ fn texts(mut bytes: &[u8]) -> Vec<String> {
     texts
 }
 
-fn shown(step: Step) -> Vec<String> {
+fn shown(step: ChannelStep) -> Vec<String> {
     let reply = |reply: Option<super::ReplyTo>| reply.map_or("no reply".into(), |it| it.reference);
     vec![match step {
-        Step::Send(bytes) => return texts(&bytes),
-        Step::Refuse { reply, .. } => {
+        ChannelStep::Send(bytes) => return texts(&bytes),
+        ChannelStep::Refuse { reply, .. } => {
             return texts(&reply).iter().map(|text| format!("later {text}")).collect();
         }
-        Step::Report { topic, refusal } => format!("report {topic} {}", refusal.code),
-        Step::Join(join) => format!("join {} {}", join.id.0, join.topic),
-        Step::Leave { topic } => format!("leave {topic}"),
-        Step::Publish(step) => {
+        ChannelStep::Report { topic, refusal } => format!("report {topic} {}", refusal.code),
+        ChannelStep::Join(join) => format!("join {} {}", join.id.0, join.topic),
+        ChannelStep::Leave { topic } => format!("leave {topic}"),
+        ChannelStep::Publish(step) => {
             let payload = String::from_utf8_lossy(&step.payload).into_owned();
             let (topic, event, to) = (step.topic, step.event, reply(step.reply));
             format!("publish {topic} {event} {payload} echo={} {to}", step.echo)
         }
-        Step::Track(step) => {
+        ChannelStep::Track(step) => {
             let meta = String::from_utf8_lossy(&step.meta).into_owned();
             format!("track {} {:?} {meta} {}", step.topic, step.key, reply(step.reply))
         }
-        Step::Untrack { topic, reply: to, .. } => format!("untrack {topic} {}", reply(to)),
-        Step::Renew { reply: to, .. } => format!("renew {}", reply(to)),
+        ChannelStep::Untrack { topic, reply: to, .. } => format!("untrack {topic} {}", reply(to)),
+        ChannelStep::Renew { reply: to, .. } => format!("renew {}", reply(to)),
     }]
 }
 
@@ -333,7 +333,7 @@ fn phoenix_clients_track_themselves_and_renew_their_token() {
     }
     let binary = decode_binary(&Bytes::from_static(b"\x00\x01\x01\x01\x0112ax\xff")).unwrap();
     let steps = client.0.receive(binary, CHANNELS_MAX);
-    assert!(matches!(&steps[0], Step::Publish(step) if step.payload == b"\xff"[..]));
+    assert!(matches!(&steps[0], ChannelStep::Publish(step) if step.payload == b"\xff"[..]));
 }
 
 #[test]

@@ -17,10 +17,10 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Sleep, sleep};
 use waxwing_broker::{DisconnectReason, EventReceiver};
-use waxwing_pubsub::mailbox::Entry;
+use waxwing_pubsub::mailbox::MailboxEntry;
 use waxwing_runtime::supervise::Task;
 
-use crate::Shared;
+use crate::WebInner;
 use crate::client::{Client, ClientStart, Ended};
 use crate::entry::encode_all;
 use crate::identity::Identity;
@@ -78,7 +78,7 @@ struct PollSession {
 
 /// The session's place in the table and among the connections of its address.
 struct Place {
-    shared: Arc<Shared>,
+    shared: Arc<WebInner>,
     token: Arc<str>,
     _permit: AddressPermit,
 }
@@ -91,7 +91,7 @@ impl Drop for Place {
 
 /// Starts the task. Returns `false` if the node has too many sessions.
 pub(super) fn open(
-    shared: &Arc<Shared>,
+    shared: &Arc<WebInner>,
     from: SocketAddr,
     token: Arc<str>,
     start: ClientStart,
@@ -221,7 +221,7 @@ impl PollSession {
     }
 
     /// Returns `false` if the session must end.
-    fn take(&mut self, taken: Result<Vec<Entry>, DisconnectReason>) -> bool {
+    fn take(&mut self, taken: Result<Vec<MailboxEntry>, DisconnectReason>) -> bool {
         match taken {
             Ok(entries) => {
                 let client = &self.client;
@@ -251,7 +251,7 @@ async fn next_push(
 
 async fn take_entries(
     receiver: &mut Option<EventReceiver>,
-) -> Result<Vec<Entry>, DisconnectReason> {
+) -> Result<Vec<MailboxEntry>, DisconnectReason> {
     let Some(receiver) = receiver else { return pending().await };
     let mut entries = Vec::new();
     poll_fn(|cx| receiver.poll_entries(cx, WRITE_BYTES_MAX, &mut |entry| entries.push(entry)))

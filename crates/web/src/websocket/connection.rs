@@ -19,7 +19,7 @@ use waxwing_runtime::tls::input::{Input, Read};
 
 use super::code;
 use super::output::{ClientSocket, Stop};
-use crate::Shared;
+use crate::WebInner;
 use crate::client::{Client, ClientStart, Ended};
 use crate::frames::{FrameError, Frames, Received};
 use crate::identity::Identity;
@@ -38,7 +38,7 @@ const CLOSE_TIME_MAX: Duration = Duration::from_secs(1);
 const READS_MAX: usize = 4;
 
 pub(super) struct Connection {
-    shared: Arc<Shared>,
+    shared: Arc<WebInner>,
     client: Client,
     socket: Arc<ClientSocket>,
     /// Present while the client has a session.
@@ -83,7 +83,7 @@ impl Connection {
     /// `held` counts the connection against limits. `unread` has the bytes that were read with the
     /// HTTP request.
     pub(super) fn new(
-        shared: Arc<Shared>,
+        shared: Arc<WebInner>,
         held: (Arc<Peer>, AddressPermit),
         io: Io,
         unread: &[u8],

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 use waxwing_broker::{DisconnectReason, EventReceiver};
-use waxwing_pubsub::mailbox::{Entry, Mailbox};
+use waxwing_pubsub::mailbox::{Mailbox, MailboxEntry};
 use waxwing_pubsub::{DirectWriter, WebForm};
 use waxwing_runtime::tls::client_socket::Io;
 use waxwing_runtime::tls::output::Output;
@@ -37,7 +37,7 @@ pub(super) struct Writing {
     form: Option<WebForm>,
     /// A gap, and what came after it. Only the connection's task can encode a gap, because it knows
     /// the client's topics.
-    held: Vec<Entry>,
+    held: Vec<MailboxEntry>,
 }
 
 /// Why a connection writes no more.
@@ -151,7 +151,7 @@ impl Writing {
             return Poll::Ready(Ok(()));
         }
         let (Some(session), Some(form)) = (session, self.form) else { return Poll::Pending };
-        let mut entries: SmallVec<[Entry; 8]> = std::mem::take(&mut self.held).into();
+        let mut entries: SmallVec<[MailboxEntry; 8]> = std::mem::take(&mut self.held).into();
         if entries.is_empty() {
             let mut take = |entry| entries.push(entry);
             ready!(session.poll_entries(cx, WRITE_BYTES_MAX, &mut take))?;
@@ -167,14 +167,14 @@ impl Writing {
 
     /// Takes messages from the mailbox, up to a gap.
     fn refill_directly(&mut self, mailbox: &Mailbox, form: WebForm) {
-        let mut entries: SmallVec<[Entry; 4]> = SmallVec::new();
+        let mut entries: SmallVec<[MailboxEntry; 4]> = SmallVec::new();
         mailbox.take_entries(WRITE_BYTES_MAX, &mut |entry| entries.push(entry));
         let mut entries = entries.into_iter();
         while let Some(entry) = entries.next() {
             match encode(entry, form) {
                 Ok(run) => self.output.push(run),
                 Err(gap) => {
-                    self.held.push(Entry::Gap(gap));
+                    self.held.push(MailboxEntry::Gap(gap));
                     self.held.extend(entries.by_ref());
                 }
             }

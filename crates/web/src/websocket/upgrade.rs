@@ -16,7 +16,7 @@ use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use waxwing_runtime::supervise::Task;
 
 use super::connection::Connection;
-use crate::Shared;
+use crate::WebInner;
 use crate::admission::admit;
 use crate::channel::Channels;
 use crate::client::ClientStart;
@@ -34,7 +34,7 @@ const KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
 /// Answers the request, and serves the WebSocket in a task of its own.
 pub(crate) async fn upgrade(
-    shared: &Arc<Shared>,
+    shared: &Arc<WebInner>,
     peer: &Arc<Peer>,
     mut request: Request,
 ) -> Result<Response, Refusal> {
@@ -104,7 +104,7 @@ fn channels(parts: &Parts) -> Result<Channels, Refusal> {
 /// Waits until the response is written, and serves the WebSocket. The connection gets a new task,
 /// because this one has room for the upgrade.
 async fn open(
-    shared: Arc<Shared>,
+    shared: Arc<WebInner>,
     peer: Arc<Peer>,
     upgrade: OnUpgrade,
     start: ClientStart,

@@ -18,7 +18,7 @@ pub(super) struct LeaseDiff {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum DiffStep {
     /// Look up this lease and pass it to `update`.
     Check(Name),
     /// Tell the watcher that it has received all leases that existed at the start.
@@ -44,15 +44,15 @@ impl LeaseDiff {
         self.pending.extend(changed);
     }
 
-    pub(super) fn next(&mut self) -> Option<Step> {
+    pub(super) fn next(&mut self) -> Option<DiffStep> {
         if let Some(name) = self.first.pop_first() {
-            return Some(Step::Check(name));
+            return Some(DiffStep::Check(name));
         }
         if !self.current {
             self.current = true;
-            return Some(Step::Current);
+            return Some(DiffStep::Current);
         }
-        self.pending.pop_first().map(Step::Check)
+        self.pending.pop_first().map(DiffStep::Check)
     }
 
     /// Returns the event for a lease, if the watcher needs one. `now` is the lease with its
@@ -78,7 +78,7 @@ mod tests {
 
     use proptest::prelude::*;
 
-    use super::{LeaseDiff, LeaseUpdate, Step};
+    use super::{DiffStep, LeaseDiff, LeaseUpdate};
 
     fn name(n: u8) -> Box<str> {
         format!("{n:03}").into()
@@ -98,8 +98,8 @@ mod tests {
             let mut take = |diff: &mut LeaseDiff, leases: &BTreeMap<Box<str>, u64>| {
                 let Some(step) = diff.next() else { return Ok(false) };
                 match step {
-                    Step::Current => currents += 1,
-                    Step::Check(name) => {
+                    DiffStep::Current => currents += 1,
+                    DiffStep::Check(name) => {
                         let now = leases.get(&name).map(|version| (*version, *version));
                         match diff.update(name.clone(), now) {
                             None => {}
@@ -142,7 +142,7 @@ mod tests {
         diff.check_all([name(1), name(2)]);
         diff.check([name(0)]);
         let steps: Vec<_> = std::iter::from_fn(|| diff.next()).collect();
-        let check = |n| Step::Check(name(n));
-        assert_eq!(steps, [check(1), check(2), Step::Current, check(0)]);
+        let check = |n| DiffStep::Check(name(n));
+        assert_eq!(steps, [check(1), check(2), DiffStep::Current, check(0)]);
     }
 }

@@ -16,7 +16,7 @@ use waxwing_control::service::{ChangeCursor, ControlHandle};
 use waxwing_grpc::{RequestContext, convert};
 
 use super::codec;
-use super::lease_diff::{LeaseDiff, LeaseUpdate, Step};
+use super::lease_diff::{DiffStep, LeaseDiff, LeaseUpdate};
 
 /// Changes within this time are sent together.
 const BATCH_TIME: Duration = Duration::from_millis(5);
@@ -107,8 +107,8 @@ impl LeaseWatcher {
             }
             while let Some(step) = diff.next() {
                 let event = match step {
-                    Step::Current => Some(codec::current()),
-                    Step::Check(name) => self.event(&hasher, &mut diff, name),
+                    DiffStep::Current => Some(codec::current()),
+                    DiffStep::Check(name) => self.event(&hasher, &mut diff, name),
                 };
                 if let Some(event) = event
                     && self.sender.send(Ok(event)).await.is_err()

@@ -6,12 +6,12 @@ use waxwing_base::types::Pattern;
 use super::TopicAccess;
 use crate::auth::admissions;
 use crate::diagnosis::reports::Row;
-use crate::{BrokerError, Shared};
+use crate::{BrokerError, BrokerInner};
 
 /// The front whose clients can join topics with a handler.
 const FRONT_WITH_HANDLERS: &str = "web";
 
-impl Shared {
+impl BrokerInner {
     pub(super) fn access(&self, row: &Row, topic: &str) -> TopicAccess {
         let auth = &row.info.auth;
         let text = |glob: &[u8]| String::from_utf8_lossy(glob).into_owned();

@@ -20,7 +20,7 @@ use waxwing_router::{PageProbe, PageState};
 use crate::sessions::open::{ConnectRequest, parse_token};
 use crate::sessions::state::{AttachmentState, EventEncoder};
 use crate::sessions::table::Table;
-use crate::{Attachment, Broker, BrokerError, DisconnectReason, Shared};
+use crate::{Attachment, Broker, BrokerError, BrokerInner, DisconnectReason};
 
 /// A page that answers no ping within this time has lost its connection.
 const PING_TIME_MAX: Duration = Duration::from_secs(1);
@@ -94,7 +94,7 @@ impl Attachment {
     }
 }
 
-impl Shared {
+impl BrokerInner {
     /// Probes all nodes until the page of this session has answered, or has had the time for it.
     async fn find_page(&self, session: SessionId) -> PageState {
         let (began, mut pause) = (self.clock.now(), PROBE_PAUSE);

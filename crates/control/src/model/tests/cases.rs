@@ -27,7 +27,7 @@ fn token(answer: &Answer) -> u64 {
 
 #[test]
 fn commands_need_one_bootstrap() {
-    let mut state = State::default();
+    let mut state = ControlState::default();
     let create = || Change::CreateNamespace { name: "acme".into(), quota: QuotaRecord::default() };
     assert_eq!(apply(&mut state, create()), Answer::Refused(Refusal::NoGroup));
     for _ in 0..2 {
@@ -70,7 +70,7 @@ fn recovered_group_skips_tokens_and_expires_leases() {
     let next = token(&apply(&mut state, acquire("y", session(1, 1, at("a", 1)))));
     assert_eq!(next, first + 1 + (1 << 32));
     let recover = Change::Recover { group: GROUP, at_s: 0 };
-    assert_eq!(apply(&mut State::default(), recover), Answer::Refused(Refusal::NoGroup));
+    assert_eq!(apply(&mut ControlState::default(), recover), Answer::Refused(Refusal::NoGroup));
 }
 
 #[test]
@@ -218,7 +218,7 @@ fn late_or_foreign_reports_change_nothing() {
     let mut state = bootstrapped();
     let (a, b) = (at("a", 1), at("b", 1));
     let token = token(&apply(&mut state, acquire("x", session(1, 3, a.clone()))));
-    let lease_state = |state: &State| {
+    let lease_state = |state: &ControlState| {
         let lease = state.lease(&lease("x"));
         lease.map(|lease| (lease.state, lease.version))
     };
@@ -237,7 +237,7 @@ fn late_or_foreign_reports_change_nothing() {
         assert_eq!(lease_state(&state), Some((LeaseState::Attached, 0)));
     }
     let changes_one =
-        |state: &mut State, change| apply(state, change) == Answer::Changed { leases: 1 };
+        |state: &mut ControlState, change| apply(state, change) == Answer::Changed { leases: 1 };
     assert!(changes_one(&mut state, report(1, 3, a.clone(), SessionStatus::Lost)));
     assert_eq!(lease_state(&state), Some((LeaseState::Expiring, 1)));
     // A repeated report doesn't extend the lease.
@@ -327,8 +327,8 @@ fn impossible_snapshots_are_refused() {
     let mut state = bootstrapped();
     apply(&mut state, acquire("x", session(1, 1, at("a", 1))));
     let snapshot = state.to_snapshot().unwrap();
-    assert_eq!(State::from_snapshot(&snapshot).unwrap(), state);
-    let changes: [fn(&mut State); 3] = [
+    assert_eq!(ControlState::from_snapshot(&snapshot).unwrap(), state);
+    let changes: [fn(&mut ControlState); 3] = [
         |state| state.next_token = 1,
         |state| state.group = None,
         |state| {
@@ -339,7 +339,7 @@ fn impossible_snapshots_are_refused() {
     for change in changes {
         let mut wrong = state.clone();
         change(&mut wrong);
-        let decoded = State::from_snapshot(&wrong.to_snapshot().unwrap());
+        let decoded = ControlState::from_snapshot(&wrong.to_snapshot().unwrap());
         assert!(matches!(decoded, Err(CodecError::Malformed { .. })), "{decoded:?}");
     }
 }

@@ -32,7 +32,7 @@ fn unknown_field_lives_as_long_as_namespace() {
         apply(&mut state, set("acme", Some(&[7, 0, 255]), Some(1))),
         Answer::Done { revision: 2 }
     );
-    state = State::from_snapshot(&state.to_snapshot().unwrap()).unwrap();
+    state = ControlState::from_snapshot(&state.to_snapshot().unwrap()).unwrap();
     assert_eq!((state.format(), state.field("acme", 900)), (2, Some(&[7, 0, 255][..])));
     let outdated = Answer::Refused(Refusal::OtherRevision { revision: 2 });
     assert_eq!(apply(&mut state, set("acme", None, Some(1))), outdated);
@@ -77,6 +77,6 @@ fn format_2_is_format_1_and_the_fields() {
     let (second_format, second_payload) = verify(Kind::State, &second).unwrap();
     assert_eq!((first_format, second_format), (1, 2));
     assert!(second_payload.starts_with(first_payload));
-    assert_eq!(State::from_snapshot(&second).unwrap(), state);
-    assert_eq!(State::from_snapshot(&first).unwrap().fields, None);
+    assert_eq!(ControlState::from_snapshot(&second).unwrap(), state);
+    assert_eq!(ControlState::from_snapshot(&first).unwrap().fields, None);
 }

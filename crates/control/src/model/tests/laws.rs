@@ -126,7 +126,7 @@ proptest! {
             prop_assert_eq!(&answers.0, &answers.1);
             let bytes = one.to_snapshot().unwrap();
             prop_assert_eq!(&bytes, &other.to_snapshot().unwrap());
-            other = State::from_snapshot(&bytes).unwrap();
+            other = ControlState::from_snapshot(&bytes).unwrap();
             prop_assert_eq!(&one, &other);
         }
     }

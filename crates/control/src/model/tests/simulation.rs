@@ -20,7 +20,7 @@ const TTL: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 struct Simulation {
-    state: State,
+    state: ControlState,
     deadlines: Deadlines,
     now: Time,
     members: BTreeMap<&'static str, Member>,

@@ -7,8 +7,8 @@ use proptest::prelude::{ProptestConfig, any, prop, prop_assert, prop_assert_eq, 
 use waxwing_base::types::Time;
 
 use super::{
-    DOWN_MAX, GroupConfig, MemberHealth, Missing, ObservedMember, REPLACE_AFTER, RaftMember, Step,
-    VotersProblem, has_all_members, keeps_vote, next, problem,
+    ConfigStep, DOWN_MAX, GroupConfig, MemberHealth, Missing, ObservedMember, REPLACE_AFTER,
+    RaftMember, VotersProblem, has_all_members, keeps_vote, next, problem,
 };
 
 const LATE: Time = Time::from_millis(100_000_000);
@@ -23,23 +23,23 @@ fn seen(name: char, id: u64, health: MemberHealth) -> ObservedMember {
     ObservedMember { id: Some(id), member, health, since: Time::from_millis(id), format: 1 }
 }
 
-fn apply(group_config: &mut GroupConfig, step: &Step) {
+fn apply(group_config: &mut GroupConfig, step: &ConfigStep) {
     match step {
-        Step::AddLearner(id, member) | Step::Update(id, member) => {
+        ConfigStep::AddLearner(id, member) | ConfigStep::Update(id, member) => {
             group_config.members.insert(*id, member.clone());
         }
-        Step::SetVoters(voters) => {
+        ConfigStep::SetVoters(voters) => {
             group_config.voters.clone_from(voters);
             group_config.unfinished = None;
         }
-        Step::Remove(id) => drop(group_config.members.remove(id)),
+        ConfigStep::Remove(id) => drop(group_config.members.remove(id)),
     }
 }
 
 /// Like `apply`, but the change of the voters is interrupted after its first entry is committed.
-fn apply_half(group_config: &mut GroupConfig, step: &Step) {
+fn apply_half(group_config: &mut GroupConfig, step: &ConfigStep) {
     match step {
-        Step::SetVoters(voters) if group_config.unfinished.is_none() => {
+        ConfigStep::SetVoters(voters) if group_config.unfinished.is_none() => {
             group_config.voters.extend(voters);
             group_config.unfinished = Some(voters.clone());
         }
@@ -83,12 +83,12 @@ fn member_unable_to_read_state_is_not_added() {
     let mut all: Vec<_> =
         [('a', 1), ('b', 2), ('c', 3)].map(|(name, id)| seen(name, id, MemberHealth::Ready)).into();
     all[0].format = 2;
-    apply(&mut group_config, &Step::AddLearner(1, all[0].member.clone()));
-    apply(&mut group_config, &Step::SetVoters(BTreeSet::from([1])));
+    apply(&mut group_config, &ConfigStep::AddLearner(1, all[0].member.clone()));
+    apply(&mut group_config, &ConfigStep::SetVoters(BTreeSet::from([1])));
     assert_eq!(next(&group_config, &all, LATE), None);
     assert_eq!(problem(&group_config, &all, LATE), None);
     all[1].format = 2;
-    let added = Step::AddLearner(2, all[1].member.clone());
+    let added = ConfigStep::AddLearner(2, all[1].member.clone());
     assert_eq!(next(&group_config, &all, LATE), Some(added));
 }
 
@@ -117,8 +117,8 @@ fn voter_that_cannot_read_the_state_is_replaced() {
 fn ready_members_vote_and_live_voters_stay() {
     use MemberHealth::{Down, Going, Joining, Ready};
     let mut group_config = GroupConfig::default();
-    apply(&mut group_config, &Step::AddLearner(1, seen('a', 1, Ready).member));
-    apply(&mut group_config, &Step::SetVoters(BTreeSet::from([1])));
+    apply(&mut group_config, &ConfigStep::AddLearner(1, seen('a', 1, Ready).member));
+    apply(&mut group_config, &ConfigStep::SetVoters(BTreeSet::from([1])));
     let ago = |ago: Duration| Time::from_micros(LATE.as_micros() - ago.as_micros() as u64);
     let (just, some, long) =
         (Down { since: LATE }, Down { since: ago(REPLACE_AFTER) }, Down { since: ago(DOWN_MAX) });
@@ -227,10 +227,10 @@ fn unfinished_change_comes_before_others() {
         "abcd".chars().zip(1..).map(|(name, id)| seen(name, id, MemberHealth::Ready)).collect();
     let mut group_config = GroupConfig::default();
     settle(&mut group_config, &all[..3], LATE);
-    apply_half(&mut group_config, &Step::SetVoters(BTreeSet::from([1])));
+    apply_half(&mut group_config, &ConfigStep::SetVoters(BTreeSet::from([1])));
     assert_eq!(group_config.voters, BTreeSet::from([1, 2, 3]));
     assert_eq!(problem(&group_config, &all, LATE), Some(VotersProblem::Unfinished));
-    assert_eq!(next(&group_config, &all, LATE), Some(Step::SetVoters(BTreeSet::from([1]))));
+    assert_eq!(next(&group_config, &all, LATE), Some(ConfigStep::SetVoters(BTreeSet::from([1]))));
     assert_eq!(next(&GroupConfig { changing: true, ..group_config.clone() }, &all, LATE), None);
     settle(&mut group_config, &all, LATE);
     assert_eq!((group_config.voters.len(), group_config.members.len()), (3, 4));
@@ -272,7 +272,7 @@ fn new_address_updates_the_member() {
     let mut moved = all.clone();
     moved[0].member.address = "elsewhere:1".to_owned();
     let step = next(&group_config, &moved, LATE);
-    assert_eq!(step, Some(Step::Update(1, moved[0].member.clone())));
+    assert_eq!(step, Some(ConfigStep::Update(1, moved[0].member.clone())));
     assert_eq!(next(&GroupConfig { changing: true, ..group_config }, &moved, LATE), None);
 }
 

@@ -21,7 +21,7 @@ use waxwing_runtime::log;
 use super::super::types::{Ballot, Position, RaftId, StorageError, TypeConfig};
 use super::disk::Disk;
 use super::error::StoreIoError;
-use super::records::{self, Entry};
+use super::records::{self, LogEntry};
 
 /// Cheap to clone. Clones share the same log.
 #[derive(Debug, Clone)]
@@ -73,7 +73,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
-    ) -> Result<Vec<Entry>, StorageError> {
+    ) -> Result<Vec<LogEntry>, StorageError> {
         // redb panics at a range that ends before it starts.
         let first = match range.start_bound() {
             Bound::Included(first) => *first,
@@ -147,7 +147,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         callback: LogFlushed<TypeConfig>,
     ) -> Result<(), StorageError>
     where
-        I: IntoIterator<Item = Entry> + OptionalSend,
+        I: IntoIterator<Item = LogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         let records: Result<Vec<_>, _> =

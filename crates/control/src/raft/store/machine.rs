@@ -24,13 +24,13 @@ use super::disk::Disk;
 use super::error::StoreIoError;
 use super::log::any;
 use super::recent::{ChangeCursor, Recent};
-use super::records::{self, Entry};
-use crate::model::{AccessChange, Answers, LeaseKey, State};
+use super::records::{self, LogEntry};
+use crate::model::{AccessChange, Answers, ControlState, LeaseKey};
 
 /// The state after the last applied entry.
 #[derive(Debug, Clone, Default)]
 pub(super) struct AppliedState {
-    state: Arc<State>,
+    state: Arc<ControlState>,
     applied: Option<Position>,
     membership: Membership,
 }
@@ -84,12 +84,12 @@ pub struct Builder {
 }
 
 impl StateReader {
-    pub fn state(&self) -> Arc<State> {
+    pub fn state(&self) -> Arc<ControlState> {
         self.shared.applied_state.read().state.clone()
     }
 
     /// Reads the state. Keep `read` short, because it blocks the application of new entries.
-    pub fn read<T>(&self, read: impl FnOnce(&State) -> T) -> T {
+    pub fn read<T>(&self, read: impl FnOnce(&ControlState) -> T) -> T {
         read(&self.shared.applied_state.read().state)
     }
 
@@ -156,7 +156,7 @@ impl Machine {
         disk: Disk,
         me: RaftId,
         committed_at_start: Option<Position>,
-        snapshot: Option<(SnapshotMeta, State)>,
+        snapshot: Option<(SnapshotMeta, ControlState)>,
         changed: Changed,
     ) -> (Self, StateReader) {
         let applied_state =
@@ -180,7 +180,7 @@ impl Machine {
     }
 
     /// Whether a start without a quorum must apply this entry.
-    fn is_needed_at_start(&self, entry: &Entry) -> bool {
+    fn is_needed_at_start(&self, entry: &LogEntry) -> bool {
         let is_needed = match &entry.payload {
             EntryPayload::Blank => false,
             EntryPayload::Membership(membership) => {
@@ -204,7 +204,7 @@ fn index(applied: Option<Position>) -> u64 {
 }
 
 impl Shared {
-    fn apply(&self, entries: impl Iterator<Item = Entry>) -> Vec<Answers> {
+    fn apply(&self, entries: impl Iterator<Item = LogEntry>) -> Vec<Answers> {
         let mut applied_state = self.applied_state.write();
         let mut changes = self.changes.lock();
         let mut recent_access = self.recent_access.lock();
@@ -284,10 +284,10 @@ impl RaftStateMachine<TypeConfig> for Machine {
 
     async fn apply<I>(&mut self, entries: I) -> Result<Vec<Answers>, StorageError>
     where
-        I: IntoIterator<Item = Entry> + OptionalSend,
+        I: IntoIterator<Item = LogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let entries: Vec<Entry> = entries.into_iter().collect();
+        let entries: Vec<LogEntry> = entries.into_iter().collect();
         if entries.iter().any(|entry| self.is_needed_at_start(entry)) {
             let committed = entries.last().map(|entry| entry.log_id);
             let saved = self.disk.write(move |tables| records::put_committed(tables, committed));
@@ -316,7 +316,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         log::debug!(upto, bytes = bytes.len(), "control: snapshot installation begins");
         let (disk, at) = (self.disk.clone(), meta.clone());
         let installed = async move {
-            let state = blocking(|| State::from_snapshot(&bytes))?;
+            let state = blocking(|| ControlState::from_snapshot(&bytes))?;
             let install = move |tables: &redb::WriteTransaction| {
                 records::put_snapshot(tables, &at, &bytes)?;
                 at.last_log_id.map_or(Ok(()), |upto| records::purge(tables, &upto))
@@ -341,7 +341,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         let read = read.and_then(|read| {
             // Verifies the snapshot, so that no member receives one that the disk has damaged.
             if let Some((_, bytes)) = &read {
-                blocking(|| State::from_snapshot(bytes).map(drop))?;
+                blocking(|| ControlState::from_snapshot(bytes).map(drop))?;
             }
             Ok(read)
         });

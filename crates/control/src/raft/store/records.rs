@@ -14,9 +14,9 @@ use super::super::types::{
 };
 use super::error::StoreIoError;
 use crate::codec::{Kind, open, seal, seal_as};
-use crate::model::{GroupId, State};
+use crate::model::{ControlState, GroupId};
 
-pub(super) type Entry = openraft::Entry<TypeConfig>;
+pub(super) type LogEntry = openraft::Entry<TypeConfig>;
 
 const META: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("meta");
 const LOG: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("log");
@@ -42,7 +42,7 @@ pub struct Identity {
 #[derive(Debug, Default)]
 pub(super) struct StoreContents {
     pub(super) committed: Option<Position>,
-    pub(super) snapshot: Option<(SnapshotMeta, State)>,
+    pub(super) snapshot: Option<(SnapshotMeta, ControlState)>,
     pub(super) is_blank: bool,
     /// Vote and last log position of a file that an earlier process wrote.
     pub(super) durable_progress: Option<DurableProgress>,
@@ -79,7 +79,7 @@ pub(super) fn load(
     let committed = meta(tables, COMMITTED, Kind::Committed)?;
     let purged: Option<Position> = purged(tables)?;
     let snapshot = match snapshot(tables)? {
-        Some((meta, bytes)) => Some((meta, State::from_snapshot(&bytes)?)),
+        Some((meta, bytes)) => Some((meta, ControlState::from_snapshot(&bytes)?)),
         None => None,
     };
     let in_snapshot = snapshot.as_ref().and_then(|(meta, _)| meta.last_log_id);
@@ -186,7 +186,7 @@ pub(super) fn append(
     Ok(())
 }
 
-pub(super) fn record_of(entry: &Entry) -> Result<(u64, Vec<u8>), StoreIoError> {
+pub(super) fn record_of(entry: &LogEntry) -> Result<(u64, Vec<u8>), StoreIoError> {
     Ok((entry.log_id.index, seal_as(Kind::Entry, format_of_entry(entry), entry)?))
 }
 
@@ -194,7 +194,7 @@ pub(super) fn record_of(entry: &Entry) -> Result<(u64, Vec<u8>), StoreIoError> {
 pub(super) fn entries(
     tables: &ReadTransaction,
     range: impl std::ops::RangeBounds<u64>,
-) -> Result<Vec<Entry>, StoreIoError> {
+) -> Result<Vec<LogEntry>, StoreIoError> {
     let log = tables.open_table(LOG)?;
     let range = log.range::<u64>(range)?;
     range
@@ -212,8 +212,8 @@ pub(super) fn last(tables: &ReadTransaction) -> Result<Option<Position>, StoreIo
     Ok(entry.map(|entry| entry.log_id))
 }
 
-fn entry_of(index: u64, record: &[u8]) -> Result<Entry, StoreIoError> {
-    let entry: Entry = open(Kind::Entry, record)?;
+fn entry_of(index: u64, record: &[u8]) -> Result<LogEntry, StoreIoError> {
+    let entry: LogEntry = open(Kind::Entry, record)?;
     if entry.log_id.index != index {
         let why = format!("entry {} is in the place of entry {index}", entry.log_id.index);
         return Err(StoreIoError::Invalid(why));

@@ -18,9 +18,9 @@ use waxwing_base::types::ClusterName;
 
 use super::super::types::{Position, RaftMember, SnapshotMeta};
 use super::disk::Disk;
-use super::records::Entry;
+use super::records::LogEntry;
 use super::{Changed, LogStore, Machine, StateReader, Store};
-use crate::model::{Acquire, Batch, Change, Command, GroupId, LeaseKey, Owner, State};
+use crate::model::{Acquire, Batch, Change, Command, ControlState, GroupId, LeaseKey, Owner};
 
 fn cluster() -> ClusterName {
     ClusterName::parse("test").unwrap()
@@ -32,12 +32,12 @@ fn position(term: u64, index: u64) -> Position {
 
 /// The first entry starts the group, and the second is the configuration. Each other entry acquires
 /// its own lease.
-fn entry(term: u64, index: u64) -> Entry {
+fn entry(term: u64, index: u64) -> LogEntry {
     if index == 1 {
         let member = RaftMember { name: "a".to_owned(), ..RaftMember::default() };
         let members = std::collections::BTreeMap::from([(1, member)]);
         let voters = vec![std::collections::BTreeSet::from([1])];
-        return Entry::new_membership(position(term, 1), Membership::new(voters, members));
+        return LogEntry::new_membership(position(term, 1), Membership::new(voters, members));
     }
     let change = match index {
         0 => Change::Bootstrap { group: GroupId([7; 16]), at_s: 100 },
@@ -49,7 +49,7 @@ fn entry(term: u64, index: u64) -> Entry {
         }),
     };
     let commands = vec![Command { by: "test".into(), change }];
-    Entry {
+    LogEntry {
         log_id: position(term, index),
         payload: EntryPayload::Normal(Batch { at_ms: 5, commands }),
     }
@@ -60,8 +60,8 @@ fn entry(term: u64, index: u64) -> Entry {
 struct Expected {
     vote: Option<Vote<u64>>,
     purged: Option<Position>,
-    log: Vec<Entry>,
-    snapshot: Option<(Position, State)>,
+    log: Vec<LogEntry>,
+    snapshot: Option<(Position, ControlState)>,
 }
 
 /// What the store contains.
@@ -80,7 +80,7 @@ async fn contents_of(mut store: Store) -> Expected {
 
 /// One step in the history of a member.
 #[derive(Debug, Clone)]
-enum Step {
+enum StoreStep {
     Vote(u64),
     Append(u64, std::ops::Range<u64>),
     Truncate(u64),
@@ -97,8 +97,8 @@ enum Step {
 }
 
 /// A history with every kind of step except `Install`.
-fn steps() -> Vec<Step> {
-    use Step::{Append, Apply, Purge, Snapshot, Truncate, Vote};
+fn steps() -> Vec<StoreStep> {
+    use StoreStep::{Append, Apply, Purge, Snapshot, Truncate, Vote};
     vec![
         Vote(1),
         Append(1, 0..1),
@@ -122,8 +122,8 @@ fn steps() -> Vec<Step> {
 
 /// Adds what a leader does to a member that was away. Its snapshots end after the log, within the
 /// log, or after entries that conflict.
-fn steps_with_installations() -> Vec<Step> {
-    use Step::{Append, Apply, Install, Purge, Snapshot, Truncate, Vote};
+fn steps_with_installations() -> Vec<StoreStep> {
+    use StoreStep::{Append, Apply, Install, Purge, Snapshot, Truncate, Vote};
     let mut all = steps();
     all.extend([
         Vote(6),
@@ -148,8 +148,8 @@ fn steps_with_installations() -> Vec<Step> {
 }
 
 /// The leader's snapshot after these entries.
-fn snapshot_of_leader(term: u64, upto: u64) -> (SnapshotMeta, State) {
-    let mut state = State::default();
+fn snapshot_of_leader(term: u64, upto: u64) -> (SnapshotMeta, ControlState) {
+    let mut state = ControlState::default();
     let mut membership = StoredMembership::default();
     for entry in (0..=upto).map(|index| entry(term, index)) {
         match entry.payload {
@@ -183,25 +183,25 @@ impl TestMember {
     }
 
     /// The expected content after this step.
-    fn after(&self, step: &Step) -> Expected {
+    fn after(&self, step: &StoreStep) -> Expected {
         let mut after = self.expected.clone();
         match step {
-            Step::Vote(term) => after.vote = Some(Vote::new(*term, 1)),
-            Step::Append(term, range) => {
+            StoreStep::Vote(term) => after.vote = Some(Vote::new(*term, 1)),
+            StoreStep::Append(term, range) => {
                 after.log.extend(range.clone().map(|index| entry(*term, index)));
             }
-            Step::Truncate(from) => after.log.retain(|entry| entry.log_id.index < *from),
-            Step::Apply(_) => {}
-            Step::Snapshot => {
+            StoreStep::Truncate(from) => after.log.retain(|entry| entry.log_id.index < *from),
+            StoreStep::Apply(_) => {}
+            StoreStep::Snapshot => {
                 let at = self.reader.applied_position();
                 after.snapshot = at.map(|at| (at, (*self.reader.state()).clone()));
             }
-            Step::Purge(upto) => {
+            StoreStep::Purge(upto) => {
                 let at = after.log.iter().find(|entry| entry.log_id.index == *upto);
                 after.purged = at.map(|entry| entry.log_id);
                 after.log.retain(|entry| entry.log_id.index > *upto);
             }
-            Step::Install { term, upto, .. } => {
+            StoreStep::Install { term, upto, .. } => {
                 let at = position(*term, *upto);
                 after.snapshot = Some((at, snapshot_of_leader(*term, *upto).1));
                 after.purged = Some(at);
@@ -212,20 +212,20 @@ impl TestMember {
     }
 
     /// Performs a step. Returns `false` if the disk has failed.
-    async fn perform(&mut self, step: &Step) -> bool {
+    async fn perform(&mut self, step: &StoreStep) -> bool {
         let after = self.after(step);
         let find = |index| {
             let entry = self.expected.log.iter().find(|entry| entry.log_id.index == index);
             entry.expect("an entry of this history").log_id
         };
         let is_done = match step {
-            Step::Vote(term) => self.log.save_vote(&Vote::new(*term, 1)).await.is_ok(),
-            Step::Append(term, range) => {
+            StoreStep::Vote(term) => self.log.save_vote(&Vote::new(*term, 1)).await.is_ok(),
+            StoreStep::Append(term, range) => {
                 let entries: Vec<_> = range.clone().map(|index| entry(*term, index)).collect();
                 self.log.blocking_append(entries).await.is_ok()
             }
-            Step::Truncate(from) => self.log.truncate(find(*from)).await.is_ok(),
-            Step::Apply(upto) => {
+            StoreStep::Truncate(from) => self.log.truncate(find(*from)).await.is_ok(),
+            StoreStep::Apply(upto) => {
                 let next = self.reader.applied_position().map_or(0, |at| at.index + 1);
                 let entries: Vec<_> = after.log.clone();
                 let entries = entries
@@ -235,12 +235,12 @@ impl TestMember {
                 self.applied = *upto;
                 self.machine.apply(entries.collect::<Vec<_>>()).await.is_ok()
             }
-            Step::Snapshot => {
+            StoreStep::Snapshot => {
                 let mut builder = self.machine.get_snapshot_builder().await;
                 builder.build_snapshot().await.is_ok()
             }
-            Step::Purge(upto) => self.log.purge(find(*upto)).await.is_ok(),
-            Step::Install { term, upto, purges_first } => {
+            StoreStep::Purge(upto) => self.log.purge(find(*upto)).await.is_ok(),
+            StoreStep::Install { term, upto, purges_first } => {
                 let (meta, state) = snapshot_of_leader(*term, *upto);
                 let bytes = Box::new(Cursor::new(state.to_snapshot().unwrap()));
                 let at = position(*term, *upto);

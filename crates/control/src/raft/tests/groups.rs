@@ -65,7 +65,7 @@ async fn isolated_leader_cannot_commit_but_others_can() {
     assert!(token(nodes.propose(new, acquire("y", 2)).await) > first);
     nodes.cut("");
     nodes.wait_until_equal("abc").await;
-    let find_y = |state: &crate::model::State| state.lease(&lease("y")).cloned();
+    let find_y = |state: &crate::model::ControlState| state.lease(&lease("y")).cloned();
     let lease_y = nodes.groups[&old].reader().read(find_y).expect("y is held");
     assert_eq!(lease_y.owner, Owner::Alone { id: [2; 16] });
 }

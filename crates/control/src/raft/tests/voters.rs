@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::super::group_config::{GroupConfig, MemberHealth, Step};
+use super::super::group_config::{ConfigStep, GroupConfig, MemberHealth};
 use super::nodes::{TestNodes, id_of};
 
 fn ids(names: &str) -> BTreeSet<u64> {
@@ -80,7 +80,7 @@ async fn cut_off(stage: Stage, frames: usize, dies: bool) {
         }
     };
     let change = async {
-        let done = group.change_config(Step::SetVoters(voters.clone())).await;
+        let done = group.change_config(ConfigStep::SetVoters(voters.clone())).await;
         assert!(is_reached.get(), "{stage:?} was not seen: {done:?}");
         if dies {
             // The change finished before the last frame.

@@ -6,7 +6,7 @@ use waxwing_base::types::{Namespace, SessionId, Time};
 
 use super::{
     Channel, DONE_TIME, DueAction, FollowResult, INHERITED_DONE_TIME, Knowledge, Leave,
-    REFUSED_TIME, REPEAT_FOR, REPEAT_MAX, SeenRecord, State, StayEnd, Table,
+    REFUSED_TIME, REPEAT_FOR, REPEAT_MAX, SeenRecord, StayEnd, StayState, Table,
 };
 
 const LINGER: Duration = Duration::from_secs(5);
@@ -20,7 +20,7 @@ fn at(ms: u64) -> Time {
     Time::from_millis(ms)
 }
 
-fn state(table: &Table, channel: &Channel) -> Option<State> {
+fn state(table: &Table, channel: &Channel) -> Option<StayState> {
     table.record(channel).map(|record| record.state)
 }
 
@@ -39,22 +39,22 @@ fn leaves(table: &mut Table, now: Time) -> Vec<(u8, u64)> {
 fn joined() -> (Table, Channel) {
     let (mut table, channel) = (Table::default(), channel(1));
     assert!(!table.begin(&channel, 1, Some("ann"), Knowledge::Nothing));
-    assert_eq!(state(&table, &channel), Some(State::Joining));
+    assert_eq!(state(&table, &channel), Some(StayState::Joining));
     assert!(table.accepted(&channel, 1));
-    assert_eq!(state(&table, &channel), Some(State::In));
+    assert_eq!(state(&table, &channel), Some(StayState::In));
     (table, channel)
 }
 
 #[test]
 fn end_of_stay_decides_when_leave_is_due() {
     for (was_in, end, expected, next) in [
-        (true, StayEnd::Lost, State::In, LINGER),
-        (true, StayEnd::NotCalled, State::In, LINGER),
-        (true, StayEnd::Refused, State::Left, Duration::ZERO),
-        (true, StayEnd::Left, State::Left, Duration::ZERO),
-        (false, StayEnd::Lost, State::Joining, LINGER),
-        (false, StayEnd::NotCalled, State::Done, REFUSED_TIME),
-        (false, StayEnd::Refused, State::Done, REFUSED_TIME),
+        (true, StayEnd::Lost, StayState::In, LINGER),
+        (true, StayEnd::NotCalled, StayState::In, LINGER),
+        (true, StayEnd::Refused, StayState::Left, Duration::ZERO),
+        (true, StayEnd::Left, StayState::Left, Duration::ZERO),
+        (false, StayEnd::Lost, StayState::Joining, LINGER),
+        (false, StayEnd::NotCalled, StayState::Done, REFUSED_TIME),
+        (false, StayEnd::Refused, StayState::Done, REFUSED_TIME),
     ] {
         let (mut table, channel) = (Table::default(), channel(1));
         let elsewhere = if was_in { Knowledge::Accepted } else { Knowledge::Nothing };
@@ -78,7 +78,7 @@ fn client_that_returns_in_time_continues_its_stay() {
     table.end(&channel, 2, StayEnd::Lost, at(10), LINGER);
     assert_eq!(leaves(&mut table, at(5_009)), []);
     assert_eq!(leaves(&mut table, at(5_010)), [(1, 2)]);
-    assert_eq!(state(&table, &channel), Some(State::Left));
+    assert_eq!(state(&table, &channel), Some(StayState::Left));
     // The handler may have received the `leave`, so this is a new stay.
     assert!(!table.begin(&channel, 3, Some("ann"), Knowledge::Nothing));
     assert!(!table.confirmed(&channel, 2, at(5_020)));
@@ -104,7 +104,7 @@ fn leave_is_repeated_until_it_is_confirmed() {
     }
     assert!(now.since(last) == REPEAT_MAX && (8..20).contains(&count), "{count}");
     assert!(table.confirmed(&channel, 1, now));
-    assert_eq!((table.failed(), state(&table, &channel)), (0, Some(State::Done)));
+    assert_eq!((table.failed(), state(&table, &channel)), (0, Some(StayState::Done)));
     assert_eq!(table.take_due(now + DONE_TIME, usize::MAX), [DueAction::Forget(channel)]);
     assert_eq!((table.len(), table.next_due()), (0, None));
 }
@@ -140,7 +140,7 @@ fn one_node_sends_leave_for_dead_node() {
         table.inherit(channel, 4, None, at(0), Duration::from_secs(1));
         assert_eq!(table.record(channel), None, "the record belongs to a better candidate");
     }
-    let elsewhere = SeenRecord { epoch: 4, state: State::Left, is_own: false, is_there: true };
+    let elsewhere = SeenRecord { epoch: 4, state: StayState::Left, is_own: false, is_there: true };
     assert_eq!(table.follow(&one, &elsewhere, at(10)), FollowResult::Dropped);
     let due = table.take_due(at(1_000), usize::MAX);
     assert!(matches!(&due[..], [DueAction::Inherit(leave)] if leave.channel == two), "{due:?}");
@@ -157,14 +157,14 @@ fn later_record_of_other_node_ends_stay() {
     let seen = |epoch, state, is_own| SeenRecord { epoch, state, is_own, is_there: true };
     for (record, expected, left) in [
         // The client has joined on another node.
-        (seen(2, State::Joining, false), FollowResult::Dropped, None),
+        (seen(2, StayState::Joining, false), FollowResult::Dropped, None),
         // The other nodes considered this one dead.
-        (seen(1, State::Left, false), FollowResult::Reported, None),
-        (seen(1, State::Done, true), FollowResult::Reported, Some(State::Done)),
-        (seen(1, State::Left, true), FollowResult::Reported, Some(State::Left)),
+        (seen(1, StayState::Left, false), FollowResult::Reported, None),
+        (seen(1, StayState::Done, true), FollowResult::Reported, Some(StayState::Done)),
+        (seen(1, StayState::Left, true), FollowResult::Reported, Some(StayState::Left)),
         // This node has written the record itself.
-        (seen(1, State::In, true), FollowResult::Unchanged, Some(State::In)),
-        (seen(0, State::Left, false), FollowResult::Unchanged, Some(State::In)),
+        (seen(1, StayState::In, true), FollowResult::Unchanged, Some(StayState::In)),
+        (seen(0, StayState::Left, false), FollowResult::Unchanged, Some(StayState::In)),
     ] {
         let (mut table, channel) = joined();
         assert_eq!(table.follow(&channel, &record, at(0)), expected, "{record:?}");
@@ -172,7 +172,7 @@ fn later_record_of_other_node_ends_stay() {
     }
     let (mut table, channel) = joined();
     table.end(&channel, 1, StayEnd::Left, at(0), LINGER);
-    let own = seen(1, State::Left, true);
+    let own = seen(1, StayState::Left, true);
     assert_eq!(table.follow(&channel, &own, at(0)), FollowResult::Unchanged);
     assert_eq!(leaves(&mut table, at(0)), [(1, 1)]);
 }
@@ -273,7 +273,7 @@ proptest! {
                 }
                 Step::Move => {
                     last_epoch += 1;
-                    let (epoch, state) = (last_epoch, State::In);
+                    let (epoch, state) = (last_epoch, StayState::In);
                     let seen = SeenRecord { epoch, state, is_own: false, is_there: true };
                     table.follow(&channel, &seen, now);
                     here.remove(&client);

@@ -53,7 +53,7 @@ impl Tiny {
         self.sessions[session].latest = Some(Dot { actor: replica, counter });
     }
 
-    pub(in super::super) fn step(&mut self, step: Step) -> Result<(), String> {
+    pub(in super::super) fn step(&mut self, step: TinyStep) -> Result<(), String> {
         let result = self.do_step(step);
         if std::env::var("SEED").is_ok() {
             println!("{step:?} {result:?}\n{}", self.brief());
@@ -61,9 +61,9 @@ impl Tiny {
         result
     }
 
-    fn do_step(&mut self, step: Step) -> Result<(), String> {
+    fn do_step(&mut self, step: TinyStep) -> Result<(), String> {
         match step {
-            Step::Attach { session, node } => {
+            TinyStep::Attach { session, node } => {
                 let client = &mut self.sessions[session];
                 client.epoch += 1;
                 client.node = Some(node);
@@ -72,7 +72,7 @@ impl Tiny {
                 let epoch = client.epoch;
                 self.request(session, node, epoch)
             }
-            Step::Stale { session, node } => {
+            TinyStep::Stale { session, node } => {
                 let known = self.sessions[session].known.iter().find(|(at, _)| *at == node);
                 let Some((_, epoch)) = known.copied() else { return Ok(()) };
                 let latest = self.sessions[session].latest.clone();
@@ -81,11 +81,11 @@ impl Tiny {
                 self.sessions[session].latest = latest;
                 Ok(())
             }
-            Step::Moved { session, node } => {
+            TinyStep::Moved { session, node } => {
                 let epoch = self.sessions[session].epoch;
                 self.on(node, |node, now, _| node.moved(id(session), epoch, now))
             }
-            Step::Lingers { session, node } => {
+            TinyStep::Lingers { session, node } => {
                 self.sessions[session].known.retain(|(at, _)| *at != node);
                 // If the node knows the latest claim, no leave may be visible. Otherwise the linger
                 // has passed, and a leave is excused.
@@ -106,7 +106,7 @@ impl Tiny {
                 self.excused |= self.nodes[node].version_vector().iter().any(holds);
                 Ok(())
             }
-            Step::Send { from, to } => {
+            TinyStep::Send { from, to } => {
                 let me = self.nodes[from].me().clone();
                 let answer = self.nodes[from].interval(&me, self.sent[from][to], 100, self.now);
                 if let Answer::Interval(delta) | Answer::FullState(delta) = answer {
@@ -115,28 +115,28 @@ impl Tiny {
                 }
                 Ok(())
             }
-            Step::Deliver { from, to } => {
+            TinyStep::Deliver { from, to } => {
                 let Some(delta) = self.in_transit[from][to].clone() else { return Ok(()) };
                 self.merge(from, to, Delta::clone(&delta))
             }
-            Step::Pull { to, from, of } => {
+            TinyStep::Pull { to, from, of } => {
                 let replica = self.nodes[of].me().clone();
                 self.pull(to, from, &replica)
             }
-            Step::PullDead { to, from } => {
+            TinyStep::PullDead { to, from } => {
                 for replica in self.dead.clone() {
                     self.pull(to, from, &replica)?;
                 }
                 Ok(())
             }
-            Step::PullWhole { to, from, of } => {
+            TinyStep::PullWhole { to, from, of } => {
                 let replica = self.nodes[of].me().clone();
                 match self.nodes[from].full_state(&replica, self.now) {
                     Answer::FullState(delta) => self.merge(from, to, delta),
                     _ => Ok(()),
                 }
             }
-            Step::Crash { node } => {
+            TinyStep::Crash { node } => {
                 self.crashes += 1;
                 self.incarnations += 1;
                 self.dead.push(self.nodes[node].me().clone());
@@ -169,16 +169,16 @@ impl Tiny {
                 }
                 Ok(())
             }
-            Step::Down { at, node } => {
+            TinyStep::Down { at, node } => {
                 let replica = self.nodes[node].me().clone();
                 self.on(at, |node, now, diff| node.replica_down(&replica, now, now, diff))
             }
-            Step::Up { at, node } => {
+            TinyStep::Up { at, node } => {
                 let replica = self.nodes[node].me().clone();
                 self.on(at, |node, now, diff| node.replica_up(&replica, now, diff))?;
                 Ok(())
             }
-            Step::Forget { at } => {
+            TinyStep::Forget { at } => {
                 self.excused = true;
                 for replica in self.dead.clone() {
                     if replica.name != self.nodes[at].me().name {
@@ -188,8 +188,8 @@ impl Tiny {
                 }
                 Ok(())
             }
-            Step::Reincarnate { node, forgotten_at } => self.reincarnate(node, forgotten_at),
-            Step::Drain { from, to } => {
+            TinyStep::Reincarnate { node, forgotten_at } => self.reincarnate(node, forgotten_at),
+            TinyStep::Drain { from, to } => {
                 let entries = self.on(from, |node, now, _| node.hand_over(&HashMap::new(), now))?;
                 let sessions: Vec<_> = entries.iter().map(|one| one.claim.session()).collect();
                 self.on(to, |node, now, diff| node.adopt(entries, now, diff))?;
@@ -209,7 +209,7 @@ impl Tiny {
                 }
                 Ok(())
             }
-            Step::Pass => {
+            TinyStep::Pass => {
                 let before = self.excused;
                 let connected: Vec<bool> = (0..NODES).map(|at| self.sees_holder(at)).collect();
                 let settled = connected.iter().all(|connected| *connected) && self.is_synced();

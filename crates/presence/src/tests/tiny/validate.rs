@@ -29,25 +29,25 @@ impl Tiny {
     pub(in super::super) fn agree(mut self) -> Result<(), String> {
         for at in 0..NODES {
             for node in (0..NODES).filter(|node| *node != at) {
-                self.step(Step::Up { at, node })?;
+                self.step(TinyStep::Up { at, node })?;
             }
         }
         self.sync()?;
         for session in 0..SESSIONS {
             let node = self.sessions[session].node.unwrap_or(session);
-            self.step(Step::Attach { session, node })?;
+            self.step(TinyStep::Attach { session, node })?;
             self.sync()?;
             // Old attachments that are still known end now.
             for old in 0..NODES {
                 if self.sessions[session].known.iter().any(|(at, _)| *at == old && *at != node) {
                     self.sync()?;
-                    self.step(Step::Lingers { session, node: old })?;
+                    self.step(TinyStep::Lingers { session, node: old })?;
                 }
             }
         }
         self.sync()?;
         for _ in 0..3 {
-            self.step(Step::Pass)?;
+            self.step(TinyStep::Pass)?;
             self.sync()?;
         }
         let list = |at: usize| {
@@ -96,7 +96,7 @@ impl Tiny {
                 else {
                     continue;
                 };
-                for Entry { counter, claim, .. } in &full_state.adds {
+                for DeltaEntry { counter, claim, .. } in &full_state.adds {
                     let because = full_state.removes.iter().find(|one| one.counter == *counter);
                     let (session, epoch, number) =
                         (claim.session().0[0], claim.epoch(), claim.number());

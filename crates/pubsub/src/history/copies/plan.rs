@@ -58,7 +58,7 @@ enum Stage {
 
 /// A call to a keeper.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Step {
+pub struct KeeperCall {
     pub keeper: Replica,
     /// Identifies the copy in the functions that take the answer.
     pub generation: u64,
@@ -76,8 +76,8 @@ pub enum Action {
 }
 
 impl OwnCopy {
-    fn step(&self, action: Action) -> Step {
-        Step { keeper: self.keeper.clone(), generation: self.generation, action }
+    fn step(&self, action: Action) -> KeeperCall {
+        KeeperCall { keeper: self.keeper.clone(), generation: self.generation, action }
     }
 }
 
@@ -136,7 +136,7 @@ impl CopyPlan {
 
     /// The next call, if there is anything to do. `newest` is the last number in the log, and
     /// `is_known` returns whether all live nodes know that the copy of a generation counts.
-    pub fn next(&mut self, newest: u64, is_known: &dyn Fn(u64) -> bool) -> Option<Step> {
+    pub fn next(&mut self, newest: u64, is_known: &dyn Fn(u64) -> bool) -> Option<KeeperCall> {
         let is_announced =
             |next: &mut OwnCopy| next.stage == Stage::Announcing && is_known(next.generation);
         if let Some(next) = self.next.take_if(is_announced) {
@@ -166,7 +166,7 @@ impl CopyPlan {
 
     /// Sends a part although there is nothing new. The answer shows whether the keeper still has
     /// the copy.
-    pub fn check(&self) -> Option<Step> {
+    pub fn check(&self) -> Option<KeeperCall> {
         let copy = self.next.as_ref().or(self.counting.as_ref())?;
         Some(copy.step(Action::Send))
     }

@@ -166,7 +166,8 @@ impl Cluster {
             let generation = self.known.as_ref().unwrap().0.generation;
             self.confirmed = (self.confirmed.0.max(upto), generation);
         }
-        let Some(Step { keeper, generation, action }) = step.or_else(|| self.plan.check()) else {
+        let Some(KeeperCall { keeper, generation, action }) = step.or_else(|| self.plan.check())
+        else {
             return;
         };
         let copy = counting(generation, keeper.name.as_str());

@@ -9,7 +9,7 @@
 use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_base::types::Topic;
 
-use super::{Entry, LatestStamps, Log, Stamp};
+use super::{LatestStamps, Log, LogContent, Stamp};
 
 /// Number of items that one call of `latest_after` visits at most.
 const VISITED_MAX: usize = 2_000;
@@ -34,11 +34,11 @@ impl Log {
         let entries = self.entries(number).take_while(|(last, _)| *last <= upto);
         for (visited, (last, entry)) in (1..).zip(entries) {
             let stamp = match entry {
-                Entry::Batch(topic) => {
+                LogContent::Batch(topic) => {
                     let log = self.topics.get(topic).filter(|log| log.last() == last);
                     log.and_then(|log| log.latest_stamp())
                 }
-                Entry::Trace(item) => item.highest.non_zero(),
+                LogContent::Trace(item) => item.highest.non_zero(),
             };
             stamps.topics.extend(entry.topic().zip(stamp).map(|(it, stamp)| (it.clone(), stamp)));
             if visited == VISITED_MAX {

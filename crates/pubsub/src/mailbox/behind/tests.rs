@@ -374,7 +374,10 @@ fn discarded_join_delivers_nothing() {
     mailbox.discard(&request);
     let mut taken = Vec::new();
     mailbox.take_entries(usize::MAX, &mut |entry| taken.push(entry));
-    assert!(matches!(&taken[..], [Entry::Batch(batch)] if Arc::ptr_eq(batch, &other)), "{taken:?}");
+    assert!(
+        matches!(&taken[..], [MailboxEntry::Batch(batch)] if Arc::ptr_eq(batch, &other)),
+        "{taken:?}"
+    );
     assert_eq!(mailbox.report().bytes, 0);
 }
 
@@ -400,7 +403,7 @@ fn position_never_falls_while_members_are_silent() {
     publish(2);
     let mut positions = Vec::new();
     mailbox.take_entries(usize::MAX, &mut |entry| {
-        if let Entry::Batch(batch) = entry {
+        if let MailboxEntry::Batch(batch) = entry {
             positions.extend(batch.position().cloned());
         }
     });

@@ -11,7 +11,7 @@ use waxwing_base::types::{
 
 use super::QUANTUM_BYTES;
 use crate::batch::Head;
-use crate::mailbox::{Entry, Mailbox, PushOutcome};
+use crate::mailbox::{Mailbox, MailboxEntry, PushOutcome};
 use crate::{Batch, Messages, Origin};
 
 const NOW: Time = Time::from_micros(1_000);
@@ -78,10 +78,10 @@ impl QueueModel {
         *pushed += 1;
     }
 
-    fn take(&mut self, entry: &Entry) -> Result<(), TestCaseError> {
+    fn take(&mut self, entry: &MailboxEntry) -> Result<(), TestCaseError> {
         self.unsettled += entry.cost();
         match entry {
-            Entry::Batch(batch) => {
+            MailboxEntry::Batch(batch) => {
                 let number = batch.head().first;
                 let (_, taken) = self.topics.get_mut(batch.topic()).unwrap();
                 prop_assert_eq!(
@@ -96,16 +96,16 @@ impl QueueModel {
                 *newest = number;
                 self.newest_of_all = self.newest_of_all.max(number);
             }
-            Entry::Gap(gap) => {
+            MailboxEntry::Gap(gap) => {
                 let (_, taken) = self.topics.get_mut(&gap.topics[0]).unwrap();
                 *taken += gap.missing.unwrap();
             }
-            Entry::InterestBarrier(number) => self.take_barrier(*number)?,
-            Entry::Event(event) => {
+            MailboxEntry::InterestBarrier(number) => self.take_barrier(*number)?,
+            MailboxEntry::Event(event) => {
                 self.take_barrier(u64::from_be_bytes(event[..].try_into().unwrap()))?
             }
-            Entry::Match(_) => unreachable!("links get each batch once"),
-            Entry::Marker(marker) => self.take_barrier(marker.ticket)?,
+            MailboxEntry::Match(_) => unreachable!("links get each batch once"),
+            MailboxEntry::Marker(marker) => self.take_barrier(marker.ticket)?,
         }
         Ok(())
     }
@@ -174,7 +174,7 @@ fn take_numbers(mailbox: &Mailbox, most: usize) -> Vec<u64> {
     let mut numbers = Vec::new();
     mailbox.take_entries(most, &mut |entry| {
         numbers.extend(match entry {
-            Entry::Batch(batch) => Some(batch.head().first),
+            MailboxEntry::Batch(batch) => Some(batch.head().first),
             _ => None,
         });
     });

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use waxwing_base::types::Time;
 
-use super::{Awaited, State};
+use super::{Awaited, QueueState};
 use crate::GapReason;
 use crate::gap::{Dropped, GapCounts};
 use crate::mailbox::Closed;
@@ -35,7 +35,7 @@ impl RareState {
     }
 }
 
-impl State {
+impl QueueState {
     /// Creates the state on first use.
     pub(super) fn rare(&mut self) -> &mut RareState {
         self.rare.get_or_insert_default()

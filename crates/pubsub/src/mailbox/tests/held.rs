@@ -7,8 +7,8 @@ fn texts(mailbox: &Mailbox) -> Vec<String> {
     let mut texts = Vec::new();
     mailbox.take_entries(usize::MAX, &mut |entry| {
         texts.push(match entry {
-            Entry::Event(run) => String::from_utf8(run.to_vec()).unwrap(),
-            Entry::Batch(batch) => format!("message {}", batch.head().first),
+            MailboxEntry::Event(run) => String::from_utf8(run.to_vec()).unwrap(),
+            MailboxEntry::Batch(batch) => format!("message {}", batch.head().first),
             other => panic!("{other:?}"),
         });
     });

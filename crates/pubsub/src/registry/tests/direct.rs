@@ -53,9 +53,9 @@ impl DirectWriter for Connection {
     }
 }
 
-fn number_of(entry: &Queued) -> Option<u64> {
+fn number_of(entry: &MailboxEntry) -> Option<u64> {
     match entry {
-        Queued::Batch(batch) => Some(batch.head().first),
+        MailboxEntry::Batch(batch) => Some(batch.head().first),
         _ => None,
     }
 }

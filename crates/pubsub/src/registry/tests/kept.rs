@@ -67,7 +67,7 @@ async fn each_batch_brings_the_position_of_its_topic() {
     publish_kept(&registry, &topic, None).await;
     let mut positions = Vec::new();
     by_name.take_entries(usize::MAX, &mut |entry| {
-        let Queued::Batch(batch) = entry else { return };
+        let MailboxEntry::Batch(batch) = entry else { return };
         positions.extend(batch.position().cloned());
     });
     let expected = [&[(OWN, 1)][..], &[(OWN, 1), (PEER, 5)], &[(OWN, 2), (PEER, 5)]].map(position);
@@ -214,7 +214,9 @@ async fn reader_gets_gap_for_message_without_log() {
     publishing.await;
     let mut received = Vec::new();
     last.take_entries(usize::MAX, &mut |entry| received.push(entry));
-    let [Queued::Batch(first), Queued::Gap(gap)] = &received[..] else { panic!("{received:?}") };
+    let [MailboxEntry::Batch(first), MailboxEntry::Gap(gap)] = &received[..] else {
+        panic!("{received:?}")
+    };
     assert_eq!((first.last(), &gap.topics[..], gap.missing), (5, &[topic][..], Some(1)));
     let other = mailbox(10_000);
     registry.subscribe(&other, &gap.topics[0]);
@@ -246,7 +248,7 @@ fn marks_reach_subscribers_that_have_everything() {
     registry.push_marks(0..STRIPES, &origin(OWN), NOW);
     let mut marks = Vec::new();
     reader.take_entries(usize::MAX, &mut |entry| {
-        let Queued::Batch(mark) = entry else { return };
+        let MailboxEntry::Batch(mark) = entry else { return };
         marks.push((mark.count(), mark.topic().clone(), mark.position().cloned()));
     });
     assert_eq!(marks, [(0, kept, Some(position(&[(OWN, 0)])))]);

@@ -23,8 +23,8 @@ async fn publish_two(registry: &Registry, topic: &Topic) -> u64 {
 fn copies(mailbox: &Mailbox) -> Vec<String> {
     let mut bytes = Vec::new();
     mailbox.take_entries(usize::MAX, &mut |entry| match entry {
-        Queued::Batch(batch) => bytes.extend_from_slice(batch.resp(Resp::Two)),
-        Queued::Match(run) => bytes.extend_from_slice(run.resp(Resp::Two)),
+        MailboxEntry::Batch(batch) => bytes.extend_from_slice(batch.resp(Resp::Two)),
+        MailboxEntry::Match(run) => bytes.extend_from_slice(run.resp(Resp::Two)),
         other => panic!("{other:?}"),
     });
     let text = String::from_utf8(bytes).unwrap();

@@ -5,7 +5,7 @@ use serde_json::value::RawValue;
 use waxwing_pubsub::WebForm;
 
 use super::{CHANNELS_MAX, connect, texts};
-use crate::channel::{JoinId, ReplyTo, Step};
+use crate::channel::{ChannelStep, JoinId, ReplyTo};
 use crate::phoenix::{Version, decode_text};
 
 const RESPONSE: &str = r#"{"why": "not today", "n": 1.0}"#;
@@ -19,7 +19,7 @@ fn join_keeps_payload_for_the_handler() {
     let text = r#"["1","1","a","phx_join",{"seat": 1.0}]"#;
     let message = decode_text(&Bytes::from(text)).unwrap();
     let steps = connect(Version::V2).0.receive(message, CHANNELS_MAX);
-    assert!(matches!(&steps[0], Step::Join(join) if join.payload == r#"{"seat": 1.0}"#));
+    assert!(matches!(&steps[0], ChannelStep::Join(join) if join.payload == r#"{"seat": 1.0}"#));
 }
 
 #[test]

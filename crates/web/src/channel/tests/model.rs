@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::{CHANNELS_MAX, texts};
-use crate::channel::{Channels, JoinId, Step};
+use crate::channel::{ChannelStep, Channels, JoinId};
 use crate::phoenix::{Version, decode_text};
 use crate::refusal::Refusal;
 
@@ -49,22 +49,24 @@ struct Model {
 }
 
 impl Model {
-    fn note(&mut self, steps: impl IntoIterator<Item = Step>) {
+    fn note(&mut self, steps: impl IntoIterator<Item = ChannelStep>) {
         for step in steps {
             match step {
-                Step::Send(bytes) | Step::Refuse { reply: bytes, .. } => self.count(&bytes),
-                Step::Join(join) => {
+                ChannelStep::Send(bytes) | ChannelStep::Refuse { reply: bytes, .. } => {
+                    self.count(&bytes)
+                }
+                ChannelStep::Join(join) => {
                     let topic = join.topic.parse().unwrap();
                     self.running.push((join.id, topic, self.channels[&topic].0));
                 }
-                Step::Publish(step) => {
+                ChannelStep::Publish(step) => {
                     self.count(&step.reply.unwrap().encode(&Ok(())));
                 }
-                Step::Leave { .. } => {}
-                Step::Track(_)
-                | Step::Untrack { .. }
-                | Step::Renew { .. }
-                | Step::Report { .. } => unreachable!(),
+                ChannelStep::Leave { .. } => {}
+                ChannelStep::Track(_)
+                | ChannelStep::Untrack { .. }
+                | ChannelStep::Renew { .. }
+                | ChannelStep::Report { .. } => unreachable!(),
             }
         }
     }

@@ -6,7 +6,9 @@ use openraft::StorageHelper;
 use super::super::disk::Disk;
 use super::super::{Changed, Store, StoreError, records};
 use super::faulty::Faulty;
-use super::{Expected, Step, TestMember, cluster, contents_of, position, steps_with_installations};
+use super::{
+    Expected, StoreStep, TestMember, cluster, contents_of, position, steps_with_installations,
+};
 
 fn store_on(disk: &Faulty) -> Result<Store, StoreError> {
     Store::load_or_create(Disk::on(disk.clone())?, &cluster(), 1)
@@ -89,7 +91,12 @@ async fn store_with_missing_entries_is_reset() {
         let disk = Faulty::default();
         let store = Store::load_or_create(Disk::on(disk.clone()).unwrap(), &cluster(), id).unwrap();
         let mut member = TestMember::of(store);
-        let steps = [Step::Vote(1), Step::Append(1, 0..30), Step::Apply(20), Step::Snapshot];
+        let steps = [
+            StoreStep::Vote(1),
+            StoreStep::Append(1, 0..30),
+            StoreStep::Apply(20),
+            StoreStep::Snapshot,
+        ];
         for step in steps.into_iter().take(if snapshot { 4 } else { 3 }) {
             assert!(member.perform(&step).await);
         }

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use redb::{Database, ReadableDatabase as _, TableDefinition};
 
 use super::super::FILE;
-use super::super::records::{Entry, record_of};
+use super::super::records::{LogEntry, record_of};
 use super::{EntryPayload, position};
 use crate::codec::{Kind, open, verify};
-use crate::model::{Batch, Change, Command, State};
+use crate::model::{Batch, Change, Command, ControlState};
 
 const LOG: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("log");
 const SNAPSHOT: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("snapshot");
@@ -35,14 +35,14 @@ fn released_records_keep_their_bytes() {
         let tables = db.begin_read().unwrap();
         for record in tables.open_table(LOG).unwrap().range::<u64>(..).unwrap() {
             let (index, record) = record.unwrap();
-            let entry: Entry = open(Kind::Entry, record.value()).unwrap();
+            let entry: LogEntry = open(Kind::Entry, record.value()).unwrap();
             let (at, written) = record_of(&entry).unwrap();
             let is_same = at == index.value() && written == record.value();
             assert!(is_same, "{}: {entry:?}", file.display());
             entries += 1;
         }
         if let Some(record) = tables.open_table(SNAPSHOT).unwrap().get("state").unwrap() {
-            let state = State::from_snapshot(record.value()).unwrap();
+            let state = ControlState::from_snapshot(record.value()).unwrap();
             assert!(state.to_snapshot().unwrap() == record.value(), "{}", file.display());
             snapshots += 1;
         }
@@ -56,7 +56,7 @@ fn entry_with_new_command_has_newer_format() {
     let format = |change| {
         let commands = vec![Command { by: "test".into(), change }];
         let payload = EntryPayload::Normal(Batch { at_ms: 5, commands });
-        let (_, record) = record_of(&Entry { log_id: position(1, 1), payload }).unwrap();
+        let (_, record) = record_of(&LogEntry { log_id: position(1, 1), payload }).unwrap();
         verify(Kind::Entry, &record).unwrap().0
     };
     assert_eq!(format(Change::RevokeKey { id: "a".into() }), 1);
