@@ -161,7 +161,8 @@ async fn new_node_without_quorum_refuses_until_repaired() {
     }
     assert_eq!(setup.admin.http(&new, "GET", "/v1/topics/t/presence", "").await.0, 503);
     let mut control = ControlClient::new(setup.admin.service(&new).await);
-    control.control_status(v1::ControlStatusRequest::default()).await.unwrap();
+    let group = control.control_status(v1::ControlStatusRequest::default()).await.unwrap();
+    assert!(group.get_ref().problem.contains("waits for its copy"), "{group:?}");
     // The Rust client continues with the next address.
     let addresses = [&new, &setup.cluster.node("b")].map(|node| node.bound().grpc.to_string());
     let mut options = Options::new(addresses);
