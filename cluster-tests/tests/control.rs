@@ -72,6 +72,7 @@ async fn lost_quorum_rejects_changes_but_not_messages() {
     create(&cluster, 0, "before").await;
     // The remaining node is a follower, so it must detect the loss by itself.
     let remaining = cluster.names().iter().position(|name| **name != leader).unwrap();
+    lists_all(&cluster, remaining, &["before".to_owned()].into()).await;
     let others: Vec<usize> = (0..3).filter(|node| *node != remaining).collect();
     for node in &others {
         cluster.kill9(*node);
