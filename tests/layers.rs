@@ -1,5 +1,5 @@
-//! Checks what Cargo does not check about the crates: which of them must stay apart, which files use
-//! generated types, and that all tests use the same features.
+//! Checks what Cargo does not check about the crates: their order in ARCHITECTURE.md, which files
+//! use generated types, and that all tests use the same features.
 
 #![allow(clippy::expect_used, reason = "a failure ends the test")]
 
@@ -11,13 +11,6 @@ use std::process::Command;
 use waxwing_runtime::problem_codes::PROBLEM_CODES;
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-
-/// No crate of a row depends on another one of that row. ARCHITECTURE.md has the same rows.
-const SIBLINGS: &[&[&str]] = &[
-    &["pubsub", "presence", "rights"],
-    &["router", "replicator"],
-    &["grpc", "resp", "http", "web"],
-];
 
 /// Files besides `codec.rs` and `convert.rs` that use generated types, because they implement
 /// tonic's service traits.
@@ -95,15 +88,21 @@ fn code(path: &Path) -> String {
 }
 
 #[test]
-fn siblings_do_not_depend_on_each_other() {
-    for row in SIBLINGS {
-        for name in *row {
-            let needed = dependencies(name);
-            let is_needed = |other: &&&str| needed.contains(&format!("waxwing-{other}"));
-            let siblings: Vec<_> = row.iter().filter(is_needed).collect();
-            assert_eq!(siblings, [name], "{name} depends on a sibling");
+fn crates_depend_only_on_earlier_rows() {
+    let page = fs::read_to_string(Path::new(ROOT).join("ARCHITECTURE.md")).expect("it exists");
+    let table = page.split("| Crates | Job |\n").nth(1).expect("the page has the table");
+    let rows = table.lines().skip(1).map_while(|line| line.split('|').nth(1));
+    let mut earlier = BTreeSet::new();
+    for row in rows {
+        let names: Vec<&str> = row.split('`').skip(1).step_by(2).collect();
+        for name in &names {
+            let mut needed = dependencies(name);
+            needed.retain(|other| other.starts_with("waxwing-") && !earlier.contains(other));
+            assert_eq!(Vec::from_iter(needed), [format!("waxwing-{name}")], "in the row {row}");
         }
+        earlier.extend(names.iter().map(|name| format!("waxwing-{name}")));
     }
+    assert_eq!(earlier.len(), crates().len(), "add each crate to the table in ARCHITECTURE.md");
 }
 
 #[test]
