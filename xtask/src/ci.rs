@@ -2,7 +2,7 @@
 //!
 //! Each step is a process group with its own log. No process of a step outlives the step or xtask.
 
-mod released;
+pub(crate) mod released;
 pub(crate) mod steps;
 
 use std::fs::{self, File};

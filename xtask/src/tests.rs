@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::{env, fs, process};
 
+use crate::ci::released::has_same_versions;
 use crate::ci::steps::{STEPS, step};
 use crate::ci::{Lane, Verdict, run_in_group, schedule};
 use crate::package::newest_glibc;
@@ -40,6 +41,12 @@ fn named_files(text: &str) -> BTreeSet<String> {
     names
 }
 
+/// A linter does not run the scripts that it reads.
+fn without_linted(text: &str) -> String {
+    let Some((before, rest)) = text.split_once("const TYPED_SCRIPTS") else { return text.into() };
+    before.to_owned() + rest.split_once(';').unwrap().1
+}
+
 #[test]
 fn every_script_is_run_by_a_command() {
     let mut unused = files(&root().join("scripts"), &["sh", "py", "js", "mjs", "rb", "php", "c"]);
@@ -49,7 +56,7 @@ fn every_script_is_run_by_a_command() {
     let mut used = Vec::from_iter(files(&root().join("xtask/src"), &["rs"]));
     used.extend(files(&root().join("cluster-tests/examples"), &["rs"]));
     while let Some(file) = used.pop() {
-        let named = named_files(&fs::read_to_string(file).unwrap());
+        let named = named_files(&without_linted(&fs::read_to_string(file).unwrap()));
         unused.retain(|script| {
             let is_used = named.contains(&name(script));
             used.extend(is_used.then(|| script.clone()));
@@ -57,6 +64,16 @@ fn every_script_is_run_by_a_command() {
         });
     }
     assert!(unused.is_empty(), "run these scripts from xtask, or delete them: {unused:#?}");
+}
+
+#[test]
+fn updated_dependency_differs_from_released_lock() {
+    let lock = |name, version| {
+        format!("[[package]]\nname = \"{name}\"\nversion = \"{version}\"\nsource = \"registry\"\n")
+    };
+    for (name, version, is_same) in [("redb", 1, true), ("redb", 2, false), ("other", 2, true)] {
+        assert_eq!(has_same_versions(&lock("redb", 1), &lock(name, version)), is_same, "{name}");
+    }
 }
 
 #[test]

@@ -56,14 +56,18 @@ pub(super) fn extract() -> Result<()> {
 }
 
 /// Builds the programs in the folder of the current build, to reuse its dependencies. So they get
-/// the current versions, features and profiles of the dependencies.
+/// the current features and profiles, but keep the released versions of the dependencies.
 pub(super) fn build() -> Result<()> {
     let current = fs::read_to_string("Cargo.toml")?;
     for release in Release::extracted()?.filter(|release| !release.program().exists()) {
         let name = format!("waxwing-{}", release.commit);
         let released = command("git show").arg(format!("{}:Cargo.toml", release.commit)).read()?;
         fs::write(release.sources().join("Cargo.toml"), manifest(&released, &current, &name))?;
-        fs::copy("Cargo.lock", release.sources().join("Cargo.lock"))?;
+        let locked = command("git show").arg(format!("{}:Cargo.lock", release.commit)).read()?;
+        let current_lock = fs::read_to_string("Cargo.lock")?;
+        // The current file also has the versions of the packages that `manifest` adds.
+        let lock = if has_same_versions(&locked, &current_lock) { current_lock } else { locked };
+        fs::write(release.sources().join("Cargo.lock"), lock)?;
         command("cargo build --workspace --example")
             .arg(&name)
             .current_dir(release.sources())
@@ -72,6 +76,15 @@ pub(super) fn build() -> Result<()> {
         fs::copy(target("debug/examples").join(name), release.program())?;
     }
     Ok(())
+}
+
+/// Whether each package of a registry that both lock files have still has its released version.
+pub(crate) fn has_same_versions(released: &str, current: &str) -> bool {
+    let packages = released.split("[[package]]\n").filter(|entry| entry.contains("\nsource = "));
+    packages.filter_map(|entry| entry.split_once("source = ")).all(|(name_and_version, _)| {
+        let name = name_and_version.split_inclusive('\n').next().unwrap_or_default();
+        current.contains(name_and_version) || !current.contains(name)
+    })
 }
 
 /// Returns the released manifest with the current profiles, which are at the end of both.

@@ -169,7 +169,7 @@ async fn next_call_of_key_waits_for_last_answer() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn follow_up_runs_without_caller_and_delays_its_key() {
+async fn follow_up_without_caller_delays_its_key() {
     let mut setup = start(|_| ());
     let (work, started) = oneshot::channel();
     let first = setup.backend.call(&handler(1, "5s"), 1, call("a"), Some(work));
