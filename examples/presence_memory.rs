@@ -10,12 +10,12 @@
 
 use std::time::Duration;
 
-use waxwing::presence::{
+use waxwing_base::types::{
+    ClusterName, Incarnation, Namespace, NodeName, Replica, SessionId, Time, Topic, TopicHasher,
+};
+use waxwing_presence::{
     Claim, Delta, DeltaEntry, Diff, Fields, FullStateScan, Kind, RequestStamp, SHARDS,
     ScanProgress, Tracker, shard_of,
-};
-use waxwing::types::{
-    ClusterName, Incarnation, Namespace, NodeName, Replica, SessionId, Time, Topic, TopicHasher,
 };
 // Use the program's allocator.
 use waxwing_memory as _;
@@ -118,7 +118,7 @@ fn measure_reads(fill: &Fill, topic: &Topic) -> anyhow::Result<()> {
     let all = tracker.snapshot(topic);
     println!("  reading all {} at once: {:?}", all.len(), cpu_time()? - start);
     let mut longest = Duration::ZERO;
-    let mut last: Option<waxwing::presence::VisiblePresence> = None;
+    let mut last: Option<waxwing_presence::VisiblePresence> = None;
     loop {
         let start = cpu_time()?;
         let after = last.as_ref().map(|last| (last.key(), last.id()));

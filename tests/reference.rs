@@ -4,11 +4,11 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 
-use waxwing::config::Config;
-use waxwing::config::keys::{KEYS, Key};
-use waxwing::metrics;
-use waxwing::problem_codes::PROBLEM_CODES;
-use waxwing::types::NodeName;
+use waxwing_base::types::NodeName;
+use waxwing_config::Config;
+use waxwing_config::keys::{KEYS, Key};
+use waxwing_runtime::metrics;
+use waxwing_runtime::problem_codes::PROBLEM_CODES;
 
 const UPDATE: &str = "UPDATE_REFERENCE=1 cargo test --test reference";
 

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
-use waxwing::node::NodeHandle;
+use waxwing_node::NodeHandle;
 
 use crate::http::Duplex;
 use crate::wait::within;

@@ -5,8 +5,8 @@ use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel;
 use tonic::{Request, Status, Streaming};
-use waxwing::node::NodeHandle;
-use waxwing::proto::v1;
+use waxwing_node::NodeHandle;
+use waxwing_proto::v1;
 
 use crate::grpc::{channel, code, names};
 use crate::http;

@@ -1,4 +1,4 @@
-//! A test client for the gRPC API. It uses the generated code instead of `waxwing::client`, which
+//! A test client for the gRPC API. It uses the generated code instead of `waxwing_client`, which
 //! is under test itself.
 //!
 //! The client reads only while a method waits for something, so a test can stop reading by calling
@@ -21,9 +21,9 @@ use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 use tonic::transport::Channel;
-use waxwing::proto::v1::event::Kind as EventKind;
-use waxwing::proto::v1::request::Kind as RequestKind;
-use waxwing::proto::v1::{Bye, ClientFrame, Hello, Reply, Request, ServerFrame, Welcome};
+use waxwing_proto::v1::event::Kind as EventKind;
+use waxwing_proto::v1::request::Kind as RequestKind;
+use waxwing_proto::v1::{Bye, ClientFrame, Hello, Reply, Request, ServerFrame, Welcome};
 
 use crate::history::{Actor, Kind, Numbered, Op, Recorder};
 pub use error::ClientError;

@@ -14,8 +14,8 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use tempfile::TempDir;
 use tokio::sync::RwLockReadGuard;
-use waxwing::supervise::{Clock, Shutdown, Supervisor};
-use waxwing::types::Time;
+use waxwing_base::types::Time;
+use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor};
 
 use crate::cli;
 use crate::client::{Client, ClientError};

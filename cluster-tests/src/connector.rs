@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use tonic::transport::Channel;
-use waxwing::proto::v1::Hello;
+use waxwing_proto::v1::Hello;
 
 use crate::client::{Client, ClientError, channel};
 use crate::history::Recorder;

@@ -1,5 +1,5 @@
 //! A gRPC session that sends any frame that a test needs, valid or not. It uses the generated client
-//! instead of `waxwing::client`, and panics if the node is silent for too long.
+//! instead of `waxwing_client`, and panics if the node is silent for too long.
 
 use std::collections::VecDeque;
 
@@ -7,11 +7,11 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Code, Status, Streaming};
-use waxwing::node::NodeHandle;
-use waxwing::proto::v1;
-use waxwing::proto::v1::event::Kind as EventKind;
-use waxwing::proto::v1::request::Kind;
-use waxwing::proto::v1::session_client::SessionClient;
+use waxwing_node::NodeHandle;
+use waxwing_proto::v1;
+use waxwing_proto::v1::event::Kind as EventKind;
+use waxwing_proto::v1::request::Kind;
+use waxwing_proto::v1::session_client::SessionClient;
 
 use crate::caller::{Action, ActionResult, Caller};
 use crate::wait::within;

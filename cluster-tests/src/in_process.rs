@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 
 use tonic::transport::Channel;
-use waxwing::client::{Client, Confirm, Event, Events, Options, Outcome, Publish, Published};
-use waxwing::config::{Config, Limits};
-use waxwing::membership::MemberState;
-use waxwing::node::{Node, NodeHandle, ReloadSignal, Signals};
-use waxwing::proto::v1::Hello;
 use waxwing::proxy::{FaultTarget, ProxyHandle};
-use waxwing::supervise::{Clock, Shutdown, Supervisor};
-use waxwing::telemetry::LogLevel;
-use waxwing::types::{Namespace, Topic};
+use waxwing_base::types::{Namespace, Topic};
+use waxwing_client::{Client, Confirm, Event, Events, Options, Outcome, Publish, Published};
+use waxwing_config::{Config, Limits};
+use waxwing_membership::MemberState;
+use waxwing_node::telemetry::LogLevel;
+use waxwing_node::{Node, NodeHandle, ReloadSignal, Signals};
+use waxwing_proto::v1::Hello;
+use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor};
 
 use crate::caller::Caller;
 use crate::grpc::{self, Session};

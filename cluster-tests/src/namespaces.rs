@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use tonic::Code;
-use waxwing::proto::v1::control_client::ControlClient;
-use waxwing::proto::v1::{CreateNamespaceRequest, ListNamespacesRequest};
+use waxwing_proto::v1::control_client::ControlClient;
+use waxwing_proto::v1::{CreateNamespaceRequest, ListNamespacesRequest};
 
 use crate::client::ClientError;
 use crate::connector::Nodes;

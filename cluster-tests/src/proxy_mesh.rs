@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use waxwing::proxy::{Proxy, ProxyHandle};
-use waxwing::supervise::{Clock, Supervisor};
+use waxwing_runtime::supervise::{Clock, Supervisor};
 
 #[derive(Debug)]
 pub struct ProxyMesh {

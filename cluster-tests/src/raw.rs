@@ -9,8 +9,8 @@ use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::transport::Channel;
 use tonic::{Request, Status};
-use waxwing::proto::v1::event::Kind;
-use waxwing::proto::v1::{Error, ServerFrame};
+use waxwing_proto::v1::event::Kind;
+use waxwing_proto::v1::{Error, ServerFrame};
 
 use crate::client::{ClientError, TIMEOUT, channel};
 

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-use waxwing::node::NodeHandle;
+use waxwing_node::NodeHandle;
 
 use crate::wait::{TIMEOUT, eventually, within};
 

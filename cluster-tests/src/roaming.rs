@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use waxwing::proto::v1::{GoAway, PublishResponse};
+use waxwing_proto::v1::{GoAway, PublishResponse};
 
 use crate::client::{Client, ClientError, Got};
 use crate::history::Recorder;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tokio::time::timeout;
-use waxwing::supervise::Clock;
+use waxwing_runtime::supervise::Clock;
 
 /// Limit for each wait of a test. It is long enough for a busy machine.
 pub const TIMEOUT: Duration = Duration::from_secs(30);

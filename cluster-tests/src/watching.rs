@@ -1,9 +1,9 @@
-//! A watcher of presence that uses `waxwing::client`, moves between nodes and keeps all events.
+//! A watcher of presence that uses `waxwing_client`, moves between nodes and keeps all events.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use waxwing::client::{Client, Event, Options};
-use waxwing::supervise::Task;
+use waxwing_client::{Client, Event, Options};
+use waxwing_runtime::supervise::Task;
 
 use crate::check::presence::{self, List, WatchEvent, WatchRecord};
 use crate::cluster::Cluster;
@@ -51,7 +51,7 @@ impl Watcher {
     }
 }
 
-/// Options of `waxwing::client` that prefer node `i` and list the other nodes.
+/// Options of `waxwing_client` that prefer node `i` and list the other nodes.
 pub fn options(cluster: &Cluster, i: usize) -> Options {
     let n = cluster.len();
     Options::new((0..n).map(|k| cluster.node((i + k) % n).ports.grpc.to_string()))

@@ -18,7 +18,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use waxwing::proto::v1::Hello;
+use waxwing_proto::v1::Hello;
 
 use crate::client::{Client, ClientError};
 use crate::connector::Nodes;

@@ -3,8 +3,8 @@
 use cluster_tests::client::{Client, Got, TIMEOUT};
 use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::{check, http};
-use waxwing::proto::v1::pub_sub_client::PubSubClient;
-use waxwing::proto::v1::{Confirm, PublishRequest, SubscribeRequest, event};
+use waxwing_proto::v1::pub_sub_client::PubSubClient;
+use waxwing_proto::v1::{Confirm, PublishRequest, SubscribeRequest, event};
 
 async fn texts(client: &mut Client, count: usize) -> Vec<String> {
     let mut all = Vec::new();
@@ -265,7 +265,7 @@ async fn session_resumes_on_another_node() {
     // its absence.
     second.subscribe_everywhere(&["t"], &[]).await.unwrap();
     let gap = second.gap().await.unwrap();
-    assert_eq!(gap.reason(), waxwing::proto::v1::gap::Reason::Reconnected);
+    assert_eq!(gap.reason(), waxwing_proto::v1::gap::Reason::Reconnected);
     assert!(!gap.certain);
     let mut publisher = cluster.client(0, "publisher").await;
     publisher.publish_text("t", "after").await.unwrap();

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use cluster_tests::client::Client;
 use cluster_tests::cluster::{Cluster, Options};
-use waxwing::proto::v1::request::Kind as RequestKind;
-use waxwing::proto::v1::{Confirm, PublishRequest, PublishResponse, SubscribeRequest};
+use waxwing_proto::v1::request::Kind as RequestKind;
+use waxwing_proto::v1::{Confirm, PublishRequest, PublishResponse, SubscribeRequest};
 
 async fn publish(client: &mut Client, topic: &str, confirm: Confirm) -> PublishResponse {
     let request = PublishRequest {

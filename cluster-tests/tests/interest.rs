@@ -5,8 +5,8 @@ use std::time::Duration;
 use cluster_tests::client::TIMEOUT;
 use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::gate;
-use waxwing::metrics::names;
-use waxwing::proto::v1::Confirm;
+use waxwing_proto::v1::Confirm;
+use waxwing_runtime::metrics::names;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn session_subscribes_to_100000_topics() {

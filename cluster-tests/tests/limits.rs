@@ -8,8 +8,8 @@ use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::{figures, gate, http};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
-use waxwing::metrics::names;
-use waxwing::proto::v1::gap::Reason;
+use waxwing_proto::v1::gap::Reason;
+use waxwing_runtime::metrics::names;
 
 const MIB: u64 = 1 << 20;
 

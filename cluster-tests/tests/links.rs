@@ -6,9 +6,9 @@ use cluster_tests::check;
 use cluster_tests::client::{Client, Got};
 use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::history::Numbered;
-use waxwing::proto::v1::Confirm;
-use waxwing::proto::v1::gap::Reason;
 use waxwing::proxy::FaultTarget;
+use waxwing_proto::v1::Confirm;
+use waxwing_proto::v1::gap::Reason;
 
 /// Publishes until `subscriber` receives one of the messages. Returns the gaps that arrived before
 /// it.
@@ -17,7 +17,7 @@ async fn until_delivery(
     publisher: &mut Client,
     subscriber: &mut Client,
     topic: &str,
-) -> Vec<waxwing::proto::v1::Gap> {
+) -> Vec<waxwing_proto::v1::Gap> {
     let mut gaps = Vec::new();
     let arrives = async || {
         let response = publisher.publish(topic).await.map_err(|error| error.to_string())?;

@@ -12,8 +12,8 @@ use std::time::Duration;
 use cluster_tests::check::presence::{self as check, List, Name};
 use cluster_tests::cluster::Cluster;
 use cluster_tests::watching::{Watcher, options};
-use waxwing::client::{Client, Track};
-use waxwing::supervise::Task;
+use waxwing_client::{Client, Track};
+use waxwing_runtime::supervise::Task;
 
 const TOPIC: &str = "room:1";
 
@@ -29,7 +29,7 @@ fn names(prefix: &str, count: usize) -> BTreeSet<Name> {
     (0..count).map(|number| name(&key(prefix, number))).collect()
 }
 
-/// Connects a `waxwing::client` that tracks `count` presences.
+/// Connects a `waxwing_client` that tracks `count` presences.
 async fn tracker(cluster: &Cluster, node: usize, prefix: &str, count: usize) -> Client {
     let (client, mut events) = Client::connect(options(cluster, node)).await.unwrap();
     let task = Task::Client(prefix.to_owned());

@@ -8,7 +8,7 @@ use cluster_tests::cluster::{Cluster, FORM_TIMEOUT, Options};
 use cluster_tests::recovery::{Journal, Load, PREFIX, Publisher, Report, Subscriber};
 use cluster_tests::rng::Rng;
 use nix::sys::signal::Signal;
-use waxwing::proto::v1::{Confirm, PublishRequest};
+use waxwing_proto::v1::{Confirm, PublishRequest};
 
 const NODES: usize = 3;
 /// Nodes keep 100 messages of each topic. With these numbers, that covers 30 seconds.

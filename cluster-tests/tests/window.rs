@@ -12,8 +12,8 @@ use cluster_tests::client::Got;
 use cluster_tests::history::Numbered;
 use tokio::time::sleep;
 use waxwing::proxy::FaultTarget;
-use waxwing::supervise::Clock;
-use waxwing::types::Time;
+use waxwing_base::types::Time;
+use waxwing_runtime::supervise::Clock;
 
 const CONNECTIONS: [FaultTarget; 2] = [FaultTarget::Upstream, FaultTarget::Downstream];
 

@@ -56,7 +56,7 @@ impl Cluster {
     /// Adds the host of a node. Each start calls `clock_step_ms` to set its wall clock ahead.
     pub(crate) fn add_node(
         &mut self,
-        config: waxwing::config::Config,
+        config: waxwing_config::Config,
         clock_step_ms: impl Fn() -> u64 + 'static,
     ) {
         let (name, shared) = (config.node.name.to_string(), self.shared.clone());

@@ -7,12 +7,12 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use waxwing::config::{Config, ListenConfig, Secret};
-use waxwing::history_rules::HistoryRules;
-use waxwing::membership::MemberState;
-use waxwing::node::{Environment, Node, NodeHandle};
-use waxwing::supervise::Clock;
-use waxwing::telemetry::LogLevel;
+use waxwing_base::history_rules::HistoryRules;
+use waxwing_config::{Config, ListenConfig, Secret};
+use waxwing_membership::MemberState;
+use waxwing_node::telemetry::LogLevel;
+use waxwing_node::{Environment, Node, NodeHandle};
+use waxwing_runtime::supervise::Clock;
 
 use crate::cluster::Cluster;
 use crate::network::SimulatedNetwork;
@@ -168,7 +168,7 @@ pub(crate) async fn run(
 
 fn observe(name: &str, node: &NodeHandle) -> NodeObservation {
     let members = node.membership().members();
-    let is_connected = |member: &&waxwing::membership::Member| {
+    let is_connected = |member: &&waxwing_membership::Member| {
         member.state == MemberState::Ready
             && (member.name.as_str() == name
                 || node.links().connected(&member.name, member.incarnation))

@@ -26,7 +26,7 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use clap::Parser;
-use waxwing::injected_bugs::InjectedBug;
+use waxwing_base::injected_bugs::InjectedBug;
 
 use crate::plan::Plan;
 
@@ -97,14 +97,14 @@ fn main() -> ExitCode {
     match Arguments::parse() {
         Arguments::Run { seed, log, history, bug } => {
             determinism::seed(seed);
-            waxwing::injected_bugs::simulate();
+            waxwing_base::injected_bugs::simulate();
             let has_history = seed >= recovery::FIRST_SEED;
             let differs = || {
                 let differs = !has_history && Plan::of(seed).interest_differs;
                 differs.then_some(InjectedBug::InterestDiffers)
             };
             let bug = bug.or_else(differs);
-            bug.into_iter().for_each(waxwing::injected_bugs::inject);
+            bug.into_iter().for_each(waxwing_base::injected_bugs::inject);
             let default_hook = std::panic::take_hook();
             std::panic::set_hook(Box::new(move |panic| {
                 PANICS.fetch_add(1, Ordering::Relaxed);

@@ -11,7 +11,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use turmoil::net::{TcpListener, TcpStream, UdpSocket};
-use waxwing::net::{Accept, DatagramSocket, Datagrams, Listener, Network, Stream};
+use waxwing_runtime::net::{Accept, DatagramSocket, Datagrams, Listener, Network, Stream};
 
 use crate::switchboard::{ConnectionEnd, Fate, ReadState, Switchboard};
 

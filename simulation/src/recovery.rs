@@ -16,7 +16,7 @@ use std::time::Duration;
 use cluster_tests::faults::{Fault, FaultKind};
 use cluster_tests::recovery::Journal;
 use cluster_tests::rng::Rng;
-use waxwing::injected_bugs::InjectedBug;
+use waxwing_base::injected_bugs::InjectedBug;
 
 use crate::cluster::{CLIENTS, Cluster};
 use crate::host;

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use cluster_tests::faults::FaultKind;
 use cluster_tests::rng::{self, Rng};
-use waxwing::injected_bugs::InjectedBug;
+use waxwing_base::injected_bugs::InjectedBug;
 
 use crate::cluster::{CLIENTS, Cluster};
 use crate::host;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use cluster_tests::history::Op;
 use cluster_tests::rng::Rng;
 use cluster_tests::workload::{Phase, Workload};
-use waxwing::injected_bugs::InjectedBug;
+use waxwing_base::injected_bugs::InjectedBug;
 
 use crate::clients::{Clients, PROFILE};
 use crate::cluster::{CLIENTS, Cluster};

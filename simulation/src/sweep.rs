@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::Context as _;
 use serde::Serialize;
-use waxwing::injected_bugs::InjectedBug;
+use waxwing_base::injected_bugs::InjectedBug;
 
 use crate::verdict::{RARE, Verdict};
 use crate::{recovery, rules};

@@ -6,10 +6,9 @@ use std::time::Duration;
 
 use cluster_tests::check::{self, presence};
 use cluster_tests::history::{Kind, Op, Record};
-use serde::{Deserialize, Serialize};
-use waxwing::metrics::Exporter;
-
 use cluster_tests::rng;
+use serde::{Deserialize, Serialize};
+use waxwing_runtime::metrics::Exporter;
 
 /// Result of one simulation. `simulation run` prints it as one line of JSON.
 #[derive(Debug, Serialize, Deserialize)]

@@ -11,8 +11,8 @@ use cluster_tests::ports::reserve_tcp;
 use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
-use waxwing::rights::development::HANDLER_SECRET;
-use waxwing::rights::handler::{Handler, RawHandler};
+use waxwing_rights::development::HANDLER_SECRET;
+use waxwing_rights::handler::{Handler, RawHandler};
 
 use crate::mock_nodes::MockNodes;
 

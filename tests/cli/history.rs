@@ -3,8 +3,8 @@
 use cluster_tests::cli::run;
 use serde_json::json;
 use tonic::{Request, Response, Status};
-use waxwing::proto::v1;
-use waxwing::proto::v1::pub_sub_server::PubSub;
+use waxwing_proto::v1;
+use waxwing_proto::v1::pub_sub_server::PubSub;
 
 use crate::mock_nodes::{Answer, MockNode, MockNodes};
 

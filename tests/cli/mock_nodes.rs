@@ -8,9 +8,9 @@ use cluster_tests::cli::{Output, output, waxwing};
 use parking_lot::Mutex;
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::{Request, Response, Status};
-use waxwing::proto::v1;
-use waxwing::proto::v1::admin_server::{Admin, AdminServer};
-use waxwing::proto::v1::pub_sub_server::PubSubServer;
+use waxwing_proto::v1;
+use waxwing_proto::v1::admin_server::{Admin, AdminServer};
+use waxwing_proto::v1::pub_sub_server::PubSubServer;
 
 use crate::operators;
 

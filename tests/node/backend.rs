@@ -12,9 +12,9 @@ use cluster_tests::wait::eventually;
 use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
-use waxwing::config::Config;
-use waxwing::rights::development::HANDLER_SECRET;
-use waxwing::rights::handler::{Handler, RawHandler};
+use waxwing_config::Config;
+use waxwing_rights::development::HANDLER_SECRET;
+use waxwing_rights::handler::{Handler, RawHandler};
 
 pub(crate) struct Backend {
     address: SocketAddr,

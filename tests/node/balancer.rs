@@ -10,9 +10,9 @@ use cluster_tests::wait::{until, within};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use waxwing::client::Options;
-use waxwing::config::Config;
-use waxwing::node::NodeHandle;
+use waxwing_client::Options;
+use waxwing_config::Config;
+use waxwing_node::NodeHandle;
 
 /// Forwards each connection to the node of the last `lead_to`.
 struct Balancer {

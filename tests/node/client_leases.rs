@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cluster_tests::in_process::{Cluster, options};
 use cluster_tests::wait::within;
-use waxwing::client::{
+use waxwing_client::{
     Acquire, Acquired, HeldLease, LeaseChange, LeaseError, LeaseLost, LeaseWatched, Leases,
 };
 

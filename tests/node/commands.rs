@@ -6,9 +6,9 @@ use std::time::Duration;
 use cluster_tests::cli::{self, Output};
 use cluster_tests::in_process::TestNode;
 use serde_json::{Value, json};
-use waxwing::config::Config;
-use waxwing::node::NodeHandle;
-use waxwing::supervise::Clock;
+use waxwing_config::Config;
+use waxwing_node::NodeHandle;
+use waxwing_runtime::supervise::Clock;
 
 /// Runs a command. The node continues on other threads.
 fn run(node: &NodeHandle, args: &[&str]) -> Output {

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use cluster_tests::in_process::{Cluster, publish, topic};
 use cluster_tests::wait::within;
-use waxwing::config::Config;
-use waxwing::history_rules::HistoryRules;
-use waxwing::history_rules::Keep;
-use waxwing::pubsub::history::{Deletion, Since};
-use waxwing::router::{DeletionResult, HistoryPage};
-use waxwing::types::Namespace;
+use waxwing_base::history_rules::HistoryRules;
+use waxwing_base::history_rules::Keep;
+use waxwing_base::types::Namespace;
+use waxwing_config::Config;
+use waxwing_pubsub::history::{Deletion, Since};
+use waxwing_router::{DeletionResult, HistoryPage};
 
 use crate::history::keep_all;
 

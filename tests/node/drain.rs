@@ -5,7 +5,7 @@ use std::time::Duration;
 use cluster_tests::in_process::{Cluster, publish, texts};
 use cluster_tests::wait::{until, within};
 use tokio::sync::mpsc;
-use waxwing::membership::MemberState;
+use waxwing_membership::MemberState;
 
 const GRACE: Duration = Duration::from_secs(20);
 

@@ -10,9 +10,9 @@ use cluster_tests::wait::within;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
-use waxwing::client::{Client, Events, Options};
-use waxwing::config::Config;
-use waxwing::tls::issue::authority;
+use waxwing_client::{Client, Events, Options};
+use waxwing_config::Config;
+use waxwing_runtime::tls::issue::authority;
 
 use crate::tls::{config, connector, valid};
 
@@ -232,17 +232,17 @@ async fn tls_floods_do_not_affect_other_clients() {
 }
 
 async fn bystander(
-    ca: &waxwing::tls::issue::Issued,
+    ca: &waxwing_runtime::tls::issue::Issued,
     cluster: &Cluster,
-) -> (Bystander, waxwing::node::Bound) {
+) -> (Bystander, waxwing_node::Bound) {
     let bound = cluster.node("a").bound();
     let mut options = Options::new([bound.grpc.to_string()]);
-    options.tls = Some(waxwing::client::ClientTls::new(&ca.cert, None).unwrap());
+    options.tls = Some(waxwing_client::ClientTls::new(&ca.cert, None).unwrap());
     (Bystander::new(options).await, bound)
 }
 
 /// Returns the first TLS message of a valid client.
-fn client_hello(ca: &waxwing::tls::issue::Issued) -> Vec<u8> {
+fn client_hello(ca: &waxwing_runtime::tls::issue::Issued) -> Vec<u8> {
     let host = rustls::pki_types::ServerName::try_from("localhost").unwrap();
     let config = connector(ca).config().clone();
     let mut client = rustls::ClientConnection::new(config, host).unwrap();

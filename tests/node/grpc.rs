@@ -1,4 +1,4 @@
-//! Tests of a node's gRPC front. They use the generated client instead of `waxwing::client`.
+//! Tests of a node's gRPC front. They use the generated client instead of `waxwing_client`.
 
 mod admin;
 mod bad_input;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use cluster_tests::browser::Browser;
 use cluster_tests::wait::until;
 use serde_json::{Value, json};
-use waxwing::node::NodeHandle;
-use waxwing::supervise::Clock;
+use waxwing_node::NodeHandle;
+use waxwing_runtime::supervise::Clock;
 
 use crate::backend::Backend;
 use crate::web::{start, token};

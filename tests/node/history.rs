@@ -8,14 +8,14 @@ use std::time::Duration;
 use cluster_tests::in_process::{Cluster, connect, options, publish, texts};
 use cluster_tests::wait::within;
 use futures_util::poll;
-use waxwing::broker::AuthContext;
-use waxwing::client::{Client, Event, Events, Options, Publish};
-use waxwing::config::Config;
-use waxwing::history_rules::{HistoryRules, Keep, NamespaceHistory, PatternHistory};
-use waxwing::node::NodeHandle;
-use waxwing::pubsub::Messages;
-use waxwing::router::{Confirm, DeliveryScope};
-use waxwing::types::Namespace;
+use waxwing_base::history_rules::{HistoryRules, Keep, NamespaceHistory, PatternHistory};
+use waxwing_base::types::Namespace;
+use waxwing_broker::AuthContext;
+use waxwing_client::{Client, Event, Events, Options, Publish};
+use waxwing_config::Config;
+use waxwing_node::NodeHandle;
+use waxwing_pubsub::Messages;
+use waxwing_router::{Confirm, DeliveryScope};
 
 /// The nodes keep the messages of this topic.
 const KEPT: &str = "history:room";

@@ -13,9 +13,9 @@ use cluster_tests::http::{self, Response};
 use cluster_tests::in_process::TestNode;
 use cluster_tests::wait::{until, within};
 use serde_json::Value;
-use waxwing::config::Config;
-use waxwing::membership::MemberState;
-use waxwing::node::NodeHandle;
+use waxwing_config::Config;
+use waxwing_membership::MemberState;
+use waxwing_node::NodeHandle;
 
 use crate::rights::Keys;
 

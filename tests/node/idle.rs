@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cluster_tests::in_process::{Cluster, has_quorum};
-use waxwing::supervise::Clock;
+use waxwing_runtime::supervise::Clock;
 
 /// Longer than a member reports a quorum without a message from its leader.
 const SILENCE: Duration = Duration::from_secs(3);

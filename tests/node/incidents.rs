@@ -7,13 +7,11 @@ use cluster_tests::http::exchange;
 use cluster_tests::in_process::TestNode;
 use cluster_tests::wait::{eventually, within};
 use serde_json::json;
-use waxwing::broker::{
-    BrokerError, ClientFigures, ClientSearch, FoundClients, RefusalReason, View,
-};
-use waxwing::node::NodeHandle;
-use waxwing::proto::v1;
-use waxwing::rights::Right;
-use waxwing::types::Namespace;
+use waxwing_base::types::Namespace;
+use waxwing_broker::{BrokerError, ClientFigures, ClientSearch, FoundClients, RefusalReason, View};
+use waxwing_node::NodeHandle;
+use waxwing_proto::v1;
+use waxwing_rights::Right;
 
 use crate::backend::Backend;
 use crate::rights::tokens::{self, now_s, with_claims};

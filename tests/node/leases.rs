@@ -11,13 +11,13 @@ use cluster_tests::grpc::Session;
 use cluster_tests::in_process::{Cluster, TestNode, wait_for_quorum};
 use cluster_tests::wait::{eventually, within};
 use tonic::{Status, Streaming};
-use waxwing::config::Config;
-use waxwing::node::NodeHandle;
-use waxwing::proto::v1;
-use waxwing::proto::v1::control_client::ControlClient;
-use waxwing::proto::v1::lease_event::Kind;
-use waxwing::supervise::Clock;
-use waxwing::types::Time;
+use waxwing_base::types::Time;
+use waxwing_config::Config;
+use waxwing_node::NodeHandle;
+use waxwing_proto::v1;
+use waxwing_proto::v1::control_client::ControlClient;
+use waxwing_proto::v1::lease_event::Kind;
+use waxwing_runtime::supervise::Clock;
 
 const TTL: Duration = Duration::from_secs(2);
 

@@ -8,11 +8,11 @@ use cluster_tests::browser::Browser;
 use cluster_tests::in_process::Cluster;
 use cluster_tests::wait::{eventually, until, within};
 use serde_json::{Value, json};
-use waxwing::config::Config;
-use waxwing::node::NodeHandle;
-use waxwing::rights::AccessPolicy;
-use waxwing::rights::development::HANDLER_SECRET;
-use waxwing::rights::key::{KeyHash, RANDOM_LEN, generate};
+use waxwing_config::Config;
+use waxwing_node::NodeHandle;
+use waxwing_rights::AccessPolicy;
+use waxwing_rights::development::HANDLER_SECRET;
+use waxwing_rights::key::{KeyHash, RANDOM_LEN, generate};
 
 use crate::backend::Backend;
 use crate::web::{self, token};

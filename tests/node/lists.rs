@@ -7,10 +7,10 @@ use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::{TestNode, wait_for_quorum};
 use cluster_tests::wait::within;
 use tonic::{Code, Status};
-use waxwing::config::Config;
-use waxwing::proto::v1;
-use waxwing::proto::v1::admin_client::AdminClient;
-use waxwing::proto::v1::control_client::ControlClient;
+use waxwing_config::Config;
+use waxwing_proto::v1;
+use waxwing_proto::v1::admin_client::AdminClient;
+use waxwing_proto::v1::control_client::ControlClient;
 
 /// Requests all pages and returns their items.
 async fn pages<T>(mut page: impl AsyncFnMut(String) -> (Vec<T>, String)) -> Vec<Vec<T>> {

@@ -2,9 +2,9 @@
 
 use cluster_tests::in_process::TestNode;
 use cluster_tests::wait::within;
-use waxwing::broker::AuthContext;
-use waxwing::config::Config;
-use waxwing::types::Namespace;
+use waxwing_base::types::Namespace;
+use waxwing_broker::AuthContext;
+use waxwing_config::Config;
 
 use crate::rights::renewal::attach;
 

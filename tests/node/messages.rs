@@ -2,7 +2,7 @@
 
 use cluster_tests::in_process::{Cluster, publish, texts, topic};
 use cluster_tests::wait::{TIMEOUT, within};
-use waxwing::config::Config;
+use waxwing_config::Config;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn publish_without_subscribers_is_not_forwarded() {

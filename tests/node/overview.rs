@@ -5,11 +5,11 @@ use std::time::Duration;
 use cluster_tests::in_process::{Cluster, publish};
 use cluster_tests::wait::within;
 use futures_util::StreamExt as _;
-use waxwing::broker::View;
-use waxwing::config::Config;
-use waxwing::node::NodeHandle;
-use waxwing::status::{NodeRow, Overview, OverviewStream};
-use waxwing::types::Namespace;
+use waxwing_base::types::Namespace;
+use waxwing_broker::View;
+use waxwing_config::Config;
+use waxwing_node::NodeHandle;
+use waxwing_status::{NodeRow, Overview, OverviewStream};
 
 /// Documents to wait for a condition. One comes each second.
 const DOCUMENTS_MAX: usize = 60;

@@ -7,12 +7,12 @@ use std::time::Duration;
 use cluster_tests::in_process::{Cluster, topic};
 use cluster_tests::wait::{until, within};
 use parking_lot::Mutex;
-use waxwing::config::Config;
-use waxwing::membership::MemberState;
-use waxwing::node::NodeHandle;
-use waxwing::presence::{Owner, Track};
-use waxwing::replicator::{Listed, Update, UpdateKind, Watcher, Watching};
-use waxwing::types::SessionId;
+use waxwing_base::types::SessionId;
+use waxwing_config::Config;
+use waxwing_membership::MemberState;
+use waxwing_node::NodeHandle;
+use waxwing_presence::{Owner, Track};
+use waxwing_replicator::{Listed, Update, UpdateKind, Watcher, Watching};
 
 const LINGER: Duration = Duration::from_secs(5);
 

@@ -8,9 +8,9 @@ use cluster_tests::in_process::{Cluster, TestNode, connect, options};
 use cluster_tests::sse::EventSource;
 use cluster_tests::wait::{TIMEOUT, until, within};
 use serde_json::Value;
-use waxwing::client::Track;
-use waxwing::config::Config;
-use waxwing::node::NodeHandle;
+use waxwing_client::Track;
+use waxwing_config::Config;
+use waxwing_node::NodeHandle;
 
 use crate::rights::Keys;
 

@@ -2,7 +2,7 @@
 
 use cluster_tests::caller::Caller;
 use cluster_tests::in_process::Cluster;
-use waxwing::node::NodeHandle;
+use waxwing_node::NodeHandle;
 
 fn presences(node: &NodeHandle) -> u64 {
     node.status().report().presence.presences

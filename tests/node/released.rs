@@ -15,14 +15,14 @@ use openraft::{RaftLogReader as _, Vote};
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::sync::watch;
-use waxwing::config::Config;
-use waxwing::control::model::ControlState;
-use waxwing::control::raft::store::{FILE, Store};
-use waxwing::node::NodeHandle;
-use waxwing::rights::access::AuthError;
-use waxwing::rights::bucket::Rate;
-use waxwing::rights::{AccessPolicy, Quota};
-use waxwing::types::{ClusterName, Namespace};
+use waxwing_base::types::{ClusterName, Namespace};
+use waxwing_config::Config;
+use waxwing_control::model::ControlState;
+use waxwing_control::raft::store::{FILE, Store};
+use waxwing_node::NodeHandle;
+use waxwing_rights::access::AuthError;
+use waxwing_rights::bucket::Rate;
+use waxwing_rights::{AccessPolicy, Quota};
 
 #[allow(dead_code, unused_imports, reason = "this code only has to compile")]
 #[path = "../../testdata/released/0.1.0-dead7dc0/rust/items.rs"]

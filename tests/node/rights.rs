@@ -21,11 +21,11 @@ use cluster_tests::caller::{Action, Caller};
 use cluster_tests::grpc::Session;
 use cluster_tests::in_process::TestNode;
 use tonic::Code;
-use waxwing::config::Config;
-use waxwing::node::NodeHandle;
-use waxwing::proto::v1;
-use waxwing::rights::AccessPolicy;
-use waxwing::rights::key::{KeyHash, RANDOM_LEN, generate};
+use waxwing_config::Config;
+use waxwing_node::NodeHandle;
+use waxwing_proto::v1;
+use waxwing_rights::AccessPolicy;
+use waxwing_rights::key::{KeyHash, RANDOM_LEN, generate};
 
 /// Builder for an access file.
 #[derive(Default)]

@@ -12,8 +12,8 @@ use cluster_tests::ports::reserve_tcp;
 use cluster_tests::process::Process;
 use cluster_tests::wait::eventually;
 use nix::sys::signal::Signal;
-use waxwing::tls::issue::{Authority, Validity, authority};
-use waxwing::types::{ClusterName, NodeName};
+use waxwing_base::types::{ClusterName, NodeName};
+use waxwing_runtime::tls::issue::{Authority, Validity, authority};
 
 const CLUSTER_SECRET: &str = "canary-of-the-cluster-secret";
 const PASSWORD: &str = "canary-of-the-password";
@@ -88,7 +88,7 @@ fn expect_no_canary(outputs: &[String], canaries: &[&str]) {
 #[tokio::test]
 async fn secrets_do_not_leak() {
     let dir = tempfile::tempdir().unwrap();
-    let unix_s = i64::try_from(waxwing::supervise::Clock::new().unix_ms() / 1_000).unwrap();
+    let unix_s = i64::try_from(waxwing_runtime::supervise::Clock::new().unix_ms() / 1_000).unwrap();
     let valid = Validity { unix_s, days: 10 };
     let ca = authority("test", valid).unwrap();
     let signer = Authority::read(&ca.cert, &ca.key).unwrap();

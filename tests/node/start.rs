@@ -2,10 +2,10 @@
 
 use cluster_tests::in_process::Cluster;
 use tokio::net::TcpListener;
-use waxwing::config::Config;
-use waxwing::membership::MemberState;
-use waxwing::node::Node;
-use waxwing::telemetry::LogLevel;
+use waxwing_config::Config;
+use waxwing_membership::MemberState;
+use waxwing_node::Node;
+use waxwing_node::telemetry::LogLevel;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_without_seeds_becomes_ready() {

@@ -10,15 +10,15 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
-use waxwing::client::{Client, ClientTls};
-use waxwing::config::Config;
-use waxwing::link::Direction;
-use waxwing::tls::issue::{Authority, Issued, Validity, authority};
-use waxwing::tls::{Material, Pems};
-use waxwing::types::{ClusterName, NodeName};
+use waxwing_base::types::{ClusterName, NodeName};
+use waxwing_client::{Client, ClientTls};
+use waxwing_config::Config;
+use waxwing_link::Direction;
+use waxwing_runtime::tls::issue::{Authority, Issued, Validity, authority};
+use waxwing_runtime::tls::{Material, Pems};
 
 pub(crate) fn valid() -> Validity {
-    let unix_s = waxwing::supervise::Clock::new().unix_ms() / 1_000;
+    let unix_s = waxwing_runtime::supervise::Clock::new().unix_ms() / 1_000;
     Validity { unix_s: i64::try_from(unix_s).unwrap(), days: 30 }
 }
 
@@ -59,7 +59,7 @@ async fn dial(ca: &Issued, port: std::net::SocketAddr) -> TlsStream<TcpStream> {
     within("the TLS handshake succeeds", connector(ca).connect(host, tcp)).await.unwrap()
 }
 
-async fn client(ca: &Issued, cluster: &Cluster, node: &str) -> (Client, waxwing::client::Events) {
+async fn client(ca: &Issued, cluster: &Cluster, node: &str) -> (Client, waxwing_client::Events) {
     let mut options = options(&cluster.node(node));
     options.tls = Some(ClientTls::new(&ca.cert, None).unwrap());
     connect(options).await

@@ -19,11 +19,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use cluster_tests::http::exchange;
 use cluster_tests::in_process::{TestNode, connect, options};
 use cluster_tests::wait::within;
-use waxwing::client::{Client, Confirm, Publish};
-use waxwing::config::Config;
-use waxwing::node::NodeHandle;
-use waxwing::rights::development;
-use waxwing::supervise::Clock;
+use waxwing_client::{Client, Confirm, Publish};
+use waxwing_config::Config;
+use waxwing_node::NodeHandle;
+use waxwing_rights::development;
+use waxwing_runtime::supervise::Clock;
 
 /// A node with a port for browsers, which accepts `token`. Its other ports require no key.
 pub(crate) fn config(name: &str) -> Config {

@@ -6,9 +6,9 @@ mod cluster;
 
 use cluster_tests::in_process::Cluster;
 use cluster_tests::wait::{eventually, within};
-use waxwing::broker::View;
-use waxwing::node::NodeHandle;
-use waxwing::status::{Answer, Question};
+use waxwing_broker::View;
+use waxwing_node::NodeHandle;
+use waxwing_status::{Answer, Question};
 
 use crate::rights::tokens;
 

@@ -8,8 +8,8 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use cluster_tests::process::Process;
 use waxwing::cli::bench::measure::median;
-use waxwing::supervise::Clock;
-use waxwing::types::Time;
+use waxwing_base::types::Time;
+use waxwing_runtime::supervise::Clock;
 
 use crate::connections::{Publisher, Subscribers, Writer};
 use crate::protocol::{Channel, Target};

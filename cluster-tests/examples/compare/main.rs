@@ -14,8 +14,8 @@ use clap::Parser as _;
 use serde_json::json;
 use waxwing::cli::bench::measure::format_figure;
 use waxwing::cli::output;
-use waxwing::supervise::Clock;
-use waxwing::supervise::descriptors::raise_file_limit;
+use waxwing_runtime::supervise::Clock;
+use waxwing_runtime::supervise::descriptors::raise_file_limit;
 
 use crate::load::{Figures, Run};
 use crate::modes::Mode;

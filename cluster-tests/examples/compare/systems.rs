@@ -13,7 +13,7 @@ use cluster_tests::process::{Process, isolate_environment, tail};
 use cluster_tests::redis::{Redis, Reply, command};
 use cluster_tests::{http, wait};
 use tokio::net::TcpStream;
-use waxwing::supervise::Clock;
+use waxwing_runtime::supervise::Clock;
 
 use crate::protocol::{Dialect, Target, handshake};
 

@@ -2,7 +2,7 @@
 
 use cluster_tests::process::Process;
 use waxwing::cli::bench::measure::{CpuCost, CpuReading};
-use waxwing::supervise::Clock;
+use waxwing_runtime::supervise::Clock;
 
 /// Ticks per second in `/proc`. This value is the same on every Linux system.
 const TICKS: f64 = 100.0;

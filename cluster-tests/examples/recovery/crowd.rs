@@ -14,7 +14,7 @@ use cluster_tests::wait;
 use cluster_tests::websocket::WebSocket;
 use serde_json::Value;
 use tokio::sync::Semaphore;
-use waxwing::rights::development;
+use waxwing_rights::development;
 
 use crate::verdict::Verdict;
 use crate::{until_copied, web_options};

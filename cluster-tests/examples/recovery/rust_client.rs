@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cluster_tests::recovery::{Journal, StreamId};
-use waxwing::client::{Client, Event, Options};
+use waxwing_client::{Client, Event, Options};
 
 const READ_TIMEOUT: Duration = Duration::from_millis(200);
 

@@ -24,7 +24,7 @@ use cluster_tests::check;
 use cluster_tests::faults::Testbed as _;
 use cluster_tests::history::Recorder;
 use cluster_tests::rng::Rng;
-use waxwing::supervise::Clock;
+use waxwing_runtime::supervise::Clock;
 
 use load::Load;
 use report::Report;

@@ -10,7 +10,7 @@ use cluster_tests::history::Recorder;
 use cluster_tests::{faults, leases, ports, wait};
 use tempfile::TempDir;
 use waxwing::proxy::{Proxy, ProxyHandle};
-use waxwing::supervise::{Clock, Shutdown, Supervisor};
+use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor};
 
 pub(crate) const NODES: usize = 5;
 const CONVERGED_WITHIN: Duration = Duration::from_secs(60);

@@ -15,8 +15,8 @@ mod validate;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use waxwing::client::{PresenceEntry, PresenceEvent};
-use waxwing::types::Time;
+use waxwing_base::types::Time;
+use waxwing_client::{PresenceEntry, PresenceEvent};
 
 pub(super) use validate::validate;
 pub use validate::{GONE_BRIEFLY, GONE_LONG, met};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tonic::Code;
-use waxwing::proto::v1::Error;
+use waxwing_proto::v1::Error;
 
 use super::TIMEOUT;
 

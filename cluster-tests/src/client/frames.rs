@@ -4,9 +4,9 @@ use std::collections::HashMap;
 
 use bytes::Bytes;
 use tonic::transport::{Channel, Endpoint};
-use waxwing::proto::v1::gap::Reason;
-use waxwing::proto::v1::session_client::SessionClient;
-use waxwing::proto::v1::{self, Batch, GoAway, PresenceEvent, Welcome};
+use waxwing_proto::v1::gap::Reason;
+use waxwing_proto::v1::session_client::SessionClient;
+use waxwing_proto::v1::{self, Batch, GoAway, PresenceEvent, Welcome};
 
 use super::{ClientError, TIMEOUT};
 

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use waxwing::proto::v1::presence_client::PresenceClient;
-use waxwing::proto::v1::request::Kind as RequestKind;
-use waxwing::proto::v1::{
+use waxwing_proto::v1::presence_client::PresenceClient;
+use waxwing_proto::v1::request::Kind as RequestKind;
+use waxwing_proto::v1::{
     ListRequest, PresenceEntry, PresenceEvent, TrackRequest, UntrackRequest, WatchRequest,
 };
 

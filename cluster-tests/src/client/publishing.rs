@@ -1,8 +1,8 @@
 //! Publish requests. Numbered messages are recorded in the history.
 
 use bytes::Bytes;
-use waxwing::proto::v1::request::Kind as RequestKind;
-use waxwing::proto::v1::{Confirm, PublishRequest, PublishResponse, Reply, Request};
+use waxwing_proto::v1::request::Kind as RequestKind;
+use waxwing_proto::v1::{Confirm, PublishRequest, PublishResponse, Reply, Request};
 
 use super::{Client, ClientError};
 use crate::history::{Kind, Numbered, Op};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use tokio::time::timeout;
-use waxwing::proto::v1::event::Kind as EventKind;
-use waxwing::proto::v1::{GoAway, Reply};
+use waxwing_proto::v1::event::Kind as EventKind;
+use waxwing_proto::v1::{GoAway, Reply};
 
 use super::presence::to_update;
 use super::{Client, ClientError, Gap, Got, Message, TIMEOUT, reason_name};

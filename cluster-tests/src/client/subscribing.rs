@@ -1,7 +1,7 @@
 //! Subscribe and unsubscribe requests. Their outcomes are recorded.
 
-use waxwing::proto::v1::request::Kind as RequestKind;
-use waxwing::proto::v1::{SubscribeRequest, TopicResult};
+use waxwing_proto::v1::request::Kind as RequestKind;
+use waxwing_proto::v1::{SubscribeRequest, TopicResult};
 
 use super::{Client, ClientError, Positions};
 use crate::history::{Kind, Op};

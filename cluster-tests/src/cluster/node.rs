@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use nix::sys::signal::Signal;
-use waxwing::supervise::Clock;
+use waxwing_runtime::supervise::Clock;
 
 use crate::documents::{Metrics, Status};
 use crate::ports::Ports;

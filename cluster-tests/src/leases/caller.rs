@@ -1,4 +1,4 @@
-//! Lease calls, each with its records. They use the generated code instead of `waxwing::client`,
+//! Lease calls, each with its records. They use the generated code instead of `waxwing_client`,
 //! which is under test itself.
 
 use std::time::Duration;
@@ -6,9 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
-use waxwing::proto::v1::control_client::ControlClient;
-use waxwing::proto::v1::{AcquireLeaseRequest, ReleaseLeaseRequest, RenewLeaseRequest};
-use waxwing::types::Time;
+use waxwing_base::types::Time;
+use waxwing_proto::v1::control_client::ControlClient;
+use waxwing_proto::v1::{AcquireLeaseRequest, ReleaseLeaseRequest, RenewLeaseRequest};
 
 use super::LeaseRun;
 use crate::history::{Actor, Kind, LeaseCall, LeaseWhat, Op};

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use waxwing::proto::v1::Hello;
-use waxwing::types::Time;
+use waxwing_base::types::Time;
+use waxwing_proto::v1::Hello;
 
 use super::LeaseRun;
 use super::caller::{Answer, Caller, Proof};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use waxwing::proto::v1::{Confirm, Hello, PublishRequest};
+use waxwing_proto::v1::{Confirm, Hello, PublishRequest};
 
 use super::{Journal, payload};
 use crate::client::{Client, ClientError, Got};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use waxwing::proto::v1::Hello;
+use waxwing_proto::v1::Hello;
 
 use super::{Journal, StreamId};
 use crate::client::{Client, ClientError, Gap, Got, Positions, reason_name};

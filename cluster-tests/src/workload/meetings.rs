@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use waxwing::proto::v1::Hello;
+use waxwing_proto::v1::Hello;
 
 use super::{Phase, RETRY_DELAY, Workload};
 use crate::client::{Client, ClientError, Counted, Got};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use waxwing::proto::v1::Hello;
+use waxwing_proto::v1::Hello;
 
 use super::{ATTACHED_WITHIN, LINGERS_MS, Phase, RETRY_DELAY, ROOMS, Stage, Workload, room};
 use crate::client::{Client, ClientError};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use waxwing::proto::v1::{Confirm, Hello};
+use waxwing_proto::v1::{Confirm, Hello};
 
 use super::{Profile, RETRY_DELAY, Stage, TOPICS, Workload, topic};
 use crate::client::{Client, ClientError, Got};

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use waxwing::proto::v1::Hello;
+use waxwing_proto::v1::Hello;
 
 use super::{LINGERS_MS, Workload};
 use crate::client::{Client, ClientError, Got, TIMEOUT};

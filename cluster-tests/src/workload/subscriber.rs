@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use waxwing::proto::v1::Hello;
+use waxwing_proto::v1::Hello;
 
 use super::{Phase, Profile, RETRY_DELAY, Stage, TOPICS, Workload, topic};
 use crate::client::{Client, ClientError, Got};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use waxwing::proto::v1::{Hello, PresenceEvent};
+use waxwing_proto::v1::{Hello, PresenceEvent};
 
 use super::{ATTACHED_WITHIN, RETRY_DELAY, ROOMS, Stage, Workload, room};
 use crate::client::{Client, ClientError, Got};

@@ -9,7 +9,7 @@ use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::documents::Metrics;
 use cluster_tests::ports::Ports;
 use cluster_tests::witness::Witness;
-use waxwing::metrics::names;
+use waxwing_runtime::metrics::names;
 
 fn rejections(metrics: &Metrics) -> f64 {
     metrics.sum(names::GOSSIP_REJECTED, &[])

@@ -7,9 +7,9 @@ use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::{http, raw, witness::Witness};
 use prost::Message;
 use tonic::Code;
-use waxwing::metrics::names;
-use waxwing::proto::v1::request::Kind;
-use waxwing::proto::v1::{ClientFrame, Confirm, Hello, PublishRequest, Request, SubscribeRequest};
+use waxwing_proto::v1::request::Kind;
+use waxwing_proto::v1::{ClientFrame, Confirm, Hello, PublishRequest, Request, SubscribeRequest};
+use waxwing_runtime::metrics::names;
 
 const QUIET: Duration = Duration::from_secs(3);
 

@@ -9,7 +9,7 @@ use cluster_tests::{gate, witness::Witness};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::timeout;
-use waxwing::metrics::names;
+use waxwing_runtime::metrics::names;
 
 /// Pseudorandom bytes, derived from a seed.
 fn noise(seed: u64, length: usize) -> Vec<u8> {

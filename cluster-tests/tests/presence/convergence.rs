@@ -5,7 +5,7 @@ use cluster_tests::client::TIMEOUT;
 use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::figures;
 use cluster_tests::watching::Watcher;
-use waxwing::client::{Track, Untrack};
+use waxwing_client::{Track, Untrack};
 
 use super::{
     TOPIC, eventually_lists, expect_no_errors, has, key, listed, sequence_errors, tracker, watchers,

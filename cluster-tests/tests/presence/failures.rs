@@ -9,10 +9,10 @@ use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::figures;
 use cluster_tests::watching::Watcher;
 use nix::sys::signal::Signal;
-use waxwing::client::{PresenceEntry, PresenceEvent};
-use waxwing::proto::v1;
-use waxwing::proto::v1::request::Kind as RequestKind;
-use waxwing::types::Time;
+use waxwing_base::types::Time;
+use waxwing_client::{PresenceEntry, PresenceEvent};
+use waxwing_proto::v1;
+use waxwing_proto::v1::request::Kind as RequestKind;
 
 use super::{
     TOPIC, eventually_lists, expect_no_errors, has, key, listed, names, sequence_errors, tracker,

@@ -8,9 +8,9 @@ use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::{check, figures, gate};
 use tokio::sync::watch;
 use tokio::time::sleep;
-use waxwing::metrics::names;
 use waxwing::proxy::ProxyHandle;
-use waxwing::supervise::Clock;
+use waxwing_runtime::metrics::names;
+use waxwing_runtime::supervise::Clock;
 
 use super::{CONNECTIONS, long, number, sleep_until};
 

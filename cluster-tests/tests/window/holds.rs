@@ -6,9 +6,9 @@ use cluster_tests::client::Got;
 use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::{check, figures, gate};
 use tokio::time::sleep;
-use waxwing::metrics::names;
-use waxwing::proto::v1::Confirm;
-use waxwing::proto::v1::gap::Reason;
+use waxwing_proto::v1::Confirm;
+use waxwing_proto::v1::gap::Reason;
+use waxwing_runtime::metrics::names;
 
 use super::{CONNECTIONS, long, number, sleep_until};
 

@@ -12,9 +12,9 @@ use cluster_tests::connector::Nodes;
 use cluster_tests::history::Recorder;
 use cluster_tests::rng::Rng;
 use tonic::transport::Channel;
-use waxwing::history_rules::{HistoryRules, Keep, NamespaceHistory, PatternHistory};
-use waxwing::proto::v1::pub_sub_client::PubSubClient;
-use waxwing::proto::v1::{
+use waxwing_base::history_rules::{HistoryRules, Keep, NamespaceHistory, PatternHistory};
+use waxwing_proto::v1::pub_sub_client::PubSubClient;
+use waxwing_proto::v1::{
     Confirm, DeleteHistoryRequest, Hello, HistoryRequest, PublishRequest, PublishResponse,
 };
 

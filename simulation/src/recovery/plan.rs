@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cluster_tests::faults::{Choice, Fault, FaultKind};
 use cluster_tests::rng::Rng;
-use waxwing::pubsub::history::copies::OMITTED_AFTER;
+use waxwing_pubsub::history::copies::OMITTED_AFTER;
 
 use super::{FIRST_LATEST_SEED, latest};
 use crate::plan::Plan;

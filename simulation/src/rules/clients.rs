@@ -12,11 +12,11 @@ use cluster_tests::rng::{self, Rng};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Request, Status};
-use waxwing::proto::v1;
-use waxwing::proto::v1::control_client::ControlClient;
-use waxwing::proto::v1::presence_client::PresenceClient;
-use waxwing::rights::AccessPolicy;
-use waxwing::rights::key::{KeyHash, RANDOM_LEN, generate};
+use waxwing_proto::v1;
+use waxwing_proto::v1::control_client::ControlClient;
+use waxwing_proto::v1::presence_client::PresenceClient;
+use waxwing_rights::AccessPolicy;
+use waxwing_rights::key::{KeyHash, RANDOM_LEN, generate};
 
 /// The codes of a node that has the rule, and of one that may lack it.
 pub(super) const CLOSED: &str = "topic_off";

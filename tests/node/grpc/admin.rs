@@ -5,11 +5,11 @@ use cluster_tests::grpc::{Session, confirmed};
 use cluster_tests::in_process::TestNode;
 use cluster_tests::wait::{eventually, until, within};
 use tonic::{Code, Request, Status};
-use waxwing::proto::v1;
-use waxwing::proto::v1::admin_client::AdminClient;
-use waxwing::rights::AccessPolicy;
-use waxwing::rights::key::{KeyHash, RANDOM_LEN, generate};
-use waxwing::status::{Answer, Overview};
+use waxwing_proto::v1;
+use waxwing_proto::v1::admin_client::AdminClient;
+use waxwing_rights::AccessPolicy;
+use waxwing_rights::key::{KeyHash, RANDOM_LEN, generate};
+use waxwing_status::{Answer, Overview};
 
 #[tokio::test]
 async fn admin_lists_describes_and_kills_sessions() {

@@ -11,9 +11,9 @@ use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::{Code, Request, Status};
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
-use waxwing::config::Limits;
-use waxwing::proto::v1;
-use waxwing::proto::v1::request::Kind;
+use waxwing_config::Limits;
+use waxwing_proto::v1;
+use waxwing_proto::v1::request::Kind;
 
 #[tokio::test]
 async fn first_request_must_be_hello() {
@@ -237,8 +237,8 @@ async fn stalled_client_is_disconnected() {
         let mut received = (false, false);
         while received != (true, true) {
             match reader.event().await {
-                waxwing::proto::v1::event::Kind::Reply(reply) => received.0 = reply.id == sent,
-                waxwing::proto::v1::event::Kind::Batch(_) => received.1 = true,
+                waxwing_proto::v1::event::Kind::Reply(reply) => received.0 = reply.id == sent,
+                waxwing_proto::v1::event::Kind::Batch(_) => received.1 = true,
                 other => panic!("{other:?}"),
             }
         }

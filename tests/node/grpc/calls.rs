@@ -8,10 +8,10 @@ use cluster_tests::wait::{until, within};
 use tonic::{Code, Request};
 use tonic_health::pb::health_client::HealthClient;
 use tonic_health::pb::{HealthCheckRequest, health_check_response::ServingStatus};
-use waxwing::broker::GoAway;
-use waxwing::proto::v1;
-use waxwing::proto::v1::event::Kind as EventKind;
-use waxwing::proto::v1::pub_sub_client::PubSubClient;
+use waxwing_broker::GoAway;
+use waxwing_proto::v1;
+use waxwing_proto::v1::event::Kind as EventKind;
+use waxwing_proto::v1::pub_sub_client::PubSubClient;
 
 #[tokio::test]
 async fn subscribe_call_receives_published_message() {

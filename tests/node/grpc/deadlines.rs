@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use cluster_tests::in_process::TestNode;
 use cluster_tests::wait::until;
-use waxwing::proto::v1;
-use waxwing::proto::v1::request::Kind;
+use waxwing_proto::v1;
+use waxwing_proto::v1::request::Kind;
 
 const LINGER: prost_types::Duration = prost_types::Duration { seconds: 0, nanos: 50_000_000 };
 

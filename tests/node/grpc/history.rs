@@ -4,10 +4,10 @@ use cluster_tests::grpc::{names, pairs, publish, to};
 use cluster_tests::in_process::TestNode;
 use cluster_tests::wait::within;
 use tonic::Code;
-use waxwing::proto::v1;
-use waxwing::proto::v1::event::Kind as EventKind;
-use waxwing::proto::v1::pub_sub_client::PubSubClient;
-use waxwing::proto::v1::request::Kind;
+use waxwing_proto::v1;
+use waxwing_proto::v1::event::Kind as EventKind;
+use waxwing_proto::v1::pub_sub_client::PubSubClient;
+use waxwing_proto::v1::request::Kind;
 
 /// A topic whose messages the node keeps.
 const KEPT: &str = "history:a";

@@ -9,11 +9,11 @@ use tonic::Streaming;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
-use waxwing::config::Limits;
-use waxwing::proto::v1;
-use waxwing::proto::v1::control_client::ControlClient;
-use waxwing::proto::v1::presence_client::PresenceClient;
-use waxwing::proto::v1::pub_sub_client::PubSubClient;
+use waxwing_config::Limits;
+use waxwing_proto::v1;
+use waxwing_proto::v1::control_client::ControlClient;
+use waxwing_proto::v1::presence_client::PresenceClient;
+use waxwing_proto::v1::pub_sub_client::PubSubClient;
 
 async fn next<T>(stream: &mut Streaming<T>) -> T {
     let message = within("a message arrives", stream.message()).await;

@@ -5,10 +5,10 @@ use std::time::Duration;
 use cluster_tests::grpc::names;
 use cluster_tests::in_process::TestNode;
 use cluster_tests::wait::until;
-use waxwing::broker::SessionFilter;
-use waxwing::config::Limits;
-use waxwing::proto::v1;
-use waxwing::proto::v1::request::Kind;
+use waxwing_broker::SessionFilter;
+use waxwing_config::Limits;
+use waxwing_proto::v1;
+use waxwing_proto::v1::request::Kind;
 
 /// Returns a subscribe request with 1,000 invalid topics. Its reply has an error for each.
 fn subscribe_with_long_reply() -> Kind {

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use cluster_tests::in_process::TestNode;
 use cluster_tests::wait::{TIMEOUT, until, within};
 use tonic::Code;
-use waxwing::config::Limits;
-use waxwing::proto::v1;
-use waxwing::proto::v1::presence_client::PresenceClient;
-use waxwing::proto::v1::request::Kind;
+use waxwing_config::Limits;
+use waxwing_proto::v1;
+use waxwing_proto::v1::presence_client::PresenceClient;
+use waxwing_proto::v1::request::Kind;
 
 fn track(key: &str, meta: &str, revision: u64) -> v1::TrackRequest {
     v1::TrackRequest {

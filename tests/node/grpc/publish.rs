@@ -2,9 +2,9 @@
 
 use cluster_tests::grpc::{confirmed, names, pairs, publish, to};
 use cluster_tests::in_process::TestNode;
-use waxwing::proto::v1;
-use waxwing::proto::v1::event::Kind as EventKind;
-use waxwing::proto::v1::request::Kind;
+use waxwing_proto::v1;
+use waxwing_proto::v1::event::Kind as EventKind;
+use waxwing_proto::v1::request::Kind;
 
 #[tokio::test]
 async fn messages_keep_order_across_topics_and_frames() {

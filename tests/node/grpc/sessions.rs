@@ -5,11 +5,11 @@ use cluster_tests::grpc::{Session, confirmed, names, pairs, publish, to};
 use cluster_tests::in_process::TestNode;
 use cluster_tests::wait::until;
 use tonic::Code;
-use waxwing::proto::v1;
-use waxwing::proto::v1::event::Kind as EventKind;
-use waxwing::proto::v1::request::Kind;
-use waxwing::supervise::Clock;
-use waxwing::types::Time;
+use waxwing_base::types::Time;
+use waxwing_proto::v1;
+use waxwing_proto::v1::event::Kind as EventKind;
+use waxwing_proto::v1::request::Kind;
+use waxwing_runtime::supervise::Clock;
 
 fn resume(welcome: &v1::Welcome, overlap: bool) -> v1::Hello {
     v1::Hello {

@@ -7,7 +7,7 @@ use cluster_tests::in_process::TestNode;
 use cluster_tests::wait::{TIMEOUT, until, within};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
-use waxwing::broker::GoAway;
+use waxwing_broker::GoAway;
 
 use super::{address, assert_error, get, kept, send, send_raw, with_history};
 

@@ -2,7 +2,7 @@
 
 use cluster_tests::in_process::Cluster;
 use serde_json::{Value, json};
-use waxwing::node::NodeHandle;
+use waxwing_node::NodeHandle;
 
 use super::{JSON, assert_error, get, json_of, kept, send, with_history};
 use crate::web;

@@ -7,8 +7,8 @@ use cluster_tests::sse::EventSource;
 use cluster_tests::wait::{TIMEOUT, until, within};
 use serde_json::json;
 use tokio::net::TcpStream;
-use waxwing::client::Options;
-use waxwing::proto::v1::Hello;
+use waxwing_client::Options;
+use waxwing_proto::v1::Hello;
 
 use super::{EVENTS, JSON, address, assert_error, get, json_of, send};
 use crate::rights::Keys;

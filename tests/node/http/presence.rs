@@ -3,7 +3,7 @@
 use cluster_tests::in_process::TestNode;
 use cluster_tests::sse::EventSource;
 use serde_json::{Value, json};
-use waxwing::node::NodeHandle;
+use waxwing_node::NodeHandle;
 
 use super::{EVENTS, address, assert_error, get, json_of, send};
 

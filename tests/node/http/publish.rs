@@ -4,7 +4,7 @@ use cluster_tests::caller::Caller;
 use cluster_tests::in_process::{Cluster, TestNode, connect, options, texts};
 use cluster_tests::wait::within;
 use serde_json::{Value, json};
-use waxwing::client::{Event, Options};
+use waxwing_client::{Event, Options};
 
 use super::{JSON, assert_error, json_of, kept, send, send_raw, with_history};
 use crate::rights::Keys;

@@ -6,8 +6,8 @@ use cluster_tests::caller::Caller;
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::wait::within;
 use tonic::Code;
-use waxwing::proto::v1;
-use waxwing::proto::v1::lease_event::Kind;
+use waxwing_proto::v1;
+use waxwing_proto::v1::lease_event::Kind;
 
 use super::{LeaseProof, Leases, TTL, acquire_request, now, session_request, single_node};
 

@@ -7,8 +7,8 @@ use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::{TestNode, wait_for_quorum};
 use cluster_tests::wait::{until, within};
 use tonic::Code;
-use waxwing::proto::v1;
-use waxwing::proto::v1::lease_event::Kind;
+use waxwing_proto::v1;
+use waxwing_proto::v1::lease_event::Kind;
 
 use super::{LeaseProof, Leases, acquire_request, session_request};
 use crate::rights::Keys;

@@ -7,8 +7,8 @@ use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::Cluster;
 use cluster_tests::wait::{TIMEOUT, within};
 use tonic::Code;
-use waxwing::config::Config;
-use waxwing::proto::v1;
+use waxwing_config::Config;
+use waxwing_proto::v1;
 
 use super::{Leases, TTL, acquire_request, now, session_request, wait_for_voters};
 

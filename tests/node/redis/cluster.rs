@@ -5,7 +5,7 @@ use std::time::Duration;
 use cluster_tests::in_process::Cluster;
 use cluster_tests::redis::{Redis, Reply, array};
 use cluster_tests::wait::{until, within};
-use waxwing::node::NodeHandle;
+use waxwing_node::NodeHandle;
 
 /// Returns the bulk string that `CLUSTER MYID` sends.
 async fn id(node: &NodeHandle) -> String {

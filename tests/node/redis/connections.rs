@@ -5,8 +5,8 @@ use std::time::Duration;
 use cluster_tests::in_process::{Cluster, TestNode, publish};
 use cluster_tests::redis::{Redis, Reply, array, command};
 use cluster_tests::wait::within;
-use waxwing::config::{Config, OnGap, Secret};
-use waxwing::node::NodeHandle;
+use waxwing_config::{Config, OnGap, Secret};
+use waxwing_node::NodeHandle;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn client_needs_password() {
@@ -105,9 +105,7 @@ async fn only_slow_client_is_disconnected() {
         assert!(
             sent < 4_000,
             "the slow client is still connected: {:?}",
-            handle
-                .broker()
-                .list(&waxwing::broker::SessionFilter { limit: 9, ..Default::default() })
+            handle.broker().list(&waxwing_broker::SessionFilter { limit: 9, ..Default::default() })
         );
     }
     publisher.wait_for_reply(&[b"PUBLISH", b"c", b"x"], b":1\r\n").await;
@@ -125,7 +123,7 @@ async fn closed_connections_receive_their_last_replies() {
     second.expect_reply(&[b"PING"], b"+PONG\r\n").await;
     let third = Redis::connect(&handle).await;
     assert_eq!(third.rest().await, b"-ERR max number of clients reached\r\n");
-    let (listed, total) = handle.broker().list(&waxwing::broker::SessionFilter {
+    let (listed, total) = handle.broker().list(&waxwing_broker::SessionFilter {
         front: "redis".to_owned(),
         limit: 10,
         ..Default::default()

@@ -3,7 +3,7 @@
 use cluster_tests::in_process::{Cluster, TestNode};
 use cluster_tests::redis::{Redis, Reply, array, command};
 use cluster_tests::wait::TIMEOUT;
-use waxwing::metrics::Exporter;
+use waxwing_runtime::metrics::Exporter;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_matching_subscription_receives_and_counts() {

@@ -4,7 +4,7 @@ use cluster_tests::in_process::{Cluster, TestNode, texts};
 use cluster_tests::redis::{Redis, Reply, array, command};
 use cluster_tests::wait::within;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use waxwing::client::{Event, Publish};
+use waxwing_client::{Event, Publish};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn channels_and_payloads_can_have_any_bytes() {

@@ -2,7 +2,7 @@
 
 use cluster_tests::in_process::{Cluster, TestNode};
 use cluster_tests::redis::{Redis, array, command};
-use waxwing::node::NodeHandle;
+use waxwing_node::NodeHandle;
 
 async fn connect_resp3(node: &NodeHandle) -> Redis {
     let mut client = Redis::connect(node).await;

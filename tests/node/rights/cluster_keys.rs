@@ -7,11 +7,11 @@ use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::{Cluster, TestNode};
 use cluster_tests::wait::{eventually, until, within};
 use tonic::{Code, Status};
-use waxwing::config::{Config, StaleKeys};
-use waxwing::node::NodeHandle;
-use waxwing::proto::v1;
-use waxwing::proto::v1::control_client::ControlClient;
-use waxwing::supervise::Clock;
+use waxwing_config::{Config, StaleKeys};
+use waxwing_node::NodeHandle;
+use waxwing_proto::v1;
+use waxwing_proto::v1::control_client::ControlClient;
+use waxwing_runtime::supervise::Clock;
 
 use super::Keys;
 

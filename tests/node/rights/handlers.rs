@@ -6,9 +6,9 @@ use cluster_tests::caller::{Action, Caller};
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::TestNode;
 use cluster_tests::sse::EventSource;
-use waxwing::broker::{BrokerError, ClientEvent, TrackRequest, Verb};
-use waxwing::proto::v1;
-use waxwing::rights::development::HANDLER_SECRET;
+use waxwing_broker::{BrokerError, ClientEvent, TrackRequest, Verb};
+use waxwing_proto::v1;
+use waxwing_rights::development::HANDLER_SECRET;
 
 use super::renewal::{attach, authenticate, subscribe};
 use super::tokens::{self, with_claims};

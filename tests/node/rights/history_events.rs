@@ -7,12 +7,12 @@ use cluster_tests::in_process::{Cluster, connect, options};
 use cluster_tests::wait::within;
 use serde_json::{Value, json};
 use tonic::Status;
-use waxwing::client::{Confirm, Options, Outcome, Publish};
-use waxwing::config::Config;
-use waxwing::membership::RaftMembership;
-use waxwing::node::NodeHandle;
-use waxwing::proto::v1;
-use waxwing::proto::v1::control_client::ControlClient;
+use waxwing_client::{Confirm, Options, Outcome, Publish};
+use waxwing_config::Config;
+use waxwing_membership::RaftMembership;
+use waxwing_node::NodeHandle;
+use waxwing_proto::v1;
+use waxwing_proto::v1::control_client::ControlClient;
 
 use super::{ALL, Keys};
 

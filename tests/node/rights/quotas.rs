@@ -4,8 +4,8 @@ use cluster_tests::caller::{Action, Caller};
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::TestNode;
 use cluster_tests::wait::until;
-use waxwing::broker::Attachment;
-use waxwing::proto::v1;
+use waxwing_broker::Attachment;
+use waxwing_proto::v1;
 
 use super::renewal::{attach, authenticate};
 use super::{ALL, Keys};

@@ -4,7 +4,7 @@ use cluster_tests::caller::{Action, Caller};
 use cluster_tests::grpc::Session;
 use cluster_tests::in_process::TestNode;
 use cluster_tests::redis::{Redis, Reply, command};
-use waxwing::proto::v1;
+use waxwing_proto::v1;
 
 use super::{ALL, Keys};
 

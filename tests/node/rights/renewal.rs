@@ -6,15 +6,15 @@ use std::future::poll_fn;
 use bytes::Bytes;
 use cluster_tests::in_process::TestNode;
 use cluster_tests::wait::within;
-use waxwing::broker::{
+use waxwing_broker::{
     Attachment, AuthContext, Authenticator, BrokerError, ConnectRequest, DisconnectReason,
     EventEncoder, GoAway, Welcome,
 };
-use waxwing::config::Config;
-use waxwing::control::model::AccessChange;
-use waxwing::node::NodeHandle;
-use waxwing::rights::token::Claims;
-use waxwing::rights::{Right, development};
+use waxwing_config::Config;
+use waxwing_control::model::AccessChange;
+use waxwing_node::NodeHandle;
+use waxwing_rights::token::Claims;
+use waxwing_rights::{Right, development};
 
 use super::ALL;
 use super::tokens::{self, now_s, with_claims};

@@ -7,8 +7,8 @@ use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::{Cluster, TestNode};
 use cluster_tests::wait::until;
 use tonic::Code;
-use waxwing::proto::v1;
-use waxwing::supervise::Clock;
+use waxwing_proto::v1;
+use waxwing_runtime::supervise::Clock;
 
 use super::{ALL, Keys};
 

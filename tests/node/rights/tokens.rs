@@ -6,10 +6,10 @@ use cluster_tests::caller::{Action, Caller};
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::TestNode;
 use tonic::Code;
-use waxwing::proto::v1;
-use waxwing::rights::raw::RawRights;
-use waxwing::rights::token::{Audience, Claims, Signer};
-use waxwing::supervise::Clock;
+use waxwing_proto::v1;
+use waxwing_rights::raw::RawRights;
+use waxwing_rights::token::{Audience, Claims, Signer};
+use waxwing_runtime::supervise::Clock;
 
 use super::Keys;
 

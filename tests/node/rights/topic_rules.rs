@@ -4,10 +4,10 @@ use cluster_tests::caller::{Action, Caller, Service};
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::{Cluster, TestNode};
 use tonic::{Code, Status};
-use waxwing::control::model::ControlState;
-use waxwing::node::NodeHandle;
-use waxwing::proto::v1;
-use waxwing::proto::v1::control_client::ControlClient;
+use waxwing_control::model::ControlState;
+use waxwing_node::NodeHandle;
+use waxwing_proto::v1;
+use waxwing_proto::v1::control_client::ControlClient;
 
 use super::{ALL, Keys, tokens};
 

@@ -10,8 +10,8 @@ use cluster_tests::wait::within;
 use tokio::io::AsyncReadExt as _;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
-use waxwing::proto::v1;
-use waxwing::supervise::Clock;
+use waxwing_proto::v1;
+use waxwing_runtime::supervise::Clock;
 
 use super::{ALL, Keys};
 

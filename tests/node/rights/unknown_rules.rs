@@ -11,11 +11,11 @@ use cluster_tests::websocket::UPGRADE;
 use serde_json::json;
 use tokio::net::UdpSocket;
 use tonic::Code;
-use waxwing::client::Options;
-use waxwing::config::Config;
-use waxwing::node::NodeHandle;
-use waxwing::proto::v1;
-use waxwing::proto::v1::control_client::ControlClient;
+use waxwing_client::Options;
+use waxwing_config::Config;
+use waxwing_node::NodeHandle;
+use waxwing_proto::v1;
+use waxwing_proto::v1::control_client::ControlClient;
 
 use super::{ALL, Keys, tokens};
 use crate::web;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use cluster_tests::browser::Browser;
 use cluster_tests::in_process::Cluster;
 use serde_json::{Value, json};
-use waxwing::node::NodeHandle;
+use waxwing_node::NodeHandle;
 
 use super::{config, start, token};
 use crate::rights::Keys;

@@ -10,9 +10,9 @@ use cluster_tests::wait::{until, within};
 use futures_util::future::join_all;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpSocket, TcpStream};
-use waxwing::supervise::Clock;
-use waxwing::tls::WebMaterial;
-use waxwing::tls::issue::{Authority, authority};
+use waxwing_runtime::supervise::Clock;
+use waxwing_runtime::tls::WebMaterial;
+use waxwing_runtime::tls::issue::{Authority, authority};
 
 use super::{config, request, start, token};
 use crate::tls::valid;

@@ -6,8 +6,8 @@ use cluster_tests::in_process::Cluster;
 use cluster_tests::sse::EventSource;
 use cluster_tests::wait::{until, within};
 use futures_util::future::join_all;
-use waxwing::node::NodeHandle;
-use waxwing::rights::development;
+use waxwing_node::NodeHandle;
+use waxwing_rights::development;
 
 use super::{backend, config, publish, request, start, token};
 use crate::rights::tokens::now_s;

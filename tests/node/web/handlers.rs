@@ -11,8 +11,8 @@ use std::time::Duration;
 use cluster_tests::browser::Browser;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
-use waxwing::supervise::Clock;
-use waxwing::types::SessionId;
+use waxwing_base::types::SessionId;
+use waxwing_runtime::supervise::Clock;
 
 use super::channels::{TAB, change, join, push, reply, watcher};
 use super::{backend, publish, start, token};

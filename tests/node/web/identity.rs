@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cluster_tests::browser::Browser;
 use serde_json::{Value, json};
-use waxwing::supervise::Clock;
+use waxwing_runtime::supervise::Clock;
 
 use super::start;
 use crate::rights::Keys;

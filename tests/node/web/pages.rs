@@ -6,10 +6,10 @@ use cluster_tests::browser::Browser;
 use cluster_tests::in_process::{Cluster, topic};
 use cluster_tests::wait::within;
 use serde_json::{Value, json};
-use waxwing::config::Config;
-use waxwing::node::NodeHandle;
-use waxwing::presence::{Owner, VisiblePresence};
-use waxwing::replicator::Query;
+use waxwing_config::Config;
+use waxwing_node::NodeHandle;
+use waxwing_presence::{Owner, VisiblePresence};
+use waxwing_replicator::Query;
 
 use super::channels::{TAB, join, push};
 use super::polling::Poller;

@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cluster_tests::wait::until;
 use serde_json::{Value, json};
-use waxwing::node::NodeHandle;
+use waxwing_node::NodeHandle;
 
 use super::{backend, publish, request, start, token};
 

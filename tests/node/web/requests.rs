@@ -5,10 +5,10 @@ use std::time::Duration;
 use cluster_tests::caller::{Action, Caller};
 use cluster_tests::grpc::Session;
 use cluster_tests::in_process::TestNode;
-use waxwing::config::{Config, Sources};
-use waxwing::node::NodeHandle;
-use waxwing::proto::v1;
-use waxwing::supervise::Clock;
+use waxwing_config::{Config, Sources};
+use waxwing_node::NodeHandle;
+use waxwing_proto::v1;
+use waxwing_runtime::supervise::Clock;
 
 use super::{request, start, token};
 use crate::rights::Keys;

@@ -2,7 +2,7 @@
 
 use cluster_tests::wait::within;
 use futures_util::future::join_all;
-use waxwing::client::{Confirm, Publish};
+use waxwing_client::{Confirm, Publish};
 
 use super::{backend, request, start, token};
 use crate::rights::Keys;

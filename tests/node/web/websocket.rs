@@ -11,9 +11,9 @@ use cluster_tests::websocket::{Message, UPGRADE};
 use rustls::pki_types::ServerName;
 use serde_json::json;
 use tokio::net::{TcpSocket, TcpStream};
-use waxwing::supervise::Clock;
-use waxwing::tls::WebMaterial;
-use waxwing::tls::issue::{Authority, authority};
+use waxwing_runtime::supervise::Clock;
+use waxwing_runtime::tls::WebMaterial;
+use waxwing_runtime::tls::issue::{Authority, authority};
 
 use super::{backend, publish, start, token};
 use crate::tls::{connector, valid};

@@ -7,10 +7,10 @@ use cluster_tests::caller::Caller;
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::{Cluster, publish, texts, topic};
 use cluster_tests::wait::within;
-use waxwing::broker::{AuthContext, BrokerError, View};
-use waxwing::proto::v1;
-use waxwing::status::{Answer, TopicName};
-use waxwing::types::Namespace;
+use waxwing_base::types::Namespace;
+use waxwing_broker::{AuthContext, BrokerError, View};
+use waxwing_proto::v1;
+use waxwing_status::{Answer, TopicName};
 
 use super::{ask, until_answer};
 

@@ -6,7 +6,7 @@ use cluster_tests::browser::Browser;
 use cluster_tests::caller::{Action, Caller};
 use cluster_tests::grpc::Session;
 use cluster_tests::in_process::Cluster;
-use waxwing::proto::v1;
+use waxwing_proto::v1;
 
 use super::{all_name, start_with_tokens};
 use crate::rights::tokens::with_claims;

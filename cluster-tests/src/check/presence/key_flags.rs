@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use waxwing::client::{PresenceEntry, PresenceEvent};
-use waxwing::types::Time;
+use waxwing_base::types::Time;
+use waxwing_client::{PresenceEntry, PresenceEvent};
 
 use super::List;
 

@@ -5,8 +5,8 @@ mod validated;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use waxwing::client::{PresenceCount, PresenceEntry, PresenceEvent};
-use waxwing::types::Time;
+use waxwing_base::types::Time;
+use waxwing_client::{PresenceCount, PresenceEntry, PresenceEvent};
 
 use super::*;
 

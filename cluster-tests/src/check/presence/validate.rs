@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use waxwing::client::{PresenceCount, PresenceEntry, PresenceEvent};
-use waxwing::types::Time;
+use waxwing_base::types::Time;
+use waxwing_client::{PresenceCount, PresenceEntry, PresenceEvent};
 
 use super::faults::FaultTimes;
 use super::requests::{End, OPEN, RequestedPresences, Span};

@@ -8,8 +8,8 @@ use cluster_tests::in_process::Cluster;
 use cluster_tests::wait::{until, within};
 use serde_json::{Value, json};
 use tokio::sync::{Semaphore, mpsc};
-use waxwing::node::NodeHandle;
-use waxwing::supervise::DrainStep;
+use waxwing_node::NodeHandle;
+use waxwing_runtime::supervise::DrainStep;
 
 use super::{announce, came, held};
 use crate::backend::Backend;

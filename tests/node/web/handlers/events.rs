@@ -8,9 +8,9 @@ use cluster_tests::wait::until;
 use cluster_tests::websocket::UPGRADE;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
-use waxwing::rights::AccessPolicy;
-use waxwing::rights::development::HANDLER_SECRET;
-use waxwing::rights::key::{KeyHash, RANDOM_LEN, generate};
+use waxwing_rights::AccessPolicy;
+use waxwing_rights::development::HANDLER_SECRET;
+use waxwing_rights::key::{KeyHash, RANDOM_LEN, generate};
 
 use super::{answer, answering, expect_nothing, held};
 use crate::web::channels::{change, join, push, reply, watcher};
