@@ -170,7 +170,8 @@ test('room has messages and people in one loop', async () => {
     ['alice'],
   );
   const second = await other.join('client:room', 'bob');
-  await until('both are there', () => second.people.length === 2);
+  // A watcher that receives the join and the change together reports only the join.
+  await until('both are there', () => first.people.length === 2 && second.people.length === 2);
   await second.publish('hello');
   await second.update('away');
   const events = [];
