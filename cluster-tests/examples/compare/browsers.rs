@@ -1,12 +1,16 @@
-//! The parts of WebSocket, Phoenix Channels and Socket.IO that the load needs. Messages come from an
-//! application's server, which publishes over RESP.
+//! The parts of WebSocket, Phoenix Channels and Socket.IO that the load needs. The messages of a
+//! `Channel` come from an application's server, which publishes over RESP.
 
 use std::io::{Read, Write};
 
 use anyhow::{Context as _, ensure};
 use cluster_tests::websocket::UPGRADE;
+use memchr::memmem;
 
 use crate::protocol::{Dialect, Frames, PAYLOAD_LEN, publish_head};
+use crate::sockets::Framing;
+
+pub(crate) const PATH: &str = "/socket/websocket?vsn=2.0.0";
 
 /// The node pings quiet clients. The Socket.IO server of the load does not.
 pub(crate) const PING: &[u8] = &[0x89, 0];
@@ -29,7 +33,7 @@ pub(crate) fn phoenix(topic: &str) -> Frames {
             &format!(r#"[null,null,"{topic}","message",{head}"#),
             &format!("{tail}]"),
         ),
-        subscribe: request("/socket/websocket?vsn=2.0.0"),
+        subscribe: request(PATH),
         subscribed: PHOENIX_JOINED.into(),
     }
 }
@@ -83,10 +87,62 @@ fn request(uri: &str) -> Vec<u8> {
     format!("GET {uri} HTTP/1.1\r\nHost: localhost\r\n{UPGRADE}\r\n").into_bytes()
 }
 
-/// A short text frame of a client. Its mask changes nothing.
+/// Appends a frame of a client. Its mask changes nothing.
+fn put_frame(opcode: u8, parts: &[&[u8]], out: &mut Vec<u8>) {
+    let len = parts.iter().map(|part| part.len()).sum::<usize>();
+    out.extend([0x80 | opcode, 0x80 | len.min(126) as u8]);
+    if len >= 126 {
+        out.extend(u16::try_from(len).expect("messages are short").to_be_bytes());
+    }
+    out.extend([0; 4]);
+    parts.iter().for_each(|part| out.extend_from_slice(part));
+}
+
 fn text_frame(text: &str) -> Vec<u8> {
-    assert!(text.len() < 126, "a longer frame has another head");
-    [[0x81, 0x80 | text.len() as u8, 0, 0, 0, 0].as_slice(), text.as_bytes()].concat()
+    let mut out = Vec::new();
+    put_frame(1, &[text.as_bytes()], &mut out);
+    out
+}
+
+/// The lengths of the head and of all of a server's first frame, if this frame is complete.
+pub(crate) fn frame_len(bytes: &[u8]) -> Option<(usize, usize)> {
+    let (head, len) = match *bytes.get(1)? {
+        126 => (4, usize::from(u16::from_be_bytes(*bytes[2..].first_chunk()?))),
+        127 => (10, u64::from_be_bytes(*bytes[2..].first_chunk()?) as usize),
+        len => (2, usize::from(len)),
+    };
+    (head + len <= bytes.len()).then_some((head, head + len))
+}
+
+/// The request of a page that sends `join` when its WebSocket is open.
+pub(crate) fn page(uri: &str, join: Vec<u8>) -> (Vec<u8>, Framing) {
+    (request(uri), Framing::Upgrade(join))
+}
+
+/// `options` are members of a JSON object.
+pub(crate) fn join(topic: &str, key: &str, options: &str) -> Vec<u8> {
+    text_frame(&format!(r#"["1","1","{topic}","phx_join",{{{options},"access_token":"{key}"}}]"#))
+}
+
+/// Appends an event of a Phoenix client.
+pub(crate) fn put_push(topic: &str, event: &str, payload: &[u8], out: &mut Vec<u8>) {
+    let (topic, event) = (topic.as_bytes(), event.as_bytes());
+    put_frame(1, &[br#"["1","2",""#, topic, br#"",""#, event, br#"","#, payload, b"]"], out);
+}
+
+/// Appends the event `m` as supabase-js sends it: a binary frame with a JSON payload.
+pub(crate) fn put_broadcast(topic: &str, payload: &[u8], out: &mut Vec<u8>) {
+    // The kind; the lengths of both refs, the topic, the event and the metadata; the encoding.
+    let head = [3, 1, 1, topic.len() as u8, 1, 0, 1];
+    put_frame(2, &[&head, b"12", topic.as_bytes(), b"m", payload], out);
+}
+
+/// Whether a request has succeeded. `None` if the frame is no reply.
+pub(crate) fn reply(frame: &[u8]) -> Option<bool> {
+    const EVENT: &[u8] = br#""phx_reply",{"status":""#;
+    // Most frames are messages, which have no `join_ref`.
+    let rest = frame.strip_prefix(br#"["1","#)?;
+    Some(rest[memmem::find(rest, EVENT)? + EVENT.len()..].starts_with(b"ok"))
 }
 
 /// Completes the connection after the first request. A Phoenix client without `topic` joins nothing.

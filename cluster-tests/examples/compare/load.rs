@@ -1,12 +1,15 @@
 //! The loads. Each puts load on one system, checks every message and returns the measured values.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use cluster_tests::process::Process;
+use serde_json::Value;
 use waxwing::cli::bench::measure::median;
 use waxwing_base::types::Time;
 use waxwing_runtime::supervise::Clock;
@@ -14,13 +17,14 @@ use waxwing_runtime::supervise::Clock;
 use crate::connections::{Publisher, Subscribers, Writer};
 use crate::protocol::{Channel, Target};
 use crate::room;
-use crate::systems::pause;
+use crate::rooms::{self, Entrance, Rooms};
+use crate::systems::{output_of, pause};
 use crate::usage::{Cost, Reading, resident_bytes};
 
 /// Bytes of publishes to write at once.
 const CHUNK_LEN: usize = 64 * 1024;
-const WARM_UP: Duration = Duration::from_millis(500);
-const TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const WARM_UP: Duration = Duration::from_millis(500);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause after opening connections, so that the servers are idle before the measurement.
 const SETTLE_TIME: Duration = Duration::from_millis(300);
 const PAUSE: Duration = Duration::from_millis(50);
@@ -40,6 +44,8 @@ pub(crate) enum Load {
     Idle { connections: usize },
     /// Lets all clients enter one room at once.
     Room { clients: usize },
+    /// Lets pages or backends send in rooms.
+    Rooms(Rooms),
 }
 
 #[derive(Debug)]
@@ -47,6 +53,11 @@ pub(crate) struct Run<'a> {
     pub(crate) clock: Clock,
     pub(crate) servers: &'a [Process],
     pub(crate) target: Target<'a>,
+    /// The ports for browsers of all servers.
+    pub(crate) browsers: &'a [SocketAddr],
+    pub(crate) entrance: &'a Entrance,
+    /// The program of Waxwing and its gRPC port, if the clients use gRPC.
+    pub(crate) grpc: Option<(&'a Path, SocketAddr)>,
     pub(crate) duration: Duration,
     /// Maximum number of messages on their way to all subscribers. `None` means a limit that suits
     /// all systems.
@@ -56,11 +67,15 @@ pub(crate) struct Run<'a> {
 impl Run<'_> {
     pub(crate) fn drive(&self, load: Load) -> anyhow::Result<Figures> {
         match load {
-            Load::Throughput { subscribers } => self.throughput(subscribers),
+            Load::Throughput { subscribers } => match self.grpc {
+                Some((program, node)) => self.throughput_of_grpc(program, node, subscribers),
+                None => self.throughput(subscribers),
+            },
             Load::Latency { subscribers, rate } => self.latency(subscribers, rate),
             Load::Fanout { subscribers } => self.fanout(subscribers),
             Load::Idle { connections } => self.idle(connections),
             Load::Room { clients } => room::enter(self, clients),
+            Load::Rooms(shape) => rooms::measure(self, shape),
         }
     }
 
@@ -156,6 +171,26 @@ impl Run<'_> {
         figures.insert("publishes_per_s", per_s / count as f64);
         figures.insert("rss_mib", rss / f64::from(1 << 20));
         Ok(figures)
+    }
+
+    /// Uses `waxwing bench`, in which up to 100 subscribers share a connection.
+    fn throughput_of_grpc(
+        &self,
+        program: &Path,
+        node: SocketAddr,
+        count: usize,
+    ) -> anyhow::Result<Figures> {
+        let seconds = self.duration.as_secs();
+        let words =
+            format!("bench pubsub --node {node} --subscribers {count} --duration {seconds}s");
+        let args: Vec<_> = words.split(' ').chain(["--output", "json"]).collect();
+        let output = output_of(program, &args).map_err(anyhow::Error::msg)?;
+        let result: Value = serde_json::from_str(&output)?;
+        ensure!(result["gaps"] == 0 && result["missing"] == 0, "messages are lost: {result}");
+        Ok(measured([
+            ("deliveries_per_s", result["deliveries_per_s"].as_f64()),
+            ("cpu_us_per_delivery", result["node_cpu_us_per_delivery"].as_f64()),
+        ]))
     }
 
     fn latency(&self, count: usize, rate: u64) -> anyhow::Result<Figures> {
@@ -287,14 +322,14 @@ impl Run<'_> {
     }
 }
 
-fn add_open_costs(figures: &mut Figures, opening: &Cost, count: usize) {
+pub(crate) fn add_open_costs(figures: &mut Figures, opening: &Cost, count: usize) {
     figures.extend(measured([
         ("opened_per_s", Some(count as f64 / opening.cpu.wall.as_secs_f64())),
         ("open_cpu_us", opening.cpu.servers_us_each(count as u64)),
     ]));
 }
 
-fn common_figures(cost: &Cost, delivered: u64) -> Figures {
+pub(crate) fn common_figures(cost: &Cost, delivered: u64) -> Figures {
     measured([
         ("cpu_us_per_delivery", cost.cpu.servers_us_each(delivered)),
         ("server_cores", cost.cpu.servers_cores()),

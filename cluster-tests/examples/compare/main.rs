@@ -1,8 +1,9 @@
-//! Compares Waxwing with Redis, Valkey, NATS and Socket.IO on one machine. The systems take turns
-//! under the same load, and every message is checked.
+//! Compares Waxwing with Redis, Valkey, NATS, Socket.IO and Bun on one machine. The systems take
+//! turns under the same load, and every message is checked.
 //!
 //! In reading order: `modes` has the measured cases, `systems` starts the servers, `minimum` is the
-//! simplest of them, `load` generates the load and `report` has the results.
+//! simplest of them, `load` and `rooms` generate the load, and `report` has the results. `pages`
+//! has loads for other measurements.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -19,21 +20,26 @@ use waxwing_runtime::supervise::descriptors::raise_file_limit;
 
 use crate::load::{Figures, Run};
 use crate::modes::Mode;
+use crate::pages::Pages;
 use crate::report::{Outcome, Report};
 use crate::systems::{Candidate, System};
 
+mod backends;
 mod browsers;
 mod connections;
 mod load;
 mod minimum;
 mod modes;
+mod pages;
 mod protocol;
 mod report;
 mod room;
+mod rooms;
+mod sockets;
 mod systems;
 mod usage;
 
-/// Compare Waxwing with Redis, Valkey, NATS and Socket.IO on this machine
+/// Compare Waxwing with Redis, Valkey, NATS, Socket.IO and Bun on this machine
 #[derive(Debug, clap::Parser)]
 struct Args {
     /// Run one short round
@@ -48,7 +54,8 @@ struct Args {
     /// Start no round that would end after this time
     #[arg(long, value_name = "N", default_value_t = 14 * 60)]
     seconds_max: u64,
-    /// Number of connections in the modes `fanout` and `idle`. The mode `room` has a fifth of them
+    /// Number of connections in the modes `fanout`, `idle`, `joins` and `stadium`. The mode `room`
+    /// has a fifth of them
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=15_000))]
     connections: u32,
     /// Maximum number of messages on their way, instead of a limit that suits all systems
@@ -91,20 +98,26 @@ struct Args {
     /// Server of Socket.IO
     #[arg(long, value_name = "PROGRAM", default_value = "scripts/clients/socketio_load.js")]
     socket_io: PathBuf,
+    /// Program of Bun
+    #[arg(long, value_name = "PROGRAM", default_value = "bun")]
+    bun: PathBuf,
     /// Run the server of the system `minimum` at this address
     #[arg(long, value_name = "ADDRESS", hide = true)]
     serve_minimum: Option<SocketAddr>,
+    #[command(subcommand)]
+    pages: Option<Pages>,
 }
 
 impl Args {
     fn program(&self, system: System) -> &Path {
         match system {
-            System::Waxwing | System::WaxwingWeb => &self.waxwing,
+            System::Waxwing | System::WaxwingWeb | System::WaxwingGrpc => &self.waxwing,
             System::Redis => &self.redis,
             System::Valkey => &self.valkey,
             System::Nats => &self.nats,
             System::NatsNew => &self.nats_new,
             System::SocketIo => &self.socket_io,
+            System::Bun => &self.bun,
             // This program itself.
             System::Minimum => Path::new(""),
         }
@@ -121,16 +134,12 @@ impl Args {
 
 fn main() -> ExitCode {
     let args = Args::parse();
-    if let Some(address) = args.serve_minimum {
-        return match minimum::serve(address) {
-            Ok(()) => ExitCode::SUCCESS,
-            Err(error) => {
-                log(&format!("compare: {error:#}"));
-                ExitCode::FAILURE
-            }
-        };
-    }
-    match run(&args) {
+    let result = match (args.serve_minimum, &args.pages) {
+        (Some(address), _) => minimum::serve(address).map(|()| true),
+        (None, Some(pages)) => pages.run().map(|()| true),
+        (None, None) => run(&args),
+    };
+    match result {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
@@ -213,7 +222,7 @@ fn one_round(args: &Args, round: usize, candidates: &[Candidate], report: &mut R
             if modes.is_empty() {
                 continue;
             }
-            let servers = candidate.start(modes.iter().any(|mode| mode.is_across()));
+            let servers = candidate.start(modes[0]);
             for mode in modes {
                 let figures = match &servers {
                     Err(error) => Err(format!("{error:#}")),
@@ -222,6 +231,9 @@ fn one_round(args: &Args, round: usize, candidates: &[Candidate], report: &mut R
                             clock: Clock::new(),
                             servers: &servers.processes,
                             target: servers.target(),
+                            browsers: &servers.browsers,
+                            entrance: &servers.entrance,
+                            grpc: servers.grpc.map(|node| (args.program(system), node)),
                             duration: mode.duration(args.duration()),
                             window: args.window,
                         };
@@ -234,7 +246,7 @@ fn one_round(args: &Args, round: usize, candidates: &[Candidate], report: &mut R
                     Err(error) => format!("FAILED: {error}"),
                 };
                 let (mode_name, name) = (mode.name(), system.name());
-                log(&format!("{} {mode_name:<14} {name:<11} {shown}", round + 1));
+                log(&format!("{} {mode_name:<16} {name:<12} {shown}", round + 1));
                 report.outcomes.push(Outcome { round, mode, system, figures });
             }
         }

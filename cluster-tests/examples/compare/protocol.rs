@@ -41,7 +41,7 @@ impl Dialect {
     }
 
     /// A number as a part of a stamp. Browsers get text, in which 5 bits make a character.
-    fn encode(self, number: u64) -> [u8; 8] {
+    pub(crate) fn encode(self, number: u64) -> [u8; 8] {
         if self.is_for_browsers() {
             std::array::from_fn(|i| b'`' | ((number >> (5 * i)) & 31) as u8)
         } else {
@@ -49,7 +49,7 @@ impl Dialect {
         }
     }
 
-    fn decode(self, bytes: [u8; 8]) -> u64 {
+    pub(crate) fn decode(self, bytes: [u8; 8]) -> u64 {
         if self.is_for_browsers() {
             let bits = |(i, byte): (usize, &u8)| u64::from(byte & 31) << (5 * i);
             bytes.iter().enumerate().map(bits).sum()

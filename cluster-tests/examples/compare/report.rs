@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use clap::ValueEnum as _;
 use serde_json::{Value, json};
 use waxwing::cli::bench::measure::{format_figure, median};
 use waxwing::cli::output::{Mark, Table};
@@ -58,7 +59,11 @@ impl Report {
     }
 
     fn modes(&self) -> Vec<Mode> {
-        Mode::ALL.into_iter().filter(|m| self.outcomes.iter().any(|o| o.mode == *m)).collect()
+        Mode::value_variants()
+            .iter()
+            .copied()
+            .filter(|m| self.outcomes.iter().any(|o| o.mode == *m))
+            .collect()
     }
 
     /// Returns a table of medians, with the ratios of the first system to the others.
@@ -70,7 +75,7 @@ impl Report {
         let mut table = Table::new(&head);
         for mode in self.modes() {
             for figure in mode.figures() {
-                let mut cells = vec![mode.name().to_owned(), (*figure).to_owned()];
+                let mut cells = vec![mode.name(), (*figure).to_owned()];
                 let medians = systems.iter().map(|system| self.median(mode, *system, figure));
                 cells.extend(medians.map(format_figure));
                 let others = systems.iter().skip(1);
@@ -102,7 +107,7 @@ impl Report {
                     json!({ "medians": medians, "ratio_to": ratios }),
                 );
             }
-            modes.insert(mode.name().to_owned(), Value::Object(figures));
+            modes.insert(mode.name(), Value::Object(figures));
         }
         let runs: Vec<_> = self.outcomes.iter().map(Outcome::json).collect();
         json!({ "about": about, "modes": modes, "runs": runs })

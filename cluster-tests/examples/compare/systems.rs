@@ -1,9 +1,12 @@
 //! Starts the compared systems with their default settings, as a single server or a cluster of
 //! three.
 
+use std::fs::{self, Permissions};
 use std::net::SocketAddr;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
@@ -12,10 +15,17 @@ use cluster_tests::ports::{Ports, reserve_tcp};
 use cluster_tests::process::{Process, isolate_environment, tail};
 use cluster_tests::redis::{Redis, Reply, command};
 use cluster_tests::{http, wait};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::{ClientConfig, RootCertStore};
 use tokio::net::TcpStream;
 use waxwing_runtime::supervise::Clock;
 
+use crate::backends::{Backend, start_handler};
+use crate::load::Load;
+use crate::modes::Mode;
 use crate::protocol::{Dialect, Target, handshake};
+use crate::rooms::{Entrance, Rooms, Variant};
 
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -27,6 +37,8 @@ pub(crate) enum System {
     Waxwing,
     /// The port for browsers.
     WaxwingWeb,
+    /// The gRPC port.
+    WaxwingGrpc,
     Redis,
     Valkey,
     Nats,
@@ -35,19 +47,23 @@ pub(crate) enum System {
     /// With its Redis adapter.
     #[value(name = "socket.io")]
     SocketIo,
+    /// The WebSocket server of Bun.
+    Bun,
     /// A server that only copies messages. Its CPU time is mostly the kernel's.
     Minimum,
 }
 
 impl System {
-    pub(crate) const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::Waxwing,
         Self::WaxwingWeb,
+        Self::WaxwingGrpc,
         Self::Redis,
         Self::Valkey,
         Self::Nats,
         Self::NatsNew,
         Self::SocketIo,
+        Self::Bun,
         Self::Minimum,
     ];
 
@@ -55,19 +71,23 @@ impl System {
         match self {
             Self::Waxwing => "waxwing",
             Self::WaxwingWeb => "waxwing-web",
+            Self::WaxwingGrpc => "waxwing-grpc",
             Self::Redis => "redis",
             Self::Valkey => "valkey",
             Self::Nats => "nats",
             Self::NatsNew => "nats-new",
             Self::SocketIo => "socket.io",
+            Self::Bun => "bun",
             Self::Minimum => "minimum",
         }
     }
 
     const fn dialect(self) -> Dialect {
         match self {
-            Self::Waxwing | Self::Redis | Self::Valkey | Self::Minimum => Dialect::Resp,
-            Self::WaxwingWeb => Dialect::Phoenix,
+            Self::Waxwing | Self::WaxwingGrpc | Self::Redis | Self::Valkey | Self::Minimum => {
+                Dialect::Resp
+            }
+            Self::WaxwingWeb | Self::Bun => Dialect::Phoenix,
             Self::Nats | Self::NatsNew => Dialect::Nats,
             Self::SocketIo => Dialect::SocketIo,
         }
@@ -89,7 +109,10 @@ pub(crate) struct Servers {
     pub(crate) processes: Vec<Process>,
     addresses: Vec<SocketAddr>,
     /// The ports for browsers.
-    browsers: Vec<SocketAddr>,
+    pub(crate) browsers: Vec<SocketAddr>,
+    pub(crate) entrance: Entrance,
+    /// The gRPC port, if the clients use it.
+    pub(crate) grpc: Option<SocketAddr>,
     dialect: Dialect,
     dir: tempfile::TempDir,
 }
@@ -119,31 +142,53 @@ impl Candidate {
         Ok(Self { system, version, program: absolute(program)?, redis })
     }
 
-    pub(crate) fn start(&self, cluster: bool) -> anyhow::Result<Servers> {
+    pub(crate) fn start(&self, mode: Mode) -> anyhow::Result<Servers> {
         let mut servers = Servers {
             processes: Vec::new(),
             addresses: Vec::new(),
             browsers: Vec::new(),
+            entrance: Entrance::default(),
+            grpc: None,
             dialect: self.system.dialect(),
             dir: tempfile::tempdir()?,
         };
-        let count = if cluster { CLUSTER_LEN } else { 1 };
+        let rooms = if let Load::Rooms(rooms) = mode.load(0) { Some(rooms) } else { None };
+        let is_cluster = mode.is_across() || rooms.is_some_and(|it| it.variant == Variant::Cluster);
+        let count = if is_cluster { CLUSTER_LEN } else { 1 };
         // The runtime ends here. The load runs without one.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let started = runtime.block_on(self.start_servers(&mut servers, count));
+        let started = runtime.block_on(self.start_servers(&mut servers, count, rooms));
         started
             .with_context(|| format!("start {}:\n{}", self.system.name(), servers.log_tails()))?;
         Ok(servers)
     }
 
-    async fn start_servers(&self, servers: &mut Servers, count: usize) -> anyhow::Result<()> {
+    async fn start_servers(
+        &self,
+        servers: &mut Servers,
+        count: usize,
+        rooms: Option<Rooms>,
+    ) -> anyhow::Result<()> {
         match self.system {
-            System::Waxwing | System::WaxwingWeb => self.start_waxwing(servers, count).await,
+            System::Waxwing | System::WaxwingWeb | System::WaxwingGrpc => {
+                self.start_waxwing(servers, count, rooms).await
+            }
             System::Redis | System::Valkey => {
                 Self::start_redis(&self.program, servers, count).await
             }
             System::Nats | System::NatsNew => self.start_nats(servers, count).await,
             System::SocketIo => self.start_socket_io(servers).await,
+            System::Bun => {
+                let address = reserve_tcp();
+                fs::write(servers.dir.path().join("bun.js"), include_str!("bun.js"))?;
+                servers.spawn(
+                    &self.program,
+                    address,
+                    &["bun.js".into(), address.port().to_string()],
+                )?;
+                servers.browsers.push(address);
+                until("open port", async || Ok(TcpStream::connect(address).await.map(drop)?)).await
+            }
             System::Minimum => {
                 let address = reserve_tcp();
                 servers.spawn(&self.program, address, &[format!("--serve-minimum={address}")])?;
@@ -152,8 +197,26 @@ impl Candidate {
         }
     }
 
-    async fn start_waxwing(&self, servers: &mut Servers, count: usize) -> anyhow::Result<()> {
+    async fn start_waxwing(
+        &self,
+        servers: &mut Servers,
+        count: usize,
+        rooms: Option<Rooms>,
+    ) -> anyhow::Result<()> {
         let nodes: Vec<_> = (0..count).map(|_| (Ports::reserve(), reserve_tcp())).collect();
+        let (first, redis) = nodes[0];
+        servers.grpc = (self.system == System::WaxwingGrpc).then_some(first.grpc);
+        let (mut flags, mut authorization) = (Vec::new(), String::new());
+        if let Some(rooms) = rooms {
+            flags = self.prepare_rooms(servers, rooms.variant)?;
+            let admin = self.run(servers, "key create --file access.toml --admin")?;
+            authorization = format!("authorization: Bearer {admin}\r\n");
+            servers.entrance.backends = rooms.backend().map(|backend| match backend {
+                Backend::Http => first.http,
+                Backend::Redis => redis,
+                Backend::Grpc => first.grpc,
+            });
+        }
         for (i, (ports, address)) in nodes.iter().enumerate() {
             let mut args = to_strings(&["start", "--log-level", "warn", "--name"]);
             args.push(format!("node{i}"));
@@ -170,16 +233,21 @@ impl Candidate {
                 args.extend(to_strings(&["--limits-web-presences", "100000"]));
                 servers.browsers.push(browsers);
             }
+            args.extend(to_strings(&flags));
             if count > 1 {
                 args.push(format!("--expect={count}"));
                 args.extend(nodes.iter().map(|(other, _)| format!("--join={}", other.peer)));
             }
             servers.spawn(&self.program, *address, &args)?;
         }
-        servers.wait_until_open().await?;
+        // A node that requires keys refuses the ping.
+        if rooms.is_none() {
+            servers.wait_until_open().await?;
+        }
         for (ports, _) in &nodes {
             let is_ready = async || {
-                let status = Status::parse(&http::get(ports.http, "/status").await?.body)?;
+                let response = http::request(ports.http, "GET /status", &authorization, "").await?;
+                let status = Status::parse(&response.body)?;
                 ensure!(
                     status.ready().len() == count && status.converged(),
                     "{:?}",
@@ -192,6 +260,62 @@ impl Candidate {
             until("working cluster", is_ready).await?;
         }
         Ok(())
+    }
+
+    /// Writes the files of nodes that allow events in rooms at any rate. Returns their flags.
+    fn prepare_rooms(
+        &self,
+        servers: &mut Servers,
+        variant: Variant,
+    ) -> anyhow::Result<Vec<&'static str>> {
+        let mut flags = vec![
+            "--access-file=access.toml",
+            "--limits-web-events=1000000",
+            "--limits-web-bytes=1GiB",
+        ];
+        let dir = servers.dir.path().to_owned();
+        let write = |name: &str, text: &str| {
+            fs::write(dir.join(name), text)?;
+            fs::set_permissions(dir.join(name), Permissions::from_mode(0o600))
+        };
+        let rule = match variant {
+            Variant::History => {
+                "client_events = ['m']\nhistory = '100 5m'\nhistory_events = ['m']".to_owned()
+            }
+            Variant::Handler => {
+                write("handler.secret", &format!("whsec_{}", "c2Vj".repeat(11)))?;
+                let address = start_handler()?;
+                format!("handler = {{ url = 'http://{address}/', secret_file = 'handler.secret' }}")
+            }
+            _ => "client_events = ['m']".to_owned(),
+        };
+        let quota = "publish_rate = 'unlimited'\npublish_bytes = 'unlimited'";
+        let rule = format!("[[namespace.rule]]\npattern = 'room:*'\n{rule}");
+        write("access.toml", &format!("[[namespace]]\nname = 'default'\n{quota}\n{rule}\n"))?;
+        servers.entrance.key =
+            self.run(servers, "key create --file access.toml --subscribe * --publish *")?;
+        if variant == Variant::Tls {
+            self.run(servers, "certs ca")?;
+            self.run(servers, "certs node web")?;
+            flags.extend(["--web-cert=web.pem", "--web-key=web.key"]);
+            let mut roots = RootCertStore::empty();
+            roots.add(CertificateDer::from_pem_file(dir.join("ca.pem"))?)?;
+            let provider = Arc::new(rustls::crypto::ring::default_provider());
+            let tls = ClientConfig::builder_with_provider(provider)
+                .with_safe_default_protocol_versions()?
+                .with_root_certificates(roots);
+            servers.entrance.tls = Some(Arc::new(tls.with_no_client_auth()));
+        }
+        Ok(flags)
+    }
+
+    /// Runs the program in the directory of the servers, and returns its output.
+    fn run(&self, servers: &Servers, words: &str) -> anyhow::Result<String> {
+        let mut command = Command::new(&self.program);
+        isolate_environment(&mut command);
+        let out = command.args(words.split(' ')).current_dir(servers.dir.path()).output()?;
+        ensure!(out.status.success(), "{words}: {}", String::from_utf8_lossy(&out.stderr));
+        Ok(String::from_utf8(out.stdout)?.trim().to_owned())
     }
 
     /// Starts Redis or Valkey, which have the same options.
@@ -333,8 +457,10 @@ fn to_strings(texts: &[&str]) -> Vec<String> {
     texts.iter().map(|text| (*text).to_owned()).collect()
 }
 
-fn output_of(program: &Path, args: &[&str]) -> Result<String, String> {
-    let out = Command::new(program).args(args).stdin(Stdio::null()).output();
+pub(crate) fn output_of(program: &Path, args: &[&str]) -> Result<String, String> {
+    let mut command = Command::new(program);
+    isolate_environment(&mut command);
+    let out = command.args(args).stdin(Stdio::null()).output();
     match out {
         Ok(out) if out.status.success() => Ok(String::from_utf8_lossy(&out.stdout).into_owned()),
         Ok(out) => Err(format!("{} exited: {}", program.display(), out.status)),
@@ -388,6 +514,7 @@ mod tests {
 
     use super::Servers;
     use crate::protocol::Dialect;
+    use crate::rooms::Entrance;
 
     #[test]
     fn subscribers_spread_over_other_nodes() {
@@ -398,6 +525,8 @@ mod tests {
                 processes: Vec::new(),
                 addresses: addresses[..count].to_vec(),
                 browsers: Vec::new(),
+                entrance: Entrance::default(),
+                grpc: None,
                 dialect: Dialect::Resp,
                 dir: tempfile::tempdir().unwrap(),
             };
