@@ -2,8 +2,9 @@
 """Measures nodes on loopback, and prints the figures of docs/performance.md.
 
 `cargo xtask bench NAME` builds the optimized program and runs this script. WAXWING_BIN names the
-program; the default is target/release/waxwing. Use an idle machine with Linux. The clients run on
-the same processors as the nodes.
+program; the default is target/release/waxwing. `neighbour` and `scale` also need the example
+`compare`, which COMPARE_BIN names. Use an idle machine with Linux. The clients run on the same
+processors as the nodes.
 
 Exit codes: 0 all targets are reached; 1 a target is missed, or a measurement has failed; 2 the
 machine can't measure a figure that has a target.
@@ -20,7 +21,7 @@ import sys
 from collections.abc import Callable, Collection
 from pathlib import Path
 
-from measurements import abuse, cost, growth, neighbour, presence, raft, status, throughput
+from measurements import abuse, cost, growth, neighbour, presence, raft, scale, status, throughput
 from measurements.report import Report
 from measurements.tools import ROOT
 
@@ -63,7 +64,16 @@ def command_line() -> argparse.ArgumentParser:
     sizes = {"topics": 1_000_000, "connections": 19_000, "nodes": 1}
     add("status", status.measure, (), **sizes, seconds=60.0, rounds=3)
     add("abuse", abuse.measure, abuse.KINDS, seconds=6.0, rounds=3, factor=2.0)
-    add("neighbour", neighbour.measure, neighbour.KINDS, seconds=5.0, rounds=5, factor=2.0)
+    add(
+        "neighbour",
+        neighbour.measure,
+        neighbour.PARTS,
+        seconds=5.0,
+        rounds=5,
+        factor=2.0,
+        pages=2_000,
+    )
+    add("scale", scale.measure, sockets=100_000, nodes=8)
     add("cost", cost.compare_builds, rate=100_000, seconds=3.0, rounds=9).add_argument(
         "before", metavar="BEFORE", type=Path, help="the program before the change"
     )

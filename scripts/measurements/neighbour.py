@@ -9,14 +9,14 @@ from typing import NamedTuple
 
 from nodes import Node, run, start_linked, temporary_nodes
 
+from measurements import storms
 from measurements.interference import Load, in_process, ratio
 from measurements.redis_clients import connect, encode, read_replies, subscribe
 from measurements.report import Report
-from measurements.tools import bench_figures, bench_load
+from measurements.tools import NO_RATE, bench_figures, bench_load
 
 QUOTA = "sessions = 1000\nsubscriptions = 10000\ntopics = 1000\npresences = 5000\npayload = 65536\n"
 LOW_RATE = "publish_rate = 500\npublish_burst = 2000\n"
-NO_RATE = 'publish_rate = "unlimited"\npublish_bytes = "unlimited"\n'
 STREAMS = "pubsub --publishers 2 --subscribers 2 --topics 2 --duration 1h --warmup 0s"
 
 
@@ -39,6 +39,7 @@ KINDS = {
     "unlimited": Kind("gRPC streams, unlimited rate", NO_RATE),
     "unlimited-link": Kind("gRPC streams to another node, unlimited rate", NO_RATE, nodes=2),
 }
+PARTS = [*KINDS, *storms.STORMS]
 
 
 def pipelines(node: Node, key: str, has_subscriber: bool) -> None:
@@ -66,14 +67,35 @@ def p99_us(nodes: list[Node], key: str, seconds: float) -> float:
 
 
 def measure(
-    program: Path, report: Report, only: list[str], seconds: float, rounds: int, factor: float
+    program: Path,
+    report: Report,
+    only: list[str],
+    seconds: float,
+    rounds: int,
+    factor: float,
+    pages: int,
 ) -> None:
     """Delay that a busy namespace causes for another one.
 
     One namespace publishes as fast as it can, and the other one 1,000 messages per second. Each
     result is a p99 latency, divided by that beside another program with the same CPU time. It
     must not exceed --factor, unless the rate is unlimited.
+
+    In the parts from `pages` on, the busy namespace has --pages web pages, and four times as many
+    in `resumes`. The other one publishes 200 messages per second. In the control run, the pages use
+    separate nodes. The median latency must not be over 5 ms longer than there.
     """
+    if kinds := [name for name in only if name in KINDS]:
+        measure_backends(program, report, kinds, seconds, rounds, factor)
+    for name in only:
+        if name in storms.STORMS:
+            with report.attempt(name):
+                storms.measure(program, report, name, pages, seconds, rounds)
+
+
+def measure_backends(
+    program: Path, report: Report, only: list[str], seconds: float, rounds: int, factor: float
+) -> None:
     with temporary_nodes(2) as nodes:
         access = nodes[0].folder / "access.toml"
 

@@ -16,6 +16,8 @@ from nodes import Failed, Node, background, client_flags, run, wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
 PATIENCE_S = 300
+#: The quota of a namespace that may publish at any rate.
+NO_RATE = 'publish_rate = "unlimited"\npublish_bytes = "unlimited"\n'
 LIBC = ctypes.CDLL(None)
 
 

@@ -59,6 +59,7 @@ Usage: cargo xtask bench NAME [OPTION ...]
   status      what the status page costs a node
   abuse       what invalid input and floods on the Redis port cost other clients
   neighbour   what a busy namespace costs another one
+  scale       100,000 WebSockets on eight nodes: memory, a message to all, a killed node
   cost        cost of a message, compared with an earlier program
   tls         cost of TLS
   raft        times in which the Raft group accepts no changes
@@ -112,14 +113,18 @@ impl Build {
         Ok(self.path("waxwing"))
     }
 
-    /// Builds an example of `cluster-tests`. Its command may open as many files as the system
-    /// allows.
+    /// Builds an example of `cluster-tests`, and returns its path.
+    fn example_path(self, name: &str) -> Result<PathBuf> {
+        self.cargo("build", "cluster-tests").args(["--example", name]).run()?;
+        Ok(self.path("examples").join(name))
+    }
+
+    /// Returns the command of an example. It may open as many files as the system allows.
     fn example(self, name: &str) -> Result<Command> {
         let node = self.node()?;
-        self.cargo("build", "cluster-tests").args(["--example", name]).run()?;
         let mut example = program("sh");
         example.args(["-c", r#"ulimit -n "$(ulimit -Hn)"; exec "$0" "$@""#]);
-        example.arg(self.path("examples").join(name)).env("WAXWING_BIN", node);
+        example.arg(self.example_path(name)?).env("WAXWING_BIN", node);
         Ok(example)
     }
 }
@@ -183,7 +188,11 @@ pub(crate) fn bench(arguments: &[&str]) -> Result<()> {
         // The program prints its options without a node.
         [name, rest @ ..] if BENCH_HELP.contains(&format!("\n  {name} ")) => {
             let node = if wants_help { None } else { Some(("WAXWING_BIN", build.node()?)) };
-            python().args(["scripts/bench.py", name]).args(rest).envs(node).replace()
+            let mut bench = python();
+            if !wants_help && matches!(*name, "neighbour" | "scale") {
+                bench.env("COMPARE_BIN", build.example_path("compare")?);
+            }
+            bench.args(["scripts/bench.py", name]).args(rest).envs(node).replace()
         }
         _ => Err(usage("give the name of a measurement")),
     }

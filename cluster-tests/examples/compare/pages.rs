@@ -6,6 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use anyhow::ensure;
+use memchr::memmem;
 use serde_json::json;
 use waxwing::cli::output;
 use waxwing_runtime::supervise::Clock;
@@ -16,8 +17,6 @@ use crate::sockets::{Socket, Sockets};
 
 /// Time after which a page repeats a refused request.
 const RETRY_TIME: Duration = Duration::from_millis(20);
-/// Number of messages that a page requests when it returns to a topic with history.
-const MISSED: usize = 200;
 
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Pages {
@@ -42,8 +41,12 @@ pub(crate) struct Storm {
     /// Additional pages in each room, which only receive
     #[arg(long, default_value_t = 0, requires = "listeners_node")]
     listeners: usize,
+    /// Port for browsers that the listeners use
     #[arg(long)]
     listeners_node: Option<SocketAddr>,
+    /// Messages that a returning page requests. Its room must have them
+    #[arg(long, default_value_t = 0)]
+    missed: usize,
     #[arg(long, env = "WAXWING_KEY", hide_env_values = true)]
     key: String,
 }
@@ -62,7 +65,7 @@ enum Request {
     Resumes,
 }
 
-/// Pages with a presence in the topic `all`. A page that loses its node uses another one. Prints
+/// Pages with a presence in the topic `all`. One node may die, and its pages use the others. Prints
 /// `joined` whenever all have joined, and `received` whenever all have the next message
 #[derive(Debug, clap::Args)]
 pub(crate) struct Crowd {
@@ -109,7 +112,7 @@ impl Storm {
     fn join(&self, i: usize) -> Vec<u8> {
         let options = match self.request {
             Request::Presence => r#""presence":{}"#.to_owned(),
-            Request::Resumes => format!(r#""watch":"none","since":{MISSED}"#),
+            Request::Resumes => format!(r#""watch":"none","since":{}"#, self.missed),
             _ => r#""watch":"none""#.to_owned(),
         };
         browsers::join(&self.topic(i), &self.key, &options)
@@ -122,7 +125,7 @@ impl Storm {
 
     /// The number of frames that answer a join.
     fn frames_of_join(&self) -> usize {
-        if self.request == Request::Resumes { 1 + MISSED } else { 1 }
+        if self.request == Request::Resumes { 1 + self.missed } else { 1 }
     }
 
     fn request(&self, i: usize, page: &mut Page, sockets: &mut Sockets) -> anyhow::Result<()> {
@@ -162,7 +165,8 @@ impl Storm {
                 let was_waiting = page.awaited > 0;
                 sockets.read(i, |frame| {
                     let reply = browsers::reply(frame);
-                    let is_missed = self.request == Request::Resumes && frame.ends_with(b".\"}]");
+                    let is_missed = self.request == Request::Resumes
+                        && memmem::find(frame, br#","message","#).is_some();
                     is_refused |= reply == Some(false);
                     ensure!(page.has_joined || !is_refused, unexpected(frame));
                     let is_awaited = reply.is_some() || is_missed;
@@ -231,6 +235,7 @@ impl Crowd {
         ensure!(self.nodes.len() > 1, "a crowd needs two nodes");
         let (mut pages, mut sockets) = (vec![Visitor::default(); self.count], Sockets::new()?);
         let mut unconnected: VecDeque<usize> = (0..self.count).collect();
+        let mut lost_node = None;
         // `behind` counts the pages that lack the next one of all messages.
         let (mut joined, mut messages, mut behind) = (0, 0, self.count);
         while !is_over() {
@@ -260,7 +265,8 @@ impl Crowd {
                 behind -= page.received - had;
                 joined += usize::from(!had_joined && page.has_joined);
                 match read {
-                    Err(_) if page.has_joined => {
+                    Err(_) if page.has_joined && lost_node.is_none_or(|it| it == page.node) => {
+                        lost_node = Some(page.node);
                         page.has_joined = false;
                         joined -= 1;
                         unconnected.push_back(i);
@@ -268,7 +274,11 @@ impl Crowd {
                     other => other?,
                 }
             }
-            if joined == self.count && joined_before < self.count {
+            // The connections of a killed node end one after another.
+            if joined == self.count
+                && joined_before < self.count
+                && pages.iter().all(|page| Some(page.node) != lost_node)
+            {
                 output::line("joined")?;
             }
             if behind == 0 {
