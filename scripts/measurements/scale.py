@@ -86,7 +86,9 @@ def measure(program: Path, report: Report, sockets: int, nodes: int) -> None:
         time.sleep(SETTLE_S)
         used, kernel = memory(pids) - memory_before, kernel_bytes()
         report.figure("memory of all nodes for each page", used / sockets, "B")
-        each = (kernel - kernel_before) / sockets / 2 if kernel and kernel_before else None
+        # Other programs may free more than a small number of pages needs.
+        added = kernel - kernel_before if kernel and kernel_before else 0
+        each = added / sockets / 2 if added > 0 else None
         report.figure("memory of the kernel for each end of a connection", each, "B")
 
         times = sorted(message_ms(cluster[0], crowd) for _ in range(MESSAGES))

@@ -1,6 +1,7 @@
 // Rooms of Phoenix Channels on the WebSocket server of Bun, without a cluster, tokens or limits.
 //
 //     bun bun.js PORT
+/* global Bun, Response, process */
 const OK = { status: 'ok', response: {} }
 
 function message(socket, frame) {
