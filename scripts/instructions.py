@@ -40,6 +40,7 @@ OPTIMIZED = (
     "serde_json",
     "smallvec",
     "triomphe",
+    "tungstenite",
 )
 
 # Each tool reports the instructions of a program on stderr.

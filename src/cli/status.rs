@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use waxwing_status::{HistoryStatus, LimitStatus, StatusReport, TaskStatus};
+use waxwing_status::{HistoryStatus, LimitStatus, LoadStatus, StatusReport, TaskStatus};
 
 use super::Globals;
 use super::admin::Admin;
@@ -124,6 +124,7 @@ fn head(out: &mut String, report: &StatusReport) -> std::fmt::Result {
         thousands(pubsub.dropped_total),
         counted(pubsub.gaps_total, "gap")
     )?;
+    write_load(out, &report.load)?;
     write_history(out, &report.history)?;
     write!(
         out,
@@ -138,6 +139,19 @@ fn head(out: &mut String, report: &StatusReport) -> std::fmt::Result {
         write!(out, ", {} repairs under way", thousands(presence.pending_repairs))?;
     }
     writeln!(out)
+}
+
+/// Writes the namespaces that use at least a hundredth of a thread.
+fn write_load(out: &mut String, load: &[LoadStatus]) -> std::fmt::Result {
+    let share = |LoadStatus { namespace, threads, .. }: &LoadStatus| {
+        let name = if namespace.is_empty() { "new connections".into() } else { escape(namespace) };
+        format!("{name} {:.0}%", threads * 100.0)
+    };
+    let shares: Vec<String> = load.iter().filter(|load| load.threads >= 0.01).map(share).collect();
+    if shares.is_empty() {
+        return Ok(());
+    }
+    writeln!(out, "load      {} of a thread", shares.join(", "))
 }
 
 /// Writes what the node keeps of topics with history, and how many clients have returned.

@@ -3,6 +3,7 @@
 mod cluster_keys;
 mod handlers;
 mod history_events;
+mod load;
 mod login_services;
 mod namespaces;
 mod quotas;

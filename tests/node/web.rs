@@ -11,6 +11,7 @@ mod pages;
 mod people;
 mod polling;
 mod requests;
+mod rooms;
 mod topics;
 mod websocket;
 

@@ -1,7 +1,8 @@
 //! Authentication of clients.
 //!
 //! A front passes its client's credential to the `Authenticator` and receives an `AuthContext`. The
-//! broker accepts no request without one.
+//! broker accepts no request without one. The calling task continues in the run queue of the
+//! client's namespace.
 //!
 //! Invariant: if the node requires keys, the key decides the namespace, and the client does not.
 
@@ -172,6 +173,7 @@ impl Authenticator {
     ) -> Result<AuthContext, BrokerError> {
         let Some(access) = &self.0.access else {
             let namespace = requested.unwrap_or_default();
+            waxwing_scheduler::move_to(&namespace);
             return Ok(AuthContext { front, ..AuthContext::anonymous(namespace) });
         };
         // The lock is held until the quota is looked up. Otherwise a new entry could keep a quota
@@ -191,6 +193,7 @@ impl Authenticator {
                         Err(("namespace", BrokerError::OtherNamespace))
                     }
                     _ => {
+                        waxwing_scheduler::move_to(&grant.namespace);
                         let now = self.0.clock.now();
                         let usage = Some(self.0.usages.of(&grant.namespace, &access, now));
                         Ok(AuthContext {
@@ -241,11 +244,15 @@ impl Authenticator {
     }
 
     /// Whether `authenticate` would accept this credential. Counts no failures.
-    pub fn accepts(&self, credential: Option<&[u8]>) -> bool {
-        let (Some(access), Some(credential)) = (&self.0.access, credential) else {
-            return !self.requires_auth();
+    pub fn accepts(&self, credential: Option<&[u8]>, requested: Option<Namespace>) -> bool {
+        let namespace = match (&self.0.access, credential) {
+            (None, _) => Some(requested.unwrap_or_default()),
+            (Some(_), None) => None,
+            (Some(access), Some(credential)) => {
+                self.0.check(&access.read(), credential).ok().map(|grant| grant.namespace.clone())
+            }
         };
-        self.0.check(&access.read(), credential).is_ok()
+        namespace.inspect(waxwing_scheduler::move_to).is_some()
     }
 
     /// Counts the messages that the namespace publishes on this node. `None` if this node has had

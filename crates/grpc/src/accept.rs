@@ -20,7 +20,6 @@ use tokio::time::Sleep;
 use tokio_util::sync::WaitForCancellationFutureOwned;
 use tonic::Code;
 use tonic::body::Body;
-use tonic::transport::server::Connected;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_runtime::net::{self, AcceptLoop, Guard, Guarded};
 use waxwing_runtime::supervise::Shutdown;
@@ -82,7 +81,7 @@ struct Acceptor {
     descriptors: Descriptors,
     reserved: ReservedConnections,
     /// Receives the connections with reserved descriptors.
-    to_reserved: mpsc::Sender<io::Result<Connection>>,
+    to_reserved: mpsc::Sender<Connection>,
 }
 
 /// An endless stream of new connections. Those with reserved descriptors go to `to_reserved`
@@ -94,8 +93,8 @@ pub(super) fn connections(
     unauthenticated_bytes: usize,
     cut: Shutdown,
     descriptors: Descriptors,
-    to_reserved: mpsc::Sender<io::Result<Connection>>,
-) -> impl Stream<Item = io::Result<Connection>> + Send {
+    to_reserved: mpsc::Sender<Connection>,
+) -> impl Stream<Item = Connection> + Send {
     let acceptor = Acceptor {
         accept_loop: AcceptLoop::new("gRPC"),
         listener,
@@ -109,7 +108,7 @@ pub(super) fn connections(
     };
     futures_util::stream::unfold(acceptor, async |mut acceptor| {
         let connection = acceptor.next().await;
-        Some((Ok(connection), acceptor))
+        Some((connection, acceptor))
     })
 }
 
@@ -127,7 +126,7 @@ impl Acceptor {
                     let cut = self.reserved.add(&self.cut);
                     let connection = self.connection(tcp, address, descriptor, cut);
                     // If the channel is full, this closes the connection.
-                    let _ = self.to_reserved.try_send(Ok(connection));
+                    let _ = self.to_reserved.try_send(connection);
                 }
             }
         }
@@ -164,6 +163,10 @@ pub(super) async fn refuse(Extension(caller): Extension<Caller>) -> http::Respon
 }
 
 impl ClientGuard {
+    pub(super) const fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
     fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         if self.cut.as_mut().poll(cx).is_ready() {
             return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the node stops"));
@@ -233,14 +236,6 @@ impl Guard for ClientGuard {
     }
 }
 
-impl Connected for ClientGuard {
-    type ConnectInfo = Caller;
-
-    fn connect_info(&self) -> Caller {
-        self.caller.clone()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::pin::pin;
@@ -272,13 +267,13 @@ mod tests {
             to_reserved,
         ));
         let _first = TcpStream::connect(address).await.unwrap();
-        let taken = connections.next().await.unwrap().unwrap();
+        let taken = connections.next().await.unwrap();
         assert!(descriptors.take("test", address).is_none());
 
         let _second = TcpStream::connect(address).await.unwrap();
         tokio::select! {
             _ = connections.next() => panic!("a second client was accepted"),
-            second = reserved.recv() => assert!(second.unwrap().is_ok()),
+            second = reserved.recv() => assert!(second.is_some()),
         }
         drop(taken);
         let _third = TcpStream::connect(address).await.unwrap();

@@ -131,7 +131,8 @@ pub fn authenticate_any_namespace(
 /// Like `authenticate`, but decides only how much the connection may use.
 pub fn is_authenticated(authenticator: &Authenticator, headers: &HeaderMap) -> bool {
     let credential = headers.get(http::header::AUTHORIZATION);
-    authenticator.accepts(credential.and_then(|credential| bearer(credential.as_bytes())))
+    let credential = credential.and_then(|credential| bearer(credential.as_bytes()));
+    authenticator.accepts(credential, namespace(headers).ok().flatten())
 }
 
 /// Returns the namespace in the metadata, or `None` if there is none.

@@ -137,8 +137,10 @@ impl Requests<'_> {
         if let Some(part) = self.after.take() {
             return Ok(Some(part));
         }
+        // A handle of its own, because the bytes are read while `self` changes.
+        let frames = self.frames.clone();
         while let Some(request) = self.next_request()? {
-            match self.classify(request)? {
+            match self.classify(&frames, request)? {
                 Classified::Joined => {}
                 Classified::Starts(run) => {
                     let before = self.finish_run();
@@ -202,29 +204,27 @@ impl Requests<'_> {
         }
     }
 
-    fn classify(&mut self, request: Range<usize>) -> Result<Classified, Malformed> {
-        // A handle of its own, because the bytes are read while `self` changes.
-        let frames = self.frames.clone();
-        let Some((id, publish)) = recognise(&frames, request.clone()) else {
+    fn classify(&mut self, frames: &Bytes, request: Range<usize>) -> Result<Classified, Malformed> {
+        let Some((id, publish)) = recognise(frames, request.clone()) else {
             return self.decode_slowly(frames.slice(request)).map(Classified::Part);
         };
-        let topic = match self.decoder.topic(publish.topic, self.limits) {
-            None => return self.decode_slowly(frames.slice(request)).map(Classified::Part),
-            Some(Err(error)) => return Ok(Classified::Part(Part::Refused { id, error })),
-            Some(Ok(topic)) => topic,
-        };
-        let (payload, fields) = (publish.payload.clone(), publish.fields.clone());
-        if let Err(error) = check_sizes(payload.len(), fields.len(), self.limits) {
-            return Ok(Classified::Part(Part::Refused { id, error }));
-        }
+        let (payload, fields) = (&publish.payload, &publish.fields);
         let bytes = payload.len() + fields.len();
-        let span = Span { payload: narrow(&payload), fields: narrow(&fields) };
-        if let Some(run) = &mut self.run
-            && run.accepts(&topic, &publish, id, bytes)
+        let span = Span { payload: narrow(payload), fields: narrow(fields) };
+        let sizes = check_sizes(payload.len(), fields.len(), self.limits);
+        if let Some(run) = self.run.as_mut().filter(|_| sizes.is_ok())
+            && run.accepts(&publish, id, bytes)
         {
             run.push(id, span, bytes);
             return Ok(Classified::Joined);
         }
+        let Some(topic) = self.decoder.topic(publish.topic, self.limits) else {
+            return self.decode_slowly(frames.slice(request)).map(Classified::Part);
+        };
+        let topic = match topic.and_then(|topic| sizes.map(|()| topic)) {
+            Ok(topic) => topic,
+            Err(error) => return Ok(Classified::Part(Part::Refused { id, error })),
+        };
         let flags = PublishFlags {
             confirm: wanted(publish.confirm, id),
             exclude_self: publish.exclude_self,
@@ -270,12 +270,12 @@ impl Requests<'_> {
 }
 
 impl RunBuilder {
-    fn accepts(&self, topic: &Topic, publish: &Publish<'_>, id: u64, bytes: usize) -> bool {
+    fn accepts(&self, publish: &Publish<'_>, id: u64, bytes: usize) -> bool {
         // Usually both are empty. With AVX-512, `memcmp` needs about 150 ns for two empty strings,
         // because their pointers are not mapped.
         let (own_node, node) = (&self.flags.only_node, publish.only_node);
         let has_same_node = if node.is_empty() { own_node.is_empty() } else { own_node == node };
-        self.topic == *topic
+        self.topic.name() == publish.topic
             && self.flags.confirm == wanted(publish.confirm, id)
             && self.flags.exclude_self == publish.exclude_self
             && self.flags.trace == publish.trace

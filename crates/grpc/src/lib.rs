@@ -1,5 +1,4 @@
 //! The gRPC front. One port serves sessions, unary calls, admin, control, health and reflection.
-//! Every limit of HTTP/2 is set here.
 
 mod accept;
 mod codec;
@@ -15,6 +14,7 @@ mod pending;
 mod presence;
 mod pubsub;
 mod reading;
+mod server;
 mod session;
 mod subscriptions;
 mod tracks;
@@ -29,7 +29,6 @@ pub use accept::Caller;
 pub use codec::duration;
 pub use context::RequestContext;
 pub use deadline::CALL_MAX;
-use deadline::DeadlineLayer;
 use futures_util::StreamExt as _;
 use health::HealthState;
 use presence::PresenceService;
@@ -40,19 +39,16 @@ use tonic::body::Body;
 use tonic::server::NamedService;
 use tonic::service::interceptor::InterceptedService;
 use tonic::service::{Interceptor, LayerExt as _, Layered, Routes};
-use tonic::transport::Server;
 use tonic::{Code, Status};
 use tonic_health::pb::health_server::HealthServer;
-use tower::layer::util::{Identity, Stack};
-use tower::util::{MapRequestLayer, MapResponse, MapResponseLayer};
+use tower::ServiceExt;
+use tower::util::{MapResponse, MapResponseLayer};
 use tower_service::Service;
 use waxwing_broker::{Authenticator, Broker};
-use waxwing_config::Limits;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_control::service::ControlHandle;
 use waxwing_membership::MembershipHandle;
 use waxwing_router::RouterHandle;
-use waxwing_runtime::log;
 use waxwing_runtime::metrics::names;
 use waxwing_runtime::net::Listener;
 use waxwing_runtime::supervise::descriptors::Descriptors;
@@ -62,18 +58,6 @@ use waxwing_status::StatusHandle;
 
 /// The front's name in metrics and reports.
 pub const FRONT: &str = "grpc";
-
-/// Flow control. The windows are large enough for a fast, distant client. They also bound the
-/// memory that a malicious one can occupy.
-const STREAM_WINDOW: u32 = 1 << 20;
-const CONNECTION_WINDOW: u32 = 4 << 20;
-const HTTP2_FRAME_MAX: u32 = 1 << 20;
-const HEADERS_MAX: u32 = 16 << 10;
-
-/// Limits on streams that the client resets before the node has processed them (CVE-2023-44487),
-/// and on streams that the node resets because of client errors.
-const PENDING_RESETS_MAX: usize = 20;
-const ERROR_RESETS_MAX: usize = 256;
 
 /// The limit for a call that needs no key, and for what the node reads from a client before it
 /// authenticates.
@@ -163,13 +147,14 @@ impl GrpcFront {
             Descriptors::of_process(),
             to_reserved,
         );
-        let serve_reserved = server(&deps.limits.get()).serve_with_incoming_shutdown(
+        let serve_reserved = server::serve(
+            &deps,
             Routes::from(reserved_routes).prepare(),
             futures_util::stream::poll_fn(move |cx| reserved.poll_recv(cx)),
-            shutdown.clone().cancelled_owned(),
+            shutdown.clone(),
         );
         let serve_reserved = async {
-            let _ = Box::pin(serve_reserved).await;
+            serve_reserved.await;
             // At the shutdown, the clients still have to read their last messages.
             std::future::pending::<()>().await;
         };
@@ -180,35 +165,25 @@ impl GrpcFront {
             .chain(futures_util::stream::pending());
         let limits = deps.limits.clone();
         let authenticator = deps.broker.authenticator().clone();
-        let serve = server(&deps.limits.get())
-            .layer(MapRequestLayer::new(move |request| note_request(request, &authenticator)))
-            .layer(MapResponseLayer::new(move |response| {
-                name_limit(response, || {
-                    count_limit("frame");
-                    format!(
-                        "the message is larger than limits.frame, {} bytes; split it, or raise limits.frame",
-                        limits.get().frame
-                    )
-                })
-            }))
-            .serve_with_incoming_shutdown(
-                routes,
-                connections,
-                drain.sessions_ended.clone().cancelled_owned(),
-            );
+        let too_large = move || {
+            count_limit("frame");
+            let max = limits.get().frame;
+            format!(
+                "the message is larger than limits.frame, {max} bytes; split it, or raise limits.frame"
+            )
+        };
+        let routes = ServiceExt::<http::Request<Body>>::map_response(routes, move |response| {
+            name_limit(response, &too_large)
+        });
+        let routes = routes.map_request(move |request| note_request(request, &authenticator));
+        let serve = server::serve(&deps, routes, connections, drain.sessions_ended.clone());
         let stop = async {
             shutdown.cancelled().await;
             deps.broker.close_all("the node stops");
             tokio::time::sleep(STOP_GRACE).await;
         };
         tokio::select! {
-            served = Box::pin(serve) => {
-                if let Err(error) = served {
-                    log::error!(error = &error as &dyn std::error::Error, "serve gRPC");
-                } else if drain.sessions_ended.is_cancelled() {
-                    shutdown.cancelled().await;
-                }
-            }
+            () = Box::pin(serve) => shutdown.cancelled().await,
             () = stop => {}
             () = health_state.update() => {}
             () = serve_reserved => {}
@@ -285,22 +260,6 @@ pub fn without_key<S: NamedService>(service: S) -> Layered<MapResponse<S, NameLi
 
 type NameLimit = fn(http::Response<Body>) -> http::Response<Body>;
 
-/// Sets every limit, because tonic and h2 disable some of them by default.
-fn server(limits: &Limits) -> Server<Stack<DeadlineLayer, Identity>> {
-    let ping = (limits.idle / 3).max(Duration::from_secs(1));
-    Server::builder()
-        .max_concurrent_streams(limits.streams)
-        .initial_stream_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(CONNECTION_WINDOW)
-        .max_frame_size(HTTP2_FRAME_MAX)
-        .http2_max_header_list_size(HEADERS_MAX)
-        .http2_max_pending_accept_reset_streams(Some(PENDING_RESETS_MAX))
-        .http2_max_local_error_reset_streams(Some(ERROR_RESETS_MAX))
-        .http2_keepalive_interval(Some(ping))
-        .http2_keepalive_timeout(Some(limits.idle.saturating_sub(ping)))
-        .layer(DeadlineLayer)
-}
-
 /// Marks the connection as authenticated after its first valid request. If the node requires keys,
 /// the request must have a valid one.
 fn note_request(
@@ -309,8 +268,7 @@ fn note_request(
 ) -> http::Request<Body> {
     if let Some(caller) = request.extensions().get::<Caller>()
         && !caller.is_authenticated()
-        && (!authenticator.requires_auth()
-            || convert::is_authenticated(authenticator, request.headers()))
+        && convert::is_authenticated(authenticator, request.headers())
     {
         caller.mark_authenticated();
     }
@@ -341,6 +299,8 @@ mod tests {
     use http_body_util::Full;
     use prost::Message as _;
     use tonic_health::pb::HealthCheckRequest;
+
+    use waxwing_config::Limits;
 
     use super::*;
 

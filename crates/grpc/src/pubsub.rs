@@ -165,8 +165,7 @@ fn listen(deps: &Arc<GrpcDeps>, request: Request<Body>) -> Result<Response<Body>
     let (opened, response) = writing::response();
     let reader = FrameReader::new(request.into_body());
     let task = Task::Session(format!("grpc {address}"));
-    let _ =
-        deps.supervisor.spawn(task, Box::pin(run(deps.clone(), connect_request, reader, opened)));
+    deps.supervisor.spawn_session(task, run(deps.clone(), connect_request, reader, opened));
     Ok(response)
 }
 

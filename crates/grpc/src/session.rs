@@ -58,8 +58,7 @@ impl SessionService {
         let reader = FrameReader::new(request.into_body());
         let deps = self.deps.clone();
         let task = Task::Session(format!("grpc {address}"));
-        let _ =
-            self.deps.supervisor.spawn(task, Box::pin(run(deps, auth, address, reader, opened)));
+        self.deps.supervisor.spawn_session(task, run(deps, auth, address, reader, opened));
         Ok(response)
     }
 }

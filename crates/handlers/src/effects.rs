@@ -37,7 +37,8 @@ impl Publisher {
     pub(super) fn start(self, then: impl FnOnce(Result<(), BrokerError>) + Send + 'static) {
         let supervisor = self.supervisor.clone();
         let shutdown = supervisor.shutdown().clone();
-        supervisor.spawn_unlisted(Task::HandlerCalls, async move {
+        let namespace = self.auth.namespace().clone();
+        supervisor.spawn_in(&namespace, Task::HandlerCalls, async move {
             tokio::select! {
                 result = self.publish() => then(result),
                 () = shutdown.cancelled() => {}

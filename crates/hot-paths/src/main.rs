@@ -4,6 +4,7 @@
 
 mod history;
 mod link;
+mod page;
 mod presence;
 mod pubsub;
 mod resp;
@@ -16,13 +17,14 @@ use waxwing_proto as proto;
 /// Prepares the input of a hot path and returns the function that runs the path once.
 type Prepare = fn() -> Box<dyn FnMut()>;
 
-const PATHS: [(&str, Prepare); 13] = [
+const PATHS: [(&str, Prepare); 14] = [
     ("publish to 100 mailboxes", pubsub::publish),
     ("publish to 100 mailboxes, with history", pubsub::publish_with_history),
     ("encode 10 messages for gRPC", pubsub::encode_grpc),
     ("encode 10 messages for RESP", pubsub::encode_resp),
     ("encode 10 messages for WebSocket", pubsub::encode_websocket),
     ("encode 10 messages for Server-Sent Events", pubsub::encode_events),
+    ("20 pages of a room each send an event", page::cursors),
     ("read 50 messages of a history", history::read),
     ("copy 50 messages of a history", history::copy),
     ("parse 100 RESP commands", resp::parse),

@@ -80,7 +80,7 @@ pub(super) async fn run(
             }
         };
         let (limits, tls, token) = (limits.clone(), tls.cloned(), open.token());
-        supervisor.spawn(Task::Session(format!("{} {from}", super::FRONT)), async move {
+        supervisor.spawn_session(Task::Session(format!("{} {from}", super::FRONT)), async move {
             let _open = (token, client, descriptor);
             connection(stream, from, tls.as_ref(), routes, (&limits, buffer), shutdown).await;
         });

@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use bytes::{BufMut as _, Bytes};
-use prost::encoding::{encode_varint, encoded_len_varint};
+use prost::encoding::encoded_len_varint;
 use waxwing_base::grpc::PREFIX_LEN;
 use waxwing_base::protobuf::Fields;
 use waxwing_base::types::Topic;
@@ -59,8 +59,7 @@ pub(super) fn batch(head: &Head, origin: &Origin, messages: &Messages) -> Bytes 
         put_head(&mut out, BATCH_MESSAGES, size_of(number, payload, fields));
         put_head(&mut out, MESSAGE_ID, ID_LEN);
         out.put_slice(&origin.id(number));
-        out.put_u8(MESSAGE_SEQ);
-        encode_varint(number, &mut out);
+        put_number(&mut out, MESSAGE_SEQ, number);
         put_head(&mut out, MESSAGE_TIME, time.len());
         out.put_slice(&time);
         out.put_slice(fields);
@@ -83,8 +82,7 @@ pub(super) fn gap(gap: &Gap) -> Bytes {
         put_bytes(&mut body, 2, origin.as_bytes());
     }
     if let Some(missing) = gap.missing {
-        body.put_u8(0x18);
-        encode_varint(missing, &mut body);
+        put_number(&mut body, 0x18, missing);
     }
     body.put_u8(0x20);
     body.put_u8(match gap.reason {
@@ -150,9 +148,20 @@ fn delimited(len: usize) -> usize {
     1 + encoded_len_varint(len as u64) + len
 }
 
+#[inline]
 fn put_head(out: &mut Vec<u8>, tag: u8, len: usize) {
-    out.put_u8(tag);
-    encode_varint(len as u64, out);
+    put_number(out, tag, len as u64);
+}
+
+/// Appends a tag and a varint. This is much faster than prost's function for any buffer.
+#[inline]
+fn put_number(out: &mut Vec<u8>, tag: u8, mut number: u64) {
+    out.push(tag);
+    while number >= 0x80 {
+        out.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    out.push(number as u8);
 }
 
 fn put_prefix(out: &mut Vec<u8>, len: usize) {

@@ -11,7 +11,7 @@
 //!   (`history`).
 //!
 //! The module has no sockets, tasks or clocks. Its only side effect is to wake the readers of
-//! mailboxes, or to call their `DirectWriter`.
+//! mailboxes.
 
 pub mod batch;
 mod encode;
@@ -30,7 +30,7 @@ pub mod web;
 
 pub use batch::{Batch, Origin};
 pub use gap::{Gap, GapReason};
-pub use mailbox::{Copies, DirectWriter, Mailbox};
+pub use mailbox::{Copies, Mailbox};
 pub use messages::{Messages, MessagesBuilder, Span};
 pub use registry::Registry;
 pub use resp::{PatternRun, Resp};

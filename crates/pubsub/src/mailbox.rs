@@ -4,6 +4,8 @@
 //!   place.
 //! - A push wakes the writer only if the writer sleeps. The mailbox keeps no waker of an awake
 //!   writer.
+//! - A busy node can push more than the limit before a woken writer runs. A mailbox that allows
+//!   bursts accepts that, because its client is not slow.
 //! - Protocols that can't report gaps get their mailbox closed instead: at once above a hard limit,
 //!   and after some time above a soft limit.
 //! - Replies and other encoded messages are never dropped. A session awaits `room` before it causes
@@ -12,15 +14,14 @@
 //! One mutex guards the complete state, so each call is atomic. Tests of call sequences therefore
 //! cover every interleaving.
 
-use std::fmt;
 use std::num::NonZeroUsize;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use smallvec::SmallVec;
 use waxwing_base::types::{SessionId, Time};
 
@@ -39,13 +40,6 @@ mod fair_queue;
 mod queue;
 mod unanswered;
 
-/// Writes queued entries on the publisher's thread, so that the writer's task need not wake up.
-pub trait DirectWriter: fmt::Debug + Send + Sync {
-    /// Takes and writes the entries that the socket accepts without waiting. Returns false if the
-    /// task must continue.
-    fn write(&self, mailbox: &Mailbox) -> bool;
-}
-
 /// Bounded outgoing queue. The module documentation describes its rules.
 #[derive(Debug)]
 pub struct Mailbox {
@@ -53,7 +47,6 @@ pub struct Mailbox {
     session: SessionId,
     each_match: bool,
     has_topics: AtomicBool,
-    direct: OnceLock<Weak<dyn DirectWriter>>,
     place: AtomicU32,
     /// What the mailbox subscribes to. Empty for a link.
     ///
@@ -126,7 +119,6 @@ impl Mailbox {
             session,
             each_match: false,
             has_topics: AtomicBool::new(false),
-            direct: OnceLock::new(),
             place: AtomicU32::new(0),
             subscriptions: Mutex::default(),
             state: Mutex::new(QueueState::new(limit)),
@@ -196,61 +188,28 @@ impl Mailbox {
         self.has_topics.load(Ordering::Relaxed)
     }
 
-    /// Lets publishers write for this mailbox. Call it once, before the first subscription.
-    pub fn set_direct(&self, writer: Weak<dyn DirectWriter>) {
-        let _ = self.direct.set(writer);
-    }
-
-    pub(super) fn is_direct(&self) -> bool {
-        self.direct.get().is_some()
+    /// Lets the mailbox exceed its limit while its writer only waits for a thread. The writer must
+    /// then take the entries, or call `poll_closed` if its socket is full.
+    pub fn allow_bursts(&self) {
+        self.state.lock().allows_bursts = true;
     }
 
     /// `now` is used to check whether the writer makes progress.
     pub fn push(&self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
-        let (pushed, waker) = self.push_asleep(batch, now);
-        wake(waker);
-        pushed
-    }
-
-    /// Like `push`, but doesn't wake the writer. The caller must pass the returned waker to
-    /// `write_or_wake`.
-    pub(super) fn push_asleep(
-        &self,
-        batch: &Arc<Batch>,
-        now: Time,
-    ) -> (PushOutcome, Option<Waker>) {
         self.push_entry(|| MailboxEntry::Batch(batch.clone()), batch, batch.cost(), now)
     }
 
-    /// Pushes copies for pattern subscriptions. Otherwise like `push_asleep`.
-    pub(super) fn push_match_asleep(
-        &self,
-        run: &Arc<PatternRun>,
-        now: Time,
-    ) -> (PushOutcome, Option<Waker>) {
+    /// Pushes copies for pattern subscriptions.
+    pub(super) fn push_match(&self, run: &Arc<PatternRun>, now: Time) -> PushOutcome {
         self.push_entry(|| MailboxEntry::Match(run.clone()), run.batch(), run.cost(), now)
     }
 
-    /// Writes the entries of `push_asleep` on this thread, or wakes the writer's task. Call it
-    /// without any lock.
-    pub(super) fn write_or_wake(&self, waker: Waker) {
-        let direct = self.direct.get().and_then(Weak::upgrade);
-        if direct.is_some_and(|direct| direct.write(self)) {
-            let mut state = self.state.lock();
-            if !state.is_closed() && state.next().is_none() {
-                // Everything is written, so the writer's task can continue to sleep.
-                state.rest_between_messages();
-                state.writer.get_or_insert(waker);
-                return;
-            }
-        }
-        waker.wake();
-    }
-
-    /// Records that the writer is awake. The writer checks the mailbox before it sleeps, so pushes
-    /// need not wake it.
-    pub fn note_awake(&self) {
-        self.state.lock().writer = None;
+    /// Records that the writer is awake, and checks the mailbox before it sleeps. So pushes need
+    /// not wake it. Returns whether entries wait for it.
+    pub fn note_awake(&self) -> bool {
+        let mut state = self.state.lock();
+        state.note_awake();
+        state.next().is_some()
     }
 
     fn push_entry(
@@ -259,23 +218,22 @@ impl Mailbox {
         batch: &Batch,
         cost: usize,
         now: Time,
-    ) -> (PushOutcome, Option<Waker>) {
+    ) -> PushOutcome {
         let mut state = self.state.lock();
         let pushed = state.push(entry, batch, cost, now);
         let waker = state.waker();
         let waiters = if state.is_closed() { state.ready_waiters() } else { Vec::new() };
         drop(state);
+        wake(waker);
         waiters.into_iter().for_each(Waker::wake);
-        (pushed, waker)
+        pushed
     }
 
     /// Appends a gap. Gaps are never dropped. A gap that repeats the last entry is left out.
     pub fn push_gap(&self, gap: Gap) {
         let mut state = self.state.lock();
         state.push_gap(gap);
-        let waker = state.waker();
-        drop(state);
-        wake(waker);
+        wake_writer(state);
     }
 
     /// Counts a gap that is part of an encoded event.
@@ -288,12 +246,10 @@ impl Mailbox {
     pub fn push_event(&self, run: Bytes) -> bool {
         let mut state = self.state.lock();
         if !state.is_closed() {
-            state.append(MailboxEntry::Event(run));
+            state.append(MailboxEntry::event(run));
         }
         let has_room = state.has_room();
-        let waker = state.waker();
-        drop(state);
-        wake(waker);
+        wake_writer(state);
         has_room
     }
 
@@ -302,9 +258,7 @@ impl Mailbox {
     pub fn push_interest_barrier(&self, version: u64) {
         let mut state = self.state.lock();
         state.push_interest_barrier(version);
-        let waker = state.waker();
-        drop(state);
-        wake(waker);
+        wake_writer(state);
     }
 
     /// Appends a marker to a send queue. If the queue is dropping messages, `next` of the marker is
@@ -312,9 +266,7 @@ impl Mailbox {
     pub fn push_marker(&self, marker: Marker) {
         let mut state = self.state.lock();
         state.push_marker(marker);
-        let waker = state.waker();
-        drop(state);
-        wake(waker);
+        wake_writer(state);
     }
 
     /// Closes the mailbox. Queued entries can still be taken. The first reason is kept.
@@ -374,9 +326,7 @@ impl Mailbox {
             state.give_up();
             state.seen_at = now;
         }
-        let waker = state.waker();
-        drop(state);
-        wake(waker);
+        wake_writer(state);
     }
 
     pub fn report(&self) -> MailboxReport {
@@ -390,6 +340,13 @@ impl Mailbox {
             gaps: state.gaps(),
         }
     }
+}
+
+/// Unlocks the mailbox, and wakes its writer if it has something to do.
+fn wake_writer(mut state: MutexGuard<'_, QueueState>) {
+    let waker = state.waker();
+    drop(state);
+    wake(waker);
 }
 
 fn wake(waker: Option<Waker>) {
@@ -438,13 +395,6 @@ impl Mailbox {
         }
     }
 
-    /// Takes a batch if nothing else waits. This is much faster than `take_entries`. `None` doesn't
-    /// mean that the mailbox is empty.
-    #[inline]
-    pub fn take_only_batch(&self) -> Option<Arc<Batch>> {
-        self.state.lock().take_only_batch()
-    }
-
     /// Frees `cost` bytes of a send queue that were taken and are no longer pinned.
     pub fn settle(&self, cost: usize) {
         let mut state = self.state.lock();
@@ -464,17 +414,17 @@ impl Mailbox {
         take: &mut dyn FnMut(MailboxEntry),
     ) -> Poll<Result<(), Closed>> {
         let mut state = self.state.lock();
-        if !state.take(bytes_max, false, take) {
+        let has_taken = state.take(bytes_max, false, take);
+        if !has_taken {
             if let Some(closed) = state.closed() {
                 return Poll::Ready(Err(closed.clone()));
             }
             state.sleep(cx);
-            return Poll::Pending;
         }
         let waiters = state.ready_waiters();
         drop(state);
         waiters.into_iter().for_each(Waker::wake);
-        Poll::Ready(Ok(()))
+        if has_taken { Poll::Ready(Ok(())) } else { Poll::Pending }
     }
 
     /// Stores the waker for the next push. Taking entries removes it.
@@ -505,6 +455,11 @@ impl Mailbox {
         self.wait(Awaited::HalfEmpty).await;
     }
 
+    /// Waits until the writer has run, if the mailbox allows bursts and has woken it.
+    pub async fn writer_has_run(&self) {
+        self.wait(Awaited::Writer).await;
+    }
+
     async fn wait(&self, awaited: Awaited) {
         std::future::poll_fn(|cx| match self.state.lock().wait(awaited, cx) {
             true => Poll::Ready(()),
@@ -516,10 +471,14 @@ impl Mailbox {
     /// For writers that can't take entries at the moment. Only closing the mailbox wakes them.
     pub fn poll_closed(&self, cx: &Context<'_>) -> Poll<Closed> {
         let mut state = self.state.lock();
-        if !state.wait(Awaited::End, cx) {
-            return Poll::Pending;
+        if state.wait(Awaited::End, cx) {
+            return state.closed().cloned().map_or(Poll::Pending, Poll::Ready);
         }
-        state.closed().cloned().map_or(Poll::Pending, Poll::Ready)
+        state.is_writer_due = false;
+        let waiters = state.ready_waiters();
+        drop(state);
+        waiters.into_iter().for_each(Waker::wake);
+        Poll::Pending
     }
 
     /// Allows the writer to take `messages` more messages. Without any call, their number is
@@ -528,9 +487,7 @@ impl Mailbox {
         let mut state = self.state.lock();
         let before = if state.credit == UNLIMITED { 0 } else { state.credit };
         state.credit = before.saturating_add(i64::from(messages));
-        let waker = state.waker();
-        drop(state);
-        wake(waker);
+        wake_writer(state);
     }
 }
 

@@ -44,6 +44,21 @@ impl Messages {
         Self::new(payload, vec![Span { payload: 0..end, fields: 0..0 }])
     }
 
+    /// Messages with one event and without headers.
+    pub fn of_event<'a>(
+        event: &str,
+        payloads: impl IntoIterator<Item = &'a [u8], IntoIter: Clone>,
+    ) -> Self {
+        /// Size of an event's tag and length, at most.
+        const EVENT_HEAD: usize = 4;
+        let payloads = payloads.into_iter();
+        let bytes = payloads.clone().map(|payload| EVENT_HEAD + event.len() + payload.len()).sum();
+        let spans = Vec::with_capacity(payloads.size_hint().0);
+        let mut builder = MessagesBuilder { buffer: Vec::with_capacity(bytes), spans };
+        payloads.for_each(|payload| builder.push(payload, event, []));
+        builder.finish()
+    }
+
     pub fn len(&self) -> usize {
         self.spans.len()
     }

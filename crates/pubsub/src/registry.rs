@@ -9,7 +9,6 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::task::Waker;
 
 use parking_lot::{Mutex, RwLock};
 use smallvec::SmallVec;
@@ -24,7 +23,6 @@ use super::{Batch, Mailbox};
 use namespace_topics::NamespaceTopics;
 use push::{Slices, push_send_queues};
 
-mod helpers;
 mod kept;
 mod matches;
 mod namespace_topics;
@@ -38,7 +36,7 @@ pub use queries::RegistryCounts;
 /// Number of stripes, for `Registry::push_marks`.
 pub const STRIPES: usize = 1024;
 /// Size of a slice. Topics with at most this many subscribers are pushed to without slices.
-const SLICE: usize = 256;
+const SLICE: usize = 4_096;
 
 /// Receivers of a batch that is published on this node.
 #[derive(Debug, Clone, Copy)]
@@ -66,23 +64,6 @@ pub struct Delivery {
     pub send_queues: SmallVec<[PushOutcome; 8]>,
     /// A mailbox that is over half full and makes progress. Publishers should wait for it.
     pub slow: Option<Arc<Mailbox>>,
-    /// Sleeping writers that have something to write. The registry writes for them, or wakes them,
-    /// outside the topic's lock.
-    asleep: Asleep,
-}
-
-type Asleep = Vec<(Arc<Mailbox>, Waker)>;
-
-impl Delivery {
-    fn write(&mut self) {
-        for (mailbox, waker) in std::mem::take(&mut self.asleep) {
-            mailbox.write_or_wake(waker);
-        }
-    }
-
-    fn wake(&mut self) {
-        self.asleep.drain(..).for_each(|(_, waker)| waker.wake());
-    }
 }
 
 /// Local subscriptions by topic and pattern.
@@ -217,13 +198,7 @@ impl Registry {
         let turn = {
             let mut stripe = self.stripe(topic).lock();
             match stripe.get_mut(topic).filter(|entry| entry.needs_slices()) {
-                None => {
-                    let (first, mut delivery) =
-                        self.publish_at_once(topic, &stripe, count, now, targets, make);
-                    drop(stripe);
-                    delivery.write();
-                    return (first, delivery);
-                }
+                None => return self.publish_at_once(topic, &stripe, count, now, targets, make),
                 Some(entry) => entry.turn(),
             }
         };
@@ -244,11 +219,7 @@ impl Registry {
         let (first, batch, served, delivery) = {
             let mut stripe = self.stripe(topic).lock();
             let Some(entry) = stripe.get_mut(topic).filter(|entry| entry.needs_slices()) else {
-                let (first, mut delivery) =
-                    self.publish_at_once(topic, &stripe, count, now, targets, make);
-                drop(stripe);
-                delivery.write();
-                return (first, delivery);
+                return self.publish_at_once(topic, &stripe, count, now, targets, make);
             };
             let first = self.numbers.fetch_add(count.into(), Ordering::Relaxed);
             let batch = Arc::new(make(first));
@@ -300,8 +271,6 @@ impl Registry {
             else {
                 let mut delivery = Delivery::default();
                 self.deliver_at_once(batch, &stripe, now, &mut delivery);
-                drop(stripe);
-                delivery.write();
                 return delivery;
             };
             let mut delivery = Delivery::default();
@@ -325,8 +294,6 @@ impl Registry {
             None => {
                 let mut delivery = Delivery::default();
                 self.deliver_at_once(batch, &stripe, now, &mut delivery);
-                drop(stripe);
-                delivery.write();
                 Ok(delivery)
             }
         }

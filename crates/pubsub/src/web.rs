@@ -11,6 +11,7 @@
 mod forms;
 
 use bytes::Bytes;
+use smallvec::{SmallVec, smallvec};
 
 pub(super) use forms::{WebForms, event_of, visit_grpc};
 
@@ -92,18 +93,22 @@ pub enum WebFrame {
 
 /// Appends a complete WebSocket frame. Frames of a server have no mask.
 pub fn put_frame(out: &mut Vec<u8>, frame: WebFrame, payload: &[u8]) {
-    out.push(0x80 | frame as u8);
-    let len = payload.len();
-    if len < 126 {
-        out.push(len as u8);
-    } else if let Ok(len) = u16::try_from(len) {
-        out.push(126);
-        out.extend_from_slice(&len.to_be_bytes());
-    } else {
-        out.push(127);
-        out.extend_from_slice(&(len as u64).to_be_bytes());
-    }
+    out.extend_from_slice(&frame_head(frame, payload.len()));
     out.extend_from_slice(payload);
+}
+
+fn frame_head(frame: WebFrame, len: usize) -> SmallVec<[u8; 10]> {
+    let mut head = smallvec![0x80 | frame as u8];
+    if len < 126 {
+        head.push(len as u8);
+    } else if let Ok(len) = u16::try_from(len) {
+        head.push(126);
+        head.extend_from_slice(&len.to_be_bytes());
+    } else {
+        head.push(127);
+        head.extend_from_slice(&(len as u64).to_be_bytes());
+    }
+    head
 }
 
 /// A message of the Phoenix protocol to one client, or to all clients of a topic.
@@ -122,11 +127,22 @@ pub struct WebMessage<'a> {
 impl WebMessage<'_> {
     /// Appends the message. `WebForm::Events` has no such messages, so it appends nothing.
     pub fn put(&self, form: WebForm, out: &mut Vec<u8>) {
+        let start = out.len();
+        out.reserve(self.topic.len() + self.event.len() + self.payload.len() + 64);
         match form {
             WebForm::Events => {}
-            WebForm::Poll => put_element(out, &self.text(form)),
+            WebForm::Poll => {
+                self.put_text(form, out);
+                let text = out.split_off(start);
+                put_element(out, &text);
+            }
             WebForm::Phoenix | WebForm::PhoenixV1 | WebForm::Realtime | WebForm::RealtimeV1 => {
-                put_frame(out, WebFrame::Text, &self.text(form));
+                self.put_text(form, out);
+                let head = frame_head(WebFrame::Text, out.len() - start);
+                let end = out.len();
+                out.extend_from_slice(&head);
+                out.copy_within(start..end, start + head.len());
+                out[start..][..head.len()].copy_from_slice(&head);
             }
         }
     }
@@ -137,34 +153,31 @@ impl WebMessage<'_> {
         out.into()
     }
 
-    fn text(&self, form: WebForm) -> Vec<u8> {
+    fn put_text(&self, form: WebForm, out: &mut Vec<u8>) {
         let Self { join_ref, reference, topic, event, payload } = *self;
-        let len = topic.len() + event.len() + payload.len() + 64;
-        let mut out = Vec::with_capacity(len);
         if form.is_v1() {
             out.extend_from_slice(b"{\"topic\":");
-            put_json(&mut out, topic);
+            put_json(out, topic);
             out.extend_from_slice(b",\"event\":");
-            put_json(&mut out, event);
+            put_json(out, event);
             out.extend_from_slice(b",\"payload\":");
             out.extend_from_slice(payload.as_bytes());
             out.extend_from_slice(b",\"ref\":");
-            put_reference(&mut out, reference);
+            put_reference(out, reference);
             out.push(b'}');
-            return out;
+            return;
         }
         out.push(b'[');
-        put_reference(&mut out, join_ref);
+        put_reference(out, join_ref);
         out.push(b',');
-        put_reference(&mut out, reference);
+        put_reference(out, reference);
         out.push(b',');
-        put_json(&mut out, topic);
+        put_json(out, topic);
         out.push(b',');
-        put_json(&mut out, event);
+        put_json(out, event);
         out.push(b',');
         out.extend_from_slice(payload.as_bytes());
         out.push(b']');
-        out
     }
 }
 

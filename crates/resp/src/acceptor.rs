@@ -199,7 +199,7 @@ impl Acceptor {
         let Ok(io) = Io::attach(io) else { return };
         let pending = PendingConnection { io, from, local, since, permit };
         let connection = Connection::new(pending, input);
-        supervisor.spawn_unlisted(RedisClient::new(from), connection.run());
+        supervisor.spawn_for_client(RedisClient::new(from), connection.run());
     }
 }
 

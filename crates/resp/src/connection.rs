@@ -17,7 +17,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use waxwing_broker::{AuthContext, DisconnectReason};
 use waxwing_config::Limits;
+use waxwing_pubsub::Resp;
 use waxwing_runtime::metrics::names;
+use waxwing_runtime::tls::client_socket::Io;
+use waxwing_runtime::tls::output::Output;
 
 use super::acceptor::PendingConnection;
 use super::clients::ClientEntry;
@@ -25,11 +28,8 @@ use super::frame::FrameLimits;
 use super::input::{Input, Read};
 use super::server::ConnectionPermit;
 use super::session::Session;
-use super::socket::ClientSocket;
 pub(super) use client_session::ClientSession;
 
-/// After this many reads in a row, the task yields to other connections.
-const READS_MAX: u8 = 4;
 /// Time that a client has to read the last replies when its connection ends.
 pub(super) const CLOSE_TIME_MAX: Duration = Duration::from_secs(1);
 /// Size limit of an unauthenticated client's command.
@@ -48,7 +48,12 @@ pub(super) struct Connection {
     pub(super) session: Session,
     pub(super) entry: Arc<ClientEntry>,
     pub(super) client: Option<Box<ClientSession>>,
-    socket: Arc<ClientSocket>,
+    /// Whether the commands of this read have put messages into mailboxes of this node.
+    pub(super) has_delivered: bool,
+    io: Io,
+    output: Output,
+    /// The version in which waiting messages are encoded.
+    resp: Resp,
     /// The beginning of a command whose rest has to arrive.
     input: Option<Box<Input>>,
     /// The last field, because the connection counts until its socket is closed.
@@ -69,7 +74,10 @@ impl Connection {
             session: Session::new(shared.requires_auth()),
             entry: Arc::new(ClientEntry::new(id, from, local, since)),
             client: None,
-            socket: Arc::new(ClientSocket::new(io)),
+            has_delivered: false,
+            io,
+            output: Output::default(),
+            resp: Resp::Two,
             input: Some(Box::new(input)),
             shared,
         }
@@ -81,11 +89,10 @@ impl Connection {
         // An `async fn` would reserve space for its argument twice.
         let mut connection = self;
         async move {
-            let mut reads = 0;
             let mut is_open = Box::pin(connection.start()).await;
             while is_open {
                 let next = poll_fn(|cx| connection.poll_next(cx)).await;
-                is_open = Box::pin(connection.proceed(next, &mut reads)).await;
+                is_open = Box::pin(connection.proceed(next)).await;
             }
         }
     }
@@ -97,9 +104,9 @@ impl Connection {
     }
 
     /// Returns false if the connection has ended.
-    async fn proceed(&mut self, next: Next, reads: &mut u8) -> bool {
+    async fn proceed(&mut self, next: Next) -> bool {
         let done = match next {
-            Next::Readable => self.read_and_process(reads).await,
+            Next::Readable => self.read_and_process().await,
             Next::Ended(reason) => Err(*reason),
         };
         self.end_if_failed(done).await
@@ -123,10 +130,9 @@ impl Connection {
         let shutdown = self.shared.deps.supervisor.shutdown().clone();
         let authenticated = async {
             self.process_input().await?;
-            let mut reads = 0;
             while self.client.is_none() {
                 match poll_fn(|cx| self.poll_next(cx)).await {
-                    Next::Readable => Box::pin(self.read_and_process(&mut reads)).await?,
+                    Next::Readable => Box::pin(self.read_and_process()).await?,
                     Next::Ended(reason) => return Err(*reason),
                 }
             }
@@ -149,27 +155,26 @@ impl Connection {
         if let Poll::Ready(reason) = self.poll_write(cx) {
             return Poll::Ready(Next::Ended(Box::new(reason)));
         }
-        if self.client.is_none() && !self.socket.output.lock().is_empty() {
+        if self.client.is_none() && !self.output.is_empty() {
             return Poll::Pending;
         }
-        Poll::Ready(match ready!(self.socket.io.poll_read_ready(cx)) {
+        Poll::Ready(match ready!(self.io.poll_read_ready(cx)) {
             Ok(()) => Next::Readable,
             Err(_) => Next::Ended(Box::new(DisconnectReason::Lost)),
         })
     }
 
-    /// Reads once, and executes the commands. `reads` is the number of reads in a row.
-    async fn read_and_process(&mut self, reads: &mut u8) -> Result<(), DisconnectReason> {
+    /// Reads once, and executes the commands.
+    async fn read_and_process(&mut self) -> Result<(), DisconnectReason> {
         if let Some(client) = &self.client {
             client.attachment.mailbox().note_awake();
         }
         let most =
             if self.session.is_unauthenticated() { UNAUTHENTICATED_BYTES_MAX } else { usize::MAX };
         let mut input = self.take_input();
-        let more = match input.read(&self.socket.io, most) {
+        let more = match input.read(&self.io, most) {
             Ok(Read::Nothing) => {
                 self.keep_input(input);
-                *reads = 0;
                 return Ok(());
             }
             Ok(Read::Some { more }) => more,
@@ -179,10 +184,9 @@ impl Connection {
             }
         };
         self.process(input).await?;
-        *reads = if more { *reads + 1 } else { 0 };
-        if *reads >= READS_MAX {
-            *reads = 0;
-            tokio::task::yield_now().await;
+        // The subscribers write first. That is faster for them, and slows a busy publisher down.
+        if std::mem::take(&mut self.has_delivered) || more {
+            waxwing_scheduler::yield_now().await;
         }
         Ok(())
     }
@@ -232,7 +236,7 @@ impl Connection {
         match &self.client {
             Some(client) => client.attachment.push(replies),
             None => {
-                self.socket.output.lock().push(replies);
+                self.output.push(replies);
                 true
             }
         }
@@ -257,9 +261,9 @@ impl Connection {
                 // End the session before the socket, which may take a while to close.
                 self.client = None;
                 if waits_for_close {
-                    self.socket.io.close_gracefully().await;
+                    self.io.close_gracefully().await;
                 } else {
-                    self.socket.io.send_close_notify();
+                    self.io.send_close_notify();
                 }
             };
             let _ = tokio::time::timeout(CLOSE_TIME_MAX, rest).await;
@@ -269,7 +273,7 @@ impl Connection {
 
 #[cfg(test)]
 mod tests {
-    use super::{ClientEntry, ClientSession, ClientSocket, Connection};
+    use super::{ClientEntry, ClientSession, Connection};
 
     fn size_returned<A, R>(_: fn(A) -> R) -> usize {
         size_of::<R>()
@@ -281,10 +285,9 @@ mod tests {
     fn idle_client_fits_into_small_size_classes() {
         // The supervisor adds 32 bytes to the task, and each `Arc` has 16 bytes for its counters.
         for (part, size, class) in [
-            ("task", size_returned(Connection::run) + 32 + 7, 160),
+            ("task", size_returned(Connection::run) + 32 + 7, 224),
             ("session", size_of::<ClientSession>(), 64),
             ("entry", size_of::<ClientEntry>() + 16, 128),
-            ("socket", size_of::<ClientSocket>() + 16 + 7, 96),
         ] {
             assert!(size <= class, "{part}: {size} bytes exceed the class of {class}");
         }

@@ -26,7 +26,6 @@ mod script;
 mod server;
 mod server_info;
 mod session;
-mod socket;
 
 use std::fmt;
 use std::sync::Arc;

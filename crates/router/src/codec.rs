@@ -304,7 +304,8 @@ pub(super) fn item(entry: &MailboxEntry) -> Bytes {
             };
             pb::Item { kind: Some(pb::item::Kind::Gap(gap)) }.encode_to_vec().into()
         }
-        &MailboxEntry::Marker(Marker { ticket, start, next }) => {
+        MailboxEntry::Marker(marker) => {
+            let Marker { ticket, start, next } = **marker;
             let marker = pb::Marker { ticket, start: start.to_string(), next };
             pb::Item { kind: Some(pb::item::Kind::Marker(marker)) }.encode_to_vec().into()
         }

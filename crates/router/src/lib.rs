@@ -11,6 +11,7 @@ mod codec;
 pub mod fuzz;
 mod history;
 mod interest;
+mod link_credit;
 mod links;
 mod mailboxes;
 mod names;
@@ -117,6 +118,7 @@ pub struct Router {
     /// Notified when `interest` has counts to announce.
     stale_counts: Notify,
     deliveries: Arc<PendingRequests<u64>>,
+    link_credit: link_credit::LinkCredit,
     session_lookups: Arc<PendingRequests<sessions::SessionAnswer>>,
     syncs: Arc<PendingRequests<()>>,
     /// Requests for markers, with their numbers as results.
@@ -170,6 +172,7 @@ impl Router {
             progress: Notify::new(),
             stale_counts: Notify::new(),
             deliveries: Arc::default(),
+            link_credit: link_credit::LinkCredit::default(),
             session_lookups: Arc::default(),
             syncs: Arc::default(),
             sync: SharedRun::default(),
@@ -316,7 +319,9 @@ impl<T: Copy> SharedRun<T> {
     }
 }
 
-/// Waits until the slow receiver has drained to half, at most for `PACE_MAX`.
+/// Waits until the slow receiver has drained to half. Its client gets `PACE_MAX` for that, from the
+/// time when the node has written to it.
 pub async fn pace(slow: Arc<Mailbox>) {
+    slow.writer_has_run().await;
     let _ = tokio::time::timeout(PACE_MAX, slow.half_empty()).await;
 }

@@ -10,9 +10,11 @@ use waxwing_link::{Direction, LinkHandler, LinkInfo, LinkSource, Pace, ResumeSta
 use waxwing_pubsub::{Batch, Gap, GapReason, Mailbox};
 use waxwing_runtime::log;
 use waxwing_runtime::metrics::names;
+use waxwing_runtime::supervise::Task;
 
 use super::codec::{self, Control, Item};
 use super::peer::{ActiveLink, GapRecipients, PeerState, PendingGap};
+use super::publish::COSTLY_MAILBOXES;
 use super::source::Source;
 use super::{PageState, Router, SessionKnown};
 
@@ -318,9 +320,18 @@ impl Router {
     }
 
     fn delivered(&self, peer: &PeerState, batch: &Batch, subscriptions: u64) {
-        if batch.head().ticket != 0 {
-            self.answer(peer, &Control::Delivered { ticket: batch.head().ticket, subscriptions });
+        let ticket = batch.head().ticket;
+        if ticket == 0 {
+            return;
         }
+        let delivered = Control::Delivered { ticket, subscriptions };
+        if subscriptions < COSTLY_MAILBOXES {
+            return self.answer(peer, &delivered);
+        }
+        // The answer can return link credit, so it waits for the writers that the batch has woken.
+        let (router, peer) = (self.me(), self.peer(&peer.name));
+        let answer = async move { router.answer(&peer, &delivered) };
+        self.supervisor.spawn_in(&batch.topic().namespace().tenant(), Task::Checkpoint, answer);
     }
 
     pub(super) fn answer(&self, peer: &PeerState, answer: &Control) {

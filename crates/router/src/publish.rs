@@ -12,8 +12,10 @@ use waxwing_pubsub::batch::Head;
 use waxwing_pubsub::mailbox::PushOutcome;
 use waxwing_pubsub::registry::{KeptPublish, Targets};
 use waxwing_pubsub::{Batch, Mailbox, Messages};
+use waxwing_runtime::supervise::Task;
 
 use super::history::COPY_MAX;
+use super::link_credit::work_of;
 use super::peer::PeerState;
 use super::pending_requests::{Answer, PendingRequest};
 use super::{Router, RouterHandle, busy_topics};
@@ -93,6 +95,9 @@ pub enum PublishError {
 
 /// Payloads are copied if their buffer is larger than twice their size plus this many bytes.
 const SLACK_BYTES: usize = 4 * 1024;
+
+/// A batch for fewer mailboxes costs little, so the router doesn't consult the scheduler about it.
+pub(super) const COSTLY_MAILBOXES: u64 = 16;
 
 /// Peers with interest, and the send queues of those that have one, in the same order.
 type InterestedPeers = (SmallVec<[InterestedPeer; 8]>, SmallVec<[Arc<Mailbox>; 8]>);
@@ -260,10 +265,23 @@ impl Router {
             Some(_) if !is_too_early => InterestedPeers::default(),
             _ => self.interested_peers(&topic, &reach)?,
         };
-        let request = (confirm == Confirm::Cluster
+        // A publisher that waits for confirmations needs no credit.
+        let needs_credit = reach == DeliveryScope::Cluster && confirm != Confirm::Cluster;
+        let most_announced = |peers: &[InterestedPeer]| peers.iter().map(|one| one.announced).max();
+        let subscribers = match &history {
+            _ if !needs_credit => None,
+            Some(_) => most_announced(&self.all_interested_peers(&topic).0),
+            None => most_announced(&interested_peers),
+        };
+        let checkpoint = match subscribers.and_then(|it| work_of(it, messages.payload_bytes())) {
+            // Boxed, because each publish copies its future several times.
+            Some(work) => Box::pin(self.link_credit.take(topic.namespace(), work)).await,
+            None => None,
+        };
+        let is_confirmed = confirm == Confirm::Cluster
             && (history.is_some()
-                || interested_peers.iter().any(|one| one.is_queued && one.linked)))
-        .then(|| self.deliveries.issue());
+                || interested_peers.iter().any(|one| one.is_queued && one.linked));
+        let mut request = (is_confirmed || checkpoint.is_some()).then(|| self.deliveries.issue());
         if is_too_early && history.is_some() {
             // Other tasks can subscribe here.
             tokio::time::sleep(Duration::from_millis(200)).await;
@@ -339,6 +357,13 @@ impl Router {
                 published.subscriptions += if counts { one.announced } else { 0 };
             }
         }
+        if let Some(checkpoint) = checkpoint
+            && let Some(request) = request.take()
+        {
+            let (recipients, wait) = (std::mem::take(&mut recipients), self.limits.get().confirm);
+            let confirmed = async move { request.answers(&recipients, wait).await };
+            self.supervisor.spawn_unlisted(Task::Checkpoint, checkpoint.wait_for(confirmed));
+        }
         if confirm == Confirm::Cluster && is_local {
             published.trace.push(MemberTrace {
                 node: self.config.name.clone(),
@@ -357,6 +382,9 @@ impl Router {
                 kept,
             })
         });
+        if local >= COSTLY_MAILBOXES && waxwing_scheduler::is_turn_over() {
+            waxwing_scheduler::yield_now().await;
+        }
         Ok(EnqueuedPublish { router: self.clone(), published, pending })
     }
 
@@ -397,7 +425,12 @@ impl RouterHandle {
     /// receivers. `now` is used for pacing. With `Confirm::Cluster`, waits until all interested
     /// members have answered, or until the confirm limit.
     pub async fn publish(&self, publish: Publish, now: Time) -> Result<Published, PublishError> {
-        Ok(self.enqueue(publish, now).await?.confirmed().await)
+        let enqueued = self.enqueue(publish, now).await?;
+        if enqueued.published.local_subscriptions > 0 {
+            // The subscribers write first. That is faster for them, and slows a busy publisher down.
+            waxwing_scheduler::yield_now().await;
+        }
+        Ok(enqueued.confirmed().await)
     }
 
     /// The first half of `publish`. When it returns, the messages come before those of any later

@@ -21,4 +21,5 @@ pub use supervisor::{Supervisor, TaskHandle, TaskReport, TaskState};
 pub use tokio_util::sync::CancellationToken as Shutdown;
 pub use waxwing_base::clock::{BootClock, Clock};
 pub use waxwing_base::{backoff, clock};
+pub use waxwing_scheduler::NamespaceLoad;
 pub use yield_budget::YieldBudget;

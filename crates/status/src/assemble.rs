@@ -8,13 +8,13 @@ use waxwing_link::{Direction, LinkState};
 use waxwing_membership::{Member, MemberState};
 use waxwing_pubsub::history::Loss;
 use waxwing_runtime::problem_codes::SEEDS_UNREACHABLE;
-use waxwing_runtime::supervise::{TaskReport, TaskState};
+use waxwing_runtime::supervise::{NamespaceLoad, TaskReport, TaskState};
 use waxwing_runtime::tls::certificate::date;
 
 use super::document::{
-    AddressesStatus, ClusterStatus, ControlStatus, HistoryStatus, LinkStatus, MemberStatus,
-    NodeStatus, PresenceStatus, ProblemStatus, PubsubStatus, SessionsStatus, StatusReport,
-    TaskStatus,
+    AddressesStatus, ClusterStatus, ControlStatus, HistoryStatus, LinkStatus, LoadStatus,
+    MemberStatus, NodeStatus, PresenceStatus, ProblemStatus, PubsubStatus, SessionsStatus,
+    StatusReport, TaskStatus,
 };
 use super::inputs::{StatusInputs, link_state};
 use super::problems::rank;
@@ -31,9 +31,22 @@ pub(super) fn assemble(inputs: &StatusInputs, problems: Vec<ProblemStatus>) -> S
         presence: presence(inputs),
         control: control(inputs),
         handlers: super::handlers::assemble(inputs),
+        load: inputs.load.iter().take(LOADS_MAX).map(load).collect(),
         limits: super::limits::rows(inputs),
         tasks: tasks(&inputs.tasks),
         problems,
+    }
+}
+
+/// Number of namespaces whose load is listed.
+const LOADS_MAX: usize = 5;
+
+fn load(NamespaceLoad { namespace, threads, waiting }: &NamespaceLoad) -> LoadStatus {
+    let rounded = |share: f64| (share * 1_000.0).round() / 1_000.0;
+    LoadStatus {
+        namespace: namespace.as_ref().map(ToString::to_string).unwrap_or_default(),
+        threads: rounded(*threads),
+        waiting: rounded(*waiting),
     }
 }
 

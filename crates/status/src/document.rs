@@ -19,6 +19,8 @@ pub struct StatusReport {
     pub presence: PresenceStatus,
     pub control: ControlStatus,
     pub handlers: HandlersStatus,
+    /// The busiest namespaces, in descending order.
+    pub load: Vec<LoadStatus>,
     pub limits: Vec<LimitStatus>,
     pub tasks: Vec<TaskStatus>,
     pub problems: Vec<ProblemStatus>,
@@ -106,6 +108,18 @@ pub struct SessionsStatus {
     pub http: u64,
     pub web: u64,
     pub lingering: u64,
+}
+
+/// What the clients of a namespace have cost this node in the last seconds.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LoadStatus {
+    /// Empty for clients that have not authenticated.
+    pub namespace: String,
+    /// The average number of threads that served the clients.
+    pub threads: f64,
+    /// The share of the time in which some of them waited for a thread, from 0 to 1.
+    pub waiting: f64,
 }
 
 /// Pub/sub counts of clients, without the node's own probes.

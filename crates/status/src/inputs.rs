@@ -14,7 +14,7 @@ use waxwing_membership::{Member, MemberState, Problem, SharedMembers};
 use waxwing_replicator::PresenceReport;
 use waxwing_rights::cluster::MissingRules;
 use waxwing_router::{HistoryReport, RouterReport};
-use waxwing_runtime::supervise::TaskReport;
+use waxwing_runtime::supervise::{NamespaceLoad, TaskReport};
 
 /// Inputs that don't change while the node runs.
 #[derive(Debug, Clone)]
@@ -76,6 +76,8 @@ pub(super) struct StatusInputs {
     pub handlers: HandlersReport,
     pub limits: Arc<Limits>,
     pub tasks: Vec<TaskReport>,
+    /// The busiest namespace first.
+    pub load: Vec<NamespaceLoad>,
     /// Why the node has to stop.
     pub fatal: Option<String>,
     pub process: ProcessInputs,

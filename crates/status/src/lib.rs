@@ -31,8 +31,8 @@ use std::time::Duration;
 pub use actions::{TEST_EVENT, TestResult, TestedNode};
 pub use document::{
     AddressesStatus, ClusterStatus, ControlStatus, HistoryStatus, LimitStatus, LinkStatus,
-    MemberStatus, NodeStatus, PresenceStatus, ProblemStatus, PubsubStatus, SessionsStatus,
-    StatusReport, TaskStatus,
+    LoadStatus, MemberStatus, NodeStatus, PresenceStatus, ProblemStatus, PubsubStatus,
+    SessionsStatus, StatusReport, TaskStatus,
 };
 pub use follow::FOLLOW;
 use follow::FollowedTopics;
@@ -263,6 +263,7 @@ impl StatusHandle {
             handlers: deps.handlers.report(),
             limits: deps.limits.get(),
             tasks: latest.map_or_else(|| deps.supervisor.report(), |latest| latest.tasks.clone()),
+            load: deps.supervisor.load(),
             fatal: deps.supervisor.fatal(),
             process: latest.map_or_else(process, |latest| latest.process),
             certificate: deps.tls.as_ref().map(|tls| CertificateInputs {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use waxwing_base::types::{ClusterName, Incarnation, NodeName, Time};
+use waxwing_base::types::{ClusterName, Incarnation, Namespace, NodeName, Time};
 use waxwing_broker::{AuthReport, SessionCounts};
 use waxwing_config::Limits;
 use waxwing_control::model::GroupId;
@@ -19,7 +19,7 @@ use waxwing_link::{Direction, LinkReport, LinkState};
 use waxwing_membership::{Addresses, Load, Member, MemberState, Members};
 use waxwing_replicator::PresenceReport;
 use waxwing_router::{HistoryReport, RouterReport};
-use waxwing_runtime::supervise::{TaskReport, TaskState};
+use waxwing_runtime::supervise::{NamespaceLoad, TaskReport, TaskState};
 
 use super::assemble::assemble;
 use super::inputs::{NodeInputs, ProbeTraffic, ProcessInputs, StatusInputs};
@@ -110,6 +110,7 @@ fn healthy() -> StatusInputs {
         handlers: HandlersReport::default(),
         limits: Arc::new(Limits::default()),
         tasks: Vec::new(),
+        load: Vec::new(),
         fatal: None,
         process: ProcessInputs { open_fds: Some(10), max_fds: Some(1_000), ..Default::default() },
         certificate: None,
@@ -263,6 +264,11 @@ fn limits_show_usage_where_it_is_counted() {
     let expected = ["sessions", "topics", "presence_transfer", "history", "link_window", "members"];
     assert_eq!(counted.collect::<Vec<_>>(), expected);
     assert!(rows.iter().all(|row| row.max > 0 && !row.unit.is_empty()), "{rows:?}");
+}
+
+/// The load of a node with one namespace, whose clients wait in this share of the time.
+fn load(waiting: f64) -> Vec<NamespaceLoad> {
+    vec![NamespaceLoad { namespace: Some(Namespace::default()), threads: 2.0, waiting }]
 }
 
 #[test]

@@ -36,7 +36,7 @@ use smallvec::SmallVec;
 use waxwing_pubsub::{WebForm, web::REALTIME_PREFIX};
 
 use super::identity::Credential;
-use super::phoenix::{ChannelName, Status, reply};
+use super::phoenix::{ChannelName, Status, put_ok, reply};
 use super::refusal::Refusal;
 pub(super) use machine::Channels;
 
@@ -175,11 +175,20 @@ struct Joining {
 impl ReplyTo {
     /// The reply with the result of a push, a track or an untrack.
     pub(super) fn encode(&self, result: &Result<(), Refusal>) -> Bytes {
+        let mut out = Vec::new();
+        self.put(result, &mut out);
+        out.into()
+    }
+
+    /// Appends the result of `encode`.
+    pub(super) fn put(&self, result: &Result<(), Refusal>, out: &mut Vec<u8>) {
         let channel = ChannelName { topic: &self.topic, join_ref: self.join_ref.as_deref() };
         let reference = Some(&*self.reference);
         match result {
-            Ok(()) => reply(self.form, channel, reference, Status::Ok, &serde_json::json!({})),
-            Err(refusal) => reply(self.form, channel, reference, Status::Error, refusal),
+            Ok(()) => put_ok(self.form, channel, reference, out),
+            Err(refusal) => {
+                out.extend(reply(self.form, channel, reference, Status::Error, refusal))
+            }
         }
     }
 

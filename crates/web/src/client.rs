@@ -33,10 +33,10 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use serde_json::Value;
 use serde_json::value::RawValue;
+use waxwing_base::types::Time;
 use waxwing_broker::{Attachment, DisconnectReason, EventReceiver, RequestKind};
 use waxwing_handlers::Stay;
-use waxwing_pubsub::{Mailbox, WebForm};
-use waxwing_router::PublishError;
+use waxwing_pubsub::WebForm;
 
 use super::WebInner;
 use super::channel::{ChannelStep, Channels, PublishStep, ReplyTo};
@@ -48,6 +48,7 @@ use super::session::{ClientLabel, Tab};
 use departure::Departure;
 use handlers::{AnsweredEvent, DecidedJoin};
 use joins::{OpenedSession, Subscribed, WaitingJoin};
+use pushes::Published;
 use reports::Unreported;
 
 /// Answers that may wait for a connection without a session.
@@ -105,6 +106,7 @@ pub(super) struct Client {
     work: Option<Box<Work>>,
     /// Whether the connection must look at the output, the receiver and `may_receive`.
     has_news: bool,
+    has_published: bool,
 }
 
 /// What runs and what waits. Whatever waits here continues when one of `running` is done.
@@ -143,8 +145,7 @@ enum Done {
     PageLoaded {
         session_number: u32,
     },
-    /// The result has a slow receiver of the event.
-    Published(Option<ReplyTo>, Result<Option<Arc<Mailbox>>, PublishError>),
+    Published(Vec<ReplyTo>, Published),
     MayPublish,
     Answered(Box<AnsweredEvent>),
     HasRoom,
@@ -176,10 +177,11 @@ impl Client {
             departure: Departure::ByBroker,
             work: None,
             has_news: false,
+            has_published: false,
         }
     }
 
-    /// Carries out the steps of a message. Never waits: joins and refusals continue in
+    /// Carries out the steps of a message. Never waits: events, joins and refusals continue in
     /// `poll_progress`.
     pub(super) fn receive(&mut self, message: ClientMessage) {
         // A client that leaves this node joins again on another one.
@@ -193,6 +195,7 @@ impl Client {
     /// Ready when `take_output` or `take_receiver` may have something new, or `may_receive` has
     /// changed.
     pub(super) fn poll_progress(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        self.publish_next();
         loop {
             self.continue_departure(cx);
             let Some(work) = &mut self.work else { break };
@@ -261,7 +264,17 @@ impl Client {
         has_place && self.output.len() < OUTPUT_MAX
     }
 
-    /// Our names of the joined topics, for `entry::encode_gap`.
+    /// Whether the client has ever sent an event to a topic.
+    pub(super) const fn has_published(&self) -> bool {
+        self.has_published
+    }
+
+    /// Charges received bytes. `Err` has the microseconds until the connection may read again.
+    pub(super) fn charge_bytes(&mut self, bytes: usize, now: Time) -> Result<(), u64> {
+        self.rates.charge_bytes(&self.shared.deps.limits.get(), bytes, now)
+    }
+
+    /// Our names of the joined topics, for `entry::with_runs`.
     pub(super) fn topics(&self) -> impl Iterator<Item = &str> {
         self.channels.topics()
     }
@@ -273,6 +286,9 @@ impl Client {
     fn handle(&mut self, message: ClientMessage) {
         let channels_max = self.shared.deps.limits.get().web_channels;
         for step in self.channels.receive(message, channels_max) {
+            if !matches!(step, ChannelStep::Publish(_)) {
+                self.publish_next();
+            }
             match step {
                 ChannelStep::Send(bytes) => self.send(bytes),
                 ChannelStep::Refuse { topic, refusal, reply } => {
@@ -314,7 +330,7 @@ impl Client {
                     session.untrack_forgotten();
                 }
             }
-            Done::Published(reply, published) => self.published(reply, published),
+            Done::Published(replies, published) => self.published(&replies, published),
             Done::MayPublish => self.work().is_publishing = false,
             Done::Answered(answered) => self.answered(*answered),
             Done::HasRoom => self.work().is_full = false,
@@ -326,8 +342,8 @@ impl Client {
             }
         }
         self.start_joins();
-        self.publish_next();
         self.handle_held();
+        self.publish_next();
     }
 
     /// Ends all channels and the session. The client joins its channels again, in a new session,

@@ -8,46 +8,52 @@ use waxwing_pubsub::{Gap, WebForm};
 use super::channel::wire_name;
 use super::phoenix;
 
-/// The shared bytes of an entry. A gap is returned as an error, because `encode_gap` needs the
-/// client's topics.
-pub(super) fn encode(entry: MailboxEntry, form: WebForm) -> Result<Bytes, Gap> {
-    match entry {
-        MailboxEntry::Batch(batch) => Ok(batch.web(form).clone()),
-        MailboxEntry::Event(run) => Ok(run),
-        MailboxEntry::Gap(gap) => Err(gap),
-        // Clients of this port have no patterns, and only send queues have the others.
-        MailboxEntry::Match(_) | MailboxEntry::InterestBarrier(_) | MailboxEntry::Marker(_) => {
-            Ok(Bytes::new())
+/// Calls `use_runs` with the bytes of the entries. `joined` returns the names of all the client's
+/// topics.
+pub(super) fn with_runs<'a, T: Iterator<Item = &'a str>, R>(
+    entries: &mut [MailboxEntry],
+    form: WebForm,
+    joined: impl Fn() -> T,
+    use_runs: impl FnOnce(&[&Bytes]) -> R,
+) -> R {
+    let mut runs: SmallVec<[&Bytes; 64]> = SmallVec::with_capacity(entries.len());
+    for entry in entries {
+        if let MailboxEntry::Gap(gap) = entry {
+            *entry = MailboxEntry::event(encode_gap(gap, form, joined()).into());
+        }
+        match &*entry {
+            MailboxEntry::Batch(batch) => runs.push(batch.web(form)),
+            MailboxEntry::Event(run) => runs.push(run),
+            // Clients of this port have no patterns, and only send queues have the last two.
+            MailboxEntry::Gap(_)
+            | MailboxEntry::Match(_)
+            | MailboxEntry::InterestBarrier(_)
+            | MailboxEntry::Marker(_) => {}
         }
     }
+    use_runs(&runs)
 }
 
-/// Joins the bytes of several entries to a part of an HTTP response. `joined` returns the names of
-/// all the client's topics.
+/// Joins the bytes of several entries to a part of an HTTP response.
 pub(super) fn encode_all<'a, T: Iterator<Item = &'a str>>(
-    entries: Vec<MailboxEntry>,
+    mut entries: Vec<MailboxEntry>,
     form: WebForm,
     joined: impl Fn() -> T,
 ) -> Bytes {
-    let encode =
-        |entry| encode(entry, form).unwrap_or_else(|gap| encode_gap(&gap, form, joined()).into());
-    let mut runs: SmallVec<[Bytes; 4]> = entries.into_iter().map(encode).collect();
-    if runs.len() == 1 {
-        // All clients share these bytes.
-        return runs.remove(0);
-    }
-    let mut joined = BytesMut::with_capacity(runs.iter().map(Bytes::len).sum());
-    runs.iter().for_each(|run| joined.extend_from_slice(run));
-    joined.freeze()
+    with_runs(&mut entries, form, joined, |runs| {
+        if let [run] = runs {
+            // All clients share these bytes.
+            return Bytes::clone(run);
+        }
+        let mut joined = BytesMut::with_capacity(runs.iter().map(|run| run.len()).sum());
+        runs.iter().for_each(|run| joined.extend_from_slice(run));
+        joined.freeze()
+    })
 }
 
 /// Reports a gap to each topic that it concerns. `joined` has the names of all the client's topics,
 /// without a prefix.
-pub(super) fn encode_gap<'a>(
-    gap: &Gap,
-    form: WebForm,
-    joined: impl Iterator<Item = &'a str>,
-) -> Vec<u8> {
+fn encode_gap<'a>(gap: &Gap, form: WebForm, joined: impl Iterator<Item = &'a str>) -> Vec<u8> {
     let topics: Vec<&str> = if gap.topics.is_empty() {
         joined.collect()
     } else {
@@ -74,8 +80,8 @@ mod tests {
 
     #[test]
     fn entries_keep_their_order() {
-        let gap = MailboxEntry::Gap(Gap::possible(None, GapReason::Link));
-        let event = |text: &'static str| MailboxEntry::Event(text.into());
+        let gap = MailboxEntry::gap(Gap::possible(None, GapReason::Link));
+        let event = |text: &'static str| MailboxEntry::event(text.into());
         let joined = || ["a"].into_iter();
         let run = encode_all(vec![event("1"), gap, event("2")], WebForm::Events, joined);
         assert!(run.starts_with(b"1event: gap\n") && run.ends_with(b"\n\n2"), "{run:?}");

@@ -196,7 +196,7 @@ impl Subscription {
             .await?;
             for entry in &mut entries {
                 if let MailboxEntry::Batch(batch) = entry {
-                    *entry = MailboxEntry::Event(positions.events(batch));
+                    *entry = MailboxEntry::event(positions.events(batch));
                 }
             }
             let events = encode_all(entries, WebForm::Events, || positions.topics());

@@ -70,7 +70,7 @@ pub(super) async fn run(shared: &Arc<WebInner>, listener: TcpListener, shutdown:
         let peer = Arc::new(Peer { address: from, _permits: permits });
         let connection = serve(shared.clone(), stream, peer, shutdown.clone());
         // Boxed, because the task of a WebSocket would keep the memory.
-        shared.deps.supervisor.spawn_unlisted(Task::WebClient(from), Box::pin(connection));
+        shared.deps.supervisor.spawn_for_client(Task::WebClient(from), Box::pin(connection));
     }
     drop(listener);
     shutdown.cancelled().await;

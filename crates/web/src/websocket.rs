@@ -2,7 +2,7 @@
 //!
 //! - `upgrade` checks the HTTP request, and turns its connection into a WebSocket.
 //! - `connection` is the task of a WebSocket. It reads messages and passes them to the `Client`.
-//! - `output` writes answers and messages. Publishers can write, too, while the task sleeps.
+//! - `output` writes answers and messages.
 //!
 //! Invariants:
 //!

@@ -177,6 +177,10 @@ async fn event_of_handler_never_reaches_its_topic() {
     let client = attach(&node, authenticate(&node, &with_claims(|_| ()))).await;
     for (event, expected) in [("typing", None), ("vote", Some(BrokerError::HandlerOnly))] {
         let sent = ClientEvent { topic: "room:1", event, payload: b"1" };
-        assert_eq!(client.send_event(sent, false, node.clock().now()).err(), expected, "{event}");
+        assert_eq!(
+            client.send_event(sent, &[], false, node.clock().now()).err(),
+            expected,
+            "{event}"
+        );
     }
 }

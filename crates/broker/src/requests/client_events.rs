@@ -11,7 +11,7 @@
 use std::sync::atomic::Ordering;
 
 use waxwing_base::types::{SessionId, Time};
-use waxwing_pubsub::MessagesBuilder;
+use waxwing_pubsub::Messages;
 use waxwing_router::{Confirm, DeliveryScope, EnqueuedPublish, Publish, PublishError, Published};
 
 use crate::auth::admissions::{self, Admissions};
@@ -26,11 +26,13 @@ pub struct ClientEvent<'a> {
 }
 
 impl Attachment {
-    /// Sends an event of this client. With `echo`, the client receives it too, if it has subscribed
-    /// to the topic. The event is in the mailboxes of this node when the future ends.
+    /// Sends an event of this client, and then the same event with each of the `later` payloads.
+    /// All of them are sent or refused. With `echo`, the client receives them too, if it has
+    /// subscribed to the topic. They are in the mailboxes of this node when the future ends.
     pub fn send_event(
         &self,
         event: ClientEvent<'_>,
+        later: &[&[u8]],
         echo: bool,
         now: Time,
     ) -> Result<
@@ -39,8 +41,8 @@ impl Attachment {
     > {
         self.state.check_not_superseded()?;
         let exclude = (!echo).then(|| self.session());
-        let checked =
-            checked(&self.shared, &self.info.auth, event, exclude, now, self.state.admissions());
+        let (auth, admissions) = (&self.info.auth, self.state.admissions());
+        let checked = checked(&self.shared, auth, event, later, exclude, now, admissions);
         let mut publish = checked.inspect_err(|error| {
             self.refuse(RequestKind::Publish, event.topic.as_bytes(), error);
         })?;
@@ -69,7 +71,7 @@ impl Broker {
         event: ClientEvent<'_>,
     ) -> Result<Published, BrokerError> {
         let now = self.shared.clock.now();
-        let checked = checked(&self.shared, auth, event, None, now, &admissions::NONE);
+        let checked = checked(&self.shared, auth, event, &[], None, now, &admissions::NONE);
         let mut publish = checked
             .or_else(|refused| self.checked_for_backend(auth, event, refused))
             .inspect_err(|error| {
@@ -97,9 +99,7 @@ impl Broker {
         ) {
             return Err(refused);
         }
-        let mut messages = MessagesBuilder::default();
-        messages.push(payload, event, []);
-        let (messages, reach) = (messages.finish(), DeliveryScope::Cluster);
+        let (messages, reach) = (Messages::of_event(event, [payload]), DeliveryScope::Cluster);
         match self.checked(auth, topic, messages, reach, Confirm::None) {
             Err(BrokerError::Forbidden(_)) => Err(refused),
             checked => checked,
@@ -113,9 +113,7 @@ impl Broker {
         client: &AuthContext,
         ClientEvent { topic, event, payload }: ClientEvent<'_>,
     ) -> Result<EnqueuedPublish, BrokerError> {
-        let mut messages = MessagesBuilder::default();
-        messages.push(payload, event, []);
-        let (messages, auth) = (messages.finish(), client.for_backend());
+        let (messages, auth) = (Messages::of_event(event, [payload]), client.for_backend());
         let checked = self.checked(&auth, topic, messages, DeliveryScope::Cluster, Confirm::None);
         let mut publish = checked
             .inspect_err(|error| self.shared.refuse(&auth, RequestKind::Publish, topic, error))?;
@@ -130,24 +128,24 @@ impl Broker {
     }
 }
 
-/// Checks the event, and charges the rate of its namespace.
+/// Checks the events, and charges the rate of their namespace.
 fn checked(
     shared: &BrokerInner,
     auth: &AuthContext,
     ClientEvent { topic, event, payload }: ClientEvent<'_>,
+    later: &[&[u8]],
     exclude: Option<SessionId>,
     now: Time,
     admissions: &Admissions,
 ) -> Result<Publish, BrokerError> {
     let limits = auth.limits(&shared.limits);
     let topic = shared.router.hasher().topic(auth.namespace(), topic, limits.topic)?;
-    check_sizes(payload.len(), event.len(), &limits)?;
-    let mut messages = MessagesBuilder::default();
-    messages.push(payload, event, []);
-    let messages = messages.finish();
+    let payloads = || std::iter::once(payload).chain(later.iter().copied());
+    payloads().try_for_each(|payload| check_sizes(payload.len(), event.len(), &limits))?;
+    let messages = Messages::of_event(event, payloads());
     auth.may_send_event(&topic, event, &messages, now, admissions)?;
     // Counted before the router counts it as a message.
-    shared.client_events.fetch_add(1, Ordering::Relaxed);
+    shared.client_events.fetch_add(messages.len() as u64, Ordering::Relaxed);
     let (reach, confirm) = (DeliveryScope::Cluster, Confirm::None);
     Ok(Publish { topic, messages, exclude, reach, confirm, history: None })
 }

@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering, fence};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -14,7 +14,6 @@ use waxwing_base::types::{SessionId, Time, Topic};
 use waxwing_config::Limits;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_presence::Owner;
-use waxwing_pubsub::DirectWriter;
 use waxwing_pubsub::mailbox::{Closed, Mailbox, MailboxEntry};
 use waxwing_replicator::{Update, WatchId};
 use waxwing_runtime::supervise::Shutdown;
@@ -343,15 +342,14 @@ impl EventReceiver {
         self.state.poll_entries(&self.limits, cx, bytes_max, take)
     }
 
-    /// Records that this side is awake. It checks the mailbox before it sleeps, so pushes need not
-    /// wake it.
-    pub fn note_awake(&self) {
-        self.state.mailbox.note_awake();
+    /// See `Mailbox::note_awake`.
+    pub fn note_awake(&self) -> bool {
+        self.state.mailbox.note_awake()
     }
 
-    /// Lets publishers write waiting messages themselves, without waking this side.
-    pub fn write_directly(&self, writer: Weak<dyn DirectWriter>) {
-        self.state.mailbox.set_direct(writer);
+    /// See `Mailbox::allow_bursts`.
+    pub fn allow_bursts(&self) {
+        self.state.mailbox.allow_bursts();
     }
 
     /// Waits for the end only, whatever the mailbox holds. Use this while the connection accepts no

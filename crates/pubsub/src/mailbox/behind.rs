@@ -35,7 +35,7 @@ use waxwing_base::types::{Time, Topic};
 
 use self::ahead::Ahead;
 use super::queue::QueueState;
-use super::{Mailbox, MailboxEntry, PushOutcome, wake};
+use super::{Mailbox, MailboxEntry, PushOutcome, wake, wake_writer};
 use crate::history::Position;
 use crate::{Batch, Gap, GapReason};
 
@@ -94,33 +94,31 @@ pub struct Fill {
 }
 
 impl Mailbox {
-    /// Like `push_asleep`, for a topic that can have history and that the mailbox subscribes to by
-    /// name.
-    pub(crate) fn push_kept(&self, batch: &Arc<Batch>, now: Time) -> (PushOutcome, Option<Waker>) {
+    /// Like `push`, for a topic that can have history and that the mailbox subscribes to by name.
+    pub(crate) fn push_kept(&self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
         if self.each_match {
-            return self.push_asleep(batch, now);
+            return self.push(batch, now);
         }
         if batch.start().is_some() && batch.position().is_none() {
-            return (PushOutcome::Behind { is_new: false }, None);
+            return PushOutcome::Behind { is_new: false };
         }
         let mut state = self.state.lock();
         let pushed = state.push_kept(batch, now);
-        let waker = state.waker();
         if matches!(pushed, PushOutcome::Behind { .. }) {
             wake_after_change(state);
+        } else {
+            wake_writer(state);
         }
-        (pushed, waker)
+        pushed
     }
 
     /// Like `push_kept`, for events that the topic's rule does not keep. They are lost without a
     /// gap if they find no room, or if the mailbox has yet to read earlier messages.
-    pub(crate) fn push_unkept(
-        &self,
-        batch: &Arc<Batch>,
-        now: Time,
-    ) -> (PushOutcome, Option<Waker>) {
+    pub(crate) fn push_unkept(&self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
         let mut state = self.state.lock();
-        (state.push_unkept(batch, now), state.waker())
+        let pushed = state.push_unkept(batch, now);
+        wake_writer(state);
+        pushed
     }
 
     /// A client returns to the topic with this position, which may be empty. The mailbox gets
@@ -258,7 +256,7 @@ impl QueueState {
 
     fn push_logged(&mut self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
         let (cost, skipped) = (batch.cost(), PushOutcome::Behind { is_new: false });
-        let has_room = self.pinned() + cost <= self.limit;
+        let has_room = self.pinned() + cost <= self.current_limit();
         // A later mark replaces one that is left out.
         let (is_mark, is_crowded) = (batch.count() == 0, self.pinned() > self.half());
         let missing = self.behind.as_mut().and_then(|behind| behind.topics.get_mut(batch.topic()));

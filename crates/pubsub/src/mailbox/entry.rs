@@ -13,20 +13,20 @@ const BARRIER_COST: usize = 128;
 /// limit.
 pub(super) const EVENT_OVERHEAD: usize = 128;
 
-/// Entry of the queue.
+/// Entry of the queue. Each delivery writes one, so the large ones are boxed.
 #[derive(Debug, Clone)]
 pub enum MailboxEntry {
     Batch(Arc<Batch>),
     /// Copies for subscriptions of which at least one is a pattern. Only mailboxes with
     /// `Copies::EachMatch` have it.
     Match(Arc<PatternRun>),
-    Gap(Gap),
+    Gap(Box<Gap>),
     /// One or more complete messages in the wire format of the front.
-    Event(Bytes),
+    Event(Box<Bytes>),
     /// Marks where the peer's interest of this version takes effect. Only send queues have it.
     InterestBarrier(u64),
     /// Shows a peer that all entries so far have arrived. Only send queues have it.
-    Marker(Marker),
+    Marker(Box<Marker>),
 }
 
 /// A place in a send queue.
@@ -48,6 +48,14 @@ impl Marker {
 }
 
 impl MailboxEntry {
+    pub fn gap(gap: Gap) -> Self {
+        Self::Gap(Box::new(gap))
+    }
+
+    pub fn event(run: Bytes) -> Self {
+        Self::Event(Box::new(run))
+    }
+
     /// Approximate memory that the entry pins, in bytes.
     pub fn cost(&self) -> usize {
         match self {
@@ -56,6 +64,15 @@ impl MailboxEntry {
             Self::Gap(_) => GAP_COST,
             Self::Event(run) => run.len() + EVENT_OVERHEAD,
             Self::InterestBarrier(_) | Self::Marker(_) => BARRIER_COST,
+        }
+    }
+
+    /// Number of messages that a client receives with the entry.
+    pub(super) fn messages(&self) -> u64 {
+        match self {
+            Self::Batch(batch) => u64::from(batch.count()),
+            Self::Match(run) => u64::from(run.batch().count()) * run.copies(),
+            Self::Gap(_) | Self::Event(_) | Self::InterestBarrier(_) | Self::Marker(_) => 0,
         }
     }
 
@@ -74,7 +91,7 @@ pub(super) fn run_of(entry: &MailboxEntry) -> Bytes {
         MailboxEntry::Batch(batch) => batch.grpc().clone(),
         MailboxEntry::Match(run) => run.batch().grpc().clone(),
         MailboxEntry::Gap(gap) => encode::gap(gap),
-        MailboxEntry::Event(run) => run.clone(),
+        MailboxEntry::Event(run) => Bytes::clone(run),
         // Only links have these, and links take entries without encoding them here.
         MailboxEntry::InterestBarrier(_) | MailboxEntry::Marker(_) => Bytes::new(),
     }

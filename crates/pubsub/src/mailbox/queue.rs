@@ -1,14 +1,14 @@
 //! State of a mailbox, and its rules for taking, adding and dropping entries. `rare` has
 //! what few mailboxes need.
 //!
-//! Batches and gaps never exceed the limit. Replies can, so a session that causes replies awaits
-//! `Awaited::Room`.
+//! Batches and gaps exceed the limit only in a burst. Replies can, so a session that causes replies
+//! awaits `Awaited::Room`.
 
 mod rare;
 
 use std::collections::VecDeque;
 use std::num::NonZeroUsize;
-use std::sync::Arc;
+use std::ops::RangeInclusive;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
@@ -27,8 +27,11 @@ use rare::RareState;
 /// Entries of at least this size are taken alone, so that their bytes are not copied. Smaller ones
 /// are joined.
 const ALONE_BYTES: usize = 16 * 1024;
-/// Largest capacity that an empty queue keeps between messages.
-const KEPT_ENTRIES_MAX: usize = 4;
+/// An empty queue with such a capacity belongs to a busy client, and is kept for its next messages.
+/// `Mailbox::close_if_stalled` frees it.
+const KEPT_ENTRIES: RangeInclusive<usize> = 5..=256;
+/// A burst can be this many times as large as the limit.
+const BURST_TIMES: usize = 16;
 /// A receiver that has taken nothing for this long no longer slows its publishers down.
 const PACE_PATIENCE: Duration = Duration::from_millis(100);
 
@@ -49,6 +52,10 @@ pub(super) struct QueueState {
     pub(super) limit: usize,
     /// An empty queue accepts a batch that is larger than the limit.
     pub(super) accepts_large: bool,
+    /// See `Mailbox::allow_bursts`.
+    pub(super) allows_bursts: bool,
+    /// The mailbox allows bursts, and its writer is awake and has yet to take the entries.
+    pub(super) is_writer_due: bool,
     /// Soft limit of `Copies::EachMatch`. The mailbox closes if it is above this for `soft_for_ms`.
     pub(super) soft_limit: Option<NonZeroUsize>,
     pub(super) soft_for_ms: u32,
@@ -77,6 +84,8 @@ impl QueueState {
             shared: None,
             limit,
             accepts_large: false,
+            allows_bursts: false,
+            is_writer_due: false,
             soft_limit: None,
             soft_for_ms: 0,
             held: None,
@@ -165,14 +174,23 @@ impl QueueState {
             shared.is_too_much(namespace, cost, self.bytes, free)
         });
         for_namespace.unwrap_or_else(|| {
-            let fits = pinned + cost <= self.limit || (pinned == 0 && self.accepts_large);
+            let is_first = pinned == 0 || (self.is_writer_due && pinned <= self.half());
+            let fits = pinned + cost <= self.current_limit() || (is_first && self.accepts_large);
             is_dropping || !fits
         })
+    }
+
+    /// The limit for new batches.
+    pub(super) fn current_limit(&self) -> usize {
+        if self.is_writer_due { self.limit.saturating_mul(BURST_TIMES) } else { self.limit }
     }
 
     /// Whether the publisher of this batch should slow down.
     fn is_slow(&mut self, batch: &Batch, now: Time) -> bool {
         let pinned = self.pinned();
+        if self.is_writer_due {
+            return pinned > self.current_limit() / 2;
+        }
         if pinned <= self.half() || self.progress(now) >= PACE_PATIENCE {
             return false;
         }
@@ -263,7 +281,8 @@ impl QueueState {
             return;
         }
         let is_whole = !self.is_dropping();
-        self.append(MailboxEntry::Marker(if is_whole { marker } else { marker.without_claim() }));
+        let marker = if is_whole { marker } else { marker.without_claim() };
+        self.append(MailboxEntry::Marker(Box::new(marker)));
     }
 
     /// Time since the last take that a call of this function has noticed.
@@ -277,10 +296,15 @@ impl QueueState {
     /// Takes the waker of a sleeping writer if there is an entry for it or the mailbox is closed.
     pub(super) fn waker(&mut self) -> Option<Waker> {
         if self.writer.is_some() && (self.next().is_some() || self.is_closed()) {
+            self.is_writer_due = self.allows_bursts;
             self.writer.take()
         } else {
             None
         }
+    }
+
+    pub(super) fn note_awake(&mut self) {
+        (self.writer, self.is_writer_due) = (None, self.allows_bursts);
     }
 
     /// Position of the next entry that may be taken.
@@ -310,8 +334,10 @@ impl QueueState {
         large_alone: bool,
         take: &mut dyn FnMut(MailboxEntry),
     ) -> bool {
+        // The rest of a burst would leave no room for new messages.
+        let bytes_max = if self.is_writer_due { usize::MAX } else { bytes_max };
         let mut bytes = 0;
-        let mut any = false;
+        let mut any = !large_alone && self.bytes <= bytes_max && self.take_all(take);
         while let Some(at) = self.next() {
             let Some(cost) = self.cost_of(at) else { break };
             let alone = large_alone && cost >= ALONE_BYTES;
@@ -325,17 +351,8 @@ impl QueueState {
                 shared.unsettled += cost;
             }
             any = true;
-            let messages = match &entry {
-                MailboxEntry::Batch(batch) => u64::from(batch.count()),
-                MailboxEntry::Match(run) => u64::from(run.batch().count()) * run.copies(),
-                MailboxEntry::Event(_) => {
-                    self.events -= 1;
-                    0
-                }
-                MailboxEntry::Gap(_)
-                | MailboxEntry::InterestBarrier(_)
-                | MailboxEntry::Marker(_) => 0,
-            };
+            let messages = entry.messages();
+            self.events -= u32::from(matches!(entry, MailboxEntry::Event(_)));
             self.delivered += messages;
             if self.credit != UNLIMITED {
                 self.credit -= messages.cast_signed();
@@ -355,25 +372,24 @@ impl QueueState {
         any
     }
 
-    /// The fast path of `take`, for a client that keeps up. Takes nothing unless one batch waits,
-    /// and no other rule of `take` applies.
-    #[inline]
-    pub(super) fn take_only_batch(&mut self) -> Option<Arc<Batch>> {
-        let is_plain = self.shared.is_none() && self.rare.is_none() && self.credit == UNLIMITED;
-        if !is_plain || self.queue.len() != 1 || !matches!(self.queue[0], MailboxEntry::Batch(_)) {
-            return None;
+    /// The fast path of `take`, for a client that keeps up. Returns whether it has taken entries.
+    fn take_all(&mut self, take: &mut dyn FnMut(MailboxEntry)) -> bool {
+        let has_only_queue = self.shared.is_none() && self.held.is_none() && self.behind.is_none();
+        if !has_only_queue || self.credit != UNLIMITED || self.queue.is_empty() {
+            return false;
         }
-        let Some(MailboxEntry::Batch(batch)) = self.queue.pop_front() else { return None };
-        self.bytes -= batch.cost();
-        self.delivered += u64::from(batch.count());
-        self.note_take();
-        Some(batch)
+        (self.bytes, self.events) = (0, 0);
+        for entry in self.queue.drain(..) {
+            self.delivered += entry.messages();
+            take(entry);
+        }
+        true
     }
 
     #[inline]
     fn note_take(&mut self) {
         // The writer is awake and checks the mailbox again without a wake-up.
-        self.writer = None;
+        (self.writer, self.is_writer_due) = (None, false);
         self.takes = self.takes.wrapping_add(1).max(1);
         self.seen_at = Time::ZERO;
     }
@@ -384,19 +400,15 @@ impl QueueState {
     }
 
     pub(super) fn sleep(&mut self, cx: &Context<'_>) {
+        self.is_writer_due = false;
         self.forget_end_waiter(cx.waker());
-        self.rest();
+        if KEPT_ENTRIES.contains(&self.queue.capacity()) {
+            self.shrink_rare();
+        } else {
+            self.rest();
+        }
         if !self.writer.as_ref().is_some_and(|waker| waker.will_wake(cx.waker())) {
             self.writer = Some(cx.waker().clone());
-        }
-    }
-
-    /// Like `rest`, but keeps a small queue for the next message. `Mailbox::close_if_stalled` frees
-    /// that queue.
-    #[inline]
-    pub(super) fn rest_between_messages(&mut self) {
-        if self.queue.capacity() > KEPT_ENTRIES_MAX || self.rare.is_some() {
-            self.rest();
         }
     }
 
@@ -420,7 +432,7 @@ impl QueueState {
             !self.is_dropping() && self.held.as_ref().is_none_or(|held| !held.begins_with(&gap));
         let repeats = !gap.certain
             && may_join
-            && matches!(self.last(), Some(MailboxEntry::Gap(last)) if *last == gap);
+            && matches!(self.last(), Some(MailboxEntry::Gap(last)) if **last == gap);
         if repeats {
             return;
         }
@@ -428,7 +440,7 @@ impl QueueState {
             return;
         }
         if !self.is_dropping() && self.pinned() + GAP_COST <= self.limit {
-            self.append(MailboxEntry::Gap(gap));
+            self.append(MailboxEntry::gap(gap));
             return;
         }
         // The gap follows the losses that are counted already, with the same limits.
@@ -463,7 +475,9 @@ impl QueueState {
             let Some(batch) = entry.batch() else {
                 self.queue.push_back(match entry {
                     // The gap for the messages before it follows it.
-                    MailboxEntry::Marker(marker) => MailboxEntry::Marker(marker.without_claim()),
+                    MailboxEntry::Marker(marker) => {
+                        MailboxEntry::Marker(Box::new(marker.without_claim()))
+                    }
                     other => other,
                 });
                 continue;
@@ -494,7 +508,7 @@ impl QueueState {
                 shared.dropping.clear();
             }
             for gap in (*dropped).into_gaps(self.reason()) {
-                self.append(MailboxEntry::Gap(gap));
+                self.append(MailboxEntry::gap(gap));
             }
         }
     }
@@ -506,6 +520,8 @@ pub(in crate::mailbox) enum Awaited {
     /// The session may cause one more reply.
     Room,
     HalfEmpty,
+    /// The writer is not due, or has nothing to take.
+    Writer,
     /// The mailbox is closed.
     End,
 }
@@ -522,6 +538,7 @@ impl QueueState {
         match awaited {
             Awaited::Room => self.has_room(),
             Awaited::HalfEmpty => self.pinned() <= self.half(),
+            Awaited::Writer => !self.is_writer_due || self.next().is_none(),
             Awaited::End => false,
         }
     }

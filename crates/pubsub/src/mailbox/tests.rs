@@ -1,8 +1,8 @@
 //! Tests of the mailbox against a model, over sequences of calls. Each call is atomic, so the
 //! sequences cover all interleavings.
 
+mod bursts;
 mod held;
-mod only_batch;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Wake};

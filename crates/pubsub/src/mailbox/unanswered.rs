@@ -150,7 +150,7 @@ impl Mailbox {
         if state.is_closed() {
             return;
         }
-        state.append(MailboxEntry::Event(run));
+        state.append(MailboxEntry::event(run));
         release(state, request);
     }
 

@@ -54,8 +54,6 @@ impl Registry {
                 None => {
                     let (batch, mut delivery) = self.keep(count, now, publish, choose, make);
                     self.deliver_at_once(&batch, &stripe, now, &mut delivery);
-                    drop(stripe);
-                    delivery.write();
                     return (batch.head().first, delivery);
                 }
                 Some(entry) => entry.turn(),
@@ -67,8 +65,6 @@ impl Registry {
             let (batch, mut delivery) = self.keep(count, now, publish, choose, make);
             let Some(entry) = stripe.get_mut(topic).filter(|entry| entry.needs_slices()) else {
                 self.deliver_at_once(&batch, &stripe, now, &mut delivery);
-                drop(stripe);
-                delivery.write();
                 return (batch.head().first, delivery);
             };
             self.arrive(&batch, Some(entry), now);
@@ -285,7 +281,6 @@ impl Registry {
                 from += SLICE;
                 more = from < all.len();
             }
-            delivery.wake();
         }
     }
 

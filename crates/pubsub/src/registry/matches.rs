@@ -103,7 +103,7 @@ impl Registry {
         delivery: &mut Delivery,
     ) {
         if !is_excluded(run.batch(), mailbox) {
-            let pushed = mailbox.push_match_asleep(run, now);
+            let pushed = mailbox.push_match(run, now);
             self.record(pushed, run.batch(), mailbox, delivery);
         }
     }

@@ -3,12 +3,10 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::task::Waker;
 
 use smallvec::SmallVec;
 use waxwing_base::types::{Time, Topic};
 
-use super::helpers::Helpers;
 use super::matches::Matching;
 use super::{Delivery, Registry, SLICE};
 use crate::mailbox::PushOutcome;
@@ -42,15 +40,9 @@ impl<'a> Slices<'a> {
     }
 
     pub(super) async fn push_all(mut self) -> Delivery {
-        let helpers = Helpers::default();
         while self.push_next() {
-            if let Err(asleep) = helpers.write(std::mem::take(&mut self.delivery.asleep)) {
-                self.delivery.asleep = asleep;
-                self.delivery.write();
-            }
             tokio::task::yield_now().await;
         }
-        self.delivery.write();
         std::mem::take(&mut self.delivery)
     }
 
@@ -77,7 +69,6 @@ impl<'a> Slices<'a> {
 impl Drop for Slices<'_> {
     fn drop(&mut self) {
         while self.push_next() {}
-        self.delivery.wake();
     }
 }
 
@@ -190,23 +181,18 @@ impl Registry {
         delivery: &mut Delivery,
     ) {
         if !is_excluded(batch, mailbox) {
-            let pushed = mailbox.push_asleep(batch, now);
+            let pushed = mailbox.push(batch, now);
             self.record(pushed, batch, mailbox, delivery);
         }
     }
 
     pub(super) fn record(
         &self,
-        (pushed, waker): (PushOutcome, Option<Waker>),
+        pushed: PushOutcome,
         batch: &Batch,
         mailbox: &Arc<Mailbox>,
         delivery: &mut Delivery,
     ) {
-        match waker {
-            Some(waker) if mailbox.is_direct() => delivery.asleep.push((mailbox.clone(), waker)),
-            Some(waker) => waker.wake(),
-            None => {}
-        }
         match pushed {
             PushOutcome::Queued => delivery.mailboxes += 1,
             PushOutcome::Slow => {

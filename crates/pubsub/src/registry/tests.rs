@@ -1,6 +1,5 @@
 //! Tests of the registry, some of them with concurrent publishers.
 
-mod direct;
 mod kept;
 mod matches;
 mod unkept;

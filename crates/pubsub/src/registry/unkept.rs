@@ -91,7 +91,7 @@ impl Registry {
         for mailbox in mailboxes.iter().filter(|mailbox| !is_excluded(batch, mailbox)) {
             if mailbox.wants_each_match() {
                 each_match += 1;
-                self.record(mailbox.push_asleep(batch, now), batch, mailbox, delivery);
+                self.record(mailbox.push(batch, now), batch, mailbox, delivery);
             } else if !may_overtake {
                 self.record(mailbox.push_unkept(batch, now), batch, mailbox, delivery);
             }

@@ -1,12 +1,10 @@
 //! Opens and ends a client's session at the broker.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use waxwing_base::types::Namespace;
 use waxwing_broker::{Attachment, AuthContext, BrokerError, ConnectRequest, DisconnectReason};
-use waxwing_config::OnGap;
-use waxwing_pubsub::DirectWriter;
 
 use super::Connection;
 use crate::clients::ClientActivity;
@@ -73,7 +71,7 @@ impl Connection {
                     }
                     other => format!("{other}; {}", other.hint()),
                 };
-                self.socket.output.lock().push(format!("-ERR {text}\r\n").into());
+                self.output.push(format!("-ERR {text}\r\n").into());
                 return Err(DisconnectReason::ClosedByNode(error.to_string()));
             }
         };
@@ -83,12 +81,6 @@ impl Connection {
             at: self.shared.deps.clock.now(),
         };
         self.shared.clients.add(self.entry.clone());
-        if self.shared.deps.config.on_gap == OnGap::Ignore {
-            // With `OnGap::Disconnect`, the connection's task has to see each gap, so publishers
-            // can't write directly.
-            let socket: Weak<dyn DirectWriter> = Arc::downgrade(&self.socket) as _;
-            attachment.mailbox().set_direct(socket);
-        }
         let shared = self.shared.clone();
         let namespace = attachment.auth().namespace();
         let sharded = (*namespace != shared.channels).then(|| Box::new(namespace.sharded()));

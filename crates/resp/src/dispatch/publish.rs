@@ -223,6 +223,7 @@ impl CommandBatch<'_> {
                 // Returns at once, because no confirmation was requested.
                 let published = enqueued.confirmed().await;
                 self.note_published(published.first);
+                self.connection.has_delivered |= published.local_subscriptions > 0;
                 Ok(Ok(published.subscriptions))
             }
         }

@@ -46,7 +46,7 @@ fn gap_for_earlier_messages_is_first_content() {
         send_queue.take_entries(usize::MAX, &mut |entry| content.push(entry));
         let possible = Gap::possible(None, GapReason::Link);
         let is_it =
-            |entry: &MailboxEntry| matches!(entry, MailboxEntry::Gap(gap) if *gap == possible);
+            |entry: &MailboxEntry| matches!(entry, MailboxEntry::Gap(gap) if **gap == possible);
         assert!(content.len() == gaps && content.iter().all(is_it), "{pending_gap:?}: {content:?}");
     }
 }

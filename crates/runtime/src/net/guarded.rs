@@ -45,6 +45,10 @@ impl<G: Guard> Guarded<G> {
     pub const fn new(stream: Stream, guard: G) -> Self {
         Self { stream, guard }
     }
+
+    pub const fn guard(&self) -> &G {
+        &self.guard
+    }
 }
 
 impl<G: Guard> AsyncRead for Guarded<G> {

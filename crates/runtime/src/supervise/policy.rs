@@ -24,6 +24,8 @@ pub enum Task {
     InterestAnnouncer,
     /// Looks up the topics that a peer requests, and sends their names.
     TopicNames,
+    /// Confirms a batch of a peer, or waits for such a confirmation.
+    Checkpoint,
     /// Ends the subscriptions and watches of a client that had many.
     EndedClient,
     /// Keeps a copy of this node's log on another node.
@@ -66,6 +68,8 @@ pub enum Task {
     RedisAcceptor,
     /// The stream of one client connection, with a label.
     Session(String),
+    /// A call on a gRPC connection.
+    GrpcCall,
     /// The connection of one Redis client. There are very many, so each has no text of its own.
     RedisClient(SocketAddr),
     /// The connection of one browser. There are very many, too.
@@ -153,11 +157,13 @@ impl Task {
             | Self::LinkCalls(_)
             | Self::LinkReader(_)
             | Self::TopicNames
+            | Self::Checkpoint
             | Self::EndedClient
             | Self::HandlerCalls
             | Self::Overview
             | Self::TopicFollower
             | Self::Session(_)
+            | Self::GrpcCall
             | Self::RedisClient(_)
             | Self::WebClient(_)
             | Self::LogLevel
@@ -178,6 +184,7 @@ impl Task {
             Self::LinkReader(_) => "link-reader",
             Self::InterestAnnouncer => "interest-announcer",
             Self::TopicNames => "names-told",
+            Self::Checkpoint => "checkpoint",
             Self::EndedClient => "ended-client",
             Self::HistoryCopier => "history-copier",
             Self::HistoryReads => "history-reads",
@@ -199,7 +206,9 @@ impl Task {
             Self::FrontRedis => "front-redis",
             Self::FrontWeb => "front-web",
             Self::RedisAcceptor => "redis-greeter",
-            Self::Session(_) | Self::RedisClient(_) | Self::WebClient(_) => "session",
+            Self::Session(_) | Self::GrpcCall | Self::RedisClient(_) | Self::WebClient(_) => {
+                "session"
+            }
             Self::SessionReaper => "session-reaper",
             Self::Probe => "probe",
             Self::LoadReport => "load-report",

@@ -12,9 +12,11 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio_util::task::TaskTracker;
+use waxwing_base::types::Namespace;
+use waxwing_scheduler::{NamespaceLoad, Scheduler};
 
 use super::backoff::Backoff;
-use super::{OnExit, Shutdown, Task};
+use super::{Clock, OnExit, Shutdown, Task};
 use crate::log;
 use crate::metrics::names;
 
@@ -28,6 +30,7 @@ pub struct Supervisor {
 struct Shared {
     shutdown: Shutdown,
     tracker: TaskTracker,
+    scheduler: Scheduler,
     rows: Mutex<BTreeMap<u64, TaskReport>>,
     next: AtomicU64,
     /// Why the node must stop. Only the first reason is kept.
@@ -77,6 +80,7 @@ impl Supervisor {
             shared: Arc::new(Shared {
                 shutdown,
                 tracker: TaskTracker::new(),
+                scheduler: Scheduler::new(Clock::new()),
                 rows: Mutex::default(),
                 next: AtomicU64::new(0),
                 fatal: Mutex::default(),
@@ -118,20 +122,56 @@ impl Supervisor {
         ended.await.ok()
     }
 
-    /// Like `spawn`, for one of very many tasks that each serve a client. It has no row in the
-    /// status, which saves memory.
+    /// Like `spawn`, for one of very many tasks. It has no row in the status, which saves memory.
     #[expect(clippy::disallowed_methods, reason = "the supervisor spawns all tasks")]
     pub fn spawn_unlisted(
         &self,
         task: impl Into<Task> + Send + 'static,
         future: impl Future<Output = ()> + Send + 'static,
     ) -> TaskHandle {
+        TaskHandle { join: tokio::spawn(self.unlisted(task, future)) }
+    }
+
+    /// Like `spawn_unlisted`, for a task that serves a client. It takes turns with the tasks of
+    /// other namespaces. It starts in the caller's namespace, and moves when it authenticates.
+    pub fn spawn_for_client(
+        &self,
+        task: impl Into<Task> + Send + 'static,
+        future: impl Future<Output = ()> + Send + 'static,
+    ) {
+        self.shared.scheduler.spawn(None, self.unlisted(task, future));
+    }
+
+    /// Like `spawn_for_client`, with a row in the status.
+    pub fn spawn_session(&self, task: Task, future: impl Future<Output = ()> + Send + 'static) {
+        let (guard, future) = (self.row(&task), Box::pin(future));
+        self.spawn_for_client(task, future.map(|()| drop(guard)));
+    }
+
+    /// Like `spawn_for_client`, for work that another task starts on behalf of a namespace.
+    pub fn spawn_in(
+        &self,
+        namespace: &Namespace,
+        task: Task,
+        future: impl Future<Output = ()> + Send + 'static,
+    ) {
+        self.shared.scheduler.spawn(Some(namespace), self.unlisted(task, future));
+    }
+
+    /// The namespaces whose clients have used the node in the last seconds, the busiest first.
+    pub fn load(&self) -> Vec<NamespaceLoad> {
+        self.shared.scheduler.load()
+    }
+
+    fn unlisted(
+        &self,
+        task: impl Into<Task> + Send + 'static,
+        future: impl Future<Output = ()> + Send + 'static,
+    ) -> BoxFuture<'static, ()> {
         let this = self.clone();
         let caught = std::panic::AssertUnwindSafe(future).catch_unwind();
         let body = caught.map(move |ended| this.ended(&task.into(), ended.is_err()));
-        // Everything is in one box. Tokio's part of the task then has 128 bytes, not 256.
-        let body: BoxFuture<'static, ()> = Box::pin(self.shared.tracker.track_future(body));
-        TaskHandle { join: tokio::spawn(body) }
+        Box::pin(self.shared.tracker.track_future(body))
     }
 
     /// Calls `step` until it returns `false`. The first call is immediate. If there is more to do,

@@ -1,8 +1,8 @@
 //! A non-blocking socket of a client, with or without TLS. The Redis front and the port for browsers
 //! use it.
 //!
-//! Without TLS, calls go directly to the socket. With TLS, a lock protects the TLS state, because a
-//! publisher's task can write a message while the connection's task reads.
+//! Without TLS, calls go directly to the socket. With TLS, a lock protects the TLS state, so that
+//! all calls need only a shared reference.
 
 use std::io::{self, IoSlice, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr};

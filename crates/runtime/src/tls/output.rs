@@ -1,6 +1,7 @@
 //! Bytes that wait for a client's socket. Clients share the encoded messages, and several are
-//! written in one call without copying.
+//! written in one call.
 
+use std::cell::RefCell;
 use std::io::{self, IoSlice};
 
 use bytes::Bytes;
@@ -10,6 +11,14 @@ use super::client_socket::Io;
 
 /// Maximum number of runs in one write. More were no faster.
 const SLICES_MAX: usize = 64;
+/// Longer runs are never copied.
+const COPIED_RUN_MAX: usize = 1 << 10;
+/// Size limit of the copies for one write.
+const JOINED_BYTES_MAX: usize = 64 << 10;
+
+thread_local! {
+    static JOINED: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+}
 
 /// An empty output needs only the memory of a pointer.
 #[derive(Debug, Default)]
@@ -36,16 +45,39 @@ impl Output {
         }
     }
 
-    /// Writes `run` if the output is empty, and queues the rest. Allocates nothing if the socket
-    /// accepts all of `run`. Returns whether the output and the TLS records are all written.
-    #[inline]
-    pub fn write_run(&mut self, io: &Io, run: &Bytes) -> bool {
-        // After an error, the next `write` finds it again.
-        let written = if self.is_empty() { io.write(&[IoSlice::new(run)]).unwrap_or(0) } else { 0 };
-        if written < run.len() {
-            self.push(run.slice(written..));
+    /// Writes the runs if the output is empty, and queues what the socket does not accept. Short
+    /// runs are copied into one buffer, because the kernel needs longer for a slice than for a copy.
+    /// Returns the number of bytes written. After an error, the next `write` finds it again.
+    pub fn send(&mut self, io: &Io, runs: &[&Bytes]) -> usize {
+        let (mut rest, mut written) = (runs, 0);
+        while self.is_empty() && !rest.is_empty() {
+            let mut bytes = 0;
+            let fits = |run: &&&Bytes| {
+                bytes += run.len();
+                run.len() <= COPIED_RUN_MAX && bytes <= JOINED_BYTES_MAX
+            };
+            let short = rest.iter().take_while(fits).count();
+            let write = |bytes: &[u8]| io.write(&[IoSlice::new(bytes)]).unwrap_or(0);
+            let mut accepted = match rest {
+                [run] => write(run),
+                // A long run is next, which `write` sends together with the others.
+                _ if short < rest.len() && rest[short].len() > COPIED_RUN_MAX => break,
+                _ => JOINED.with_borrow_mut(|joined| {
+                    joined.clear();
+                    rest[..short].iter().for_each(|run| joined.extend_from_slice(run));
+                    write(joined)
+                }),
+            };
+            written += accepted;
+            for run in rest.split_off(..short.max(1)).unwrap_or_default() {
+                if accepted < run.len() {
+                    self.push(run.slice(accepted..));
+                }
+                accepted = accepted.saturating_sub(run.len());
+            }
         }
-        self.is_empty() && io.flush().is_ok()
+        rest.iter().for_each(|run| self.push(Bytes::clone(run)));
+        written
     }
 
     /// Writes once, and returns the number of bytes written. Frees the buffer when all runs are
@@ -99,13 +131,12 @@ mod tests {
         let writable = async || std::future::poll_fn(|cx| io.poll_write_ready(cx)).await.unwrap();
         // More than the buffers of both sockets take.
         let large = Bytes::from(Vec::from_iter(0..251).repeat(128 << 10));
-        let runs = [Bytes::from_static(b"first"), large, Bytes::from_static(b"last")];
+        let short = (0..100_000).map(|number| Bytes::from(format!("{number:200}")));
+        let runs = Vec::from_iter(short.clone().chain([large]).chain(short.take(3)));
         let mut output = Output::default();
         writable().await;
-        for (run, is_left) in runs.iter().zip([false, true, true]) {
-            assert_eq!(!output.write_run(&io, run), is_left);
-            assert_eq!(!output.is_empty(), is_left);
-        }
+        let written = output.send(&io, &Vec::from_iter(&runs));
+        assert!(written > 0 && !output.is_empty(), "{written} bytes were written");
         let write_rest = async {
             while !output.is_empty() {
                 writable().await;

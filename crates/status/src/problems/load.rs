@@ -1,8 +1,13 @@
-//! Problems with slow clients, and with limits that are almost reached.
+//! Problems with busy namespaces and slow clients, and with limits that are almost reached.
+
+use waxwing_runtime::supervise::NamespaceLoad;
 
 use super::place::{command, place};
 use super::{DetectedProblem, NEAR_PERCENT, codes, problem};
 use crate::inputs::StatusInputs;
+
+/// A namespace saturates the node if its clients wait for a thread in this share of the time.
+const SATURATED_WAITING: f64 = 0.95;
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     let raise_files = || {
@@ -14,6 +19,15 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     if inputs.process.refuses_clients {
         let message = "clients are refused: this node has no file descriptors left for them";
         all.push(problem(codes::CLIENTS_REFUSED, "", message.to_owned(), raise_files()));
+    }
+    // The busiest namespace causes it, even if the clients of others wait, too.
+    if let Some(NamespaceLoad { namespace: Some(namespace), waiting, .. }) = inputs.load.first()
+        && *waiting >= SATURATED_WAITING
+    {
+        let message = format!("namespace {namespace} saturates this node, and is slowed down");
+        let hint = format!("add a node, or lower publish_rate of namespace {namespace}");
+        let saturated = problem(codes::SATURATED, namespace.as_str(), message, hint);
+        all.push(DetectedProblem { namespace: namespace.to_string(), ..saturated });
     }
     let slow = inputs.router.slow_mailboxes;
     if slow > 0 {

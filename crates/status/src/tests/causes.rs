@@ -14,7 +14,7 @@ use waxwing_router::HistoryReport;
 use waxwing_runtime::problem_codes::{CLOCK_SKEW, ISOLATED, SEEDS_UNREACHABLE};
 use waxwing_webhook::{HandlerFailure, HandlerReport, RequestError};
 
-use super::{codes, healthy, name, report, set_links, set_state};
+use super::{codes, healthy, load, name, report, set_links, set_state};
 use crate::inputs::{CertificateInputs, StatusInputs};
 use crate::problems::{self, ProblemLog};
 
@@ -201,6 +201,8 @@ fn each_fault_is_reported_as_its_problem() {
         check(|f| f.web_certificate = Some(not_after), wanted, true, true);
     }
     check(|f| f.router.slow_mailboxes = 2, &["warning slow_sessions"], true, true);
+    check(|f| f.load = load(1.0), &["warning saturated"], true, true);
+    check(|f| f.load = load(0.5), &[], true, true);
     check(|f| f.process.open_fds = Some(950), &["warning limit_near"], true, true);
     check(|f| f.process.refuses_clients = true, &["error clients_refused"], true, true);
     check(|f| f.sessions.attached = 99_000, &["warning limit_near"], true, true);

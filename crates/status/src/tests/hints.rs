@@ -16,7 +16,7 @@ use waxwing_runtime::problem_codes::{self as codes, PROBLEM_CODES, ProblemCode};
 use waxwing_runtime::supervise::{TaskReport, TaskState};
 use waxwing_webhook::{HandlerFailure, HandlerReport, RequestError};
 
-use super::{healthy, name, set_links, set_state};
+use super::{healthy, load, name, set_links, set_state};
 use crate::inputs::{CertificateInputs, StatusInputs};
 use crate::problems::{self, DetectedProblem};
 
@@ -31,8 +31,9 @@ const OF_MEMBERSHIP: [&ProblemCode; 6] = [
 ];
 
 /// The first words of hints.
-const VERBS: [&str; 11] = [
-    "check", "compare", "give", "look", "raise", "renew", "run", "save", "start", "upgrade", "wait",
+const VERBS: [&str; 12] = [
+    "add", "check", "compare", "give", "look", "raise", "renew", "run", "save", "start", "upgrade",
+    "wait",
 ];
 
 /// Gives each node an address.
@@ -111,6 +112,7 @@ fn all() -> Vec<DetectedProblem> {
         found(|inputs| inputs.process.open_fds = Some(950)),
         found(|inputs| inputs.sessions.attached = 99_000),
         found(|inputs| inputs.router.slow_mailboxes = 2),
+        found(|inputs| inputs.load = load(1.0)),
         found(|inputs| inputs.tasks = vec![task]),
         found(|inputs| inputs.history = history),
         found(|inputs| inputs.handlers.handlers = handlers),

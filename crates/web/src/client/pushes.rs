@@ -1,9 +1,14 @@
 //! Events, presences and new tokens of a client.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 
 use axum::http::StatusCode;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, TryFutureExt as _};
+use smallvec::SmallVec;
 use waxwing_broker::{
     Attachment, AuthContext, BrokerError, ClientEvent, RequestKind, TrackRequest, TrackResult,
     UntrackRequest, Verb,
@@ -13,7 +18,7 @@ use waxwing_pubsub::web::is_reserved;
 use waxwing_rights::AuthError;
 use waxwing_router::{PublishError, pace};
 
-use super::{Client, Done};
+use super::{Client, Done, Work};
 use crate::channel::{PublishStep, ReplyTo, TrackStep, reserved_event};
 use crate::identity::{Credential, Identity};
 use crate::presence::own_presence;
@@ -22,74 +27,106 @@ use crate::refusal::Refusal;
 const ONE_USER: &str = "the other channels of this connection belong to another user or namespace: \
                         leave them first, or open a connection for each user";
 
+/// Size limit of the payloads in one batch. A full mailbox drops complete batches.
+const BATCH_BYTES_MAX: usize = 16 << 10;
+
+/// The result of a publish has a slow receiver of its events.
+pub(super) type Published = Result<Option<Arc<Mailbox>>, PublishError>;
+
 impl Client {
-    /// Passes an event to the topic's handler, or publishes it after all earlier ones.
+    /// Passes an event to the topic's handler, or lets it wait for `publish_next`.
     pub(super) fn publish(&mut self, event: PublishStep) {
         if let Err(refusal) = self.take_event() {
+            self.publish_next();
             self.note_refusal(&refusal.of_request(RequestKind::Publish, &event.topic));
             return self.reply_or_report(&event.topic, event.reply, Err(refusal));
         }
         let auth = self.session.as_ref().map(Attachment::auth);
         if let Some(handler) = auth.and_then(|it| it.event_handler(&event.topic, &event.event)) {
+            self.publish_next();
             if let Err(refusal) = self.call_for_event(&event, &handler) {
                 self.reply_or_report(&event.topic, event.reply, Err(refusal));
             }
             return;
         }
+        if self.work().events.back().is_some_and(|last| !may_join(last, &event)) {
+            self.publish_next();
+        }
         self.work().events.push_back(event);
-        self.publish_next();
     }
 
+    /// Ready when no event waits to be published.
+    pub(crate) fn poll_published(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let _ = self.poll_progress(cx);
+        let is_busy = |work: &Work| work.is_publishing || !work.events.is_empty();
+        if self.work.as_deref().is_some_and(is_busy) { Poll::Pending } else { Poll::Ready(()) }
+    }
+
+    /// Publishes the waiting events. Consecutive ones with the same topic and name become one
+    /// batch.
     pub(super) fn publish_next(&mut self) {
         while let Some(work) = &mut self.work
             && !work.is_publishing
-            && let Some(event) = work.events.pop_front()
+            && !work.events.is_empty()
         {
-            if let Err(refusal) = self.begin_publish(&event) {
-                self.reply_or_report(&event.topic, event.reply, Err(refusal));
+            (self.has_news, self.has_published) = (true, true);
+            let payload_max = self.session.as_ref().map_or(0, |it| it.limits().payload);
+            let count = batch_len(&work.events, payload_max.min(BATCH_BYTES_MAX));
+            let events: SmallVec<[PublishStep; 1]> = work.events.drain(..count).collect();
+            let mut publishing = match self.begin_publish(&events) {
+                Ok(publishing) => publishing,
+                Err(refusal) => {
+                    for event in events {
+                        self.reply_or_report(&event.topic, event.reply, Err(refusal.clone()));
+                    }
+                    continue;
+                }
+            };
+            let replies: Vec<_> = events.into_iter().filter_map(|event| event.reply).collect();
+            // Most publishes need not wait.
+            if let Some(published) = publishing.as_mut().now_or_never() {
+                self.published(&replies, published);
+            } else {
+                self.work().is_publishing = true;
+                self.run(publishing.map(|published| Done::Published(replies, published)));
             }
         }
     }
 
-    fn begin_publish(&mut self, event: &PublishStep) -> Result<(), Refusal> {
-        if is_reserved(&event.event) {
+    fn begin_publish(
+        &self,
+        events: &[PublishStep],
+    ) -> Result<BoxFuture<'static, Published>, Refusal> {
+        let PublishStep { topic, event, payload, echo, .. } = &events[0];
+        if is_reserved(event) {
             return Err(reserved_event());
         }
         let session = self.session.as_ref().ok_or_else(no_session)?;
-        let PublishStep { topic, event: name, payload, echo, reply } = event;
+        let later: Vec<&[u8]> = events[1..].iter().map(|event| &*event.payload).collect();
         let now = self.shared.deps.clock.now();
-        let client_event = ClientEvent { topic, event: name, payload };
-        let enqueued = session.send_event(client_event, *echo, now)?;
-        let (broker, reply) = (self.shared.deps.broker.clone(), reply.clone());
-        self.work().is_publishing = true;
-        self.run(async move {
-            broker.until_ready().await;
-            let enqueued = enqueued.await;
-            Done::Published(reply, enqueued.map(|mut enqueued| enqueued.take_slow()))
-        });
-        Ok(())
+        let enqueued =
+            session.send_event(ClientEvent { topic, event, payload }, &later, *echo, now)?;
+        let published = enqueued.map_ok(|mut enqueued| enqueued.take_slow());
+        let broker = &self.shared.deps.broker;
+        if broker.is_ready() {
+            return Ok(published.boxed());
+        }
+        let broker = broker.clone();
+        Ok(async move { broker.until_ready().await }.then(|()| published).boxed())
     }
 
-    pub(super) fn published(
-        &mut self,
-        reply: Option<ReplyTo>,
-        published: Result<Option<Arc<Mailbox>>, PublishError>,
-    ) {
-        self.work().is_publishing = false;
-        let slow = match published {
-            Ok(slow) => {
-                self.reply(reply, &Ok(()));
-                slow
-            }
-            Err(error) => return self.reply(reply, &Err(BrokerError::from(error).into())),
+    pub(super) fn published(&mut self, replies: &[ReplyTo], published: Published) {
+        let (result, slow) = match published {
+            Ok(slow) => (Ok(()), slow),
+            Err(error) => (Err(BrokerError::from(error).into()), None),
         };
+        let mut encoded = Vec::new();
+        replies.iter().for_each(|reply| reply.put(&result, &mut encoded));
+        self.send(encoded.into());
+        // The next event waits for the slow receiver.
+        self.work().is_publishing = slow.is_some();
         if let Some(slow) = slow {
-            // The next event waits for the slow receiver.
-            self.work().is_publishing = true;
-            self.run(async move {
-                pace(slow).await;
-                Done::MayPublish
-            });
+            self.run(pace(slow).map(|()| Done::MayPublish));
         }
     }
 
@@ -253,6 +290,22 @@ impl Client {
         let subscribing = self.work.iter().flat_map(|work| &work.subscribing);
         self.channels.topics().chain(subscribing.map(|it| &**it)).any(|other| other != topic)
     }
+}
+
+/// Whether two events can be in one batch.
+fn may_join(one: &PublishStep, other: &PublishStep) -> bool {
+    (&one.topic, &one.event, one.echo) == (&other.topic, &other.event, other.echo)
+}
+
+/// The number of events that can be published together with the first one, which it includes.
+/// Several events have at most `bytes_max` together, so a payload that is too large is refused alone.
+fn batch_len(events: &VecDeque<PublishStep>, bytes_max: usize) -> usize {
+    let mut bytes = 0;
+    let belongs = |next: &&PublishStep| {
+        bytes += next.event.len() + next.payload.len();
+        may_join(&events[0], next) && bytes <= bytes_max
+    };
+    events.iter().take_while(belongs).count().max(1)
 }
 
 fn untrack_request(topic: &str, key: String) -> UntrackRequest {

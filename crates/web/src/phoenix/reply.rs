@@ -38,6 +38,17 @@ pub(crate) fn reply(
     WebMessage { join_ref, reference, topic, event: "phx_reply", payload }.encode(form)
 }
 
+/// Appends the reply to a push that has succeeded and has no response.
+pub(crate) fn put_ok(
+    form: WebForm,
+    ChannelName { topic, join_ref }: ChannelName<'_>,
+    reference: Option<&str>,
+    out: &mut Vec<u8>,
+) {
+    let payload = r#"{"status":"ok","response":{}}"#;
+    WebMessage { join_ref, reference, topic, event: "phx_reply", payload }.put(form, out);
+}
+
 /// Ends a channel for good. The client doesn't join again.
 pub(crate) fn close(form: WebForm, channel: ChannelName<'_>) -> Bytes {
     end(form, channel, "phx_close", "{}")

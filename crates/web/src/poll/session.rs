@@ -117,7 +117,7 @@ pub(super) fn open(
         is_known,
         place: Place { shared: shared.clone(), token, _permit: permit },
     };
-    shared.deps.supervisor.spawn_unlisted(Task::WebClient(from), Box::pin(session.run()));
+    shared.deps.supervisor.spawn_for_client(Task::WebClient(from), Box::pin(session.run()));
     true
 }
 

@@ -1,18 +1,20 @@
 //! The task of a WebSocket. It polls the socket, the client and its mailbox together, and has no
 //! buffers while all of them are quiet.
 
+use std::convert::Infallible;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::{Arc, Weak};
-use std::task::{Context, Poll, ready};
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use tokio::task::coop::unconstrained;
 use tokio::time::Sleep;
 use waxwing_base::types::Time;
 use waxwing_broker::EventReceiver;
-use waxwing_pubsub::DirectWriter;
 use waxwing_pubsub::web::{WebFrame, put_frame};
 use waxwing_runtime::tls::client_socket::Io;
 use waxwing_runtime::tls::input::{Input, Read};
@@ -23,7 +25,7 @@ use crate::WebInner;
 use crate::client::{Client, ClientStart, Ended};
 use crate::frames::{FrameError, Frames, Received};
 use crate::identity::Identity;
-use crate::limits::{AddressPermit, Rates, UNKNOWN_BYTES_MAX};
+use crate::limits::{AddressPermit, UNKNOWN_BYTES_MAX};
 use crate::listener::Peer;
 use crate::phoenix::{decode_binary, decode_text};
 use crate::session::PING;
@@ -34,13 +36,11 @@ const PING_INTERVAL: Duration = Duration::from_secs(25);
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 /// Time that a client has to read the last messages when its connection ends.
 const CLOSE_TIME_MAX: Duration = Duration::from_secs(1);
-/// After this many reads in a row, the task yields to other connections.
-const READS_MAX: usize = 4;
 
 pub(super) struct Connection {
     shared: Arc<WebInner>,
     client: Client,
-    socket: Arc<ClientSocket>,
+    socket: ClientSocket,
     /// Present while the client has a session.
     receiver: Option<EventReceiver>,
     /// Completes when the node drains and the client has to leave. Present without a session only,
@@ -52,21 +52,17 @@ pub(super) struct Connection {
     has_messages: bool,
     /// Whether the client has ever shown a valid token.
     is_known: bool,
-    rates: Rates,
     /// The client has sent too fast. Present until the node reads again.
     pause: Option<Pin<Box<Sleep>>>,
     /// When bytes arrived last.
     heard: Time,
     next_ping: Pin<Box<Sleep>>,
+    /// When `next_ping` ends. Turns before that time need not load the timer from memory.
+    ping_due: Time,
+    /// Present once the client has sent an event. Its events are then read before other clients
+    /// write, so that these writes include them.
+    input_waker: Option<Waker>,
     _held: (Arc<Peer>, AddressPermit),
-}
-
-enum Next {
-    /// The socket has bytes to read.
-    Read,
-    /// Bytes that were read before can be handled.
-    Handle,
-    End(End),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,17 +87,18 @@ impl Connection {
     ) -> Self {
         let now = shared.deps.clock.now();
         Self {
-            socket: Arc::new(ClientSocket::new(io)),
+            socket: ClientSocket::new(io),
             receiver: None,
             departure: None,
             frames: Frames::default(),
             input: Input::with_unread(unread.to_vec()),
             has_messages: !unread.is_empty(),
             is_known: matches!(start.identity, Identity::Known(_)),
-            rates: Rates::new(&shared.deps.limits.get(), now),
             pause: None,
             heard: now,
             next_ping: Box::pin(tokio::time::sleep(PING_INTERVAL)),
+            ping_due: now,
+            input_waker: None,
             _held: held,
             client: Client::new(shared.clone(), start),
             shared,
@@ -111,57 +108,66 @@ impl Connection {
     /// Serves the client until the connection ends. `self` is boxed, because each layer of futures
     /// around a task reserves space for its own copy of the arguments.
     pub(super) async fn run(mut self: Box<Self>) {
-        let end = self.serve().await;
+        poll_fn(|cx| {
+            self.ping_in(PING_INTERVAL, cx);
+            Poll::Ready(())
+        })
+        .await;
+        let Err(end) = poll_fn(|cx| self.poll_turn(cx)).await;
         Box::pin(self.end(end)).await;
     }
 
-    async fn serve(&mut self) -> End {
-        let mut reads = 0;
-        loop {
-            let handled = match poll_fn(|cx| self.poll_next(cx)).await {
-                Next::Read => self.read(),
-                Next::Handle => self.handle().map(|()| false),
-                Next::End(end) => return end,
-            };
-            match handled {
-                Ok(true) => reads += 1,
-                Ok(false) => reads = 0,
-                Err(end) => return end,
-            }
-            if reads >= READS_MAX {
-                reads = 0;
-                tokio::task::yield_now().await;
-            }
+    /// Reads once, and then writes everything that waits. So the replies leave together with the
+    /// messages of other clients.
+    fn poll_turn(&mut self, cx: &mut Context<'_>) -> Poll<Result<Infallible, End>> {
+        if let Poll::Ready(end) = self.poll_end(cx) {
+            return Poll::Ready(Err(end));
         }
+        self.poll_client(cx);
+        let mut has_read = false;
+        if self.poll_input(cx)?.is_ready() {
+            let is_blocked = !self.socket.output.is_empty();
+            let receiver = self.receiver.as_ref().filter(|_| !is_blocked);
+            let has_waiting = receiver.is_none_or(EventReceiver::note_awake);
+            if self.has_messages { self.handle() } else { self.read() }?;
+            self.poll_client(cx);
+            if !has_waiting && waxwing_scheduler::has_woken_few() {
+                // Other clients receive an event sooner if they are written to before its sender.
+                cx.waker().wake_by_ref();
+                return Poll::Pending;
+            }
+            has_read = true;
+        }
+        let was_blocked = !self.socket.output.is_empty();
+        self.write(cx)?;
+        if (has_read || was_blocked) && self.poll_input(cx)?.is_ready() {
+            cx.waker().wake_by_ref();
+        }
+        Poll::Pending
     }
 
-    /// Writes answers and messages until the client has sent something or the connection ends.
-    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Next> {
-        if let Poll::Ready(end) = self.poll_end(cx) {
-            return Poll::Ready(Next::End(end));
-        }
-        loop {
-            self.poll_client(cx);
-            let Self { socket, receiver, frames, client, .. } = self;
-            match socket.poll_write(cx, receiver.as_mut(), frames, client) {
-                Poll::Pending => break,
-                Poll::Ready(Stop::Lost) => return Poll::Ready(Next::End(End::Lost)),
-                Poll::Ready(Stop::SessionEnded(reason)) => {
-                    self.receiver = None;
-                    self.socket.writing.lock().end_session();
-                    if let Ended::Close(code) = self.client.ended(&reason) {
-                        return Poll::Ready(Next::End(End::Close(code)));
-                    }
+    /// Writes answers and messages until none is left or the socket accepts no more.
+    fn write(&mut self, cx: &mut Context<'_>) -> Result<(), End> {
+        let Self { socket, receiver, frames, client, .. } = self;
+        match socket.poll_write(cx, receiver.as_mut(), frames, client) {
+            Poll::Pending => Ok(()),
+            Poll::Ready(Stop::Lost) => Err(End::Lost),
+            Poll::Ready(Stop::SessionEnded(reason)) => {
+                self.receiver = None;
+                // The next turn writes the client's answers to this.
+                cx.waker().wake_by_ref();
+                match self.client.ended(&reason) {
+                    Ended::Close(code) => Err(End::Close(code)),
+                    Ended::ChannelsLost => Ok(()),
                 }
             }
         }
-        self.poll_input(cx)
     }
 
     /// Pings the client from time to time. Ready if it is gone, or if it must leave this node.
     fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<End> {
-        while self.next_ping.as_mut().poll(cx).is_ready() {
-            let now = self.shared.deps.clock.now();
+        let now = self.shared.deps.clock.now();
+        if now >= self.ping_due && self.next_ping.as_mut().poll(cx).is_ready() {
             if self.pause.is_some() || !self.client.may_receive() {
                 // The node itself reads nothing.
                 self.heard = now;
@@ -169,8 +175,8 @@ impl Connection {
             let Some(wait) = next_ping(now.since(self.heard)) else {
                 return Poll::Ready(End::Close(code::PROTOCOL));
             };
-            self.socket.writing.lock().output.push(PING);
-            self.next_ping.set(tokio::time::sleep(wait));
+            self.socket.output.push(PING);
+            self.ping_in(wait, cx);
         }
         if self.receiver.is_some() {
             return Poll::Pending;
@@ -182,18 +188,25 @@ impl Connection {
         departure.as_mut().poll(cx).map(|()| End::Close(code::RESTART))
     }
 
+    fn ping_in(&mut self, wait: Duration, cx: &mut Context<'_>) {
+        self.ping_due = self.shared.deps.clock.now() + wait;
+        self.next_ping.set(tokio::time::sleep(wait));
+        // Without budget, Tokio would not start the timer.
+        if unconstrained(self.next_ping.as_mut()).poll_unpin(cx).is_ready() {
+            cx.waker().wake_by_ref();
+        }
+    }
+
     /// Lets the client continue, and takes its answers and its new session.
     fn poll_client(&mut self, cx: &mut Context<'_>) {
         loop {
             let mut has_progress = self.client.poll_progress(cx).is_ready();
             while let Some(answer) = self.client.take_output() {
-                self.socket.writing.lock().output.push(answer);
+                self.socket.output.push(answer);
                 has_progress = true;
             }
             if let Some(receiver) = self.client.take_receiver() {
-                self.socket.writing.lock().begin_session(self.client.form());
-                let writer: Weak<dyn DirectWriter> = Arc::downgrade(&self.socket) as _;
-                receiver.write_directly(writer);
+                receiver.allow_bursts();
                 self.receiver = Some(receiver);
                 self.departure = None;
                 self.is_known = true;
@@ -206,51 +219,49 @@ impl Connection {
     }
 
     /// Waits until the client may send more, and has done so.
-    fn poll_input(&mut self, cx: &mut Context<'_>) -> Poll<Next> {
+    fn poll_input(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), End>> {
         if !self.client.may_receive() {
             return Poll::Pending;
         }
         if self.has_messages {
-            return Poll::Ready(Next::Handle);
+            return Poll::Ready(Ok(()));
         }
         if let Some(pause) = &mut self.pause {
             ready!(pause.as_mut().poll(cx));
             self.pause = None;
         }
         // Without a session, only answers wait. A client that does not read them gets no more.
-        if self.receiver.is_none() && !self.socket.writing.lock().output.is_empty() {
+        if self.receiver.is_none() && !self.socket.output.is_empty() {
             return Poll::Pending;
         }
-        Poll::Ready(match ready!(self.socket.io.poll_read_ready(cx)) {
-            Ok(()) => Next::Read,
-            Err(_) => Next::End(End::Lost),
-        })
+        if self.client.has_published() {
+            self.input_waker.get_or_insert_with(|| waxwing_scheduler::input_waker(cx.waker()));
+        }
+        let mut cx = Context::from_waker(self.input_waker.as_ref().unwrap_or(cx.waker()));
+        self.socket.io.poll_read_ready(&mut cx).map_err(|_| End::Lost)
     }
 
-    /// Reads once, and handles the messages. Returns whether the socket may have more bytes.
-    fn read(&mut self) -> Result<bool, End> {
-        if let Some(receiver) = &self.receiver {
-            receiver.note_awake();
-        }
+    /// Reads once, and handles the messages.
+    fn read(&mut self) -> Result<(), End> {
         let before = self.input.unread().len();
-        let more = match self.input.read(&self.socket.io, usize::MAX) {
+        match self.input.read(&self.socket.io, usize::MAX) {
             Ok(Read::Nothing) => {
                 self.input.shrink();
-                return Ok(false);
+                return Ok(());
             }
-            Ok(Read::Some { more }) => more,
+            Ok(Read::Some { .. }) => {}
             Ok(Read::End) | Err(_) => return Err(End::Lost),
-        };
+        }
         self.heard = self.shared.deps.clock.now();
-        let (limits, bytes) = (self.shared.deps.limits.get(), self.input.unread().len() - before);
-        if let Err(wait_us) = self.rates.charge_bytes(&limits, bytes, self.heard) {
+        let bytes = self.input.unread().len() - before;
+        if let Err(wait_us) = self.client.charge_bytes(bytes, self.heard) {
             self.pause = Some(Box::pin(tokio::time::sleep(Duration::from_micros(wait_us))));
         }
-        self.handle()?;
-        Ok(more)
+        self.handle()
     }
 
-    /// Handles the complete messages in the input, while the client has room for them.
+    /// Handles the complete messages in the input, while the client has room for them and its turn
+    /// lasts.
     fn handle(&mut self) -> Result<(), End> {
         let message_max =
             if self.is_known { self.shared.deps.limits.get().frame } else { UNKNOWN_BYTES_MAX };
@@ -273,6 +284,9 @@ impl Connection {
                 None => continue,
             };
             self.client.receive(message.map_err(|_| End::Close(code::UNKNOWN_MESSAGE))?);
+            if !self.input.unread().is_empty() && waxwing_scheduler::is_turn_over() {
+                break;
+            }
         }
         self.input.shrink();
         Ok(())
@@ -281,20 +295,19 @@ impl Connection {
     /// Ends the session, so that its linger begins. Then closes the connection.
     async fn end(mut self: Box<Self>, end: End) {
         self.input.shrink();
+        // A page often sends an event directly before it closes.
+        let published = poll_fn(|cx| self.client.poll_published(cx));
+        let _ = tokio::time::timeout(CLOSE_TIME_MAX, published).await;
         let last = match end {
             End::Lost => return,
             End::Closed => self.frames.take_answers(),
             End::Close(code) => Some(close_frame(code)),
         };
-        let Self { client, receiver, socket, _held, .. } = *self;
-        {
-            let mut writing = socket.writing.lock();
-            writing.end_session();
-            writing.output.push(last.unwrap_or_default());
-        }
+        let Self { client, receiver, mut socket, _held, .. } = *self;
+        socket.output.push(last.unwrap_or_default());
         drop((client, receiver));
         let close = async {
-            poll_fn(|cx| socket.poll_write_rest(cx)).await;
+            let _ = poll_fn(|cx| socket.poll_flush(cx, &mut 0)).await;
             socket.io.close_gracefully().await;
         };
         // A client that does not read its last messages loses them.

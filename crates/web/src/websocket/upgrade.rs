@@ -62,7 +62,7 @@ pub(crate) async fn upgrade(
         headers.insert(header::SEC_WEBSOCKET_PROTOCOL, protocol);
     }
     let connection = open(shared.clone(), peer.clone(), upgrade, start, permit);
-    shared.deps.supervisor.spawn_unlisted(Task::WebClient(peer.address), Box::pin(connection));
+    shared.deps.supervisor.spawn_for_client(Task::WebClient(peer.address), Box::pin(connection));
     Ok(response)
 }
 
@@ -115,7 +115,7 @@ async fn open(
     let Ok(parts) = upgraded.downcast::<HttpIo>() else { return };
     let (supervisor, task) = (shared.deps.supervisor.clone(), Task::WebClient(peer.address));
     let connection = Connection::new(shared, (peer, permit), parts.io.io, &parts.read_buf, start);
-    supervisor.spawn_unlisted(task, Box::new(connection).run());
+    supervisor.spawn_for_client(task, Box::new(connection).run());
 }
 
 #[cfg(test)]

@@ -158,7 +158,7 @@ impl Model {
             self.numbers[start] = batch.last();
             if self.topics[at].is_subscribed {
                 batch.set_position(self.position());
-                let (pushed, _) = self.mailbox.push_kept(&batch, NOW);
+                let pushed = self.mailbox.push_kept(&batch, NOW);
                 self.note(matches!(pushed, PushOutcome::Behind { is_new: true }));
             }
         }
@@ -175,7 +175,7 @@ impl Model {
         }
         let is_new = if arrives {
             batch.set_position(self.position());
-            matches!(self.mailbox.push_kept(&batch, NOW).0, PushOutcome::Behind { is_new: true })
+            matches!(self.mailbox.push_kept(&batch, NOW), PushOutcome::Behind { is_new: true })
         } else {
             self.mailbox.fall_behind(&topic(at), before)
         };
@@ -185,7 +185,7 @@ impl Model {
     fn mark(&self, at: usize) {
         if self.topics[at].is_subscribed {
             let mark = Arc::new(Batch::mark(topic(at), origin(0), self.position()));
-            let (pushed, _) = self.mailbox.push_kept(&mark, NOW);
+            let pushed = self.mailbox.push_kept(&mark, NOW);
             assert_ne!(pushed, PushOutcome::Behind { is_new: true }, "a mark causes no read");
         }
     }
@@ -331,7 +331,7 @@ fn freed_messages_make_room_for_waiting_task() {
     assert!(mailbox.begin_fill(&topic(0), Position::default(), join).is_some());
     let later = batch(0, 0, 1, 3_000);
     later.set_position(Position::default());
-    assert_eq!(mailbox.push_kept(&Arc::new(later), NOW).0, PushOutcome::Queued);
+    assert_eq!(mailbox.push_kept(&Arc::new(later), NOW), PushOutcome::Queued);
     let mut half_empty = pin!(mailbox.half_empty());
     let wakes = Arc::new(Wakes::default());
     let waker = Waker::from(wakes.clone());

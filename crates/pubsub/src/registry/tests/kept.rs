@@ -175,7 +175,7 @@ async fn reader_gets_batch_in_slices_once() {
     mailboxes.iter().for_each(|mailbox| assert!(registry.subscribe(mailbox, &topic)));
     deliver(&registry, &topic, 5).await;
     let (first, last) = (&mailboxes[0], &mailboxes[mailboxes.len() - 1]);
-    let returning = mailbox(10_000);
+    let returning = mailbox(100_000);
     let mut publishing = Box::pin(publish_kept(&registry, &topic, None));
     assert!(futures_util::poll!(&mut publishing).is_pending(), "the push yields");
     registry.catch_up_to(origin(PEER).start(), &topic, 7);
@@ -218,7 +218,7 @@ async fn reader_gets_gap_for_message_without_log() {
         panic!("{received:?}")
     };
     assert_eq!((first.last(), &gap.topics[..], gap.missing), (5, &[topic][..], Some(1)));
-    let other = mailbox(10_000);
+    let other = mailbox(100_000);
     registry.subscribe(&other, &gap.topics[0]);
     publish(&registry, &gap.topics[0], &[], None).await;
     assert_eq!(numbers(&other), [2], "this subscriber is not behind");

@@ -1,0 +1,238 @@
+//! The Tokio tasks that poll the scheduler's tasks. There is one for each worker thread.
+//!
+//! One runner is active as long as it keeps up. A message then passes from its publisher to its
+//! subscribers on one thread, and no other thread has to wake up.
+
+use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::ops::Range;
+use std::sync::{Arc, Weak};
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::task::coop::has_budget_remaining;
+use waxwing_base::types::Time;
+
+use super::queues::{Lane, QueueId};
+use super::task::Task;
+use super::turn::Turns;
+use super::{Shared, State};
+
+/// A runner yields to Tokio after this time. Tokio then looks for ready sockets, and runs its other
+/// tasks.
+const SLICE: Duration = Duration::from_micros(200);
+/// A slice has at most this many tasks, because the clock of tests can stand still.
+const SLICE_TASKS_MAX: usize = 64;
+/// A runner takes at most this many tasks under one lock.
+const TAKEN_MAX: usize = 16;
+/// More runners become active when the active ones have not caught up for this time.
+const PATIENCE: Duration = Duration::from_millis(1);
+/// The least time that a task costs.
+const COST_MIN: Duration = Duration::from_micros(1);
+
+/// Which runners are active.
+#[derive(Debug, Default)]
+pub(super) struct Runners {
+    /// For each runner, when it last took tasks. `None` if it is idle.
+    active: Vec<Option<Time>>,
+    idle: Vec<(usize, Waker)>,
+    /// When the number of active runners last changed.
+    changed: Time,
+}
+
+impl Runners {
+    /// The numbers of the runners that the caller must start.
+    pub(super) fn add_missing(&mut self) -> Range<usize> {
+        if !self.active.is_empty() {
+            return 0..0;
+        }
+        self.active = vec![Some(Time::ZERO); Handle::current().metrics().num_workers()];
+        0..self.active.len()
+    }
+
+    fn active_count(&self) -> usize {
+        self.active.len() - self.idle.len()
+    }
+
+    /// The runner to wake for a new task, if no active one will take the task soon.
+    pub(super) fn one_for_new_task(&mut self, now: Time) -> Option<Waker> {
+        let is_stuck = |took: &Time| now.since(*took) >= PATIENCE;
+        let is_needed = !self.idle.is_empty() && self.active.iter().flatten().all(is_stuck);
+        is_needed.then(|| self.activate(now)).flatten()
+    }
+
+    /// The runners to wake because tasks still wait after a slice. Their number doubles each time.
+    fn more_for_backlog(&mut self, now: Time) -> Vec<Waker> {
+        let more = if now.since(self.changed) >= PATIENCE { self.active_count() } else { 0 };
+        (0..more).map_while(|_| self.activate(now)).collect()
+    }
+
+    fn activate(&mut self, now: Time) -> Option<Waker> {
+        let (runner, waker) = self.idle.pop()?;
+        (self.active[runner], self.changed) = (Some(now), now);
+        Some(waker)
+    }
+
+    fn note_active(&mut self, runner: usize, now: Time) {
+        if self.active[runner].replace(now).is_none() {
+            // Tokio may poll a task that was not woken.
+            self.idle.retain(|(idle, _)| *idle != runner);
+        }
+    }
+
+    fn note_idle(&mut self, runner: usize, waker: &Waker, now: Time) {
+        (self.active[runner], self.changed) = (None, now);
+        self.idle.push((runner, waker.clone()));
+    }
+}
+
+/// The runners end with their scheduler.
+impl Drop for Runners {
+    fn drop(&mut self) {
+        self.idle.drain(..).for_each(|(_, waker)| waker.wake());
+    }
+}
+
+/// Tasks that a runner has taken together.
+#[derive(Clone, Copy)]
+struct Ran {
+    queue: QueueId,
+    lane: Lane,
+    used: Duration,
+}
+
+struct Runner {
+    shared: Weak<Shared>,
+    number: usize,
+    /// Tasks of one queue that have yet to run.
+    taken: VecDeque<Arc<Task>>,
+    /// Memory for `Turn::woken`.
+    woken: Vec<Arc<Task>>,
+    /// Tasks that have ended since the last lock.
+    ended: Vec<Arc<Task>>,
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the supervisor spawns its tasks through the runners"
+)]
+pub(super) fn start(shared: &Arc<Shared>, number: usize) {
+    let (shared, taken) = (Arc::downgrade(shared), VecDeque::new());
+    let mut runner = Runner { shared, number, taken, woken: Vec::new(), ended: Vec::new() };
+    tokio::spawn(async move {
+        while poll_fn(|cx| runner.poll_slice(cx)).await {
+            tokio::task::yield_now().await;
+        }
+    });
+}
+
+/// Tokio drops a runner when the runtime stops.
+impl Drop for Runner {
+    fn drop(&mut self) {
+        if let Some(shared) = self.shared.upgrade() {
+            shared.close();
+        }
+    }
+}
+
+impl Runner {
+    /// Runs tasks for one slice. Pending if no task is left. Returns false if the scheduler has
+    /// ended.
+    fn poll_slice(&mut self, cx: &Context<'_>) -> Poll<bool> {
+        let Some(shared) = self.shared.upgrade() else { return Poll::Ready(false) };
+        let turns = Turns::begin(&shared, std::mem::take(&mut self.woken));
+        let polled = self.run_slice(&shared, &turns, cx);
+        self.woken = turns.with(|turn| std::mem::take(&mut turn.woken));
+        polled
+    }
+
+    fn run_slice(&mut self, shared: &Shared, turns: &Turns, cx: &Context<'_>) -> Poll<bool> {
+        let mut now = shared.clock.now();
+        let (end, mut tasks_left) = (now + SLICE, SLICE_TASKS_MAX);
+        let mut has_time = true;
+        let mut last: Option<Ran> = None;
+        loop {
+            let mut state = shared.state.lock();
+            if state.tasks.is_none() {
+                return Poll::Ready(false);
+            }
+            if let Some(ran) = last {
+                self.settle(&mut state, turns, ran, now);
+            }
+            let State { queues, runners, .. } = &mut *state;
+            runners.note_active(self.number, now);
+            if !has_time && queues.has_ready() {
+                let more = runners.more_for_backlog(now);
+                drop(state);
+                more.into_iter().for_each(Waker::wake);
+                return Poll::Ready(true);
+            }
+            let count = |waiting: usize| waiting.div_ceil(runners.active_count()).min(TAKEN_MAX);
+            let Some((queue, lane)) = queues.take(count, &mut self.taken, now) else {
+                runners.note_idle(self.number, cx.waker(), now);
+                return Poll::Pending;
+            };
+            // The queue must stay until it is charged, even if all its tasks end or move.
+            queues.join(queue);
+            turns.with(|turn| {
+                turn.namespace = queues.namespace(queue).cloned();
+                turn.is_alone = self.taken.len() == 1 && queues.is_empty(queue);
+            });
+            drop(state);
+
+            let mut used = Duration::ZERO;
+            while has_time && let Some(task) = self.taken.pop_front() {
+                let began = now;
+                now = self.run_task(shared, turns, task, began);
+                used += now.since(began).max(COST_MIN);
+                tasks_left -= 1;
+                has_time = now < end && tasks_left > 0 && has_budget_remaining();
+            }
+            last = Some(Ran { queue, lane, used });
+        }
+    }
+
+    /// Gives a task one turn. Returns the time at its end.
+    fn run_task(&mut self, shared: &Shared, turns: &Turns, task: Arc<Task>, began: Time) -> Time {
+        turns.with(|turn| turn.began = began);
+        let continues = task.poll();
+        let now = shared.clock.now();
+        if let Some(namespace) = turns.with(|turn| turn.moved_to.take()) {
+            let mut state = shared.state.lock();
+            if state.tasks.is_some() {
+                let queue = state.queues.of(&namespace);
+                state.queues.join(queue);
+                state.queues.charge_move(task.queue(), queue, now.since(began));
+                state.queues.leave(task.queue());
+                task.set_queue(queue);
+            }
+        }
+        if !continues {
+            self.ended.push(task);
+        } else if !task.sleep() {
+            turns.with(|turn| turn.woken.push(task));
+        }
+        now
+    }
+
+    /// Records what the tasks have done since they were taken.
+    fn settle(&mut self, state: &mut State, turns: &Turns, ran: Ran, now: Time) {
+        let (State { queues, tasks, .. }, Ran { queue, lane, used }) = (state, ran);
+        queues.charge(queue, lane, used);
+        queues.leave(queue);
+        self.taken.drain(..).rev().for_each(|task| queues.put_back(queue, lane, task, now));
+        turns.with(|turn| {
+            for task in turn.woken.drain(..) {
+                queues.push(task.queue(), Lane::Other, task, now);
+            }
+        });
+        for task in self.ended.drain(..) {
+            queues.leave(task.queue());
+            if let Some(tasks) = tasks {
+                tasks.remove(task.key());
+            }
+        }
+        queues.end_period(now);
+    }
+}
