@@ -81,7 +81,7 @@ def measure(
     result is a p99 latency, divided by that beside another program with the same CPU time. It
     must not exceed --factor, unless the rate is unlimited.
 
-    In the parts from `pages` on, the busy namespace has --pages web pages, and four times as many
+    In the storms of pages, the busy namespace has --pages web pages, and four times as many
     in `resumes`. The other one publishes 200 messages per second. In the control run, the pages use
     separate nodes. The median latency must not be over 5 ms longer than there.
     """

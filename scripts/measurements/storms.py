@@ -1,7 +1,7 @@
 """The delay that the web pages of namespace A cause for the messages of namespace B.
 
 In the control run, the same pages use a separate cluster. So the processors are as busy, and only
-the shared nodes explain a difference. A run fails with lost messages if B receives none for 2 s.
+the shared nodes explain a difference. A run fails if B receives no message for 2 s.
 """
 
 from __future__ import annotations

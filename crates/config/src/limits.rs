@@ -150,7 +150,7 @@ limits! {
         setting size(4 * KIB..=GIB);
 
     web_waiting: usize = 256 << 10, unit "bytes per connection",
-        about "Bytes that wait for one browser. One message may be larger.",
+        about "Bytes that wait for one browser. One message may be larger. A WebSocket can hold 16 times as much while the node is busy.",
         at_limit "the newest messages are dropped until half of it is free. An event `gap` replaces them.",
         setting size(16 * KIB..=GIB);
 

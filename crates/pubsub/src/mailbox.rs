@@ -212,6 +212,12 @@ impl Mailbox {
         state.next().is_some()
     }
 
+    /// Records that the client reads, although the writer takes nothing. It still has the rest of a
+    /// burst.
+    pub fn note_progress(&self) {
+        self.state.lock().seen_at = Time::ZERO;
+    }
+
     fn push_entry(
         &self,
         entry: impl FnOnce() -> MailboxEntry,
@@ -414,17 +420,17 @@ impl Mailbox {
         take: &mut dyn FnMut(MailboxEntry),
     ) -> Poll<Result<(), Closed>> {
         let mut state = self.state.lock();
-        let has_taken = state.take(bytes_max, false, take);
-        if !has_taken {
+        if !state.take(bytes_max, false, take) {
             if let Some(closed) = state.closed() {
                 return Poll::Ready(Err(closed.clone()));
             }
             state.sleep(cx);
+            return Poll::Pending;
         }
         let waiters = state.ready_waiters();
         drop(state);
         waiters.into_iter().for_each(Waker::wake);
-        if has_taken { Poll::Ready(Ok(())) } else { Poll::Pending }
+        Poll::Ready(Ok(()))
     }
 
     /// Stores the waker for the next push. Taking entries removes it.
@@ -455,11 +461,6 @@ impl Mailbox {
         self.wait(Awaited::HalfEmpty).await;
     }
 
-    /// Waits until the writer has run, if the mailbox allows bursts and has woken it.
-    pub async fn writer_has_run(&self) {
-        self.wait(Awaited::Writer).await;
-    }
-
     async fn wait(&self, awaited: Awaited) {
         std::future::poll_fn(|cx| match self.state.lock().wait(awaited, cx) {
             true => Poll::Ready(()),
@@ -475,9 +476,6 @@ impl Mailbox {
             return state.closed().cloned().map_or(Poll::Pending, Poll::Ready);
         }
         state.is_writer_due = false;
-        let waiters = state.ready_waiters();
-        drop(state);
-        waiters.into_iter().for_each(Waker::wake);
         Poll::Pending
     }
 

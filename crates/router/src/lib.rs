@@ -319,9 +319,7 @@ impl<T: Copy> SharedRun<T> {
     }
 }
 
-/// Waits until the slow receiver has drained to half. Its client gets `PACE_MAX` for that, from the
-/// time when the node has written to it.
+/// Waits until the slow receiver has drained to half, at most for `PACE_MAX`.
 pub async fn pace(slow: Arc<Mailbox>) {
-    slow.writer_has_run().await;
     let _ = tokio::time::timeout(PACE_MAX, slow.half_empty()).await;
 }

@@ -3,7 +3,7 @@
 //! A peer delivers the content of a link in order. One small message can cost it thousands of
 //! pushes, and the messages of other namespaces wait behind it. So a publisher needs *credit* for
 //! the work that it causes on peers. From time to time, a batch becomes a *checkpoint*: the peers
-//! confirm it, and that returns the credit of all batches up to it.
+//! that receive it confirm it, and that returns the credit of all batches since the last one.
 //!
 //! Invariant: a peer that does not answer holds publishers back for `PATIENCE` at most, once in
 //! `limits.confirm`.
@@ -107,10 +107,11 @@ impl LinkCredit {
 }
 
 impl Checkpoint {
-    /// Returns the credit when `confirmed` ends, or after `PATIENCE`.
-    pub(super) async fn wait_for(self, confirmed: impl Future) {
+    /// Returns the credit when `confirmed` ends, or after `PATIENCE`. `confirmed` ends within
+    /// `limit`.
+    pub(super) async fn wait_for(self, confirmed: impl Future, limit: Duration) {
         let mut confirmed = pin!(confirmed);
-        if tokio::time::timeout(PATIENCE, confirmed.as_mut()).await.is_err() {
+        if tokio::time::timeout(PATIENCE.min(limit / 4), confirmed.as_mut()).await.is_err() {
             self.account.overdue.fetch_add(1, Ordering::Relaxed);
             drop(self.credit);
             confirmed.await;
@@ -123,6 +124,7 @@ impl Checkpoint {
 mod tests {
     use std::future::pending;
     use std::pin::pin;
+    use std::time::Duration;
 
     use futures_util::FutureExt as _;
     use waxwing_base::types::Namespace;
@@ -130,6 +132,7 @@ mod tests {
     use super::{CREDIT, Checkpoint, LinkCredit, PATIENCE, work_of};
 
     const WORK: u32 = 1_000;
+    const LIMIT: Duration = Duration::from_secs(1);
 
     /// Takes all credit of the default namespace.
     fn use_up(credit: &LinkCredit) -> Vec<Checkpoint> {
@@ -159,7 +162,7 @@ mod tests {
         assert!(next.as_mut().now_or_never().is_none());
         let quiet = Namespace::parse("quiet").unwrap();
         assert!(credit.take(&quiet, WORK).now_or_never().is_some());
-        checkpoints.remove(0).wait_for(async {}).await;
+        checkpoints.remove(0).wait_for(async {}, LIMIT).await;
         assert!(next.now_or_never().is_some());
     }
 
@@ -172,7 +175,7 @@ mod tests {
                 assert!(credit.take(&busy, WORK).await.is_none());
             }
         };
-        let unanswered = checkpoints.remove(0).wait_for(pending::<()>());
+        let unanswered = checkpoints.remove(0).wait_for(pending::<()>(), LIMIT);
         tokio::select! {
             published = tokio::time::timeout(2 * PATIENCE, publish) => published.unwrap(),
             () = unanswered => unreachable!("the peer never answers"),

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use smallvec::SmallVec;
+use tokio::sync::oneshot;
 use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_base::types::{NodeName, SessionId, Time, Topic};
 use waxwing_pubsub::batch::Head;
@@ -15,7 +16,7 @@ use waxwing_pubsub::{Batch, Mailbox, Messages};
 use waxwing_runtime::supervise::Task;
 
 use super::history::COPY_MAX;
-use super::link_credit::work_of;
+use super::link_credit::{Checkpoint, work_of};
 use super::peer::PeerState;
 use super::pending_requests::{Answer, PendingRequest};
 use super::{Router, RouterHandle, busy_topics};
@@ -115,11 +116,20 @@ pub struct EnqueuedPublish {
 #[derive(Debug)]
 struct PendingConfirmation {
     interested_peers: SmallVec<[InterestedPeer; 8]>,
-    recipients: Vec<NodeName>,
-    request: Option<PendingRequest<u64>>,
+    answers: Answers,
     since: Time,
     /// Number of the last message, if the topic has history.
     kept: Option<u64>,
+}
+
+/// Where the answers of the members come from.
+#[derive(Debug)]
+enum Answers {
+    None,
+    /// A request, and the members that have received it.
+    Requested(PendingRequest<u64>, Vec<NodeName>),
+    /// The task of a checkpoint passes them on.
+    Forwarded(oneshot::Receiver<SmallVec<[Answer<u64>; 8]>>),
 }
 
 impl EnqueuedPublish {
@@ -143,11 +153,14 @@ impl EnqueuedPublish {
 
 impl PendingConfirmation {
     async fn wait(self: Box<Self>, router: &Router, mut published: Published) -> Published {
-        let Self { interested_peers, recipients, request, since, kept } = *self;
+        let Self { interested_peers, answers, since, kept } = *self;
         let answers = async {
-            match request {
-                Some(request) => request.answers(&recipients, router.limits.get().confirm).await,
-                None => SmallVec::new(),
+            match answers {
+                Answers::None => SmallVec::new(),
+                Answers::Requested(request, recipients) => {
+                    request.answers(&recipients, router.limits.get().confirm).await
+                }
+                Answers::Forwarded(answers) => answers.await.unwrap_or_default(),
             }
         };
         let answers = match kept {
@@ -249,7 +262,7 @@ impl Router {
     async fn enqueue(
         self: &Arc<Self>,
         publish: Publish,
-        now: Time,
+        mut now: Time,
     ) -> Result<EnqueuedPublish, PublishError> {
         let Publish { topic, messages, exclude, mut reach, confirm, history } = publish;
         let history = history.filter(|_| reach == DeliveryScope::Cluster);
@@ -265,23 +278,26 @@ impl Router {
             Some(_) if !is_too_early => InterestedPeers::default(),
             _ => self.interested_peers(&topic, &reach)?,
         };
-        // A publisher that waits for confirmations needs no credit.
-        let needs_credit = reach == DeliveryScope::Cluster && confirm != Confirm::Cluster;
         let most_announced = |peers: &[InterestedPeer]| peers.iter().map(|one| one.announced).max();
         let subscribers = match &history {
-            _ if !needs_credit => None,
+            _ if reach != DeliveryScope::Cluster => None,
             Some(_) => most_announced(&self.all_interested_peers(&topic).0),
             None => most_announced(&interested_peers),
         };
-        let checkpoint = match subscribers.and_then(|it| work_of(it, messages.payload_bytes())) {
+        let mut checkpoint = None;
+        if let Some(work) = subscribers.and_then(|it| work_of(it, messages.payload_bytes())) {
             // Boxed, because each publish copies its future several times.
-            Some(work) => Box::pin(self.link_credit.take(topic.namespace(), work)).await,
-            None => None,
-        };
+            checkpoint = Box::pin(self.link_credit.take(&topic.namespace().tenant(), work)).await;
+            // Other peers may have subscribed meanwhile.
+            now = self.clock.now();
+            if history.is_none() {
+                (interested_peers, send_queues) = self.all_interested_peers(&topic);
+            }
+        }
         let is_confirmed = confirm == Confirm::Cluster
             && (history.is_some()
                 || interested_peers.iter().any(|one| one.is_queued && one.linked));
-        let mut request = (is_confirmed || checkpoint.is_some()).then(|| self.deliveries.issue());
+        let request = (is_confirmed || checkpoint.is_some()).then(|| self.deliveries.issue());
         if is_too_early && history.is_some() {
             // Other tasks can subscribe here.
             tokio::time::sleep(Duration::from_millis(200)).await;
@@ -357,13 +373,13 @@ impl Router {
                 published.subscriptions += if counts { one.announced } else { 0 };
             }
         }
-        if let Some(checkpoint) = checkpoint
-            && let Some(request) = request.take()
-        {
-            let (recipients, wait) = (std::mem::take(&mut recipients), self.limits.get().confirm);
-            let confirmed = async move { request.answers(&recipients, wait).await };
-            self.supervisor.spawn_unlisted(Task::Checkpoint, checkpoint.wait_for(confirmed));
-        }
+        let answers = match (request, checkpoint) {
+            (None, _) => Answers::None,
+            (Some(request), None) => Answers::Requested(request, recipients),
+            (Some(request), Some(checkpoint)) => {
+                self.await_checkpoint(checkpoint, request, recipients)
+            }
+        };
         if confirm == Confirm::Cluster && is_local {
             published.trace.push(MemberTrace {
                 node: self.config.name.clone(),
@@ -374,18 +390,25 @@ impl Router {
         }
         let pending = (confirm == Confirm::Cluster).then(|| {
             let kept = is_kept.then(|| first + u64::from(count).saturating_sub(1));
-            Box::new(PendingConfirmation {
-                interested_peers,
-                recipients,
-                request,
-                since: now,
-                kept,
-            })
+            Box::new(PendingConfirmation { interested_peers, answers, since: now, kept })
         });
         if local >= COSTLY_MAILBOXES && waxwing_scheduler::is_turn_over() {
             waxwing_scheduler::yield_now().await;
         }
         Ok(EnqueuedPublish { router: self.clone(), published, pending })
+    }
+
+    /// Waits for the answers in a new task, because the publisher may not wait for them.
+    fn await_checkpoint(
+        &self,
+        checkpoint: Checkpoint,
+        request: PendingRequest<u64>,
+        recipients: Vec<NodeName>,
+    ) -> Answers {
+        let (limit, (forward, answers)) = (self.limits.get().confirm, oneshot::channel());
+        let confirmed = async move { forward.send(request.answers(&recipients, limit).await) };
+        self.supervisor.spawn_unlisted(Task::Checkpoint, checkpoint.wait_for(confirmed, limit));
+        Answers::Forwarded(answers)
     }
 
     fn count_answers(

@@ -153,7 +153,7 @@ problem_codes! {
         "Clients can connect without TLS or without a key.",
         "Check that only a network that you trust reaches the client ports. Then set up TLS and keys.";
     SATURATED = Warning "saturated",
-        "The clients of a namespace need more processor time than the node has. They are slowed down, and other namespaces are not.",
+        "The clients of a namespace need more processor time than the node has. They are slowed down. Namespaces with little work are not.",
         "Add a node, or lower the `publish_rate` of the namespace.";
     SLOW_SESSIONS = Warning "slow_sessions",
         "Some clients read their messages too slowly.",

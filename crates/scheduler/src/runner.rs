@@ -94,7 +94,7 @@ impl Drop for Runners {
     }
 }
 
-/// Tasks that a runner has taken together.
+/// Queue, lane and time of the tasks that ran last.
 #[derive(Clone, Copy)]
 struct Ran {
     queue: QueueId,

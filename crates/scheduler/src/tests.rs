@@ -50,9 +50,14 @@ fn saturate(scheduler: &Scheduler, name: &str, tasks: usize) -> Arc<AtomicUsize>
 }
 
 async fn until(polls: &AtomicUsize, count: usize) {
-    while polls.load(Ordering::Relaxed) < count {
+    // The clock stands still, so this counts the runner's slices. Each has at least one poll.
+    for _ in 0..2 * count {
+        if polls.load(Ordering::Relaxed) >= count {
+            return;
+        }
         tokio::task::yield_now().await;
     }
+    panic!("the tasks were not polled {count} times");
 }
 
 #[tokio::test(start_paused = true)]

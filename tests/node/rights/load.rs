@@ -4,7 +4,7 @@ use cluster_tests::browser::Browser;
 use cluster_tests::caller::{Action, Caller};
 use cluster_tests::grpc::Session;
 use cluster_tests::in_process::TestNode;
-use cluster_tests::wait::eventually;
+use cluster_tests::wait::{eventually, until};
 use waxwing_proto::v1;
 
 use super::{ALL, Keys};
@@ -23,6 +23,10 @@ async fn each_front_runs_in_its_namespace() {
         [calls, http, redis, session].map(|it| Caller::with_key(&it));
     let mut session = Session::open(&session, &node, v1::Hello::default()).await.unwrap();
     let mut browser = Browser::connect(&node, &format!("token={web}")).await;
+    // Authentication counts for a namespace too, so wait for a period after that of the set-up.
+    let has_load = || node.supervisor().load().iter().any(|load| load.namespace.is_some());
+    until("the first period ends", async || has_load()).await;
+    until("the namespaces are idle", async || !has_load()).await;
     eventually("all namespaces have load", async || {
         calls.run_calls(&node, Action::Publish("room")).await;
         http.run_http(&node, Action::Watch("room")).await;

@@ -3,14 +3,15 @@
 use std::time::Duration;
 
 use cluster_tests::browser::Browser;
-use cluster_tests::in_process::Cluster;
+use cluster_tests::in_process::{Cluster, publish};
+use cluster_tests::wait::TIMEOUT;
 use cluster_tests::websocket::Message;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::net::TcpSocket;
 use waxwing_node::NodeHandle;
 
-use super::{config, start, token};
+use super::{backend, config, start, token};
 
 async fn member(node: &NodeHandle) -> Browser {
     let mut browser = Browser::connect(node, &token("ann")).await;
@@ -115,22 +116,24 @@ async fn slow_page_in_busy_room_loses_alone() {
     assert!(receive(&mut slow, 16 * ROUNDS as u64, 0).await > 0);
 }
 
-/// The events need several times the link credit of their namespace.
+/// The messages need several times the link credit of their namespace. So some of them are
+/// checkpoints, whose answers the publisher receives too.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn busy_room_on_another_node_gets_everything() {
-    const ROUNDS: usize = 20;
+async fn large_room_on_another_node_confirms_everything() {
+    const PAGES: u64 = 20;
     let cluster = Cluster::of(["a", "b"].map(|name| {
         let mut config = config(name);
-        (config.limits.web_events, config.limits.web_bytes) = (100_000, 1 << 30);
+        config.limits.confirm = TIMEOUT;
         config
     }))
     .await;
-    let (a, b) = (cluster.node("a"), cluster.node("b"));
-    let mut sender = [member(&a).await];
-    let mut pages = join_all((0..20).map(|_| member(&b))).await;
-    for round in 0..ROUNDS {
-        let received = join_all(pages.iter_mut().map(|page| receive(page, 10, 0)));
-        let (_, missing) = tokio::join!(all_send(&mut sender, 10 * round, 10, 16 << 10), received);
+    let (backend, b) = (backend(&cluster.node("a")).await, cluster.node("b"));
+    let mut pages = join_all((0..PAGES).map(|_| member(&b))).await;
+    for n in 0..100 {
+        let payload = json!({ "from": 0, "n": n, "text": "x".repeat(64 << 10) }).to_string();
+        let published = publish(&backend, "room", &payload).await;
+        assert_eq!((published.subscriptions, published.unknown), (PAGES, 0), "message {n}");
+        let missing = join_all(pages.iter_mut().map(|page| receive(page, 1, 0))).await;
         assert_eq!(missing.into_iter().sum::<u64>(), 0);
     }
 }

@@ -347,6 +347,11 @@ impl EventReceiver {
         self.state.mailbox.note_awake()
     }
 
+    /// See `Mailbox::note_progress`.
+    pub fn note_progress(&self) {
+        self.state.mailbox.note_progress();
+    }
+
     /// See `Mailbox::allow_bursts`.
     pub fn allow_bursts(&self) {
         self.state.mailbox.allow_bursts();

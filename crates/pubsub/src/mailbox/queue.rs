@@ -439,7 +439,7 @@ impl QueueState {
         if may_join && self.joins_last(&gap) {
             return;
         }
-        if !self.is_dropping() && self.pinned() + GAP_COST <= self.limit {
+        if !self.is_dropping() && self.pinned() + GAP_COST <= self.current_limit() {
             self.append(MailboxEntry::gap(gap));
             return;
         }
@@ -520,8 +520,6 @@ pub(in crate::mailbox) enum Awaited {
     /// The session may cause one more reply.
     Room,
     HalfEmpty,
-    /// The writer is not due, or has nothing to take.
-    Writer,
     /// The mailbox is closed.
     End,
 }
@@ -538,7 +536,6 @@ impl QueueState {
         match awaited {
             Awaited::Room => self.has_room(),
             Awaited::HalfEmpty => self.pinned() <= self.half(),
-            Awaited::Writer => !self.is_writer_due || self.next().is_none(),
             Awaited::End => false,
         }
     }

@@ -91,7 +91,7 @@ pub enum Task {
     Client(String),
 }
 
-/// `Task::RedisClient` in less memory, for `Supervisor::spawn_unlisted`.
+/// `Task::RedisClient` in less memory, for tasks without a row in the status.
 #[derive(Debug)]
 pub struct RedisClient(CompactAddress);
 

@@ -30,7 +30,7 @@ const ONE_USER: &str = "the other channels of this connection belong to another 
 /// Size limit of the payloads in one batch. A full mailbox drops complete batches.
 const BATCH_BYTES_MAX: usize = 16 << 10;
 
-/// The result of a publish has a slow receiver of its events.
+/// The result of a publish, with a slow receiver if there is one.
 pub(super) type Published = Result<Option<Arc<Mailbox>>, PublishError>;
 
 impl Client {
@@ -62,15 +62,23 @@ impl Client {
         if self.work.as_deref().is_some_and(is_busy) { Poll::Pending } else { Poll::Ready(()) }
     }
 
-    /// Publishes the waiting events. Consecutive ones with the same topic and name become one
-    /// batch.
+    /// Publishes the waiting events. Consecutive ones with the same topic, name and `echo` become
+    /// one batch.
     pub(super) fn publish_next(&mut self) {
+        let mut is_first = true;
         while let Some(work) = &mut self.work
             && !work.is_publishing
             && !work.events.is_empty()
         {
+            if !std::mem::take(&mut is_first) && waxwing_scheduler::is_turn_over() {
+                work.is_publishing = true;
+                // The scheduler's `yield_now` would end within `poll_progress`.
+                return self.run(tokio::task::yield_now().map(|()| Done::MayPublish));
+            }
             (self.has_news, self.has_published) = (true, true);
-            let payload_max = self.session.as_ref().map_or(0, |it| it.limits().payload);
+            // A single event needs no look at the limits.
+            let session = self.session.as_ref().filter(|_| work.events.len() > 1);
+            let payload_max = session.map_or(0, |session| session.limits().payload);
             let count = batch_len(&work.events, payload_max.min(BATCH_BYTES_MAX));
             let events: SmallVec<[PublishStep; 1]> = work.events.drain(..count).collect();
             let mut publishing = match self.begin_publish(&events) {

@@ -59,8 +59,8 @@ pub(super) struct Connection {
     next_ping: Pin<Box<Sleep>>,
     /// When `next_ping` ends. Turns before that time need not load the timer from memory.
     ping_due: Time,
-    /// Present once the client has sent an event. Its events are then read before other clients
-    /// write, so that these writes include them.
+    /// For a client that only sends. Its events are read before other clients write, so that these
+    /// writes include them.
     input_waker: Option<Waker>,
     _held: (Arc<Peer>, AddressPermit),
 }
@@ -234,10 +234,13 @@ impl Connection {
         if self.receiver.is_none() && !self.socket.output.is_empty() {
             return Poll::Pending;
         }
-        if self.client.has_published() {
-            self.input_waker.get_or_insert_with(|| waxwing_scheduler::input_waker(cx.waker()));
-        }
-        let mut cx = Context::from_waker(self.input_waker.as_ref().unwrap_or(cx.waker()));
+        // A client that also receives keeps its place, so that its replies join those messages.
+        let waker = if self.client.has_published() && !self.socket.had_messages {
+            self.input_waker.get_or_insert_with(|| waxwing_scheduler::input_waker(cx.waker()))
+        } else {
+            cx.waker()
+        };
+        let mut cx = Context::from_waker(waker);
         self.socket.io.poll_read_ready(&mut cx).map_err(|_| End::Lost)
     }
 

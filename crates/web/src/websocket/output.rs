@@ -21,6 +21,8 @@ const WRITE_BYTES_MAX: usize = 256 << 10;
 pub(super) struct ClientSocket {
     pub(super) io: Io,
     pub(super) output: Output,
+    /// Whether the last entries from the mailbox included messages, and not only replies.
+    pub(super) had_messages: bool,
 }
 
 /// Why a connection writes no more.
@@ -34,7 +36,7 @@ pub(super) enum Stop {
 
 impl ClientSocket {
     pub(super) fn new(io: Io) -> Self {
-        Self { io, output: Output::default() }
+        Self { io, output: Output::default(), had_messages: false }
     }
 
     /// Writes answers and messages until none is left or the socket accepts no more.
@@ -53,6 +55,9 @@ impl ClientSocket {
                 // Until the socket accepts more, only the end of the session wakes the task.
                 Poll::Pending => {
                     let Some(session) = session else { return Poll::Pending };
+                    if written > 0 {
+                        session.note_progress();
+                    }
                     return session.poll_ended(cx).map(Stop::SessionEnded);
                 }
             }
@@ -71,6 +76,7 @@ impl ClientSocket {
             if let Err(reason) = ready!(session.poll_entries(cx, WRITE_BYTES_MAX, &mut take)) {
                 return Poll::Ready(Stop::SessionEnded(reason));
             }
+            self.had_messages = entries.iter().any(|entry| matches!(entry, MailboxEntry::Batch(_)));
             // Encode outside the mailbox's lock. The first client encodes a message for all.
             let joined = || client.topics();
             let send = |runs: &[&Bytes]| self.output.send(&self.io, runs);

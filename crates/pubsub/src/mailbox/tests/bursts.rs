@@ -1,14 +1,13 @@
 //! Tests of mailboxes that allow bursts.
 
-use std::pin::pin;
 use std::task::{Context, Waker};
+use std::time::Duration;
 
-use futures_util::FutureExt as _;
 use waxwing_base::types::{SessionId, Time};
 
 use super::batch;
 use crate::mailbox::PushOutcome;
-use crate::{Copies, Mailbox};
+use crate::{Copies, Gap, GapReason, Mailbox};
 
 const LIMIT: usize = 100_000;
 /// Ten batches with this payload fit into the limit.
@@ -49,11 +48,32 @@ fn burst_waits_for_a_woken_writer() {
 fn full_socket_restores_the_limit() {
     let mailbox = mailbox();
     push(&mailbox, PAYLOAD);
-    let mut has_run = pin!(mailbox.writer_has_run());
-    assert_eq!(has_run.as_mut().now_or_never(), None);
     assert!(mailbox.poll_closed(&Context::from_waker(Waker::noop())).is_pending());
-    assert_eq!(has_run.now_or_never(), Some(()));
     assert_eq!(fill(&mailbox), 9);
+}
+
+#[test]
+fn gap_in_a_burst_drops_nothing() {
+    let mailbox = mailbox();
+    (0..20).for_each(|_| assert_eq!(push(&mailbox, PAYLOAD), PushOutcome::Queued));
+    mailbox.push_gap(Gap::possible(None, GapReason::Link));
+    assert_eq!(push(&mailbox, PAYLOAD), PushOutcome::Queued);
+    assert_eq!(take(&mailbox), 22);
+}
+
+#[test]
+fn client_that_reads_a_burst_is_not_stalled() {
+    for (is_reading, is_closed) in [(true, false), (false, true)] {
+        let mailbox = mailbox();
+        push(&mailbox, PAYLOAD);
+        for seconds in [1, 20, 40] {
+            if is_reading {
+                mailbox.note_progress();
+            }
+            mailbox.close_if_stalled(Time::from_millis(1_000 * seconds), Duration::from_secs(30));
+        }
+        assert_eq!(mailbox.is_closed(), is_closed);
+    }
 }
 
 #[test]
