@@ -235,7 +235,7 @@ impl Connection {
             return Poll::Pending;
         }
         // A client that also receives keeps its place, so that its replies join those messages.
-        let waker = if self.client.has_published() && !self.socket.had_messages {
+        let waker = if self.client.has_published() && self.socket.has_only_replies() {
             self.input_waker.get_or_insert_with(|| waxwing_scheduler::input_waker(cx.waker()))
         } else {
             cx.waker()

@@ -16,13 +16,15 @@ use crate::frames::Frames;
 
 /// After writing this much, a task yields to other connections.
 const WRITE_BYTES_MAX: usize = 256 << 10;
+/// See `ClientSocket::has_only_replies`.
+const REPLY_WRITES_MIN: u8 = 8;
 
 #[derive(Debug)]
 pub(super) struct ClientSocket {
     pub(super) io: Io,
     pub(super) output: Output,
-    /// Whether the last entries from the mailbox included messages, and not only replies.
-    pub(super) had_messages: bool,
+    /// Number of writes in a row that had replies and no messages.
+    reply_writes: u8,
 }
 
 /// Why a connection writes no more.
@@ -36,7 +38,12 @@ pub(super) enum Stop {
 
 impl ClientSocket {
     pub(super) fn new(io: Io) -> Self {
-        Self { io, output: Output::default(), had_messages: false }
+        Self { io, output: Output::default(), reply_writes: 0 }
+    }
+
+    /// Whether the client has lately received nothing but replies.
+    pub(super) const fn has_only_replies(&self) -> bool {
+        self.reply_writes >= REPLY_WRITES_MIN
     }
 
     /// Writes answers and messages until none is left or the socket accepts no more.
@@ -76,7 +83,8 @@ impl ClientSocket {
             if let Err(reason) = ready!(session.poll_entries(cx, WRITE_BYTES_MAX, &mut take)) {
                 return Poll::Ready(Stop::SessionEnded(reason));
             }
-            self.had_messages = entries.iter().any(|entry| matches!(entry, MailboxEntry::Batch(_)));
+            let has_messages = entries.iter().any(|entry| matches!(entry, MailboxEntry::Batch(_)));
+            self.reply_writes = if has_messages { 0 } else { self.reply_writes.saturating_add(1) };
             // Encode outside the mailbox's lock. The first client encodes a message for all.
             let joined = || client.topics();
             let send = |runs: &[&Bytes]| self.output.send(&self.io, runs);
