@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use memchr::memmem;
 use serde_json::json;
 use waxwing::cli::output;
@@ -271,7 +271,9 @@ impl Crowd {
                         joined -= 1;
                         unconnected.push_back(i);
                     }
-                    other => other?,
+                    // A closed socket can be ready again before its page has a new one.
+                    Err(_) if lost_node == Some(page.node) => {}
+                    other => other.with_context(|| format!("node {}", self.nodes[page.node]))?,
                 }
             }
             // The connections of a killed node end one after another.
