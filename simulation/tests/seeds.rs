@@ -109,7 +109,7 @@ seeds_that_find! {
     end_unreported: 3,
     move_ends: 37,
     ghost_after_restart: 3,
-    counted_too_early: 3,
+    counted_too_early: 0,
     confirmed_too_early: 3,
     receivers_before_number: 1_000_001,
     answer_before_interest: 1_000_000,
