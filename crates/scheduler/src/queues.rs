@@ -1,12 +1,11 @@
 //! The run queues of all namespaces, and the choice of the next one.
 //!
 //! Each queue has a *virtual time*: the processor time that its tasks have used. The ready queue
-//! with the lowest one runs next. A queue that becomes ready gets no credit for the time in which
-//! it was idle, apart from `HEAD_START`.
+//! with the lowest one runs next. A queue that becomes ready starts at most `HEAD_START` before
+//! the others, however long it was idle.
 //!
-//! A queue has two *lanes*. Tasks with new input run before the others, which mostly write. So a
-//! write has the messages of all publishers that were ready. If input doesn't cease, the lanes get
-//! equal time.
+//! A queue has two *lanes*. Tasks that an `input_waker` has woken run before the others. If such
+//! tasks keep arriving, the lanes get equal time.
 //!
 //! Invariant: `ready` has exactly the queues with waiting tasks.
 
