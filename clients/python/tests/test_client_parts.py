@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from waxwing_client import _proto as pb
+from waxwing_client._pattern import matches
 from waxwing_client.events import Changed, Joined, Left
 from waxwing_client.session.duplicates import Duplicates
-from waxwing_client.session.pattern import matches
 from waxwing_client.session.positions import Positions, before
 from waxwing_client.session.roster import Roster
 

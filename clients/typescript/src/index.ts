@@ -2,12 +2,15 @@ import type { Client } from './node/client.js';
 import type { ConnectOptions } from './node/settings.js';
 import { runtime } from './runtime.js';
 
+export type { AppOptions } from './app.js';
 export { WaxwingError } from './errors.js';
 export { refuse } from './http/calls.js';
-export type { Answer, Call, Effect } from './http/calls.js';
+export type { Answer, Call, Decide, Effect } from './http/calls.js';
 export { expressHandler, handler } from './http/handler.js';
+export type { HandlerArguments } from './http/handler.js';
 export { http } from './http/http.js';
-export type { History, Http, HttpOptions, HttpPublishOptions, NewMessage } from './http/http.js';
+export type { History, Http, HttpOptions, HttpPublishOptions, NewMessage, TenantOptions } from './http/http.js';
+export { Routes } from './http/routes.js';
 export { literal, token } from './http/token.js';
 export type { TokenOptions } from './http/token.js';
 export { Message } from './model.js';
@@ -18,12 +21,14 @@ export type { Room } from './node/room.js';
 export type { ConnectOptions } from './node/settings.js';
 export type { Subscription } from './node/subscription.js';
 export type { Tracked } from './node/tracked.js';
+export type { RemoveOptions } from './removal.js';
 
 /**
- * Connects to the first of these nodes that answers. Without an address, it uses the variable
- * `WAXWING_NODES`, or the first node of `waxwing dev`.
+ * Connects over gRPC, learns the addresses of the other nodes, and stays connected. With the variable
+ * `WAXWING_APP`, it needs no argument. Addresses such as `127.0.0.1:7400`, or the variable
+ * `WAXWING_NODES`, replace those of the app.
  *
- *     const client = await connect('127.0.0.1:7400', '127.0.0.1:7410', { key: '...' });
+ *     const client = await connect();
  */
 export async function connect(
   ...args: [...addresses: string[], options: ConnectOptions] | string[]

@@ -6,22 +6,30 @@ import { runtime } from './runtime.js';
 interface Options {
   key?: string;
   keyFile?: string;
-  namespace?: string;
 }
 
 /** Returns the headers that each request has. */
-export function accessHeaders(options: Options): Record<string, string> {
-  const [key, namespace] = [findKey(options), options.namespace?.trim()];
-  if (namespace && !/^[ -~]{1,1024}$/.test(namespace)) {
-    throw new WaxwingError('invalid', 'the namespace is too long, or has a letter that no namespace has');
-  }
-  return {
-    ...(key ? { authorization: `Bearer ${key}` } : {}),
-    ...(namespace ? { 'waxwing-namespace': namespace } : {}),
-  };
+export function accessHeaders(key: string | undefined, namespace: string | undefined): Record<string, string> {
+  return { ...(key ? { authorization: `Bearer ${key}` } : {}), ...tenantHeader(namespace?.trim() || undefined) };
 }
 
-function findKey(options: Options): string {
+/** Returns the header that names the namespace of one call. */
+export function tenantHeader(namespace: string | undefined): Record<string, string> {
+  const name = checkTenant(namespace);
+  return name ? { 'waxwing-namespace': name } : {};
+}
+
+/** An empty name must not stand for the default namespace. */
+export function checkTenant(namespace: string | null | undefined): string | undefined {
+  if (namespace === undefined || namespace === null) return undefined;
+  const name = typeof namespace === 'string' || Number.isInteger(namespace) ? String(namespace) : '';
+  if (/^[!-~]{1,1024}$/.test(name)) return name;
+  const fault = name ? 'is too long, or has a letter that no namespace has' : 'is empty or no text';
+  throw new WaxwingError('invalid', `the namespace ${fault}`, 'pass the name of a tenant');
+}
+
+/** Returns the key of the options or of the environment. Empty: there is none. */
+export function findKey(options: Options): string {
   const [key, file] =
     (options.key ?? options.keyFile)
       ? [options.key, options.keyFile]

@@ -35,6 +35,12 @@ export const runtime: Runtime = {
     const at = der.slice(0, 24).indexOf(ED25519);
     return at < 0 ? undefined : ed25519.sign(data, toBytes(der.slice(at + ED25519.length).slice(0, 32)));
   },
+  canPin: false,
+  pinnedFetch: () => () => {
+    const text = "an edge function can't check the authority of WAXWING_APP";
+    const hint = 'use the runtime Node.js, or pass a key and an address with a public certificate';
+    return Promise.reject(new WaxwingError('invalid', text, hint));
+  },
   loadClient() {
     const hint = 'use http() in an edge function';
     return Promise.reject(new WaxwingError('invalid', 'connect() needs Node.js', hint));

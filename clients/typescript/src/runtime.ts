@@ -3,6 +3,7 @@
 import { createHmac, createPrivateKey, sign } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Client } from './node/client.js';
+import { pinnedFetch } from './node/pinned.js';
 
 export interface Runtime {
   /** A variable of the environment. */
@@ -15,6 +16,9 @@ export interface Runtime {
   hmacSha256(key: Uint8Array, ...parts: Uint8Array[]): Uint8Array;
   /** `undefined` if the key is of another kind. Throws if the key can't be read. */
   signEd25519(pem: string, data: Uint8Array): Uint8Array | undefined;
+  /** Without it, each request of `pinnedFetch` fails. */
+  canPin: boolean;
+  pinnedFetch: typeof pinnedFetch;
   loadClient(): Promise<typeof Client>;
 }
 
@@ -29,6 +33,8 @@ export const runtime: Runtime = {
     const key = createPrivateKey(pem);
     return key.asymmetricKeyType === 'ed25519' ? sign(null, data, key) : undefined;
   },
+  canPin: true,
+  pinnedFetch,
   // Loaded late, because functions that only use HTTP start faster without gRPC.
   loadClient: async () => (await import('./node/client.js')).Client,
 };

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import errno
 import socket
 import ssl
 from collections.abc import Iterable, Mapping, Sequence
 from http.client import BadStatusLine, RemoteDisconnected
 
+from ._app import KEY_STEP, OTHER_AUTHORITY
 from ._connection import SilentError
 from ._json import loads
+from ._options import OtherAuthorityError
 from .errors import NoNodeError, WaxwingError
 
 _START = "start a cluster with `waxwing dev`, or check the addresses"
@@ -16,7 +19,6 @@ _PORT = "check the port: 7402 is for HTTP by default, 7400 for gRPC and 7403 for
 _USE_TLS = 'this port uses TLS: write https://, and pass ca="ca.pem"'
 _NO_TLS = "this port uses no TLS: write http://, or check the port"
 _SILENT = f"the node may hang, or another program may use the port; {_PORT}"
-_KEY = "pass a valid key: key=, key_file=, WAXWING_KEY or WAXWING_KEY_FILE"
 _OTHER_NODE = "try again, or add the addresses of other nodes"
 
 #: What haproxy, Envoy and Traefik answer with the status 503 if they have no node for a request.
@@ -46,7 +48,7 @@ def refusal(address: object, status: int, retry_after: str | None, answer: bytes
     """Return the error of an answer. That of a proxy has no code, unless the proxy has no node."""
     try:
         row = loads(answer)["error"]
-        error = error_of_node(row | {"hint": _KEY} if status == 401 else row)
+        error = error_of_node(row | {"hint": KEY_STEP} if status == 401 else row)
     except (ValueError, KeyError, TypeError):
         code = "no_node" if status == 503 and any(it in answer for it in _NO_SERVER) else ""
         error = WaxwingError(f"{address} answers with the status {status}", code=code)
@@ -77,7 +79,10 @@ def unknown_behind_proxy(error: WaxwingError) -> WaxwingError:
 
 def is_temporary(error: Exception) -> bool:
     """Whether a node or a proxy is missing or not ready, as during a restart."""
-    return isinstance(error, (WaxwingError, ConnectionRefusedError))
+    # A container that restarts loses its name and its route. Its published port closes connections.
+    kinds = (WaxwingError, ConnectionError, socket.gaierror, ssl.SSLEOFError)
+    has_no_route = getattr(error, "errno", None) in (errno.EHOSTUNREACH, errno.ENETUNREACH)
+    return isinstance(error, kinds) or has_no_route
 
 
 def no_node(failures: Sequence[tuple[object, Exception]]) -> NoNodeError:
@@ -100,6 +105,8 @@ def _diagnose(error: Exception) -> tuple[str, str]:
     """Return the reason, and what to do."""
     if isinstance(error, WaxwingError):
         return str(error), _OTHER_NODE
+    if isinstance(error, OtherAuthorityError):
+        return OTHER_AUTHORITY
     if isinstance(error, ssl.SSLCertVerificationError):
         return _certificate(error)
     if isinstance(error, ssl.SSLError):

@@ -5,8 +5,11 @@ from __future__ import annotations
 import os
 import ssl
 from pathlib import Path
+from typing import Any
 
+from ._app import NODE_NAME, App
 from .errors import MissingFileError, SettingError
+from .model import identifier
 
 File = str | os.PathLike[str]
 
@@ -30,6 +33,18 @@ def check_namespace(namespace: str | None) -> str:
     return _header("namespace", (namespace or "").strip(), "namespace", _NAMESPACE_LENGTH_MAX)
 
 
+def check_tenant(namespace: str) -> str:
+    """Return the namespace of one call. An empty one must not stand for the default namespace."""
+    if not (name := identifier("namespace", namespace)):
+        raise SettingError("namespace", "it is empty; pass the name of a tenant, or None")
+    return _header("namespace", name, "namespace", _NAMESPACE_LENGTH_MAX)
+
+
+def pinned_ca(app: App | None, *, has_nodes: bool, has_key: bool, has_ca: bool) -> str:
+    """Return the app's authorities, if they count. Its key needs them at any other address."""
+    return app.ca if app and (not has_ca or (has_nodes and not has_key)) else ""
+
+
 def _header(argument: str, value: str, kind: str, length_max: int) -> str:
     if not value.isascii() or not value.isprintable() or " " in value:
         raise SettingError(argument, f"it has a space, a line break or a letter that no {kind} has")
@@ -50,12 +65,40 @@ def read_file(name: str, file: File | None) -> bytes | None:
         raise SettingError(name, f"can't read {os.fspath(file)}: {error.strerror}") from error
 
 
-def tls_context(ca: File | None, cert: File | None, cert_key: File | None) -> ssl.SSLContext:
-    """Return the context for TLS. Without `ca`, the authorities of the system are trusted."""
+class OtherAuthorityError(ssl.SSLError):
+    """The certificate of a node is not from an authority of the app."""
+
+    @classmethod
+    def explains(cls, error: ssl.SSLCertVerificationError) -> bool:
+        """Whether the fault is another one than OpenSSL's "not yet valid" and "expired"."""
+        return error.verify_code not in (9, 10)
+
+
+class _PinnedContext(ssl.SSLContext):
+    """Checks the name that all nodes have, whatever their address is."""
+
+    def wrap_socket(self, *arguments: Any, **options: Any) -> ssl.SSLSocket:
+        options["server_hostname"] = NODE_NAME
+        try:
+            return super().wrap_socket(*arguments, **options)
+        except ssl.SSLCertVerificationError as error:
+            if OtherAuthorityError.explains(error):
+                raise OtherAuthorityError from error
+            raise
+
+
+def tls_context(
+    ca: File | None, cert: File | None, cert_key: File | None, pinned: str = ""
+) -> ssl.SSLContext:
+    """Return the context for TLS. It trusts only `pinned`, or else `ca`, or else the system."""
     for name, file in (("ca", ca), ("cert", cert), ("cert_key", cert_key)):
         read_file(name, file)
     try:
-        context = ssl.create_default_context(cafile=ca)
+        if pinned:
+            context: ssl.SSLContext = _PinnedContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.load_verify_locations(cadata=pinned)
+        else:
+            context = ssl.create_default_context(cafile=ca)
     except ssl.SSLError:
         reason = f"{os.fspath(ca or '')} contains no certificate in PEM format"
         raise SettingError("ca", reason) from None

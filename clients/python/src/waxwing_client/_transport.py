@@ -119,13 +119,15 @@ class Transport:
 
         return self._first(attempt, end, 0.0 if repeatable else _RETRY_SECONDS)
 
-    def stream(self, path: str, quiet_max: float) -> tuple[Connection, HTTPResponse]:
+    def stream(
+        self, path: str, headers: Mapping[str, str], quiet_max: float
+    ) -> tuple[Connection, HTTPResponse]:
         """Return an event stream, and its connection, which the caller must close.
 
         Reading fails after `quiet_max` seconds without data.
         """
         _check_path(path)
-        headers = {**self._headers, "Accept": "text/event-stream"}
+        headers = {**self._headers, **headers, "Accept": "text/event-stream"}
 
         def attempt(address: Address, until: float) -> tuple[Connection, HTTPResponse]:
             connection = Connection(address, self._tls)

@@ -5,9 +5,10 @@ from __future__ import annotations
 import logging
 import time
 from base64 import b64decode
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import closing
 from datetime import datetime
+from functools import partial
 from http.client import HTTPException, HTTPResponse
 from typing import Any
 
@@ -27,6 +28,7 @@ _PAUSE_SECONDS = 1.0
 _SILENT_SECONDS_MAX = 5.0
 
 Presences = dict[tuple[str, str], Presence]
+Stream = tuple[Connection, HTTPResponse]
 
 
 def read_presence(row: dict[str, Any]) -> Presence:
@@ -49,9 +51,12 @@ def people_of(presences: Presences) -> list[Person]:
     return [Person(key, tuple(theirs)) for key, theirs in people.items()]
 
 
-def watch(transport: Transport, path: str, repeat: bool) -> Iterator[list[Person]]:
+def watch(
+    transport: Transport, path: str, headers: Mapping[str, str], repeat: bool
+) -> Iterator[list[Person]]:
     """Yield who is present, then the new list after each change. Connect again when needed."""
-    connection, response = transport.stream(path, _QUIET_SECONDS_MAX)
+    stream = partial(transport.stream, path, headers, _QUIET_SECONDS_MAX)
+    connection, response = stream()
     while True:
         opened = time.monotonic()
         with closing(connection):
@@ -59,7 +64,7 @@ def watch(transport: Transport, path: str, repeat: bool) -> Iterator[list[Person
                 yield from _lists(response, repeat)
             except (OSError, HTTPException) as error:
                 log.debug("the event stream has ended: %r", error)
-        connection, response = _reconnect(transport, path, opened)
+        connection, response = _reconnect(stream, opened)
 
 
 def _lists(response: HTTPResponse, repeat: bool) -> Iterator[list[Person]]:
@@ -93,14 +98,14 @@ def _events(response: HTTPResponse) -> Iterator[tuple[str, Any]]:
             yield "", None
 
 
-def _reconnect(transport: Transport, path: str, opened: float) -> tuple[Connection, HTTPResponse]:
+def _reconnect(stream: Callable[[], Stream], opened: float) -> Stream:
     ended = time.monotonic()
     is_logged = False
     while True:
         time.sleep(max(0.0, opened + _PAUSE_SECONDS - time.monotonic()))
         opened = time.monotonic()
         try:
-            return transport.stream(path, _QUIET_SECONDS_MAX)
+            return stream()
         except NoNodeError as error:
             if not is_logged and time.monotonic() - ended > _SILENT_SECONDS_MAX:
                 log.warning("the list of people is not up to date: %s", error)

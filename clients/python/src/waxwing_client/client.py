@@ -23,6 +23,7 @@ Confirm = Literal["none", "node", "cluster"]
 
 def connect(
     *nodes: str,
+    app: str | None = None,
     tls: bool = False,
     ca: File | None = None,
     key: str | None = None,
@@ -33,27 +34,25 @@ def connect(
     linger: float | None = None,
     timeout: float = 20.0,
 ) -> Client:
-    """Connect to one of the nodes, given by their gRPC addresses: `127.0.0.1:7400`.
+    """Connect to a node, learn the addresses of the others, and stay connected.
 
-        async with connect("127.0.0.1:7400", "127.0.0.1:7410") as client:
+        async with connect() as client:
             await client.publish("room:1", "hello")
 
-    The client learns the addresses of the other nodes, and stays connected until the block ends.
-    `client = await connect(...)` stays connected until `await client.close()`.
+    `client = await connect()` stays connected until `await client.close()`. With the variable
+    `WAXWING_APP`, it needs no argument.
 
-    - `ca` is the file with the certificate of the nodes' authority. `tls=True` is enough if the
-      authority is a public one. `cert` and `cert_key` are for nodes that require a certificate.
-    - `key` is a key or a token, and `key_file` a file that contains it.
-    - `namespace` is for nodes that require no key. A key has its own namespace.
+    - `namespace` names a tenant. A session has one namespace, so each tenant needs a client.
+    - `nodes` (`WAXWING_NODES`, with commas) are gRPC addresses, such as `127.0.0.1:7400`.
+    - `app`, `key`, `key_file`, `ca`, `cert` and `cert_key` are as in `Http`. `tls=True` is enough
+      if the authority is a public one.
     - `linger` is how many seconds the client's presences outlive a broken connection.
     - `timeout` is how many seconds a call may take, including new connections.
-
-    The variables `WAXWING_NODES` (addresses with commas between them), `WAXWING_CA`, `WAXWING_KEY`
-    and `WAXWING_KEY_FILE` replace missing arguments.
     """
     return Client(
         read_settings(
             nodes,
+            app=app,
             tls=tls,
             ca=ca,
             key=key,

@@ -1,18 +1,15 @@
 """Answers the calls of nodes, so that your application decides who joins, and what events do.
 
-Write a function that answers a call:
+    routes = Routes()
 
-    from waxwing_client.handlers import Call, accept, publish, refuse, respond
-
-    def chat(call: Call):
-        if call.type == "join" and call.user not in MEMBERS:
+    @routes.join("room:*")
+    def may_join(call: Call):
+        if call.user not in MEMBERS:
             return refuse("stranger", "only members may join")
-        if call.type == "event" and isinstance(call.payload, dict):
-            return accept(publish(call.event, {**call.payload, "user": call.user}))
 
-    status, body = respond(chat, secret, request.headers, request.body)
+    status, body = respond(routes, None, request.headers, request.body)
 
-In Django, `waxwing_client.django.handler` makes a view of the function.
+In Django, `waxwing_client.django.handler` makes a view of the routes.
 """
 
 from __future__ import annotations
@@ -21,12 +18,15 @@ import base64
 import binascii
 import hmac
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Literal
+from inspect import isawaitable
+from typing import Any, Literal, TypeVar
 
+from ._app import COPY, VARIABLE, find_app
 from ._json import DEPTH_MAX, dumps, loads_flat, objects_of, utf8
-from .errors import WaxwingError
+from ._pattern import matches
+from .errors import SettingError, WaxwingError
 
 Answer = Mapping[str, Any] | None
 Effect = dict[str, Any]
@@ -44,6 +44,7 @@ class Call:
     #: Stays the same when a node repeats the call.
     id: str
     topic: str
+    #: The tenant. Two tenants can have topics and users with the same name.
     namespace: str
     #: Identifies the page, also after a reload.
     client: str
@@ -59,6 +60,65 @@ class Call:
     payload: Any = None
     #: In a join: whether the client has not left since its last join, for example after a reload.
     returns: bool = False
+
+
+_Decide = TypeVar("_Decide", bound=Callable[[Call], Answer | Awaitable[Answer]])
+
+
+class Routes:
+    """Passes each call to the first function whose type, pattern and event match.
+
+    A function returns `accept(...)`, `refuse(...)`, or None to accept. In Django, it may be
+    asynchronous. A join or an event without a route is refused with the reason `no_route`.
+    """
+
+    def __init__(self) -> None:
+        self._routes: list[tuple[str, str, str, Callable[[Call], Any]]] = []
+
+    def join(self, pattern: str) -> Callable[[_Decide], _Decide]:
+        """Decorate the function that decides who joins these topics: `@routes.join("room:*")`."""
+        return self._route("join", pattern, "*")
+
+    def event(self, pattern: str, event: str) -> Callable[[_Decide], _Decide]:
+        """Decorate the function for an event in these topics. The name `*` stands for all."""
+        return self._route("event", pattern, event)
+
+    def leave(self, pattern: str) -> Callable[[_Decide], _Decide]:
+        """Decorate the function for pages that have left these topics."""
+        return self._route("leave", pattern, "*")
+
+    def __call__(self, call: Call) -> Any:
+        """Return the answer to a call. It is awaitable if its function is asynchronous."""
+        for type, pattern, event, function in self._routes:
+            if type == call.type and event in ("*", call.event) and matches(pattern, call.topic):
+                # Nodes read no answer to a leave.
+                return function(call) if type == "leave" else _checked(function(call))
+        if call.type == "leave":
+            return None
+        return refuse("no_route", f"the handler has no route for this {call.type}")
+
+    def _route(self, type: str, pattern: str, event: str) -> Callable[[_Decide], _Decide]:
+        if not all(it and isinstance(it, str) for it in (pattern, event)):
+            raise TypeError(f'a route needs texts, as in @routes.{type}("room:*", ...)')
+
+        def add(function: _Decide) -> _Decide:
+            self._routes.append((type, pattern, event, function))
+            return function
+
+        return add
+
+
+def _checked(answer: object) -> object:
+    """Raise an error for an answer such as False, which would accept the call."""
+
+    async def later(pending: Awaitable[object]) -> object:
+        return _checked(await pending)
+
+    if isawaitable(answer):
+        return later(answer)
+    if answer is None or isinstance(answer, Mapping):
+        return answer
+    raise TypeError(f"a route returns a {type(answer).__name__}; return accept() or refuse(...)")
 
 
 @dataclass(frozen=True)
@@ -78,13 +138,17 @@ class Request:
         return utf8(dumps(bodies if self.is_list else bodies[0]))
 
 
-def read(secret: str, headers: Mapping[str, str], body: bytes) -> Request:
+def read(secret: str | None, headers: Mapping[str, str], body: bytes) -> Request:
     """Check the signature of a request, and return its calls.
 
-    `body` must be as it arrived, before a framework parses it. If no node has sent the request,
-    this raises an error with the code `bad_signature`. Then answer with the status 401.
+    Without `secret`, that of `WAXWING_APP` counts. `body` must be as it arrived, before a framework
+    parses it. After an error with the code `bad_signature`, answer with the status 401.
     """
-    _verify(secret, {name.lower(): value for name, value in headers.items()}, body)
+    _verify(
+        _secret_of_app() if secret is None else secret,
+        {name.lower(): value for name, value in headers.items()},
+        body,
+    )
     is_list = body.lstrip().startswith(b"[")
     calls, unreadable = [], []
     # The calls of a list come from different pages, so one payload must not fail the others.
@@ -99,9 +163,9 @@ def read(secret: str, headers: Mapping[str, str], body: bytes) -> Request:
 
 
 def respond(
-    function: Callable[[Call], Answer], secret: str, headers: Mapping[str, str], body: bytes
+    function: Callable[[Call], Answer], secret: str | None, headers: Mapping[str, str], body: bytes
 ) -> tuple[int, bytes]:
-    """Answer a request with the results of `function`. Return the status and the JSON body.
+    """Answer a request with `Routes` or a function. Return the status and the JSON body.
 
     If `function` raises an error, let your framework answer with the status 500. The node then
     repeats a leave, and a page tries again.
@@ -109,6 +173,8 @@ def respond(
     try:
         request = read(secret, headers, body)
     except WaxwingError as error:
+        if error.code != "bad_signature":
+            raise
         return 401, dumps({"error": str(error)}).encode()
     return 200, request.answer([function(call) for call in request.calls])
 
@@ -142,6 +208,12 @@ def track(meta: Mapping[str, Any]) -> Effect:
 def close() -> Effect:
     """Let the page leave the topic. It does not join again by itself."""
     return {"type": "close"}
+
+
+def _secret_of_app() -> str:
+    if app := find_app():
+        return app.handler_secret
+    raise SettingError(VARIABLE, f"it is not set, and has the secret of the handler; {COPY}")
 
 
 def _verify(secret: str, headers: Mapping[str, str], body: bytes) -> None:

@@ -4,12 +4,13 @@ It needs only the standard library:
 
     from waxwing_client.http import Http
 
-    waxwing = Http("http://127.0.0.1:7402", "http://127.0.0.1:7412")
+    waxwing = Http()
     waxwing.publish("room:1", "hello")
 """
 
 from __future__ import annotations
 
+import math
 import os
 import re
 from base64 import b64decode, b64encode
@@ -21,19 +22,21 @@ from typing import Any, Literal
 from urllib.parse import quote, urlencode
 
 from . import tokens
+from ._app import COPY, VARIABLE, find_app
 from ._connection import Address
 from ._faults import error_of_node
 from ._json import dumps
-from ._options import File, check_namespace, find_key, tls_context
+from ._options import File, check_namespace, check_tenant, find_key, pinned_ca, tls_context
 from ._transport import Transport
 from ._watch import Presences, people_of, read_list, watch
-from .errors import WaxwingError
+from .errors import SettingError, WaxwingError
 from .model import History, Identifier, Message, Person, Published, encode, identifier
 
 Confirm = Literal["none", "node", "cluster"]
 
-#: Nodes wait 8 s for the messages that other nodes keep.
-_HISTORY_SECONDS = 10.0
+#: Nodes wait 8 s for the messages that other nodes keep, and 10 s for a removal.
+_HISTORY_SECONDS, _REMOVE_SECONDS = 10.0, 15.0
+_JSON = {"Content-Type": "application/json"}
 #: A longer topic or event name travels in the body of a publish.
 _NAME_LENGTH_MAX = 3 << 10
 #: JSON needs six bytes for each of these.
@@ -41,25 +44,23 @@ _CONTROL = re.compile(rb"[\x00-\x08\x0b\x0e-\x1f]")
 
 
 class Http:
-    """A client for the HTTP API of the nodes. Threads can share it.
+    """A client for the HTTP API of the nodes. Threads can share it, and it works after a fork.
 
-    It tries the addresses in their order, and remembers which ones fail.
+    With the variable `WAXWING_APP`, it needs no argument. Each call takes a tenant as `namespace`.
 
-    - `ca` is the file with the certificate of the nodes' authority. `cert` and `cert_key` are for
-      nodes that require a certificate.
-    - `key` is a key or a token, and `key_file` a file that contains it.
-    - `namespace` is for nodes that require no key. A key has its own namespace.
-    - `timeout` is how many seconds a request may take.
-    - `secret`, `issuer` and `kid` are for `token`.
-
-    The variables `WAXWING_URL` (addresses with commas between them), `WAXWING_CA`, `WAXWING_KEY`
-    and `WAXWING_KEY_FILE` replace missing arguments. The default address is that of the first node
-    of `waxwing dev`.
+    - `app` replaces the value of `WAXWING_APP`. With `app=""`, the client ignores the variable.
+    - `nodes` (`WAXWING_URL`, with commas) are tried in their order. Default: `waxwing dev`.
+    - `key` (`WAXWING_KEY`) is a key or a token, and `key_file` (`WAXWING_KEY_FILE`) its file.
+    - `ca` (`WAXWING_CA`) is the file with the certificate of the nodes' authority. `cert` and
+      `cert_key` are for nodes that require a certificate.
+    - `namespace` is for calls that name none. `timeout` is how many seconds a request may take.
+    - `secret`, `issuer` and `kid` let `token` sign for an issuer of your own.
     """
 
     def __init__(
         self,
         *nodes: str,
+        app: str | None = None,
         key: str | None = None,
         key_file: File | None = None,
         ca: File | None = None,
@@ -72,21 +73,43 @@ class Http:
         kid: str | None = None,
     ) -> None:
         ca = ca or os.environ.get("WAXWING_CA")
-        if not nodes:
-            nodes = tuple(os.environ.get("WAXWING_URL", "http://127.0.0.1:7402").split(","))
+        if not nodes and (url := os.environ.get("WAXWING_URL")):
+            nodes = tuple(url.split(","))
+        key = find_key(key, key_file)
+        found = find_app(app, is_configured=bool(nodes or key or ca))
+        pinned = pinned_ca(found, has_nodes=bool(nodes), has_key=bool(key), has_ca=bool(ca))
+        addresses = [
+            Address.parse(node.strip(), secure=bool(ca or pinned))
+            for node in nodes or (found.http if found else ["http://127.0.0.1:7402"])
+        ]
+        if found and nodes and not key:
+            unchecked = [(it.host, it.port) for it in addresses if not (pinned and it.secure)]
+            found.check_plain(unchecked, found.http)
+        is_secure = any(address.secure for address in addresses)
+        tls = tls_context(ca, cert, cert_key, pinned) if is_secure else None
         headers = {"User-Agent": "waxwing-client (Python)"}
-        if found := find_key(key, key_file):
-            headers["Authorization"] = f"Bearer {found}"
+        if key := key or (found.key if found else ""):
+            headers["Authorization"] = f"Bearer {key}"
         if namespace := check_namespace(namespace):
             headers["Waxwing-Namespace"] = namespace
-        addresses = [Address.parse(node.strip(), secure=bool(ca)) for node in nodes]
-        tls = (
-            tls_context(ca, cert, cert_key)
-            if any(address.secure for address in addresses)
-            else None
-        )
         self._transport = Transport(addresses, headers, tls, timeout)
+        self._pages = found.pages if found else ()
+        self._namespace = None
+        if found and not secret and not issuer:
+            secret, issuer, self._namespace = found.token_secret, found.name, namespace or None
         self._secret, self._issuer, self._kid = secret, issuer, kid
+
+    @property
+    def pages_url(self) -> str:
+        """The address that pages connect to. It also serves `/v1/waxwing.js`."""
+        return self.pages_urls[0]
+
+    @property
+    def pages_urls(self) -> list[str]:
+        """All addresses for pages, if `WAXWING_APP` has several."""
+        if not self._pages:
+            raise SettingError(VARIABLE, f"it is not set, and has the address for pages; {COPY}")
+        return list(self._pages)
 
     def __enter__(self) -> Http:
         return self
@@ -111,6 +134,7 @@ class Http:
         event: str = "",
         headers: Mapping[str, str] | None = None,
         confirm: Confirm = "node",
+        namespace: str | None = None,
     ) -> Published:
         """Publish text, bytes, or anything that JSON can hold.
 
@@ -120,17 +144,23 @@ class Http:
         """
         if headers or not all(_fits_in_head(name) for name in (topic, event) if name):
             message = Message(topic, encode(data), event, headers=headers or {})
-            [published] = self.publish_many([message], confirm=confirm)
+            [published] = self.publish_many([message], confirm=confirm, namespace=namespace)
             if isinstance(published, WaxwingError):
                 raise published
             return published
         path = f"{_topic(topic)}/publish?confirm={confirm}"
-        names = {"Waxwing-Event": event.encode()} if event else {}
+        names: dict[str, str | bytes] = {**_tenant(namespace)}
+        if event:
+            names["Waxwing-Event"] = event.encode()
         answer = self._transport.request("POST", path, encode(data), names, repeatable=False)
         return _published(answer)
 
     def publish_many(
-        self, messages: Iterable[Message | tuple[str, object]], *, confirm: Confirm = "node"
+        self,
+        messages: Iterable[Message | tuple[str, object]],
+        *,
+        confirm: Confirm = "node",
+        namespace: str | None = None,
     ) -> list[Published | WaxwingError]:
         """Publish up to 1,000 messages in one request: `[("room:1", "hello"), ...]`.
 
@@ -143,25 +173,27 @@ class Http:
             f"/v1/publish?confirm={confirm}",
             # Unlike `encode`, this does not turn an invalid topic into another topic.
             dumps(rows).encode(errors="surrogatepass"),
-            {"Content-Type": "application/json"},
+            _JSON | _tenant(namespace),
             repeatable=False,
         )
         return [_result(row) for row in answer["results"]]
 
-    def who(self, topic: str) -> list[Person]:
+    def who(self, topic: str, *, namespace: str | None = None) -> list[Person]:
         """Return who is present in a topic, ordered by key."""
         presences: Presences = {}
         query = ""
         while True:
-            page = self._transport.request("GET", f"{_topic(topic)}/presence{query}")
+            path = f"{_topic(topic)}/presence{query}"
+            page = self._transport.request("GET", path, None, _tenant(namespace))
             presences |= read_list(page["keys"])
             if "next_page" not in page:
                 return people_of(presences)
             query = "?" + urlencode({"page": page["next_page"]})
 
-    def count(self, topic: str) -> int:
+    def count(self, topic: str, *, namespace: str | None = None) -> int:
         """Return how many people are present in a topic."""
-        count: int = self._transport.request("GET", f"{_topic(topic)}/presence/count")["keys"]
+        path = f"{_topic(topic)}/presence/count"
+        count: int = self._transport.request("GET", path, None, _tenant(namespace))["keys"]
         return count
 
     def present(
@@ -172,23 +204,32 @@ class Http:
         *,
         id: Identifier = "1",
         ttl: float = 30.0,
+        namespace: str | None = None,
     ) -> None:
         """List `key` as present for `ttl` seconds, 1 to 3,600. Call it again before they end."""
         path = f"{_presence(topic, key, id)}?ttl={round(ttl * 1000)}ms"
-        self._transport.request("PUT", path, b"" if meta is None else encode(meta))
+        self._transport.request(
+            "PUT", path, b"" if meta is None else encode(meta), _tenant(namespace)
+        )
 
-    def absent(self, topic: str, key: Identifier, *, id: Identifier = "1") -> None:
+    def absent(
+        self, topic: str, key: Identifier, *, id: Identifier = "1", namespace: str | None = None
+    ) -> None:
         """End a presence at once."""
-        self._transport.request("DELETE", _presence(topic, key, id))
+        self._transport.request("DELETE", _presence(topic, key, id), None, _tenant(namespace))
 
-    def history(self, topic: str, *, since: str | int = "", limit: int = 100) -> History:
+    def history(
+        self, topic: str, *, since: str | int = "", limit: int = 100, namespace: str | None = None
+    ) -> History:
         """Return the messages that the nodes keep, the oldest first.
 
         `since` is a position, a time, an age such as "5m", or a number of messages.
         """
         query = urlencode({"since": since, "limit": limit})
         path = f"{_topic(topic)}/history?{query}"
-        answer = self._transport.request("GET", path, patience=_HISTORY_SECONDS)
+        answer = self._transport.request(
+            "GET", path, None, _tenant(namespace), patience=_HISTORY_SECONDS
+        )
         return History(
             [_message(topic, row) for row in answer["messages"]],
             answer["position"],
@@ -197,21 +238,54 @@ class Http:
             answer.get("reason") or "",
         )
 
-    def watch(self, topic: str, *, repeat: bool = False) -> Iterator[list[Person]]:
+    def watch(
+        self, topic: str, *, repeat: bool = False, namespace: str | None = None
+    ) -> Iterator[list[Person]]:
         """Yield who is present, and the new list after each change.
 
         The loop continues until you leave it. With `repeat`, it also yields the list every 15 s
         without a change. So a web server that sends the list to a browser notices a closed page.
         """
-        return watch(self._transport, f"{_topic(topic)}/presence", repeat)
+        return watch(self._transport, f"{_topic(topic)}/presence", _tenant(namespace), repeat)
+
+    def remove(
+        self,
+        user: Identifier,
+        topic: str | None = None,
+        *,
+        refuse_for: float | None = None,
+        namespace: str | None = None,
+    ) -> list[str]:
+        """Remove a user from a topic, or from all topics, and refuse the user's earlier tokens.
+
+        Return the nodes that have not confirmed it. Call it again if there are any. The refusal
+        lasts `refuse_for` seconds; by default, as long as a token of the app can be valid.
+        """
+        row = {"user": identifier("user", user)}
+        if topic is not None:
+            row["topic"] = topic
+        if refuse_for is not None:
+            row["refuse_for"] = f"{math.ceil(refuse_for)}s"
+        body, headers = dumps(row).encode(errors="surrogatepass"), _JSON | _tenant(namespace)
+        answer = self._transport.request(
+            "POST", "/v1/remove", body, headers, patience=_REMOVE_SECONDS
+        )
+        return list(answer["unconfirmed"])
 
     def token(self, user: Identifier | None = None, **claims: Any) -> str:
         """Return a signed token for a user. It takes the arguments of `waxwing_client.token`."""
         if not self._secret or not self._issuer:
-            raise WaxwingError("the client can't sign tokens", hint="pass secret= and issuer=")
+            hint = f"set {VARIABLE}: {COPY}; or pass secret= and issuer="
+            raise WaxwingError("the client can't sign tokens", hint=hint)
+        if claims.get("namespace") is None:
+            claims["namespace"] = self._namespace
         return tokens.token(
             self._secret, issuer=self._issuer, user=user, **{"kid": self._kid, **claims}
         )
+
+
+def _tenant(namespace: str | None) -> dict[str, str]:
+    return {} if namespace is None else {"Waxwing-Namespace": check_tenant(namespace)}
 
 
 def _fits_in_head(name: str) -> bool:

@@ -9,7 +9,9 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
+from ._app import COPY, VARIABLE, find_app
 from ._json import dumps
+from ._options import check_tenant
 from .errors import WaxwingError
 from .model import Identifier, identifier
 
@@ -21,9 +23,9 @@ _PATTERNS_MAX = 256
 
 
 def token(
-    secret: str,
+    secret: str | None = None,
     *,
-    issuer: str,
+    issuer: str | None = None,
     user: Identifier | None = None,
     subscribe: Patterns | None = None,
     publish: Patterns | None = None,
@@ -38,12 +40,19 @@ def token(
 ) -> str:
     """Return a token for a web page, an app or another client.
 
-    `secret` is the content of the issuer's secret file, or a private Ed25519 key in PEM format.
-    Rights are patterns, such as `subscribe=["room:*", "news"]`. Pass a topic with text from a user
-    through `literal`. The token expires after `expires` seconds. `info` is what others see of the
-    user in lists of people. `claims` are further claims, such as
-    `{"deny_subscribe": ["room:secret"]}`.
+    - Rights are patterns, such as `subscribe=["room:*", "news"]`. Pass a topic with text from a
+      user through `literal`.
+    - `expires` is in seconds. `info` is what others see of the user in lists of people.
+    - `namespace` names a tenant. `claims` are further claims, such as `deny_subscribe`.
+    - `secret` and `issuer` replace `WAXWING_APP` for an issuer of your own. `secret` is the content
+      of its secret file, or a private Ed25519 key in PEM format.
     """
+    if secret is None and issuer is None and (app := find_app()):
+        secret, issuer = app.token_secret, app.name
+    if secret is None or issuer is None:
+        hint = f"set {VARIABLE}: {COPY}; or pass secret= and issuer="
+        raise WaxwingError("a token needs a secret and the name of its issuer", hint=hint)
+    namespace = None if namespace is None else check_tenant(namespace)
     now = int(time.time())
     times = {"iat": now, "exp": now + int(expires)}
     payload: dict[str, Any] = {"iss": issuer, "aud": audience, **times}

@@ -1,3 +1,4 @@
+import { findApp, SET_APP } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { toJson } from '../input.js';
 import { encode, type Json } from '../model.js';
@@ -9,6 +10,7 @@ export interface Call {
   /** Stays the same when a node repeats the call. */
   id: string;
   topic: string;
+  /** The tenant. Two tenants can have topics and users with the same name. */
   namespace: string;
   /** Identifies the page, also after a reload. */
   client: string;
@@ -46,6 +48,7 @@ export interface Answer {
   effects?: Effect[];
 }
 
+/** A function that answers a call. */
 export type Decide = (call: Call) => Answer | void | Promise<Answer | void>;
 
 type Row = Call & { data?: string };
@@ -58,11 +61,11 @@ export function refuse(reason: string, message = ''): Answer {
   return { status: 'error', response: { reason, message } };
 }
 
-/** Returns the key of the signatures. */
-export function readSecret(secret: string | undefined): Uint8Array {
-  const text = (secret ?? '').trim().replace(/^whsec_/, '');
+/** Returns the key of the signatures: the secret, or else that of the app. */
+export function readSecret(secret: string | undefined, app?: string): Uint8Array {
+  const text = (secret || findApp(app)?.handlerSecret || '').trim().replace(/^whsec_/, '');
   if (!text) {
-    const hint = 'set WAXWING_HANDLER_SECRET to the secret that `waxwing dev --handler` prints';
+    const hint = `${SET_APP}, or pass the secret of \`waxwing dev --handler\` from WAXWING_HANDLER_SECRET`;
     throw new WaxwingError('invalid', 'the secret of the handler is not set', hint);
   }
   if (/^[A-Za-z0-9+/]+=*$/.test(text)) return runtime.fromBase64(text);
@@ -75,12 +78,12 @@ export function readSecret(secret: string | undefined): Uint8Array {
 
 /** Checks the signature of a request, and returns the status and the body of the response. */
 export async function respond(
-  secret: string | undefined,
+  key: Uint8Array,
   header: (name: string) => string,
   body: Uint8Array,
   decide: Decide,
 ): Promise<{ status: number; json: string }> {
-  const fault = findFault(readSecret(secret), header, body);
+  const fault = findFault(key, header, body);
   if (fault) return { status: 401, json: toJson({ error: fault }) };
   const value = JSON.parse(new TextDecoder().decode(body)) as Row | Row[];
   const answer = async ({ data, ...call }: Row) =>

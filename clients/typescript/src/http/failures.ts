@@ -1,3 +1,4 @@
+import { isOtherAuthority, KEY_STEP, OTHER_AUTHORITY } from '../app.js';
 import { WaxwingError } from '../errors.js';
 
 interface Finding {
@@ -7,7 +8,6 @@ interface Finding {
 
 const START = 'start a cluster with `waxwing dev`, or check the addresses';
 const PORT = 'check the port: 7402 is for HTTP by default, 7400 for gRPC and 7403 for Redis clients';
-const KEY = 'pass a valid key: key, keyFile, WAXWING_KEY or WAXWING_KEY_FILE';
 const SILENT = {
   reason: 'no answer in time',
   step: `check the address; the node may hang, or another program may use the port; ${PORT}`,
@@ -42,8 +42,18 @@ function codeOf(error: unknown): string {
 
 /** Whether the node may have received the request, although there is no answer. */
 export function wasSent(error: unknown): boolean {
+  const { isUnsent, cause } = error as { isUnsent?: boolean; cause?: { syscall?: string } };
+  if (isUnsent || cause?.syscall === 'connect') return false;
   const code = codeOf(error);
   return !(code in FINDINGS) && !isUntrusted(code) && !code.startsWith('HPE_');
+}
+
+/**
+ * Whether a node or a proxy is missing or not ready, as during a restart. A container that restarts
+ * loses its name and its route, and its published port closes connections.
+ */
+export function isTemporary(error: unknown): boolean {
+  return error instanceof WaxwingError || /^E(CONN|HOSTUNREACH|NETUNREACH|NOTFOUND|AI_AGAIN)/.test(codeOf(error));
 }
 
 function parseObject(body: string): Record<string, unknown> | undefined {
@@ -71,7 +81,7 @@ export function refusal(address: string, { status, headers }: Response, body: st
     const step = [413, 414, 431].includes(status) ? 'the request is too large for a node or a proxy' : '';
     return new WaxwingError('', `${address} answers with the status ${status}`, step, retryAfter);
   }
-  const step = status === 401 ? KEY : (typeof hint === 'string' && hint) || undefined;
+  const step = status === 401 ? KEY_STEP : (typeof hint === 'string' && hint) || undefined;
   return new WaxwingError(code === 'unknown' ? 'outcome_unknown' : code, message, step, retryAfter);
 }
 
@@ -100,6 +110,9 @@ export function describeFailures(failures: Map<string, unknown>): WaxwingError {
 function diagnose(error: unknown): Finding {
   if (error instanceof WaxwingError) return { reason: error.message, step: OTHER_NODE };
   const code = codeOf(error);
+  const { isPinned } = error as { isPinned?: boolean };
+  if (isPinned && isOtherAuthority(code)) return OTHER_AUTHORITY;
+  if (isPinned && code === 'EPROTO') return { reason: 'the handshake of TLS has failed', step: OTHER_AUTHORITY.step };
   const known = FINDINGS[code];
   if (known) return known;
   if (isUntrusted(code)) {
@@ -111,6 +124,7 @@ function diagnose(error: unknown): Finding {
   }
   const { name, message } = error as Error;
   if (name === 'TimeoutError') return SILENT;
+  if (!wasSent(error)) return { reason: `no connection (${code})`, step: START };
   return { reason: code ? `the connection ended before the answer (${code})` : message, step: PORT };
 }
 

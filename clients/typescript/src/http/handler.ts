@@ -1,24 +1,30 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { AppOptions } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { readSecret, respond, type Decide } from './calls.js';
+import type { Routes } from './routes.js';
 
 /** Anyone can send a request, and its signature is checked only after the last byte. */
 const BODY_BYTES_MAX = 64 << 20;
 const TOO_LONG = { status: 413, json: '{"error":"the request is longer than 64 MiB"}' };
 
+/** Routes or one function for all calls, after a secret of your own if `WAXWING_APP` does not have it. */
+export type HandlerArguments =
+  | [routes: Routes | Decide, options?: AppOptions]
+  | [secret: string | undefined, routes: Routes | Decide];
+
 /**
  * Returns a handler for frameworks with the Fetch API, such as a route of Next.js. Nodes call it when
- * a page joins a topic, sends an event, or has left.
+ * a page joins a topic, sends an event, or has left. It checks their signature.
  *
- *     export const POST = handler(secret, ({ type, user }) => {
- *       if (type === 'join' && !members.includes(user)) return refuse('stranger');
- *     });
+ *     export const POST = handler(routes);
  */
-export function handler(secret: string | undefined, decide: Decide): (request: Request) => Promise<Response> {
+export function handler(...args: HandlerArguments): (request: Request) => Promise<Response> {
+  const { readKey, decide } = readArguments(args);
   return async (request) => {
     const body = await collect(chunksOf(request));
     const header = (name: string) => request.headers.get(name) ?? '';
-    const { status, json } = body ? await respond(secret, header, body, decide) : TOO_LONG;
+    const { status, json } = body ? await respond(readKey(), header, body, decide) : TOO_LONG;
     return new Response(json, { status, headers: { 'content-type': 'application/json' } });
   };
 }
@@ -26,18 +32,19 @@ export function handler(secret: string | undefined, decide: Decide): (request: R
 /**
  * Returns the same handler for Express, and for `node:http`. It checks the signature of the bytes, so
  * put it before `express.json()`. Without a valid secret, this function throws an error at once.
+ * Both handlers refuse a request of more than 64 MiB.
  *
- *     app.post('/waxwing', expressHandler(secret, decide));
+ *     app.post('/waxwing', expressHandler(routes));
  */
 export function expressHandler(
-  secret: string | undefined,
-  decide: Decide,
+  ...args: HandlerArguments
 ): (request: IncomingMessage, response: ServerResponse, next?: (error: unknown) => void) => void {
-  readSecret(secret);
+  const { readKey, decide } = readArguments(args);
+  const key = readKey();
   const handle = async (request: IncomingMessage, response: ServerResponse) => {
     const body = await readBody(request);
     const header = (name: string) => String(request.headers[name] ?? '');
-    const { status, json } = body ? await respond(secret, header, body, decide) : TOO_LONG;
+    const { status, json } = body ? await respond(key, header, body, decide) : TOO_LONG;
     if (!body) response.setHeader('connection', 'close');
     response.writeHead(status, { 'content-type': 'application/json' }).end(json);
   };
@@ -46,6 +53,15 @@ export function expressHandler(
       if (next) next(error);
       else response.writeHead(500).end();
     });
+  };
+}
+
+function readArguments([first, second]: HandlerArguments): { readKey: () => Uint8Array; decide: Decide } {
+  const hasSecret = !first || typeof first === 'string';
+  const routes = (hasSecret ? second : first) as Routes | Decide;
+  return {
+    readKey: () => (hasSecret ? readSecret(first) : readSecret(undefined, (second as AppOptions | undefined)?.app)),
+    decide: typeof routes === 'function' ? routes : (call) => routes.decide(call),
   };
 }
 

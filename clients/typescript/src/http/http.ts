@@ -1,17 +1,21 @@
+import { checkPlain, findApp, NODE_NAME, SET_APP, type App, type AppOptions } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { bytesOf, checkNames, wellFormed, wellFormedHeaders } from '../input.js';
-import { accessHeaders } from '../key.js';
+import { accessHeaders, findKey } from '../key.js';
 import { decode, encode, Message, textOf } from '../model.js';
 import type { Data, Person, Presence, Published } from '../model.js';
+import type { Send } from '../node/pinned.js';
+import { removal, type RemoveOptions } from '../removal.js';
 import { runtime } from '../runtime.js';
 import { Requests } from './requests.js';
+import { token, type TokenOptions } from './token.js';
 
-export interface HttpOptions {
+export interface HttpOptions extends AppOptions {
   /** Key or token. Default: `WAXWING_KEY`, or the content of `keyFile`. */
   key?: string;
   /** Default: `WAXWING_KEY_FILE`. */
   keyFile?: string;
-  /** For nodes that require no keys. A key belongs to a namespace. */
+  /** For calls that name no namespace. */
   namespace?: string;
   /** Seconds that a request may take. Default: 4. */
   timeout?: number;
@@ -19,7 +23,12 @@ export interface HttpOptions {
   fetch?: typeof globalThis.fetch;
 }
 
-export interface HttpPublishOptions {
+export interface TenantOptions {
+  /** The tenant of this call. */
+  namespace?: string;
+}
+
+export interface HttpPublishOptions extends TenantOptions {
   event?: string;
   headers?: Record<string, string>;
   /** What the node confirms, `node` by default. */
@@ -46,16 +55,18 @@ export interface History {
 }
 
 const HISTORY_SECONDS = 10; // a node waits up to 8 s for the messages of others
+const REMOVE_SECONDS = 15; // and up to 10 s for a removal
+const CONNECT_SECONDS_MAX = 60;
 /** No setting allows more. A node does not read much larger requests to their end, so its answer can be lost. */
 const BYTES_MAX = { payload: 6 << 20, metadata: 64 << 10 };
 /** Events that a header can hold. */
 const PLAIN_EVENT = /^(?! )\P{Cc}{0,1024}(?<! )$/u;
 
 /**
- * Creates a client for the HTTP API, for functions that run for a short time. Without an address, it
- * uses the variable `WAXWING_URL`, or the first node of `waxwing dev`.
+ * Creates a client for the HTTP API. With the variable `WAXWING_APP`, it needs no argument. Addresses,
+ * or the variable `WAXWING_URL`, replace those of the app. The default is the first node of `waxwing dev`.
  *
- *     const waxwing = http('http://127.0.0.1:7402', { key: '...' });
+ *     const waxwing = http();
  */
 export function http(...args: [...addresses: string[], options: HttpOptions] | string[]): Http {
   const all: (string | HttpOptions)[] = args;
@@ -63,37 +74,78 @@ export function http(...args: [...addresses: string[], options: HttpOptions] | s
   return new Http(addresses, all.find((it) => typeof it === 'object') ?? {});
 }
 
+/** A client for the HTTP API. Each call takes a tenant as the option `namespace`. */
 export class Http {
   private readonly requests: Requests;
+  private readonly namespace?: string;
+  /** `console.log` does not show this field, which has secrets. */
+  readonly #app?: App;
 
   /** @internal */
   constructor(addresses: string[], options: HttpOptions) {
-    const named =
-      addresses.length > 0 ? addresses : (runtime.variable('WAXWING_URL') || 'http://127.0.0.1:7402').split(',');
+    const variable = runtime.variable('WAXWING_URL');
+    const given = (addresses.length > 0 || !variable ? addresses : variable.split(',')).map(checkUrl);
+    const key = findKey(options);
+    const app = findApp(options.app, given.length > 0 || key !== '');
+    const ofApp = app?.http.map((address) => `http${app.ca ? 's' : ''}://${address}`);
+    const urls = given.length > 0 ? given : (ofApp ?? ['http://127.0.0.1:7402']);
+    const { fetch: own, timeout = 4 } = options;
+    const isPinned = (url: string) => Boolean(app?.ca) && url.startsWith('https:');
+    if (app && !key) given.filter((url) => !isPinned(url)).forEach((url) => checkPlain(app, url, app.http));
+    // A key and an address of one's own also work where the authority can't be checked.
+    const mustPin = !key || given.length === 0;
+    if (own && mustPin && urls.some(isPinned)) {
+      const hint = 'leave it out, or pass an address and a key';
+      throw new WaxwingError('invalid', "the option fetch can't check the authority of WAXWING_APP", hint);
+    }
+    const connectSeconds = Math.min(timeout, CONNECT_SECONDS_MAX) / (urls.length + 1);
+    const pins = app?.ca && (mustPin || (!own && runtime.canPin));
+    const pinned = pins ? runtime.pinnedFetch(app.ca, NODE_NAME, connectSeconds) : undefined;
     // Some platforms refuse `fetch` as the method of another object.
-    const { fetch: own } = options;
-    const send: typeof globalThis.fetch = (input, init) => (own ?? fetch)(input, init);
-    this.requests = new Requests(named.map(checkUrl), accessHeaders(options), options.timeout ?? 4, send);
+    const send: Send = (url, init) => ((isPinned(url) && pinned) || own || fetch)(url, init);
+    this.requests = new Requests(urls, accessHeaders(key || app?.key, options.namespace), timeout, send);
+    this.namespace = options.namespace?.trim() || undefined;
+    this.#app = app;
+  }
+
+  /** The address that pages connect to. It also serves `/v1/waxwing.js`. */
+  get pagesUrl(): string {
+    return this.pagesUrls[0]!;
+  }
+
+  /** All addresses for pages, if `WAXWING_APP` has several. */
+  get pagesUrls(): string[] {
+    if (this.#app) return [...this.#app.pages];
+    throw new WaxwingError('invalid', 'WAXWING_APP is not set, and has the address for pages', SET_APP);
+  }
+
+  /** Returns a signed token for a user, as the function `token` does. */
+  token(options: TokenOptions): string {
+    const isOwn = options.secret !== undefined || options.issuer !== undefined;
+    const issuer = isOwn ? {} : { secret: this.#app?.tokenSecret ?? '', issuer: this.#app?.name };
+    return token({ ...options, ...issuer, namespace: options.namespace ?? this.namespace });
   }
 
   /**
-   * Publishes text, bytes, or anything that JSON can hold. If the error has the code
-   * `outcome_unknown`, the message may or may not have been published.
+   * Publishes text, bytes, or anything that JSON can hold. If certainly no node has accepted the
+   * message, the client tries again for 2 seconds. It never sends a message twice: after an error with
+   * the code `outcome_unknown`, the message may or may not have been published.
    */
   async publish(
     topic: string,
     data: Data,
-    { event = '', headers, confirm = 'node' }: HttpPublishOptions = {},
+    { event = '', headers, confirm = 'node', namespace }: HttpPublishOptions = {},
   ): Promise<Published> {
     const header = PLAIN_EVENT.test(event) ? runtime.toHeader(String(event)) : undefined;
     // This request has the topic and the event in its body, which can hold any text.
     if (headers || header === undefined || isDots(topic)) {
-      const [published] = await this.publishMany([{ topic, data, event, headers }], { confirm });
+      const [published] = await this.publishMany([{ topic, data, event, headers }], { confirm, namespace });
       if (published instanceof WaxwingError) throw published;
       return published!;
     }
     return this.requests.json<Published>(`${pathOf(topic)}/publish?confirm=${confirm}`, 'id', {
       method: 'POST',
+      namespace,
       headers: event ? { 'waxwing-event': header } : {},
       body: checkSize('payload', encode(data)),
       isRepeatable: false,
@@ -106,7 +158,7 @@ export class Http {
    */
   async publishMany(
     messages: readonly NewMessage[],
-    { confirm = 'node' }: Pick<HttpPublishOptions, 'confirm'> = {},
+    { confirm = 'node', namespace }: Pick<HttpPublishOptions, 'confirm' | 'namespace'> = {},
   ): Promise<(Published | WaxwingError)[]> {
     const rows = messages.map(toRow);
     const { results } = await this.requests.json<{ results: (Published & { error?: WaxwingError })[] }>(
@@ -114,6 +166,7 @@ export class Http {
       'results',
       {
         method: 'POST',
+        namespace,
         headers: { 'content-type': 'application/json' },
         body: JSON.stringify(rows.filter((row) => !(row instanceof WaxwingError))),
         isRepeatable: false,
@@ -127,10 +180,10 @@ export class Http {
   }
 
   /** Returns who is present in a topic. */
-  async who(topic: string): Promise<Person[]> {
+  async who(topic: string, { namespace }: TenantOptions = {}): Promise<Person[]> {
     const people = new Map<string, Person>();
     for (let page = ''; ;) {
-      const answer = await this.requests.json<PresencePage>(`${pathOf(topic)}/presence${page}`, 'keys');
+      const answer = await this.requests.json<PresencePage>(`${pathOf(topic)}/presence${page}`, 'keys', { namespace });
       for (const { key, metas } of answer.keys) {
         const person = people.get(key) ?? { key, presences: [] };
         person.presences.push(...metas.map(toPresence));
@@ -142,19 +195,45 @@ export class Http {
   }
 
   /** Returns how many people are present in a topic. */
-  async count(topic: string): Promise<number> {
-    return (await this.requests.json<{ keys: number }>(`${pathOf(topic)}/presence/count`, 'keys')).keys;
+  async count(topic: string, { namespace }: TenantOptions = {}): Promise<number> {
+    const path = `${pathOf(topic)}/presence/count`;
+    return (await this.requests.json<{ keys: number }>(path, 'keys', { namespace })).keys;
   }
 
   /** Lists `key` as present for `ttl` seconds, 30 by default. Call it again before they end. */
-  async present(topic: string, key: string, meta?: Data, { id = '1', ttl = 30 } = {}): Promise<void> {
+  async present(
+    topic: string,
+    key: string,
+    meta?: Data,
+    { id = '1', ttl = 30, namespace }: { id?: string; ttl?: number; namespace?: string } = {},
+  ): Promise<void> {
     const path = `${pathOf(topic, key, id)}?ttl=${Math.round(ttl * 1000)}ms`;
-    await this.requests.json(path, undefined, { method: 'PUT', body: checkSize('metadata', encode(meta)) });
+    await this.requests.json(path, undefined, { method: 'PUT', namespace, body: checkSize('metadata', encode(meta)) });
   }
 
   /** Ends a presence at once. */
-  async absent(topic: string, key: string, { id = '1' } = {}): Promise<void> {
-    await this.requests.json(pathOf(topic, key, id), undefined, { method: 'DELETE' });
+  async absent(
+    topic: string,
+    key: string,
+    { id = '1', namespace }: { id?: string; namespace?: string } = {},
+  ): Promise<void> {
+    await this.requests.json(pathOf(topic, key, id), undefined, { method: 'DELETE', namespace });
+  }
+
+  /**
+   * Removes a user from a topic, or from all topics, and refuses the user's earlier tokens. Returns the
+   * nodes that have not confirmed it. Call it again if there are any.
+   */
+  async remove(user: string, topic?: string, options: RemoveOptions & TenantOptions = {}): Promise<string[]> {
+    const { seconds, ...names } = removal(user, topic, options);
+    const answer = await this.requests.json<{ unconfirmed: string[] }>('/v1/remove', 'unconfirmed', {
+      method: 'POST',
+      namespace: options.namespace,
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ ...names, refuse_for: seconds === undefined ? undefined : `${seconds}s` }),
+      patience: REMOVE_SECONDS,
+    });
+    return answer.unconfirmed;
   }
 
   /**
@@ -163,10 +242,11 @@ export class Http {
    */
   async history(
     topic: string,
-    { since = '', limit = 100 }: { since?: string | number; limit?: number } = {},
+    { since = '', limit = 100, namespace }: { since?: string | number; limit?: number; namespace?: string } = {},
   ): Promise<History> {
     const query = new URLSearchParams({ since: String(since), limit: String(limit) }).toString();
     const answer = await this.requests.json<HistoryAnswer>(`${pathOf(topic)}/history?${query}`, 'messages', {
+      namespace,
       patience: HISTORY_SECONDS,
     });
     const { position, more, recovered, reason = '' } = answer;

@@ -1,8 +1,19 @@
 import { WaxwingError } from '../errors.js';
-import { describeFailures, mayBeForwarded, parseAnswer, refusal, unknownOutcome, wasSent } from './failures.js';
+import { tenantHeader } from '../key.js';
+import type { Send } from '../node/pinned.js';
+import {
+  describeFailures,
+  isTemporary,
+  mayBeForwarded,
+  parseAnswer,
+  refusal,
+  unknownOutcome,
+  wasSent,
+} from './failures.js';
 
 interface Init {
   method?: string;
+  namespace?: string;
   headers?: Record<string, string>;
   body?: string | Uint8Array;
   /** Whether another node may receive the request if this one does not answer. */
@@ -17,15 +28,26 @@ const noStore = { cache: 'no-store' };
 const PATH_MAX = 8192;
 /** Timers can't wait longer. */
 const WAIT_MS_MAX = 2 ** 31 - 1;
+/** How long a publish tries again while no node accepts it, and the longest pause between tries. */
+const RETRY_MS = 2000;
+const PAUSE_MS_MAX = 250;
+/** After these tries have failed, publishes make none for this long, so that an outage delays few requests. */
+const OUTAGE_MS = 10_000;
 
 /** Sends requests to the first node that answers. */
 export class Requests {
+  /** `console.log` does not show this field, which has the key. */
+  readonly #headers: Record<string, string>;
+  private outageUntil = 0;
+
   constructor(
     private addresses: readonly string[],
-    private readonly headers: Record<string, string>,
+    headers: Record<string, string>,
     private readonly timeout: number,
-    private readonly fetch: typeof globalThis.fetch,
-  ) {}
+    private readonly fetch: Send,
+  ) {
+    this.#headers = headers;
+  }
 
   /** Returns the JSON object of the answer, which must have `member`. */
   async json<T>(path: string, member: (keyof T & string) | undefined, init: Init = {}): Promise<T> {
@@ -33,31 +55,37 @@ export class Requests {
       const text = `path and query are longer than ${PATH_MAX} bytes`;
       throw new WaxwingError('uri_too_long', text, 'shorten the topic, key, id or position');
     }
-    const { isRepeatable = true, patience = 0, headers, ...rest } = init;
-    const failures = new Map<string, unknown>();
-    const seconds = isRepeatable ? this.timeout / this.addresses.length : this.timeout;
-    for (const address of this.addresses) {
-      try {
-        const request = { ...rest, headers: { ...this.headers, ...headers } };
-        const [response, text] = await this.send(address + path, request, Math.max(seconds, patience));
-        if (response.ok) return parseAnswer(text, member) as T;
-        const error = refusal(address, response, text);
-        if (!isRepeatable && !error.code && mayBeForwarded(response.status, text)) {
-          const what = `${address} answers with the status ${response.status}; the message may or may not have been published`;
-          throw new WaxwingError('outcome_unknown', what, 'see the log of the proxy', error.retryAfter);
+    const { isRepeatable = true, patience = 0, namespace, headers, ...rest } = init;
+    const request = { ...rest, headers: { ...this.#headers, ...tenantHeader(namespace), ...headers } };
+    const start = Date.now();
+    const retry = isRepeatable || start < this.outageUntil ? 0 : Math.min(RETRY_MS, this.timeout * 500);
+    const seconds = Math.max(patience, isRepeatable ? this.timeout / this.addresses.length : this.timeout);
+    for (let waited = 0; ; waited = Date.now() - start) {
+      const failures = new Map<string, unknown>();
+      for (const address of this.addresses) {
+        try {
+          const [response, text] = await this.send(address + path, request, seconds - waited / 1000);
+          if (response.ok) {
+            this.outageUntil = 0;
+            return parseAnswer(text, member) as T;
+          }
+          failures.set(address, unaccepted(address, response, text, isRepeatable));
+        } catch (error) {
+          if (error instanceof WaxwingError) throw error;
+          if (!isRepeatable && wasSent(error)) throw unknownOutcome(address, error);
+          failures.set(address, error);
         }
-        // The node accepts no requests, for example because it drains.
-        if (response.status !== 503 || error.code === 'outcome_unknown') throw error;
-        failures.set(address, error);
-      } catch (error) {
-        if (error instanceof WaxwingError) throw error;
-        if (!isRepeatable && wasSent(error)) throw unknownOutcome(address, error);
-        failures.set(address, error);
+        // Later requests try this address last.
+        this.addresses = [...this.addresses.filter((it) => it !== address), address];
       }
-      // Later requests try this address last.
-      this.addresses = [...this.addresses.filter((it) => it !== address), address];
+      if (!retry || ![...failures.values()].some(isTemporary)) throw describeFailures(failures);
+      const pause = ((1 + Math.random()) / 2) * PAUSE_MS_MAX;
+      if (Date.now() + pause > start + retry) {
+        this.outageUntil = Date.now() + OUTAGE_MS;
+        throw describeFailures(failures);
+      }
+      await new Promise((resolve) => setTimeout(resolve, pause));
     }
-    throw describeFailures(failures);
   }
 
   /** Returns an answer with its body. Ends in time even if the application's `fetch` ignores its signal. */
@@ -81,4 +109,16 @@ export class Requests {
       clearTimeout(timer);
     }
   }
+}
+
+/** Returns the error of an answer if another node may get the request, and throws it otherwise. */
+function unaccepted(address: string, response: Response, text: string, isRepeatable: boolean): WaxwingError {
+  const error = refusal(address, response, text);
+  if (!isRepeatable && !error.code && mayBeForwarded(response.status, text)) {
+    const what = `${address} answers with the status ${response.status}; the message may or may not have been published`;
+    throw new WaxwingError('outcome_unknown', what, 'see the log of the proxy', error.retryAfter);
+  }
+  // With 503, the node accepts no requests, for example because it drains.
+  if (response.status !== 503 || error.code === 'outcome_unknown') throw error;
+  return error;
 }

@@ -1,13 +1,11 @@
+import { findApp, SET_APP, toBase64Url } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { TOKEN_LENGTH_MAX, toJson } from '../input.js';
+import { checkTenant } from '../key.js';
 import { encode, type Json } from '../model.js';
 import { runtime } from '../runtime.js';
 
 export interface TokenOptions {
-  /** The content of the issuer's secret file, or a private Ed25519 key in PEM format. */
-  secret: string;
-  /** The name of the issuer on the nodes. */
-  issuer: string;
   user?: string;
   /** Patterns that the user may subscribe to, such as `room:*`. Pass text from a user through `literal`. */
   subscribe?: string | readonly string[];
@@ -18,7 +16,12 @@ export interface TokenOptions {
   expires?: number;
   /** What others see of the user in lists of people, such as a name. */
   info?: Json;
+  /** The tenant. */
   namespace?: string;
+  /** Replaces `WAXWING_APP`: the name of an issuer of your own. */
+  issuer?: string;
+  /** The content of that issuer's secret file, or a private Ed25519 key in PEM format. */
+  secret?: string;
   /** Default: `waxwing`. */
   audience?: string;
   kid?: string;
@@ -34,8 +37,6 @@ const SECRET_LENGTH_MIN = 32;
  */
 export function token(options: TokenOptions): string {
   const {
-    secret,
-    issuer,
     user,
     expires = 3600,
     info,
@@ -44,8 +45,12 @@ export function token(options: TokenOptions): string {
     kid,
     claims,
   } = options;
-  if (!secret || !issuer)
-    throw new WaxwingError('invalid', 'a token needs the secret and the name of its issuer');
+  const app = options.secret === undefined && options.issuer === undefined ? findApp() : undefined;
+  const [secret, issuer] = [options.secret ?? app?.tokenSecret, options.issuer ?? app?.name];
+  if (!secret || !issuer) {
+    const hint = `pass both, or ${SET_APP}`;
+    throw new WaxwingError('invalid', 'a token needs the secret and the name of its issuer', hint);
+  }
   if (!Number.isFinite(Number(expires))) throw new WaxwingError('invalid', 'expires must be a number of seconds');
   const now = Math.floor(Date.now() / 1000);
   const payload = {
@@ -54,7 +59,7 @@ export function token(options: TokenOptions): string {
     iat: now,
     exp: now + Math.floor(expires),
     sub: user,
-    namespace,
+    namespace: checkTenant(namespace),
     info,
     subscribe: toList(options.subscribe),
     publish: toList(options.publish),
@@ -89,10 +94,6 @@ function toList(patterns: string | readonly string[] | undefined): readonly stri
 /** Values that are `undefined` are left out. */
 function toPart(value: object): string {
   return toBase64Url(encode(toJson(value)));
-}
-
-function toBase64Url(bytes: Uint8Array): string {
-  return runtime.toBase64(bytes).replace(/=+$/, '').replaceAll('+', '-').replaceAll('/', '_');
 }
 
 function signWithSecret(secret: string, text: string): Uint8Array {

@@ -1,5 +1,6 @@
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
+import { isOtherAuthority, KEY_STEP, OTHER_AUTHORITY } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { hostOf } from './addresses.js';
 import type { Settings } from './settings.js';
@@ -43,9 +44,7 @@ export async function explain(
 
 function ofNode(error: WaxwingError): Finding {
   const isAboutKey = error.code === 'unauthenticated' || error.code === 'key_expired';
-  const step = isAboutKey
-    ? 'pass a valid key: key, keyFile, WAXWING_KEY or WAXWING_KEY_FILE'
-    : 'try again, or add the addresses of other nodes';
+  const step = isAboutKey ? KEY_STEP : 'try again, or add the addresses of other nodes';
   return { reason: error.message, step };
 }
 
@@ -72,7 +71,9 @@ function diagnose(address: string, tls: Settings['tls']): Promise<Finding> {
     });
     socket.once(tls ? 'secureConnect' : 'connect', () => socket.write(PREFACE, 'latin1'));
     socket.once('data', (data: Buffer) => end(ofAnswer(data)));
-    socket.once('error', (error: NodeJS.ErrnoException) => end(ofError(error)));
+    socket.once('error', (error: NodeJS.ErrnoException) =>
+      end(tls?.servername && isOtherAuthority(error.code ?? '') ? OTHER_AUTHORITY : ofError(error)),
+    );
     socket.once('close', () => end(NOT_GRPC));
     socket.setTimeout(1000, () => end(isOpen ? SILENT : { reason: 'no answer in time', step: START }));
   });

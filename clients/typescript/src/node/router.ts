@@ -1,6 +1,6 @@
 import type { WaxwingError } from '../errors.js';
 import { Message } from '../model.js';
-import { matches } from './glob.js';
+import { matches } from '../glob.js';
 import type { Kind } from './interest.js';
 import type * as proto from './proto.js';
 import type { SessionListener } from './session.js';

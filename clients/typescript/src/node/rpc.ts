@@ -55,10 +55,11 @@ export class Connection {
     readonly address: string,
     private readonly settings: Settings,
   ) {
-    const host = hostOf(address) ?? '';
+    const host = settings.tls?.servername ?? hostOf(address) ?? '';
     this.client = new grpc.Client(address, credentialsFor(host, settings.tls), {
       // Server names are for host names only, and Node.js warns about others.
       ...(settings.tls && isIP(host) ? { 'grpc.ssl_target_name_override': 'waxwing' } : {}),
+      ...(settings.tls?.servername ? { 'grpc.ssl_target_name_override': host } : {}),
       'grpc.keepalive_time_ms': 5000,
       'grpc.keepalive_timeout_ms': 5000,
       'grpc.max_receive_message_length': 64 << 20,
@@ -92,7 +93,7 @@ export class Connection {
       path,
       (frame: Buffer) => frame,
       responseDeserialize as (data: Buffer) => proto.ServerFrame,
-      this.settings.metadata,
+      this.settings.metadata(),
     );
   }
 
@@ -109,7 +110,7 @@ export class Connection {
         requestSerialize,
         responseDeserialize,
         request,
-        this.settings.metadata,
+        this.settings.metadata(),
         { deadline },
         (error, value) => {
           this.calls.delete(call);
@@ -127,12 +128,14 @@ export class Connection {
   }
 }
 
-/** The certificate of a node must have the host of its address. */
+/** The certificate of a node must have this host. */
 function credentialsFor(host: string, tls: Settings['tls']): grpc.ChannelCredentials {
   if (!tls) return grpc.credentials.createInsecure();
   const { ca = null, key = null, cert = null } = tls;
   return grpc.credentials.createSsl(ca, key, cert, {
     checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
+    // NODE_TLS_REJECT_UNAUTHORIZED must not turn off the check of the app's authority.
+    ...(tls.servername ? { rejectUnauthorized: true } : {}),
   });
 }
 

@@ -1,11 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import * as grpc from '@grpc/grpc-js';
+import { checkPlain, findApp, NODE_NAME, type AppOptions } from '../app.js';
 import { WaxwingError } from '../errors.js';
-import { accessHeaders } from '../key.js';
+import { accessHeaders, findKey } from '../key.js';
 import { checkAddresses } from './addresses.js';
 
-export interface ConnectOptions {
+export interface ConnectOptions extends AppOptions {
   /** Use TLS. Implied by `ca`. Without `ca`, the authorities of Node.js are trusted. */
   tls?: boolean;
   /** File with the authority that signed the nodes' certificates. Default: `WAXWING_CA`. */
@@ -17,7 +18,7 @@ export interface ConnectOptions {
   key?: string;
   /** Default: `WAXWING_KEY_FILE`. */
   keyFile?: string;
-  /** For nodes that require no keys. A key belongs to a namespace. */
+  /** The tenant. A session has one namespace, so each tenant needs a client. */
   namespace?: string;
   /** Seconds that presences remain after the connection broke. Default: the setting of the node. */
   linger?: number;
@@ -30,8 +31,10 @@ export interface ConnectOptions {
 /** The options of a client, with their defaults. */
 export interface Settings {
   addresses: string[];
-  tls?: { ca?: Buffer; cert?: Buffer; key?: Buffer };
-  metadata: grpc.Metadata;
+  /** With `servername`, `ca` is that of the app, and all nodes have this name. */
+  tls?: { ca?: Buffer; cert?: Buffer; key?: Buffer; servername?: string };
+  /** A function, so that `console.log` does not show the key. */
+  metadata: () => grpc.Metadata;
   linger?: number;
   timeout: number;
   warn: (text: string) => void;
@@ -41,21 +44,29 @@ export interface Settings {
 const TIMEOUT_MAX = 2_000_000;
 
 export function readSettings(addresses: readonly string[], options: ConnectOptions): Settings {
-  const named =
-    addresses.length > 0 ? addresses : (process.env['WAXWING_NODES'] || '127.0.0.1:7400').split(',');
+  const variable = process.env['WAXWING_NODES'];
+  const given = checkAddresses(addresses.length > 0 || !variable ? addresses : variable.split(','));
   const ca = options.ca ?? (process.env['WAXWING_CA'] || undefined);
-  const useTls = options.tls ?? Boolean(ca ?? options.cert);
-  const tls = useTls
-    ? { ca: read('ca', ca), cert: read('cert', options.cert), key: read('certKey', options.certKey) }
-    : undefined;
+  const key = findKey(options);
+  const app = findApp(options.app, given.length > 0 || Boolean(key || ca));
+  // The app's key needs the app's authority at any other address.
+  const hasOwnTrust = given.length > 0 ? key && (ca || options.tls !== undefined) : ca && options.tls !== false;
+  const pinned = app?.ca && !hasOwnTrust ? { ca: Buffer.from(app.ca), servername: NODE_NAME } : undefined;
+  if (app && !key && !pinned) given.forEach((address) => checkPlain(app, `http://${address}`, app.grpc));
+  const tls =
+    pinned || (options.tls ?? (ca || options.cert))
+      ? { ca: read('ca', ca), cert: read('cert', options.cert), key: read('certKey', options.certKey), ...pinned }
+      : undefined;
   if (tls) check(tls);
   const metadata = new grpc.Metadata();
-  for (const [name, value] of Object.entries(accessHeaders(options))) metadata.set(name, value);
+  for (const [name, value] of Object.entries(accessHeaders(key || app?.key, options.namespace))) {
+    metadata.set(name, value);
+  }
   const warn = options.onWarning ?? ((text) => console.warn(`waxwing: ${text}`));
   return {
-    addresses: checkAddresses(named),
+    addresses: given.length > 0 ? given : (app?.grpc ?? ['127.0.0.1:7400']),
     tls,
-    metadata,
+    metadata: () => metadata,
     linger: options.linger,
     timeout: Math.min(options.timeout ?? 20, TIMEOUT_MAX),
     // An error of the application's function must not interrupt the session.

@@ -1,6 +1,6 @@
 import type { WaxwingError } from '../errors.js';
 import type { Gap, Message } from '../model.js';
-import { matches } from './glob.js';
+import { matches } from '../glob.js';
 import { positionBefore, Positions } from './positions.js';
 import { EventQueue, type Overflow } from './queue.js';
 

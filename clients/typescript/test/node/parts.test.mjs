@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { checkAddresses } from '../../dist/esm/node/addresses.js';
 import { Duplicates } from '../../dist/esm/node/duplicates.js';
-import { matches } from '../../dist/esm/node/glob.js';
+import { matches } from '../../dist/esm/glob.js';
 import { positionBefore, Positions } from '../../dist/esm/node/positions.js';
 import { EventQueue } from '../../dist/esm/node/queue.js';
 import { Roster } from '../../dist/esm/node/roster.js';

@@ -1,16 +1,7 @@
 """Waxwing for Django, also with asynchronous views.
 
-The application needs one setting:
-
-    # settings.py
-    INSTALLED_APPS = [..., "waxwing_client.django"]         # for the template tag
-    WAXWING = {"NODES": ["http://127.0.0.1:7402", "http://127.0.0.1:7412"]}
-
-    # anywhere
-    from waxwing_client.django import client, publish
-
-    publish("room:1", {"text": "hello"}, event="chat")      # after the commit
-    people = client().who("room:1")
+With the variable `WAXWING_APP`, a project needs no setting. For the template tags, add
+`"waxwing_client.django"` to `INSTALLED_APPS`.
 """
 
 from .client import client, use

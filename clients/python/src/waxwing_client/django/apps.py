@@ -4,7 +4,7 @@ from django.apps import AppConfig
 
 
 class WaxwingConfig(AppConfig):
-    """Makes the template tag available: `{% load waxwing %}`."""
+    """Makes the template tags available: `{% load waxwing %}`."""
 
     name = "waxwing_client.django"
     label = "waxwing"

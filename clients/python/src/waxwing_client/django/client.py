@@ -1,4 +1,4 @@
-"""The client that the setting `WAXWING` describes."""
+"""The client that the variable `WAXWING_APP` and the setting `WAXWING` describe."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ _current = _Current()
 
 
 def setting() -> dict[str, Any]:
-    """Return the setting `WAXWING`. Without it, the client uses the first node of `waxwing dev`."""
+    """Return the setting `WAXWING`, which is optional."""
     value: dict[str, Any] = getattr(settings, "WAXWING", {})
     if unknown := sorted(value.keys() - _ARGUMENTS.keys() - _OTHERS):
         known = ", ".join(sorted(_ARGUMENTS.keys() | _OTHERS))
@@ -52,7 +52,12 @@ def setting() -> dict[str, Any]:
 
 
 def client() -> Http:
-    """Return the client, which all threads share."""
+    """Return the `Http` client, which all threads share.
+
+    The optional setting `WAXWING` holds its arguments in capitals: `NODES`, `KEY`, `KEY_FILE`,
+    `CA`, `CERT`, `CERT_KEY`, `NAMESPACE`, `TIMEOUT`, `SECRET`, `ISSUER` and `KID`. `HANDLER_SECRET`
+    is for `handler`. A key of your own needs the right `serve` to read topics with a handler.
+    """
     if _current.replacement is not None:
         return _current.replacement
     with _current.lock:

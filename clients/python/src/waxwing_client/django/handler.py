@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from functools import wraps
-from inspect import iscoroutinefunction
+from inspect import isawaitable, iscoroutinefunction
 from typing import Any, cast
 
+from asgiref.sync import async_to_sync
 from django.core.exceptions import ImproperlyConfigured
 from django.http import HttpRequest, HttpResponse
 
-from ..errors import WaxwingError
+from ..errors import SettingError, WaxwingError
 from ..handlers import Answer, Call, Request, read
 from .client import setting
 
@@ -18,16 +19,11 @@ View = Callable[[HttpRequest], Any]
 
 
 def handler(function: Callable[[Call], Answer] | Callable[[Call], Awaitable[Answer]]) -> View:
-    """Make a view of a function that answers calls. It may be asynchronous.
+    """Make a view of `Routes`, or of one function that answers all calls.
 
-    The view checks the signature with `HANDLER_SECRET` of the setting `WAXWING`.
+        urlpatterns = [path("waxwing", handler(routes))]
 
-        @handler
-        def chat(call):
-            if call.type == "join" and not call.user:
-                return refuse("login", "please log in")
-
-        urlpatterns = [path("waxwing", chat)]
+    The view checks the signature of the nodes, so it needs no login and no CSRF token.
     """
     if iscoroutinefunction(function):
 
@@ -38,30 +34,39 @@ def handler(function: Callable[[Call], Answer] | Callable[[Call], Awaitable[Answ
                 return request
             return _respond(request, [await function(call) for call in request.calls])
 
-        return _without_csrf(asynchronous)
+        return _exempt(asynchronous)
 
     @wraps(function)
     def synchronous(http_request: HttpRequest) -> HttpResponse:
         request = _read(http_request)
         if isinstance(request, HttpResponse):
             return request
-        return _respond(request, [cast(Answer, function(call)) for call in request.calls])
+        return _respond(request, [_finish(function(call)) for call in request.calls])
 
-    return _without_csrf(synchronous)
+    return _exempt(synchronous)
 
 
-def _without_csrf(view: Any) -> View:
+def _exempt(view: Any) -> View:
     # The decorator of Django 4.2 makes asynchronous views synchronous.
     view.csrf_exempt = True
+    view.login_required = False  # for LoginRequiredMiddleware
     return cast(View, view)
 
 
+def _finish(answer: Answer | Awaitable[Answer]) -> Answer:
+    """Wait for the answer of an asynchronous route."""
+
+    async def wait(pending: Awaitable[Answer]) -> Answer:
+        return await pending
+
+    return async_to_sync(wait)(answer) if isawaitable(answer) else answer
+
+
 def _read(request: HttpRequest) -> Request | HttpResponse:
-    secret = setting().get("HANDLER_SECRET")
-    if not secret:
-        raise ImproperlyConfigured('Set WAXWING["HANDLER_SECRET"] to the secret of the handler.')
     try:
-        return read(secret, request.headers, request.body)
+        return read(setting().get("HANDLER_SECRET") or None, request.headers, request.body)
+    except SettingError as error:
+        raise ImproperlyConfigured(f'{error}, or set WAXWING["HANDLER_SECRET"]') from None
     except WaxwingError as error:
         return HttpResponse(str(error), "text/plain", 401)
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
 from functools import partial
 
 from asgiref.sync import sync_to_async
 from django.db import transaction
 from django.utils.asyncio import async_unsafe
 
+from .._options import check_tenant
 from ..errors import WaxwingError
 from ..http import Confirm
 from ..model import encode
@@ -25,32 +27,48 @@ def publish(
     event: str = "",
     using: str | None = None,
     confirm: Confirm = "node",
+    namespace: str | None = None,
 ) -> None:
     """Publish text, bytes or JSON when the current transaction is committed.
 
     After a rollback, nothing is published. Without a transaction, this publishes at once.
 
-    If no node accepts the message, the log `waxwing_client` has the reason. Your view continues,
-    because its data is already saved. Use `client().publish` to receive errors.
+    It tries again as `Http.publish` does. After that, the log `waxwing_client` has the reason, and
+    your view continues, because its data is saved. Use `client().publish` to receive errors.
 
     With `confirm="cluster"`, messages keep their order through different nodes, and a topic's
     history keeps them if a node dies.
     """
-    send = partial(_send, topic, encode(data), event, confirm)
+    send = _prepare(topic, data, event, confirm, namespace)
     if transaction.get_connection(using).in_atomic_block:
         transaction.on_commit(send, using)
     else:
         send()
 
 
-async def apublish(topic: str, data: object, *, event: str = "", confirm: Confirm = "node") -> None:
+async def apublish(
+    topic: str,
+    data: object,
+    *,
+    event: str = "",
+    confirm: Confirm = "node",
+    namespace: str | None = None,
+) -> None:
     """Publish at once, in asynchronous code, which has no transactions in Django."""
-    await sync_to_async(_send, thread_sensitive=False)(topic, encode(data), event, confirm)
+    await sync_to_async(_prepare(topic, data, event, confirm, namespace), thread_sensitive=False)()
 
 
-def _send(topic: str, data: bytes, event: str, confirm: Confirm) -> None:
+def _prepare(
+    topic: str, data: object, event: str, confirm: Confirm, namespace: str | None
+) -> Callable[[], None]:
+    """Return the function that sends. A mistake in an argument raises its error before a commit."""
+    tenant = None if namespace is None else check_tenant(namespace)
+    return partial(_send, topic, encode(data), event, confirm, tenant)
+
+
+def _send(topic: str, data: bytes, event: str, confirm: Confirm, namespace: str | None) -> None:
     try:
-        client().publish(topic, data, event=event, confirm=confirm)
+        client().publish(topic, data, event=event, confirm=confirm, namespace=namespace)
     except WaxwingError as error:
         outcome = "may be lost" if error.code == "outcome_unknown" else "was not published"
         log.error("a message to %.200r %s: %s", topic, outcome, error)

@@ -20,7 +20,7 @@ def page_token(
     more topics, for example `patterns="room:*"`.
 
     The token names the user who is logged in. `options` are those of `waxwing_client.token`, for
-    example `expires=600`. The setting `WAXWING` needs `SECRET` and `ISSUER`.
+    example `namespace="tenant-7"`.
     """
     user = getattr(request, "user", None)
     name = user.get_username() if user is not None and user.is_authenticated else None

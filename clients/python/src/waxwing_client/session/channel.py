@@ -8,6 +8,7 @@ import grpc
 from grpc import ChannelConnectivity, aio
 
 from .. import _proto as pb
+from .._app import NODE_NAME
 from ..errors import NoNodeError, WaxwingError
 from .fork import starting_grpc
 from .settings import Settings
@@ -41,7 +42,8 @@ def open_channel(address: str, settings: Settings) -> aio.Channel:
     credentials = grpc.ssl_channel_credentials(
         settings.tls.ca, settings.tls.cert_key, settings.tls.cert
     )
-    return aio.secure_channel(address, credentials, options=_OPTIONS)
+    name = [("grpc.ssl_target_name_override", NODE_NAME)] if settings.tls.is_pinned else []
+    return aio.secure_channel(address, credentials, options=[*_OPTIONS, *name])
 
 
 async def connected(channel: aio.Channel, seconds: float) -> None:

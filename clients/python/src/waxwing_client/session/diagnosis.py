@@ -7,8 +7,10 @@ import socket
 import ssl
 from collections.abc import Mapping
 
+from .._app import KEY_STEP, NODE_NAME, OTHER_AUTHORITY
+from .._options import OtherAuthorityError
 from ..errors import NoNodeError, WaxwingError
-from .settings import Settings, Tls
+from .settings import Settings, Tls, split_address
 from .timeout import wait_for
 
 #: A node answers within milliseconds. The complete report must come within 5 s of the start.
@@ -17,7 +19,6 @@ _PROBE_MAX = 0.5
 
 _START = "start a node with `waxwing dev`, or check the address"
 _PORT = "use the gRPC port, which is 7400 by default"
-_KEY = "pass a valid key: key=, key_file=, WAXWING_KEY or WAXWING_KEY_FILE"
 #: For a port that accepts connections and does not answer.
 _SILENT = f"the node may hang, or another program may use the port; {_PORT}"
 
@@ -42,11 +43,10 @@ async def _explain_one(address: str, error: WaxwingError, settings: Settings) ->
     """Return what is wrong with an address, and the next step."""
     if error.code in ("unauthenticated", "key_expired"):
         has_key = any(name == "authorization" for name, _ in settings.metadata)
-        return str(error) if has_key else "the node requires a key", _KEY
+        return str(error) if has_key else "the node requires a key", KEY_STEP
     if error.code != "no_node":
         return str(error), ""
-    host, _, port = address.rpartition(":")
-    place = host.strip("[]"), int(port)
+    place = split_address(address)
     is_open = False
     try:
         _, writer = await wait_for(asyncio.open_connection(*place), _CONNECT_MAX)
@@ -61,7 +61,7 @@ async def _explain_one(address: str, error: WaxwingError, settings: Settings) ->
     except ConnectionRefusedError:
         return "connection refused", _START
     except socket.gaierror:
-        return f"the name {host} is unknown", "check the address"
+        return f"the name {place[0]} is unknown", "check the address"
     except OSError as reason:
         return reason.strerror or str(reason), _START
 
@@ -89,14 +89,19 @@ async def _probe_tls(host: str, port: int, tls: Tls) -> tuple[str, str]:
     """Make a TLS connection, because its errors contain the reason."""
     context = ssl.create_default_context(cadata=tls.ca.decode() if tls.ca else None)
     context.set_alpn_protocols(["h2"])
+    name = NODE_NAME if tls.is_pinned else host
     try:
-        reader, writer = await asyncio.open_connection(host, port, ssl=context)
+        reader, writer = await asyncio.open_connection(
+            host, port, ssl=context, server_hostname=name
+        )
         try:
             # The refusal of a client without a certificate comes after the handshake.
             await reader.read(1)
         finally:
             writer.close()
     except ssl.SSLCertVerificationError as error:
+        if tls.is_pinned and OtherAuthorityError.explains(error):
+            return OTHER_AUTHORITY
         return f"its certificate is refused: {error.verify_message}", "check ca= and the address"
     except ssl.SSLError as error:
         if "CERTIFICATE" in (error.reason or ""):

@@ -5,9 +5,10 @@ from __future__ import annotations
 import os
 import socket
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
-from .._options import File, check_namespace, find_key, read_file, tls_context
+from .._app import find_app
+from .._options import File, check_namespace, find_key, pinned_ca, read_file, tls_context
 from ..errors import SettingError
 
 DEFAULT_NODE = "127.0.0.1:7400"
@@ -19,7 +20,9 @@ class Tls:
 
     ca: bytes | None = None
     cert: bytes | None = None
-    cert_key: bytes | None = None
+    cert_key: bytes | None = field(default=None, repr=False)
+    #: Whether `ca` is that of the app. Then all nodes have the same name.
+    is_pinned: bool = False
 
 
 @dataclass(frozen=True)
@@ -28,7 +31,7 @@ class Settings:
 
     addresses: tuple[str, ...]
     #: The headers of each call.
-    metadata: tuple[tuple[str, str], ...] = ()
+    metadata: tuple[tuple[str, str], ...] = field(default=(), repr=False)
     tls: Tls | None = None
     #: How many seconds the session outlives its connection. None: the node decides.
     linger: float | None = None
@@ -39,6 +42,7 @@ class Settings:
 def read_settings(
     addresses: Iterable[str],
     *,
+    app: str | None = None,
     tls: bool = False,
     ca: File | None = None,
     key: str | None = None,
@@ -52,24 +56,40 @@ def read_settings(
     """Fill in what is missing from the environment. Raise SettingError for a wrong value."""
     environment = os.environ
     # The command line uses the second names.
-    nodes = environment.get("WAXWING_NODES") or environment.get("WAXWING_NODE") or DEFAULT_NODE
+    nodes = environment.get("WAXWING_NODES") or environment.get("WAXWING_NODE")
+    given = tuple(map(check_address, addresses or (nodes.split(",") if nodes else ())))
     ca = ca or environment.get("WAXWING_CA") or environment.get("WAXWING_TLS_CA")
     cert = cert or environment.get("WAXWING_CLIENT_CERT")
     cert_key = cert_key or environment.get("WAXWING_CLIENT_KEY")
     files = {"ca": ca, "cert": cert, "cert_key": cert_key}
     if any(files.values()):
-        tls_context(**files)  # gRPC does not report a wrong file.
+        tls_context(ca, cert, cert_key)  # gRPC does not report a wrong file.
+    key = find_key(key, key_file)
+    found = find_app(app, is_configured=bool(given or key or ca))
+    has_ca = bool(ca or (tls and given))
+    pinned = pinned_ca(found, has_nodes=bool(given), has_key=bool(key), has_ca=has_ca)
+    if found and not key and not pinned:
+        found.check_plain(map(split_address, given), found.grpc)
+    key = key or (found.key if found else "")
     headers = {
         "waxwing-namespace": check_namespace(namespace),
-        "authorization": f"Bearer {found}" if (found := find_key(key, key_file)) else None,
+        "authorization": key and f"Bearer {key}",
     }
+    own_ca, chain, private = (read_file(*it) for it in files.items())
+    secure = Tls(pinned.encode() or own_ca, chain, private, bool(pinned))
     return Settings(
-        addresses=tuple(check_address(address) for address in addresses or nodes.split(",")),
+        addresses=given or (found.grpc if found else (DEFAULT_NODE,)),
         metadata=tuple((name, value) for name, value in headers.items() if value),
-        tls=Tls(*(read_file(*it) for it in files.items())) if tls or any(files.values()) else None,
+        tls=secure if tls or pinned or any(files.values()) else None,
         linger=linger,
         timeout=timeout,
     )
+
+
+def split_address(address: str) -> tuple[str, int]:
+    """Return the host and the port of a valid address."""
+    host, _, port = address.rpartition(":")
+    return host.strip("[]"), int(port)
 
 
 def check_address(address: str) -> str:

@@ -12,13 +12,13 @@ from datetime import timezone
 from typing import TYPE_CHECKING, Protocol
 
 from .. import _proto as pb
+from .._pattern import matches
 from ..errors import WaxwingError
 from ..events import Gap
 from ..model import Message
 from .attachment import Action, Attachment
 from .channel import refused
 from .duplicates import Duplicates
-from .pattern import matches
 from .positions import Positions
 
 if TYPE_CHECKING:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, cast
 
+from .._options import check_tenant
 from ..errors import WaxwingError
 from ..http import Confirm, Http
 from ..model import History, Identifier, Message, Person, Published, identifier
@@ -22,26 +23,32 @@ class Fake(Http):
         greet(fake, "room:1")
         assert fake.messages[0].text == "hello"
 
-    All topics have history. Presences stay until `absent`, whatever their `ttl` is.
+    All topics have history. Presences stay until `absent` or `remove`, whatever their `ttl` is.
     """
 
     def __init__(self) -> None:
-        super().__init__("http://fake.invalid", secret=SECRET, issuer=ISSUER)
-        self._memory = Memory()
+        super().__init__("http://fake.invalid", app="", secret=SECRET, issuer=ISSUER)
+        self._pages = ("http://fake.invalid",)
+        self._memories: dict[str, Memory] = {}
 
     @property
     def messages(self) -> list[Message]:
-        """What was published, the oldest first."""
-        return self._memory.messages
+        """What was published without a namespace, the oldest first."""
+        return self._memory(None).messages
 
-    def connect(self) -> Client:
-        """Return an asynchronous client for the same topics.
+    def messages_of(self, namespace: str) -> list[Message]:
+        """Return what was published for a tenant."""
+        return self._memory(namespace).messages
 
-        It has `publish`, `subscribe`, `who`, `track`, `join` and `lease`.
-        """
+    def removed(self, namespace: str | None = None) -> list[tuple[str, str | None]]:
+        """Return the user and the topic of each call of `remove`."""
+        return self._memory(namespace).removed
+
+    def connect(self, *, namespace: str | None = None) -> Client:
+        """Return an asynchronous client for the same topics."""
         from .fake_client import FakeClient
 
-        return cast("Client", FakeClient(self._memory))
+        return cast("Client", FakeClient(self._memory(namespace)))
 
     def publish(
         self,
@@ -51,24 +58,29 @@ class Fake(Http):
         event: str = "",
         headers: Mapping[str, str] | None = None,
         confirm: Confirm = "node",
+        namespace: str | None = None,
     ) -> Published:
-        return self._memory.publish(topic, data, event, headers or {})
+        return self._memory(namespace).publish(topic, data, event, headers or {})
 
     def publish_many(
-        self, messages: Iterable[Message | tuple[str, object]], *, confirm: Confirm = "node"
+        self,
+        messages: Iterable[Message | tuple[str, object]],
+        *,
+        confirm: Confirm = "node",
+        namespace: str | None = None,
     ) -> list[Published | WaxwingError]:
         return [
-            self.publish(it.topic, it.data, event=it.event, headers=it.headers)
+            self.publish(it.topic, it.data, event=it.event, headers=it.headers, namespace=namespace)
             if isinstance(it, Message)
-            else self.publish(*it)
+            else self.publish(*it, namespace=namespace)
             for it in messages
         ]
 
-    def who(self, topic: str) -> list[Person]:
-        return self._memory.people(topic)
+    def who(self, topic: str, *, namespace: str | None = None) -> list[Person]:
+        return self._memory(namespace).people(topic)
 
-    def count(self, topic: str) -> int:
-        return len(self.who(topic))
+    def count(self, topic: str, *, namespace: str | None = None) -> int:
+        return len(self.who(topic, namespace=namespace))
 
     def present(
         self,
@@ -78,15 +90,37 @@ class Fake(Http):
         *,
         id: Identifier = "1",
         ttl: float = 30.0,
+        namespace: str | None = None,
     ) -> None:
-        self._memory.track(topic, identifier("key", key), identifier("id", id), meta)
+        self._memory(namespace).track(topic, identifier("key", key), identifier("id", id), meta)
 
-    def absent(self, topic: str, key: Identifier, *, id: Identifier = "1") -> None:
-        self._memory.untrack(topic, identifier("key", key), identifier("id", id))
+    def absent(
+        self, topic: str, key: Identifier, *, id: Identifier = "1", namespace: str | None = None
+    ) -> None:
+        self._memory(namespace).untrack(topic, identifier("key", key), identifier("id", id))
 
-    def history(self, topic: str, *, since: str | int = "", limit: int = 100) -> History:
-        return self._memory.history(topic, since, limit)
+    def history(
+        self, topic: str, *, since: str | int = "", limit: int = 100, namespace: str | None = None
+    ) -> History:
+        return self._memory(namespace).history(topic, since, limit)
 
-    def watch(self, topic: str, *, repeat: bool = False) -> Iterator[list[Person]]:
+    def watch(
+        self, topic: str, *, repeat: bool = False, namespace: str | None = None
+    ) -> Iterator[list[Person]]:
         """Yield who is present, once."""
-        yield self.who(topic)
+        yield self.who(topic, namespace=namespace)
+
+    def remove(
+        self,
+        user: Identifier,
+        topic: str | None = None,
+        *,
+        refuse_for: float | None = None,
+        namespace: str | None = None,
+    ) -> list[str]:
+        self._memory(namespace).remove(identifier("user", user), topic)
+        return []
+
+    def _memory(self, namespace: str | None) -> Memory:
+        name = "default" if namespace is None else check_tenant(namespace)
+        return self._memories.setdefault(name, Memory())

@@ -7,9 +7,9 @@ import secrets
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from .._pattern import matches
 from ..errors import WaxwingError
 from ..model import Identifier, Message, Person, Published, identifier
-from ..session.pattern import matches
 from ..session.resource import AsyncResource
 from ..session.timeout import wait_for
 from .memory import Event, Memory

@@ -26,6 +26,7 @@ class Memory:
 
     def __init__(self) -> None:
         self.messages: list[Message] = []
+        self.removed: list[tuple[str, str | None]] = []
         self.listeners: list[Listener] = []
         self.holders: dict[str, object] = {}
         self.fences = count(1)
@@ -79,6 +80,13 @@ class Memory:
             return
         after = self.person(topic, key)
         self._report(topic, Changed(topic, after) if after else Left(topic, before))
+
+    def remove(self, user: str, topic: str | None) -> None:
+        self.removed.append((user, topic))
+        for name in list(self._presences) if topic is None else [topic]:
+            person = self.person(name, user)
+            for presence in person.presences if person else ():
+                self.untrack(name, user, presence.id)
 
     def _report(self, topic: str, event: Event) -> int:
         return sum(listener(topic, event) for listener in tuple(self.listeners))

@@ -13,6 +13,7 @@ import urllib.request
 from collections.abc import Callable
 from importlib import import_module
 from importlib.util import find_spec
+from pathlib import Path
 from types import TracebackType
 from typing import Any
 
@@ -27,7 +28,7 @@ _PORTS_TAKEN = "these ports can't be used"
 
 
 class Cluster:
-    """The nodes of `waxwing dev`. They end with the block, or with this process.
+    """The nodes of `waxwing dev`, without keys. They end with the block, or with this process.
 
         with Cluster(nodes=3) as cluster:
             client = Http(*cluster.http)
@@ -37,7 +38,10 @@ class Cluster:
     """
 
     def __init__(self, nodes: int = 1, program: str | None = None) -> None:
-        self._program = program or _find_program()
+        program = program or _find_program()
+        self._program = str(Path(shutil.which(program) or program).absolute())
+        # In the folder of an application, `waxwing dev` would use its file and require keys.
+        self._folder = tempfile.TemporaryDirectory(prefix="waxwing-")
         self._killed: set[int] = set()
         self._log = tempfile.TemporaryFile()  # noqa: SIM115
         self._keys, self._terminal = os.openpty()
@@ -93,6 +97,7 @@ class Cluster:
                 os.close(file)
         self._keys = self._terminal = -1
         self._log.close()
+        self._folder.cleanup()
 
     def _press(self, keys: str) -> None:
         os.write(self._keys, f"{keys}\n".encode())
@@ -107,6 +112,7 @@ class Cluster:
         command = [self._program, "dev", "--nodes", str(len(self.http)), "--base-port", str(base)]
         self._process = subprocess.Popen(
             ["sh", "-c", 'exec "$@" <"$0"', terminal, *command],
+            cwd=self._folder.name,
             start_new_session=True,
             stdin=subprocess.DEVNULL,
             stdout=self._log,

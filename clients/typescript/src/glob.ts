@@ -4,7 +4,7 @@
  */
 export function matches(pattern: string, topic: string): boolean {
   if (!pattern || !topic) return pattern === topic;
-  const [glob, text] = [Buffer.from(pattern), Buffer.from(topic)];
+  const [glob, text] = [encoder.encode(pattern), encoder.encode(topic)];
   let [g, t] = [0, 0];
   let star: { after: number; from: number } | undefined; // the matcher returns to the last `*` only
   for (;;) {
@@ -25,6 +25,7 @@ export function matches(pattern: string, topic: string): boolean {
   }
 }
 
+const encoder = new TextEncoder();
 const byteOf = (character: string) => character.charCodeAt(0);
 const STAR = byteOf('*');
 const ANY = byteOf('?');
@@ -36,7 +37,7 @@ const DASH = byteOf('-');
 const signed = (byte: number) => (byte << 24) >> 24; // nodes compare bytes from 128 as negative numbers, as Redis does
 
 /** Compares a byte with the element at `at`. Returns the length of the element, or 0. */
-function matchElement(glob: Buffer, at: number, byte: number): number {
+function matchElement(glob: Uint8Array, at: number, byte: number): number {
   const first = glob[at];
   if (first === ANY) return 1;
   if (first === ESCAPE && at + 1 < glob.length) return glob[at + 1] === byte ? 2 : 0;

@@ -1,0 +1,52 @@
+// Chooses the function for a handler call.
+import { WaxwingError } from '../errors.js';
+import { matches } from '../glob.js';
+import { refuse, type Answer, type Call, type Decide } from './calls.js';
+
+/**
+ * Passes each call to the first function whose type, pattern and event match. A function returns an
+ * `Answer`, or nothing to accept. A join or an event without a route is refused with the reason `no_route`.
+ *
+ *     const routes = new Routes().join('room:*', ({ user }) => (user ? {} : refuse('login')));
+ */
+export class Routes {
+  private readonly routes: { type: Call['type']; pattern: string; event: string; decide: Decide }[] = [];
+
+  /** Adds the function that decides who joins these topics. */
+  join(pattern: string, decide: Decide): this {
+    return this.add('join', pattern, '*', decide);
+  }
+
+  /** Adds the function for an event in these topics. The name `*` stands for all. */
+  event(pattern: string, event: string, decide: Decide): this {
+    return this.add('event', pattern, event, decide);
+  }
+
+  /** Adds the function for pages that have left these topics. */
+  leave(pattern: string, decide: Decide): this {
+    return this.add('leave', pattern, '*', decide);
+  }
+
+  /** Returns the answer to a call. */
+  async decide(call: Call): Promise<Answer> {
+    const route = this.routes.find(
+      ({ type, pattern, event }) =>
+        type === call.type && (event === '*' || event === call.event) && matches(pattern, call.topic),
+    );
+    if (!route) return call.type === 'leave' ? {} : refuse('no_route', `the handler has no route for this ${call.type}`);
+    const answer = (await route.decide(call)) ?? {};
+    // Nodes read no answer to a leave, and a short function such as `() => set.delete(user)` has one.
+    if (call.type === 'leave') return {};
+    if (typeof answer === 'object') return answer;
+    throw new WaxwingError('invalid', `a route returns a ${typeof answer}`, 'return {} or refuse(...)');
+  }
+
+  private add(type: Call['type'], pattern: string, event: string, decide: Decide): this {
+    if (![pattern, event].every((it) => it && typeof it === 'string') || typeof decide !== 'function') {
+      const example = `routes.${type}('room:*', ${type === 'event' ? "'chat', " : ''}(call) => ...)`;
+      throw new WaxwingError('invalid', 'an argument of a route is missing', `write ${example}`);
+    }
+    this.routes.push({ type, pattern, event, decide });
+    return this;
+  }
+}
