@@ -92,7 +92,7 @@ pub(super) fn check(args: CheckArgs, globals: &Globals) -> anyhow::Result<()> {
     let loaded = Config::load(sources)?;
     print_verdict(globals, &loaded);
     let security = &loaded.config.security;
-    if security.control_keys && security.access_file.is_none() {
+    if security.control_keys && security.access.is_none() {
         let what = "the node requires keys, but has no access file. If the cluster stores no key yet, you can't create the first one there. Create it in a \
                     file: waxwing key create --admin --file access.toml. Then start the node with --access-file access.toml.";
         print_notice(globals, what);

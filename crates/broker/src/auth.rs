@@ -4,7 +4,8 @@
 //! broker accepts no request without one. The calling task continues in the run queue of the
 //! client's namespace.
 //!
-//! Invariant: if the node requires keys, the key decides the namespace, and the client does not.
+//! Invariant: if the node requires keys, the key decides the namespace. The client chooses only
+//! among the namespaces of its app.
 
 pub(crate) mod admissions;
 pub(crate) mod context;
@@ -44,9 +45,14 @@ struct Inner {
 }
 
 impl Inner {
-    fn check(&self, access: &AccessPolicy, credential: &[u8]) -> Result<Arc<Grant>, AuthError> {
+    fn check(
+        &self,
+        access: &AccessPolicy,
+        credential: &[u8],
+        requested: Option<&Namespace>,
+    ) -> Result<Arc<Grant>, AuthError> {
         let now_s = self.clock.unix_ms() / 1_000;
-        access.authenticate(credential, now_s).inspect_err(|why| {
+        access.authenticate_in(credential, requested, now_s).inspect_err(|why| {
             if matches!(why, AuthError::UnknownSigner { .. } | AuthError::KeyPending { .. }) {
                 self.has_unknown_signer.store(true, Ordering::Relaxed);
             }
@@ -121,8 +127,8 @@ impl Authenticator {
         Some(self.0.usages.update_quotas(access))
     }
 
-    /// `requested` is the namespace that the client named. If the node requires keys, it must be
-    /// the key's namespace.
+    /// `requested` is the namespace that the client named. If the node requires keys, the key
+    /// must open it.
     pub fn authenticate(
         &self,
         front: &'static str,
@@ -179,32 +185,34 @@ impl Authenticator {
         // The lock is held until the quota is looked up. Otherwise a new entry could keep a quota
         // of the old policy.
         let access = access.read();
-        let checked = credential.map_or(Err(AuthError::Missing), |it| self.0.check(&access, it));
+        let check = |credential| self.0.check(&access, credential, requested.as_ref());
+        let checked = credential.map_or(Err(AuthError::Missing), check);
         if let (Some(credential), Err(why)) = (credential, &checked)
             && self.missing_rules().is_some()
             && access.may_be_in_cluster(credential, why)
         {
             return Err(BrokerError::RulesUnknown);
         }
-        let authenticated =
-            checked.map_err(|why| (why.reason(), BrokerError::Auth(why))).and_then(|grant| {
-                match requested {
-                    Some(requested) if requested != grant.namespace => {
-                        Err(("namespace", BrokerError::OtherNamespace))
-                    }
-                    _ => {
-                        waxwing_scheduler::move_to(&grant.namespace);
-                        let now = self.0.clock.now();
-                        let usage = Some(self.0.usages.of(&grant.namespace, &access, now));
-                        Ok(AuthContext {
-                            namespace: grant.namespace.clone(),
-                            grant: Some(grant),
-                            usage,
-                            front,
-                        })
-                    }
-                }
-            });
+        let refusal = |why: AuthError| match why {
+            AuthError::OtherApp => ("namespace", BrokerError::OtherNamespace),
+            why => (why.reason(), BrokerError::Auth(why)),
+        };
+        let authenticated = checked.map_err(refusal).and_then(|grant| match requested {
+            Some(requested) if requested != grant.namespace => {
+                Err(("namespace", BrokerError::OtherNamespace))
+            }
+            _ => {
+                waxwing_scheduler::move_to(&grant.namespace);
+                let now = self.0.clock.now();
+                let usage = Some(self.0.usages.of(&grant.namespace, &access, now));
+                Ok(AuthContext {
+                    namespace: grant.namespace.clone(),
+                    grant: Some(grant),
+                    usage,
+                    front,
+                })
+            }
+        });
         authenticated.map_err(|(reason, error)| {
             count_failure(front, reason);
             error
@@ -237,7 +245,7 @@ impl Authenticator {
         let (Some(access), Some(credential)) = (&self.0.access, credential) else {
             return !self.requires_auth();
         };
-        let grant = self.0.check(&access.read(), credential);
+        let grant = self.0.check(&access.read(), credential, None);
         grant
             .map_err(|why| count_failure(front, why.reason()))
             .is_ok_and(|grant| grant.rules.allows(Action::Observe))
@@ -249,10 +257,23 @@ impl Authenticator {
             (None, _) => Some(requested.unwrap_or_default()),
             (Some(_), None) => None,
             (Some(access), Some(credential)) => {
-                self.0.check(&access.read(), credential).ok().map(|grant| grant.namespace.clone())
+                let grant = self.0.check(&access.read(), credential, requested.as_ref());
+                grant.ok().map(|grant| grant.namespace.clone())
             }
         };
         namespace.inspect(waxwing_scheduler::move_to).is_some()
+    }
+
+    /// Whether a request with this credential may choose this namespace.
+    pub fn lets_choose(&self, credential: Option<&[u8]>, namespace: &Namespace) -> bool {
+        self.0.access.as_ref().is_none_or(|access| {
+            credential.is_some_and(|credential| access.read().lets_choose(credential, namespace))
+        })
+    }
+
+    /// Whether the rules of this namespace are in the application's file.
+    pub fn is_of_app(&self, namespace: &str) -> bool {
+        self.0.access.as_ref().is_some_and(|access| access.read().app_of(namespace).is_some())
     }
 
     /// Counts the messages that the namespace publishes on this node. `None` if this node has had

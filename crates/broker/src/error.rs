@@ -225,7 +225,9 @@ impl BrokerError {
                 | AuthError::UnknownSigner { .. },
             ) => "see: waxwing token inspect",
             Self::Auth(_) => "see: waxwing key list",
-            Self::OtherNamespace => "leave the namespace out: the key decides it",
+            Self::OtherNamespace => {
+                "leave the namespace out: the key decides it; with WAXWING_APP, add it to namespaces in the application's file"
+            }
             Self::OtherUser => "connect again with the new token",
             Self::TopicOff => {
                 "change join in the rule for this topic: waxwing namespace rule, or [[namespace.rule]] of the access file"

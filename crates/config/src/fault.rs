@@ -61,6 +61,10 @@ impl Faults {
         self.0.push(Fault { origin: origin.clone(), key: key.to_owned(), what: what.into() });
     }
 
+    pub(super) fn extend(&mut self, more: Self) {
+        self.0.extend(more.0);
+    }
+
     pub fn iter(&self) -> impl Iterator<Item = &Fault> {
         self.0.iter()
     }

@@ -4,6 +4,7 @@
 //! default. Settings marked *same on all nodes* are compared when two nodes connect.
 
 pub mod address;
+pub mod apps;
 mod document;
 mod fault;
 pub mod fuzz;
@@ -37,6 +38,7 @@ pub use load::{Loaded, Origins, Reloaded};
 pub use sources::Sources;
 use waxwing_base::types::{ClusterName, NodeName};
 use waxwing_rights::AccessPolicy;
+use waxwing_rights::derive::ClusterSecret;
 use waxwing_runtime::tls::Material;
 pub use web::WebConfig;
 
@@ -55,6 +57,8 @@ pub struct Config {
     pub security: SecurityConfig,
     /// The sources of this configuration, for a reload.
     pub sources: Sources,
+    /// The files whose change causes a reload, as they were before they were read.
+    pub watched: apps::FileStates,
 }
 
 impl Config {
@@ -89,6 +93,7 @@ impl Config {
             log: LogConfig { format: LogFormat::Text, level: "info".to_owned() },
             security: SecurityConfig::default(),
             sources: Sources::default(),
+            watched: apps::FileStates::default(),
         }
     }
 
@@ -141,6 +146,13 @@ pub struct ClusterConfig {
     pub gossip_interval: Duration,
     /// A member that is down is forgotten after this time.
     pub forget_after: Duration,
+}
+
+impl ClusterConfig {
+    /// The secrets, if they are fit to derive keys from.
+    pub fn deriving_secrets(&self) -> Result<Vec<ClusterSecret>, String> {
+        ClusterSecret::all(self.secrets.iter().map(Secret::expose))
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -222,6 +234,8 @@ pub struct TlsConfig {
     pub client_ca: Option<PathBuf>,
     /// The CA of node certificates. `None` if links use no TLS.
     pub peer_ca: Option<PathBuf>,
+    /// Whether the node issues its own certificate, from the cluster secret.
+    pub derive: bool,
     /// The content of the files above.
     pub material: Option<Arc<Material>>,
 }
@@ -245,9 +259,11 @@ pub struct SecurityConfig {
     pub allow_plaintext: bool,
     /// Allows client ports without keys on addresses that other hosts can reach.
     pub allow_anonymous: bool,
-    /// The keys of clients. Without this file, clients need a key only if `control_keys` is set.
+    /// The apps with their rules. Their keys come from the cluster secret.
+    pub app_file: Option<PathBuf>,
+    /// The keys of other clients.
     pub access_file: Option<PathBuf>,
-    /// The content of `access_file`.
+    /// The content of both files.
     pub access: Option<Arc<AccessPolicy>>,
     /// Clients need a key that is stored in the cluster or in the access file.
     pub control_keys: bool,
@@ -268,7 +284,7 @@ pub enum StaleKeys {
 impl SecurityConfig {
     /// Whether clients need a key.
     pub const fn requires_keys(&self) -> bool {
-        self.access_file.is_some() || self.control_keys
+        self.app_file.is_some() || self.access_file.is_some() || self.control_keys
     }
 
     /// Whether the access file admits no client, and cluster keys are off.

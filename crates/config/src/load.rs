@@ -1,6 +1,7 @@
 //! Loads the configuration from the defaults, the file, the environment and the flags. All values
 //! are checked before a port opens.
 
+mod access;
 mod files;
 mod reload;
 
@@ -19,7 +20,7 @@ use super::secrets::reason;
 use super::sources::{RUST_LOG, Sources};
 use super::unknown::{self, PREFIX};
 use super::value::{Value, quoted};
-use super::{Config, document, text, validate};
+use super::{Config, Secret, document, text, validate};
 pub use reload::Reloaded;
 
 const FILE_LEN_MAX: u64 = 1 << 20;
@@ -72,11 +73,12 @@ pub(super) fn load(sources: Sources, host: &Host) -> Result<Loaded, Faults> {
     loading.environment(&sources.env);
     loading.flags(&sources);
     loading.level_of_rust(&sources.env);
+    loading.watch();
     loading.secrets(&sources.env);
     loading.redis_password(&sources.env);
     loading.tls();
     loading.web();
-    loading.access();
+    loading.access(&sources);
     loading.data_dir();
     loading.advertise(host);
     let Loading { mut config, origins, mut faults, warnings } = loading;
@@ -177,6 +179,10 @@ impl Loading {
         self.config.web.development = sources.development;
         self.config.web.open_development = sources.open_development;
         self.config.web.development_handler = sources.development_handler.clone();
+        let token = sources.env.iter().find(|(name, _)| name == unknown::DEV_TOKEN_VARIABLE);
+        self.config.web.development_token = token
+            .filter(|(_, token)| sources.development && !token.is_empty())
+            .map(|(_, token)| Secret::new(token.as_encoded_bytes().into()));
         for (index, text) in &sources.flags {
             let origin = Origin::Flag(format!("--{}", KEYS[*index].flag()));
             self.set(*index, &Value::Loose(text.clone()), &origin);
@@ -247,7 +253,7 @@ impl Loading {
     }
 }
 
-fn read_file(path: &Path) -> Result<String, String> {
+pub(super) fn read_file(path: &Path) -> Result<String, String> {
     let failed =
         |error: std::io::Error| format!("can't be read: {}; check the path", reason(&error));
     let metadata = std::fs::metadata(path).map_err(failed)?;

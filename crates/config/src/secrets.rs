@@ -9,6 +9,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use waxwing_rights::AccessPolicy;
+use waxwing_rights::derive::ClusterSecret;
 
 use super::value::InvalidValue;
 use super::{Secret, text};
@@ -101,6 +102,20 @@ pub(super) fn read_cluster_secrets(path: &Path) -> Result<String, InvalidValue> 
     let mark = if bytes.starts_with(text::MARK_BYTES) { text::MARK } else { "" };
     let text = text::decode(bytes).map_err(|what| format!("{} {what}", path.display()))?;
     Ok(format!("{mark}{text}"))
+}
+
+/// Reads a file with cluster secrets, to derive keys from them.
+pub fn read_deriving(path: &Path) -> Result<Vec<ClusterSecret>, InvalidValue> {
+    let text = read_cluster_secrets(path)?;
+    parse_deriving(&text).map_err(|what| format!("{}: {what}", path.display()))
+}
+
+/// Parses one cluster secret per line, to derive keys from them.
+pub fn parse_deriving(text: &str) -> Result<Vec<ClusterSecret>, InvalidValue> {
+    let first_error = |errors: Vec<(usize, InvalidValue)>| {
+        errors.into_iter().next().map(|(_, what)| what).unwrap_or_default()
+    };
+    ClusterSecret::all(parse(text).map_err(first_error)?.iter().map(Secret::expose))
 }
 
 /// Like `read_private`, for a file with an entry for each of many clients.

@@ -3,15 +3,13 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use super::unknown::PREFIX;
-
 pub(super) const RUST_LOG: &str = "RUST_LOG";
 
 /// The sources of the settings, kept so that a reload can read them again.
 #[derive(Clone, Default)]
 pub struct Sources {
     pub file: Option<PathBuf>,
-    /// The variables `WAXWING_*` and `RUST_LOG`.
+    /// The settings `WAXWING_*` and `RUST_LOG`, and the variables for the application's file.
     pub env: Vec<(String, OsString)>,
     /// Index into `KEYS` and the value.
     pub flags: Vec<(usize, String)>,
@@ -35,11 +33,10 @@ impl std::fmt::Debug for Sources {
 }
 
 impl Sources {
-    /// The variables of this process that belong to Waxwing.
+    /// The variables of this process.
     pub fn from_env() -> Self {
         let env = std::env::vars_os()
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value)))
-            .filter(|(name, _)| name.starts_with(PREFIX) || name == RUST_LOG)
             .collect();
         Self { env, ..Self::default() }
     }

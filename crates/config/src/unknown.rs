@@ -8,7 +8,8 @@ pub const START_VARIABLES: [&str; 4] =
     ["WAXWING_CONFIG", "WAXWING_THREADS", SECRET_VARIABLE, REDIS_PASSWORD_VARIABLE];
 
 /// Other variables with the prefix `WAXWING_`, which a node ignores.
-const OTHER_VARIABLES: [&str; 16] = [
+const OTHER_VARIABLES: [&str; 19] = [
+    "WAXWING_APP",
     "WAXWING_NODE",
     "WAXWING_KEY",
     "WAXWING_TLS_CA",
@@ -21,6 +22,9 @@ const OTHER_VARIABLES: [&str; 16] = [
     "WAXWING_KEY_FILE",
     // Makes `waxwing start` run a cluster for tests instead of a node.
     "WAXWING_DEV",
+    // Used by `waxwing dev`.
+    "WAXWING_DEV_SECRET",
+    DEV_TOKEN_VARIABLE,
     // Set by `waxwing lease` for its command.
     "WAXWING_LEASE_NAME",
     "WAXWING_LEASE_NAMESPACE",
@@ -34,7 +38,9 @@ const OTHER_VARIABLES: [&str; 16] = [
 /// A variable that differs from a setting by at most this many characters is a misspelled setting.
 const TYPOS_MAX: usize = 2;
 
-pub(super) const SECRET_VARIABLE: &str = "WAXWING_CLUSTER_SECRET";
+/// The token that `waxwing dev` passes to its nodes.
+pub const DEV_TOKEN_VARIABLE: &str = "WAXWING_DEV_TOKEN";
+pub const SECRET_VARIABLE: &str = "WAXWING_CLUSTER_SECRET";
 pub(super) const REDIS_PASSWORD_VARIABLE: &str = "WAXWING_REDIS_PASSWORD";
 
 /// The error for an unknown key in a file.

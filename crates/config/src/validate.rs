@@ -190,7 +190,7 @@ fn access(config: &Config, check: &mut Check<'_>) {
         !config.security.requires_keys() || config.redis.password.is_none(),
         "redis",
         "password_file",
-        "has no effect with security.access_file or security.control_keys, because Redis clients then use a key as password; remove it".to_owned(),
+        "has no effect with security.app_file, security.access_file or security.control_keys, because Redis clients then use a key as password; remove it".to_owned(),
     );
     check(
         !config.web.proxy_protocol || !config.web.proxies.is_empty(),

@@ -5,8 +5,11 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use waxwing_base::origin::parts;
+pub use waxwing_base::origin::{AllowedOrigin, host_and_port};
 use waxwing_runtime::tls::WebMaterial;
 
+use super::Secret;
 use super::value::{InvalidValue, quoted};
 
 /// Settings of the port for browsers and phones.
@@ -14,6 +17,8 @@ use super::value::{InvalidValue, quoted};
 pub struct WebConfig {
     pub cert: Option<PathBuf>,
     pub key: Option<PathBuf>,
+    /// Whether the port uses the node's certificate, for a proxy that trusts its authority.
+    pub node_cert: bool,
     /// The content of the files above.
     pub material: Option<Arc<WebMaterial>>,
     /// Load balancers. They may connect without TLS, and they name their clients.
@@ -28,6 +33,8 @@ pub struct WebConfig {
     pub open_development: bool,
     /// With `development`, the address of the handler of all topics.
     pub development_handler: Option<String>,
+    /// With `development`, the token that opens the developer's part of the status page.
+    pub development_token: Option<Secret>,
 }
 
 /// An address, or all addresses with the same first bits.
@@ -36,20 +43,6 @@ pub struct AddressRange {
     base: IpAddr,
     bits: u8,
 }
-
-/// The origin of web pages. Without a scheme or port, it includes all of them.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AllowedOrigin {
-    scheme: Option<Box<str>>,
-    /// In lower case. An IPv6 address has its brackets.
-    host: Box<str>,
-    port: Option<u16>,
-    /// Whether subdomains of `host` are meant, and not the host itself.
-    is_for_subdomains: bool,
-}
-
-/// Scheme, host and port of a page, as its browser sends them.
-type OriginParts<'a> = (&'a str, &'a str, Option<u16>);
 
 impl AddressRange {
     /// Parses `10.0.0.5`, `10.0.0.0/8` or `fd00::/8`.
@@ -91,80 +84,11 @@ impl fmt::Display for AddressRange {
     }
 }
 
-impl AllowedOrigin {
-    /// Parses `https://app.example.com`, `app.example.com:8443` or `*.example.com`.
-    pub(super) fn parse(text: &str) -> Result<Self, InvalidValue> {
-        let wrong = || {
-            format!(
-                "{} is not an origin; write \"https://app.example.com\" or \"*.example.com\"",
-                quoted(text)
-            )
-        };
-        let text = text.strip_suffix('/').unwrap_or(text);
-        let (scheme, rest) = match text.split_once("://") {
-            Some((scheme, rest)) => (Some(scheme.to_ascii_lowercase().into()), rest),
-            None => (None, text),
-        };
-        let (is_for_subdomains, rest) = match rest.strip_prefix("*.") {
-            Some(rest) => (true, rest),
-            None => (false, rest),
-        };
-        let (host, port) = host_and_port(rest).ok_or_else(wrong)?;
-        let is_valid =
-            |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | '[' | ']' | ':');
-        if host.is_empty() || !host.chars().all(is_valid) {
-            return Err(wrong());
-        }
-        Ok(Self { scheme, host: host.to_ascii_lowercase().into(), port, is_for_subdomains })
-    }
-
-    /// Whether a page with this `Origin` header is meant.
-    pub fn includes(&self, origin: &str) -> bool {
-        let Some((scheme, host, port)) = parts(origin) else { return false };
-        let host = host.to_ascii_lowercase();
-        let is_host = if self.is_for_subdomains {
-            host.strip_suffix(&*self.host).is_some_and(|sub| sub.len() > 1 && sub.ends_with('.'))
-        } else {
-            *host == *self.host
-        };
-        is_host
-            && self.scheme.as_ref().is_none_or(|wanted| scheme.eq_ignore_ascii_case(wanted))
-            && (self.port.is_none() || self.port == port.or_else(|| default_port(scheme)))
-    }
-}
-
-impl fmt::Display for AllowedOrigin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(scheme) = &self.scheme {
-            write!(f, "{scheme}://")?;
-        }
-        f.write_str(if self.is_for_subdomains { "*." } else { "" })?;
-        f.write_str(&self.host)?;
-        self.port.map_or(Ok(()), |port| write!(f, ":{port}"))
-    }
-}
-
-fn default_port(scheme: &str) -> Option<u16> {
-    match scheme {
-        "http" => Some(80),
-        "https" => Some(443),
-        _ => None,
-    }
-}
-
-/// The parts of an `Origin` header. `None` for `null`, which sandboxed pages and files send.
-fn parts(origin: &str) -> Option<OriginParts<'_>> {
-    let (scheme, rest) = origin.split_once("://")?;
-    let (host, port) = host_and_port(rest)?;
-    Some((scheme, host, port))
-}
-
-/// Splits `HOST[:PORT]`. An IPv6 address keeps its brackets. `None` if the port is invalid.
-pub fn host_and_port(text: &str) -> Option<(&str, Option<u16>)> {
-    match text.rsplit_once(':') {
-        Some((host, port)) if !port.ends_with(']') => Some((host, Some(port.parse().ok()?))),
-        _ => Some((text, None)),
-    }
+pub(super) fn parse_origin(text: &str) -> Result<AllowedOrigin, InvalidValue> {
+    AllowedOrigin::parse(text).ok_or_else(|| {
+        let text = quoted(text);
+        format!("{text} is not an origin; write \"https://app.example.com\" or \"*.example.com\"")
+    })
 }
 
 /// Whether a page with this `Origin` header comes from this machine.
@@ -183,7 +107,7 @@ pub fn is_loopback_host(host: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{AddressRange, AllowedOrigin, is_loopback_origin};
+    use super::{AddressRange, is_loopback_origin, parse_origin};
 
     #[test]
     fn range_contains_addresses_with_its_bits() {
@@ -220,12 +144,12 @@ mod tests {
             ("*.example.com", "https://badexample.com", false),
             ("app.example.com", "null", false),
         ] {
-            let allowed = AllowedOrigin::parse(allowed).unwrap();
+            let allowed = parse_origin(allowed).unwrap();
             assert_eq!(allowed.includes(origin), expected, "{allowed} {origin}");
-            assert_eq!(AllowedOrigin::parse(&allowed.to_string()), Ok(allowed));
+            assert_eq!(parse_origin(&allowed.to_string()), Ok(allowed));
         }
         for wrong in ["", "https://", "a b", "https://a/path", "a:b"] {
-            assert!(AllowedOrigin::parse(wrong).is_err(), "{wrong}");
+            assert!(parse_origin(wrong).is_err(), "{wrong}");
         }
     }
 

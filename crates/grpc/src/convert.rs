@@ -123,7 +123,7 @@ pub fn authenticate_any_namespace(
 ) -> Result<AuthContext, Status> {
     let credential = headers.get(http::header::AUTHORIZATION);
     let credential = credential.and_then(|credential| bearer(credential.as_bytes()));
-    let named = if authenticator.requires_auth() { None } else { requested };
+    let named = requested.filter(|namespace| authenticator.lets_choose(credential, namespace));
     authenticator
         .authenticate_operator(super::FRONT, credential, named)
         .map_err(|error| status_of(&error))

@@ -1,32 +1,17 @@
 //! Notices changed certificate files, so that the node uses renewed certificates without a command.
-//!
-//! The files are polled. File notifications would miss some changes: links that a mount replaces,
-//! network file systems, and editors that rename files.
 
-use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use waxwing_config::Config;
+use waxwing_config::apps::FileStates;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(super) struct Certificates {
-    files: Vec<PathBuf>,
-    /// Empty if the files must be read again.
-    seen: Vec<Option<FileStamp>>,
-}
-
-/// Identifies the state of a file. For a link, it describes the target.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct FileStamp {
-    inode: u64,
-    len: u64,
-    modified: (i64, i64),
-    /// Also changes with the owner and the mode. So an unreadable file is tried again when its mode
-    /// changes.
-    changed: (i64, i64),
+    seen: FileStates,
+    /// Whether the files must be read again, also without a change.
+    is_due: bool,
 }
 
 impl Certificates {
@@ -35,7 +20,7 @@ impl Certificates {
         let Config { tls, web, .. } = config;
         let files =
             [&tls.cert, &tls.key, &tls.client_ca, &tls.peer_ca, &web.cert, &web.key].into_iter();
-        Self { files: files.flatten().cloned().collect(), seen: Vec::new() }
+        Self { seen: FileStates::of(files.flatten().cloned()), is_due: true }
     }
 
     /// Waits until a file has changed. Never returns without TLS.
@@ -45,8 +30,8 @@ impl Certificates {
                 return std::future::pending().await;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
-            let now = stamps(&self.files);
-            if now != self.seen {
+            let now = self.seen.current();
+            if std::mem::take(&mut self.is_due) || now != self.seen {
                 self.seen = now;
                 return;
             }
@@ -55,22 +40,8 @@ impl Certificates {
 
     /// Makes the next check report a change, so that the files are read again.
     pub(super) fn forget(&mut self) {
-        self.seen.clear();
+        self.is_due = true;
     }
-}
-
-fn stamps(files: &[PathBuf]) -> Vec<Option<FileStamp>> {
-    files.iter().map(|file| stamp(file)).collect()
-}
-
-fn stamp(file: &Path) -> Option<FileStamp> {
-    let found = std::fs::metadata(file).ok()?;
-    Some(FileStamp {
-        inode: found.ino(),
-        len: found.len(),
-        modified: (found.mtime(), found.mtime_nsec()),
-        changed: (found.ctime(), found.ctime_nsec()),
-    })
 }
 
 #[cfg(test)]

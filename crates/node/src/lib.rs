@@ -20,6 +20,7 @@ mod ports;
 mod readiness;
 mod reload;
 mod rules;
+mod saved_files;
 mod signals;
 pub mod telemetry;
 
@@ -50,6 +51,7 @@ use drain::DrainRun;
 pub use issuer_keys::with_published_keys;
 use log_level::LogLevels;
 pub use ports::{Bound, PortsError, bind_reason};
+use saved_files::SavedFiles;
 use signals::Signal;
 pub use signals::{ReloadSignal, Signals};
 
@@ -150,12 +152,14 @@ impl Node {
         let mut settings = parts.config.clone();
         let mut is_stopping = false;
         let mut certificates = Certificates::of(&settings);
+        let mut saved = SavedFiles::since(&settings.watched);
         let ended = self.handle.ended();
         tokio::pin!(ended);
         loop {
             let signal = tokio::select! {
                 () = &mut ended => break,
                 signal = signals.next() => signal,
+                () = saved.changed() => Signal::Reload,
                 () = certificates.changed(parts.tls.is_some() || parts.web_tls.is_some()) => {
                     reload::reload_certificates(&parts, &mut settings, &mut certificates);
                     continue;

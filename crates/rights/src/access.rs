@@ -1,12 +1,14 @@
 //! Access policy of a node: keys with their rights, quotas of namespaces, and issuers of tokens.
-//! `file` parses the access file, and this module authenticates clients.
+//! `file` parses the access file, `derived` adds apps, and this module authenticates clients.
 
 mod claimed;
+mod derived;
 mod file;
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
+use waxwing_base::origin::AllowedOrigin;
 use waxwing_base::types::Namespace;
 
 pub use super::auth_error::AuthError;
@@ -19,13 +21,14 @@ use super::quota::{Quota, Quotas};
 use super::rules::Rules;
 use super::token::{ReadFile, TOKEN_LEN_MAX};
 pub use claimed::Claimed;
+use derived::DerivedKey;
 pub use file::{InvalidValue, KeyRow};
 use file::{ParsedFile, read};
 
 /// Keys, quotas and token issuers that a node accepts.
 #[derive(Default)]
 pub struct AccessPolicy {
-    /// Contents of the access file.
+    /// Contents of the access file and the application's file.
     file: Arc<FilePolicy>,
     /// Quotas of the file, combined with those stored in the cluster.
     quotas: Quotas,
@@ -36,13 +39,16 @@ pub struct AccessPolicy {
     published: Arc<PublishedKeys>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct FilePolicy {
     keys: HashMap<Box<str>, KeyEntry>,
+    derived: HashMap<Box<str>, DerivedKey>,
+    origins: Vec<AllowedOrigin>,
     quotas: Quotas,
     issuers: Issuers,
 }
 
+#[derive(Clone)]
 struct KeyEntry {
     hash: KeyHash,
     grant: Arc<Grant>,
@@ -179,14 +185,17 @@ impl AccessPolicy {
     /// The quota of a namespace that gets its first client. A key may be newer than this policy, and
     /// so may the namespace that it belongs to. So the cluster's current quota counts.
     pub fn first_quota(&self, namespace: &Namespace) -> Option<Arc<Quota>> {
-        let current = || self.cluster.as_ref()?.keys.quota(namespace.as_str());
+        let current = || {
+            let quota = self.cluster.as_ref()?.keys.quota(namespace.as_str())?;
+            Some(self.quotas.with_app_rules(namespace.as_str(), &quota))
+        };
         let known = self.quotas.exact(namespace).cloned();
         known.or_else(current).or_else(|| self.quotas.of(namespace).cloned())
     }
 
-    /// Number of keys in the file.
+    /// Number of keys in the access file, of apps, and for the admin.
     pub fn keys(&self) -> usize {
-        self.file.keys.len()
+        self.file.keys.len() + self.file.derived.len()
     }
 
     /// Number of keys stored in the cluster.
@@ -202,7 +211,7 @@ impl AccessPolicy {
 
     /// Whether the file has a key with this id.
     pub fn has_file_key(&self, id: &str) -> bool {
-        self.file.keys.contains_key(id)
+        self.file.keys.contains_key(id) || self.file.derived.contains_key(id)
     }
 
     /// Whether the node ignores the cluster's namespace or template of this name, because the file
@@ -220,7 +229,8 @@ impl AccessPolicy {
     /// Whether the node applies topic rules that are stored in the cluster.
     pub fn has_cluster_rules(&self) -> bool {
         let mut quotas = self.cluster.iter().flat_map(|cluster| &cluster.quotas);
-        quotas.any(|(name, quota)| quota.rules.is_some() && !self.overrides_namespace(name))
+        let is_ignored = |name: &str| self.overrides_namespace(name) || self.app_of(name).is_some();
+        quotas.any(|(name, quota)| quota.rules.is_some() && !is_ignored(name))
     }
 
     /// Whether the cluster may have the key or the namespace that `authenticate` has missed.
@@ -257,6 +267,17 @@ impl AccessPolicy {
 
     /// Checks a key or token and returns the rights that it grants.
     pub fn authenticate(&self, credential: &[u8], now_s: u64) -> Result<Arc<Grant>, AuthError> {
+        self.authenticate_in(credential, None, now_s)
+    }
+
+    /// Like `authenticate`, for a request that may name a namespace. Only derived keys follow it.
+    /// Other keys and tokens have their own.
+    pub fn authenticate_in(
+        &self,
+        credential: &[u8],
+        requested: Option<&Namespace>,
+        now_s: u64,
+    ) -> Result<Arc<Grant>, AuthError> {
         // Files and the output of commands end with a line break.
         let credential = credential.trim_ascii();
         // Tokens contain dots and keys don't.
@@ -271,6 +292,9 @@ impl AccessPolicy {
             return Ok(grant);
         }
         let id = key::id_of(credential).ok_or(AuthError::Malformed)?;
+        if let Some(key) = self.file.derived.get(id) {
+            return key.authenticate(id, credential, requested);
+        }
         let grant = match self.file.keys.get(id) {
             Some(entry) if entry.hash.matches(credential) => entry.grant.clone(),
             Some(_) => return Err(AuthError::Unknown),
@@ -313,16 +337,17 @@ impl AccessPolicy {
     /// Whether the entry that gave this grant still exists unchanged.
     pub fn still_grants(&self, grant: &Grant) -> bool {
         match &grant.principal {
-            Principal::Key(id) => match self.file.keys.get(id) {
-                Some(entry) => *entry.grant == *grant,
-                None => {
+            Principal::Key(id) => match (self.file.keys.get(id), self.file.derived.get(id)) {
+                (Some(entry), _) => *entry.grant == *grant,
+                (None, Some(key)) => key.still_grants(grant),
+                (None, None) => {
                     let version =
                         self.cluster.as_ref().and_then(|cluster| cluster.keys.version(id));
                     version.is_some_and(|version| version.digest() == grant.by)
                 }
             },
             Principal::Token { issuer, kid, .. } => {
-                self.file.issuers.still_grants(issuer, kid, grant.by, &self.published)
+                self.file.issuers.still_grants(issuer, kid, grant, &self.published)
                     && (self.quotas.is_empty() || self.quotas.of(&grant.namespace).is_some())
                     && !self.is_refused(grant)
             }

@@ -20,7 +20,9 @@ pub enum AuthError {
         "this node does not know the key: it is neither a key nor a token; a key begins with wx_, and a token has two dots"
     )]
     Malformed,
-    #[error("invalid token: iss {0} is not an issuer in the access file; compare every character")]
+    #[error(
+        "invalid token: iss {0} is neither an app nor an issuer in the access file; compare every character"
+    )]
     UnknownIssuer(Box<str>),
     /// The issuer is known, and the key that signed the token is not among its usable keys.
     #[error("invalid token: {key} {why}")]
@@ -31,6 +33,12 @@ pub enum AuthError {
     KeyPending { key: Box<str> },
     #[error("the key or token has expired")]
     Expired,
+    /// The key of an app is valid, and the request names a namespace that the app does not have.
+    #[error("the app of this key does not have the namespace that the request names")]
+    OtherApp,
+    /// The key of an app is valid, and all of its namespaces are templates.
+    #[error("the app of this key has no default namespace; name a namespace in the request")]
+    NoNamespace,
     /// The wrong part of the token, and what is wrong with it. The signature is invalid, or nothing
     /// has checked it.
     #[error("invalid token: {part} {why}")]
@@ -51,6 +59,7 @@ impl AuthError {
             | Self::UnknownSigner { .. }
             | Self::KeyPending { .. } => "unknown",
             Self::Expired => "expired",
+            Self::OtherApp | Self::NoNamespace => "namespace",
             Self::BadToken { .. } | Self::BadClaim { .. } => "token",
         }
     }

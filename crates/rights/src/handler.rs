@@ -111,6 +111,11 @@ impl Handler {
         })
     }
 
+    /// The same handler, whose calls these keys sign.
+    pub(super) fn signed_with(&self, keys: &[[u8; 32]]) -> Self {
+        Self { keys: keys.iter().map(|key| key.as_slice().into()).collect(), ..self.clone() }
+    }
+
     pub fn url(&self) -> &str {
         &self.url
     }

@@ -1,4 +1,4 @@
-//! Issuers of signed tokens. The access file lists them.
+//! Issuers of signed tokens. The access file lists them, and each app is one.
 //!
 //! The issuer and the key id of a token select the keys that may verify it. A key has one algorithm,
 //! and a token can't change it. Among the entries whose key has signed the token, the audience
@@ -11,9 +11,11 @@ mod notes;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use waxwing_base::app::AppSecret;
 use waxwing_base::types::Namespace;
 
 use super::access::{Grant, Principal};
+use super::apps::App;
 use super::auth_error::{AuthError, bad_claim, bad_token, key_name, quoted};
 use super::jwks::PublishedKeys;
 use super::jwt::Jwt;
@@ -32,7 +34,7 @@ const SKEW_S: u64 = 60;
 const KEYS_TRIED_MAX: usize = 4;
 
 /// The entries of the access file, by name and key id.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Issuers(HashMap<Box<str>, BTreeMap<Box<str>, Vec<Issuer>>>);
 
 /// An entry and one of its keys.
@@ -57,6 +59,19 @@ impl Issuers {
         }
         entries.push(new);
         Ok(())
+    }
+
+    /// Adds an entry for each secret of the app.
+    pub(super) fn add_app(&mut self, app: &Arc<App>, secrets: &[AppSecret]) -> Result<(), String> {
+        let entries = secrets.iter().map(|secret| Issuer::of_app(app, secret)).collect();
+        let by_kid = BTreeMap::from([(Box::default(), entries)]);
+        match self.0.insert(app.name.as_str().into(), by_kid) {
+            None => Ok(()),
+            Some(_) => Err(format!(
+                "the access file has an issuer with the name of the app {}; rename one",
+                app.name
+            )),
+        }
     }
 
     fn all(&self) -> impl Iterator<Item = &Issuer> {
@@ -139,6 +154,7 @@ impl Issuers {
         if token.seconds("nbf").is_some_and(|from| from > now_s.saturating_add(SKEW_S)) {
             return Err(bad_claim("nbf", "is in the future"));
         }
+        issuer.check_lifetime(&token, ends_s, now_s)?;
         let namespace = issuer.namespace(token.text("namespace"))?;
         if !quotas.is_empty() && quotas.of(&namespace).is_none() {
             return Err(bad_claim(
@@ -182,16 +198,18 @@ impl Issuers {
         issuer.namespace(token.text("namespace")).ok()
     }
 
-    /// Whether the issuer still has the entry and the key with this digest.
+    /// Whether the issuer still has the entry and the key that gave this grant.
     pub(super) fn still_grants(
         &self,
         name: &str,
         kid: &str,
-        by: [u8; 32],
+        grant: &Grant,
         published: &PublishedKeys,
     ) -> bool {
         let entries = self.entries(name, kid).unwrap_or_default();
-        keys_of(&entries, kid, published).any(|(issuer, key)| issuer.digest(key) == by)
+        keys_of(&entries, kid, published).any(|(issuer, key)| {
+            issuer.digest(key) == grant.by && issuer.may_name(grant.namespace.as_str())
+        })
     }
 }
 

@@ -2,11 +2,13 @@
 //! module.
 
 pub mod access;
+pub mod apps;
 mod auth_error;
 pub mod bucket;
 mod claims;
 pub mod cluster;
 pub mod cover;
+pub mod derive;
 pub mod development;
 mod fault;
 pub mod handler;

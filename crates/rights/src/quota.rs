@@ -14,6 +14,7 @@ use waxwing_base::glob::matches;
 use waxwing_base::history_rules::{HistoryRules, KeptEvents, NamespaceHistory};
 use waxwing_base::types::{Namespace, Topic};
 
+use super::apps::App;
 use super::bucket::Rate;
 use super::cluster::ClusterQuotas;
 use super::cover::covers;
@@ -78,27 +79,29 @@ pub struct Quotas {
     by_name: HashMap<Box<str>, Arc<Quota>>,
     /// In the order of the file, followed by the templates stored in the cluster.
     templates: Vec<(Box<str>, Arc<Quota>)>,
+    /// The rules of an app apply to all of its namespaces, also to those with their own quota.
+    apps: Vec<(Arc<App>, Arc<Quota>)>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RawQuota {
     pub(super) name: String,
-    sessions: Option<u64>,
-    subscriptions: Option<u64>,
-    topics: Option<u64>,
-    presences: Option<usize>,
+    pub(super) sessions: Option<u64>,
+    pub(super) subscriptions: Option<u64>,
+    pub(super) topics: Option<u64>,
+    pub(super) presences: Option<usize>,
     #[serde(default)]
-    publish_rate: RawRate,
-    publish_burst: Option<u64>,
+    pub(super) publish_rate: RawRate,
+    pub(super) publish_burst: Option<u64>,
     #[serde(default)]
-    publish_bytes: RawRate,
-    publish_bytes_burst: Option<u64>,
-    payload: Option<usize>,
+    pub(super) publish_bytes: RawRate,
+    pub(super) publish_bytes_burst: Option<u64>,
+    pub(super) payload: Option<usize>,
     #[serde(default = "yes")]
-    patterns: bool,
+    pub(super) patterns: bool,
     #[serde(default)]
-    rule: Vec<RawTopicRule>,
+    pub(super) rule: Vec<RawTopicRule>,
 }
 
 const fn yes() -> bool {
@@ -109,8 +112,8 @@ const fn yes() -> bool {
 pub(super) const A_RATE: &str = "a number per second or \"unlimited\"";
 
 /// A rate as written in the file.
-#[derive(Debug, Default, PartialEq, Eq)]
-enum RawRate {
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum RawRate {
     #[default]
     Unset,
     Unlimited,
@@ -166,26 +169,32 @@ impl RawQuota {
         } else {
             Namespace::parse(&self.name).map_err(|bad| error(&bad.to_string()))?;
         }
-        let rate = |raw: &RawRate, burst: Option<u64>, default: Option<Rate>| match (raw, burst) {
-            (RawRate::Unset, None) => Ok(default),
-            (RawRate::Unlimited, None) => Ok(None),
-            (RawRate::Unset | RawRate::Unlimited, Some(_)) => {
-                Err(error("a burst needs a rate; set both or neither"))
-            }
-            (RawRate::PerSecond(0), _) | (_, Some(0)) => Err(error(
-                "a rate and its burst must be greater than 0; to forbid publishing, remove the right",
-            )),
-            (RawRate::PerSecond(per_second), burst) => {
-                Ok(Some(Rate { per_second: *per_second, burst: burst.unwrap_or(*per_second) }))
-            }
-        };
-        let Quota { publish, publish_bytes, .. } = Quota::DEFAULT;
+        let limits = self.limits().map_err(|what| error(&what))?;
         let rules = if self.rule.is_empty() {
             None
         } else {
             Some(Arc::new(TopicRules::new(self.rule.clone()).map_err(|what| error(&what))?))
         };
-        let quota = Quota {
+        Ok((self.name.into(), Quota { rules, ..limits }))
+    }
+
+    /// The quota without its rules.
+    pub(super) fn limits(&self) -> Result<Quota, String> {
+        let rate = |raw: &RawRate, burst: Option<u64>, default: Option<Rate>| match (raw, burst) {
+            (RawRate::Unset, None) => Ok(default),
+            (RawRate::Unlimited, None) => Ok(None),
+            (RawRate::Unset | RawRate::Unlimited, Some(_)) => {
+                Err("a burst needs a rate; set both or neither")
+            }
+            (RawRate::PerSecond(0), _) | (_, Some(0)) => Err(
+                "a rate and its burst must be greater than 0; to forbid publishing, remove the right",
+            ),
+            (RawRate::PerSecond(per_second), burst) => {
+                Ok(Some(Rate { per_second: *per_second, burst: burst.unwrap_or(*per_second) }))
+            }
+        };
+        let Quota { publish, publish_bytes, .. } = Quota::DEFAULT;
+        Ok(Quota {
             sessions: self.sessions,
             subscriptions: self.subscriptions,
             topics: self.topics,
@@ -194,9 +203,8 @@ impl RawQuota {
             publish_bytes: rate(&self.publish_bytes, self.publish_bytes_burst, publish_bytes)?,
             payload: self.payload,
             patterns: self.patterns,
-            rules,
-        };
-        Ok((self.name.into(), quota))
+            rules: None,
+        })
     }
 }
 
@@ -210,12 +218,44 @@ impl Quotas {
         }
     }
 
+    /// Gives each namespace of the app this quota, before the templates of the access file.
+    pub(super) fn add_app(&mut self, app: &Arc<App>, quota: Quota) -> Result<(), String> {
+        if let Some(name) = self.by_name.keys().find(|name| app.has(name)) {
+            return Err(format!(
+                "the namespace {name} belongs to the app {}; delete it from the access file",
+                app.name
+            ));
+        }
+        let quota = Arc::new(quota);
+        for name in &app.namespaces {
+            if name.contains('*') {
+                self.templates.insert(0, (name.as_str().into(), quota.clone()));
+            } else {
+                self.by_name.insert(name.as_str().into(), quota.clone());
+            }
+        }
+        self.apps.push((app.clone(), quota));
+        Ok(())
+    }
+
+    pub(super) fn app_of(&self, namespace: &str) -> Option<&(Arc<App>, Arc<Quota>)> {
+        self.apps.iter().find(|(app, _)| app.has(namespace))
+    }
+
+    /// The quota that the cluster stores for a namespace, with the rules of its app if it has one.
+    pub(super) fn with_app_rules(&self, namespace: &str, stored: &Arc<Quota>) -> Arc<Quota> {
+        match self.app_of(namespace) {
+            Some((_, own)) => Arc::new(Quota { rules: own.rules.clone(), ..Quota::clone(stored) }),
+            None => stored.clone(),
+        }
+    }
+
     /// These quotas, followed by those stored in the cluster.
     pub(super) fn with_cluster(&self, cluster: &ClusterQuotas) -> Self {
         let is_template = |name: &str| name.contains('*');
         let mut all = self.clone();
         for (name, quota) in cluster.iter().filter(|(name, _)| !is_template(name)) {
-            all.by_name.entry(name.clone()).or_insert_with(|| quota.clone());
+            all.by_name.entry(name.clone()).or_insert_with(|| self.with_app_rules(name, quota));
         }
         let mut templates: Vec<_> =
             cluster.iter().filter(|(name, _)| is_template(name)).cloned().collect();
@@ -274,13 +314,17 @@ impl Quotas {
         all.any(|raw| raw.history_events.is_some()).then(|| Arc::new(self.clone()) as _)
     }
 
-    /// Describes the rules of an access file that may keep the events of clients by mistake.
+    /// Describes the rules of the files that may keep the events of clients by mistake.
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        for (name, rules) in self.rules() {
+        let of_apps = self.apps.iter().filter_map(|(app, quota)| {
+            Some((format!("app {}", app.name), quota.rules.as_deref()?))
+        });
+        let others = self.rules().filter(|(name, _)| self.app_of(name).is_none());
+        for (name, rules) in of_apps.chain(others.map(|it| (format!("namespace {}", it.0), it.1))) {
             for kept in rules.kept_client_events().iter().filter(|kept| !kept.is_chosen) {
                 warnings.push(format!(
-                    "namespace {name}: {kept}; name the events to keep: history_events = [\"chat\"], or [\"*\"] for all"
+                    "{name}: {kept}; name the events to keep: history_events = [\"chat\"], or [\"*\"] for all"
                 ));
             }
         }

@@ -188,6 +188,16 @@ impl TopicRules {
         Ok(Self(rules.into()))
     }
 
+    /// The same rules, whose handlers' calls these keys sign.
+    pub(super) fn signed_with(&self, keys: &[[u8; 32]]) -> Self {
+        let mut rules = self.clone();
+        for rule in &mut rules.0 {
+            rule.handler = rule.handler.as_ref().map(|it| Arc::new(it.signed_with(keys)));
+            rule.raw.handler.iter_mut().for_each(|raw| raw.secret = None);
+        }
+        rules
+    }
+
     /// The rules in the order in which they count.
     pub fn raw(&self) -> impl ExactSizeIterator<Item = &RawTopicRule> {
         self.0.iter().map(|rule| &rule.raw)

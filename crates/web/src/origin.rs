@@ -8,6 +8,7 @@
 //! A proxy in front of the node may use cookies. So only listed pages may send theirs, and pages of
 //! this machine if the node requires no keys.
 
+use std::borrow::Cow;
 use std::net::IpAddr;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
@@ -42,24 +43,40 @@ impl WebInner {
             return Ok(());
         }
         // On a development node, any page can create a valid token, because the secret is public.
-        let requires_keys = self.deps.broker.authenticator().requires_auth();
+        let requires_keys = self.is_protected();
         if requires_keys && is_app() {
             return Ok(());
         }
-        check(headers, &self.deps.config.origins, requires_keys).inspect_err(|refused| {
+        check(headers, &self.origins(), requires_keys).inspect_err(|refused| {
             if self.origin_log.allows(self.deps.clock.now()) {
                 refused.log();
             }
         })
     }
 
+    /// Whether keys alone keep strangers out. A development node also keeps foreign pages out.
+    fn is_protected(&self) -> bool {
+        self.deps.broker.authenticator().requires_auth() && !self.deps.config.development
+    }
+
+    /// The origins of the settings and of all apps.
+    fn origins(&self) -> Cow<'_, [AllowedOrigin]> {
+        let listed = &self.deps.config.origins[..];
+        match self.deps.broker.authenticator().policy() {
+            Some(policy) if !policy.origins().is_empty() => {
+                [listed, policy.origins()].concat().into()
+            }
+            _ => listed.into(),
+        }
+    }
+
     /// Lets the page read the response. The page was checked before.
     pub(super) fn allow_origin(&self, response: &mut Response, origin: Option<HeaderValue>) {
         let Some(origin) = origin else { return };
-        let (config, headers) = (&self.deps.config, response.headers_mut());
+        let headers = response.headers_mut();
         let is_known = origin.to_str().is_ok_and(|origin| {
-            config.origins.iter().any(|allowed| allowed.includes(origin))
-                || !self.deps.broker.authenticator().requires_auth() && is_loopback_origin(origin)
+            self.origins().iter().any(|allowed| allowed.includes(origin))
+                || !self.is_protected() && is_loopback_origin(origin)
         });
         // htmx 2 requests each stream with credentials.
         if is_known {
@@ -132,7 +149,7 @@ impl OriginRefused {
         match self {
             Self::Origin(origin) => log::warn!(
                 ?origin,
-                "refused a web page; if it is yours, add its origin to web.origins"
+                "refused a web page; if it is yours, add its origin to origins in the application's file, or to web.origins"
             ),
             Self::Host(host) => log::warn!(
                 ?host,

@@ -37,6 +37,10 @@ pub(super) async fn set_topic_rule(
     let by = author(&request);
     let SetTopicRuleRequest { namespace, rule, remove } = request.into_inner();
     let rule = requested_rule(rule)?;
+    if !remove && deps.broker.authenticator().is_of_app(&namespace) {
+        let what = "the rules of this namespace are in the application's file; add [[app.rule]] to waxwing.app.toml";
+        return Err(status(Code::FailedPrecondition, "rules_of_app", what));
+    }
     if rule.history_events.is_some() && !remove {
         deps.control.check_history_events().map_err(|why| {
             status(Code::FailedPrecondition, "old_members", format!("history_events: {why}"))

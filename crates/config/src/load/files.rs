@@ -1,4 +1,4 @@
-//! Reads the files that settings name: secrets, certificates and keys. Checks the data directory.
+//! Reads the files that settings name: secrets and certificates. Checks the data directory.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -83,29 +83,6 @@ impl Loading {
         match text.and_then(|text| secrets::parse_password(&text)) {
             Ok(password) => self.config.redis.password = Some(password),
             Err(what) => self.faults.add(&origin, key, what),
-        }
-    }
-
-    pub(super) fn access(&mut self) {
-        let Some(path) = self.config.security.access_file.clone() else { return };
-        match secrets::read_access(&path) {
-            Ok(Ok(access)) => {
-                for what in access.quotas().warnings() {
-                    let origin = Origin::File { path: path.as_path().into(), line: 0 };
-                    self.warnings.push(Fault { origin, key: String::new(), what });
-                }
-                self.config.security.access = Some(Arc::new(access));
-            }
-            Ok(Err(errors)) => {
-                for (line, what) in errors {
-                    let origin = Origin::File { path: path.as_path().into(), line };
-                    self.faults.add(&origin, "", what);
-                }
-            }
-            Err(what) => {
-                let origin = self.origins.of("security", "access_file").clone();
-                self.faults.add(&origin, "security.access_file", what);
-            }
         }
     }
 

@@ -48,6 +48,14 @@ pub(super) const KEYS: &[Key] = &[
     )
     .live(),
     Key::new(
+        "tls",
+        "derive",
+        BOOL,
+        "Issue this node's certificate from an authority that is derived from the cluster secret. Links and all client ports except that for browsers then use TLS.",
+        |c, v| v.boolean().map(|it| c.tls.derive = it),
+        |c| Toml::Boolean(c.tls.derive),
+    ),
+    Key::new(
         "security",
         "allow_plaintext",
         BOOL,
@@ -82,9 +90,18 @@ pub(super) const KEYS: &[Key] = &[
     ),
     Key::new(
         "security",
+        "app_file",
+        "FILE",
+        "The application's file (waxwing init). The node requires keys, and derives those of the apps and the admin key from the cluster secret. It reads its settings again when this file or cluster.secret_file is saved.",
+        |c, v| path(v).map(|it| c.security.app_file = it),
+        |c| shown_path(c.security.app_file.as_ref()),
+    )
+    .flag_named("app-file"),
+    Key::new(
+        "security",
         "access_file",
         "FILE",
-        "File with the hashed keys of clients (waxwing key create). Only its owner may read it. Empty: clients need no key, unless security.control_keys is set.",
+        "File with the hashed keys of clients (waxwing key create). Only its owner may read it. Empty: clients need no key, unless security.app_file or security.control_keys is set.",
         |c, v| path(v).map(|it| c.security.access_file = it),
         |c| shown_path(c.security.access_file.as_ref()),
     )

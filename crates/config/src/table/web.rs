@@ -4,7 +4,7 @@ use toml::Value as Toml;
 
 use super::{BOOL, NETWORKS, ORIGINS, path, shown_path, text};
 use crate::keys::Key;
-use crate::web::{AddressRange, AllowedOrigin};
+use crate::web::{AddressRange, parse_origin};
 
 pub(super) const KEYS: &[Key] = &[
     Key::new(
@@ -25,6 +25,14 @@ pub(super) const KEYS: &[Key] = &[
         |c| shown_path(c.web.key.as_ref()),
     )
     .live(),
+    Key::new(
+        "web",
+        "node_cert",
+        BOOL,
+        "Use the certificate of tls.derive on the port for browsers, for a proxy in front that trusts its authority.",
+        |c, v| v.boolean().map(|it| c.web.node_cert = it),
+        |c| Toml::Boolean(c.web.node_cert),
+    ),
     Key::new(
         "web",
         "proxies",
@@ -49,10 +57,10 @@ pub(super) const KEYS: &[Key] = &[
         "web",
         "origins",
         ORIGINS,
-        "Origins of web pages that may connect. Empty: all, or only pages of this host if clients need no key.",
+        "Origins of web pages that may connect, besides those of security.app_file. If there are none: all, or only pages of this host if clients need no key.",
         |c, v| {
             c.web.origins =
-                v.list()?.iter().map(|it| AllowedOrigin::parse(it)).collect::<Result<_, _>>()?;
+                v.list()?.iter().map(|it| parse_origin(it)).collect::<Result<_, _>>()?;
             Ok(())
         },
         |c| Toml::Array(c.web.origins.iter().map(|it| text(&it.to_string())).collect()),

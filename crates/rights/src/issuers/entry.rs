@@ -1,16 +1,20 @@
 //! One `[[issuer]]` of the access file: its keys, and what it requires of a token's claims.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use ring::hmac;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use sha2::{Digest as _, Sha256};
+use waxwing_base::app::AppSecret;
 use waxwing_base::glob::matches;
 use waxwing_base::types::Namespace;
 
+use crate::apps::App;
 use crate::auth_error::{AuthError, bad_claim, quoted};
 use crate::claims::Audience;
+use crate::development::AUDIENCE;
 use crate::jwks::{JwkSet, PublicKey, PublishedKeys, check_address};
 use crate::jwt::Jwt;
 use crate::raw::RawRights;
@@ -20,6 +24,7 @@ use crate::{signing, template};
 /// Claims in which login services name the application.
 const CLIENT_CLAIMS: [&str; 2] = ["client_id", "azp"];
 
+#[derive(Clone)]
 pub(super) struct Issuer {
     /// Empty if the entry has none, as for every set of keys.
     pub(super) kid: Box<str>,
@@ -33,8 +38,10 @@ pub(super) struct Issuer {
     info: Vec<String>,
     /// Digest of the complete entry. Any change of the entry revokes its grants.
     digest: [u8; 32],
+    app: Option<Arc<App>>,
 }
 
+#[derive(Clone)]
 pub(super) enum IssuerKeys {
     Secret(Secret),
     Public(PublicKey),
@@ -43,6 +50,7 @@ pub(super) enum IssuerKeys {
     Published(Box<str>),
 }
 
+#[derive(Clone)]
 pub(super) struct Secret {
     key: hmac::Key,
     /// Equal for entries with the same secret.
@@ -180,7 +188,50 @@ impl Issuer {
             rights,
             info: raw.info.clone(),
             digest: digest.finalize().into(),
+            app: None,
         })
+    }
+
+    /// The entry for one secret of an app. Its grants outlast other changes of the app.
+    pub(super) fn of_app(app: &Arc<App>, secret: &AppSecret) -> Self {
+        let secret = secret.token_secret();
+        let key = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
+        let digest = Sha256::digest(&secret).into();
+        Self {
+            kid: Box::default(),
+            keys: IssuerKeys::Secret(Secret { key, digest }),
+            audience: Audience::One(AUDIENCE.to_owned()),
+            audience_claim: None,
+            namespaces: app.namespaces.clone(),
+            rights: RawRights::default(),
+            info: Vec::new(),
+            digest,
+            app: Some(app.clone()),
+        }
+    }
+
+    /// Limits the tokens of an app, so that they expire before the refusal of a removed user does.
+    pub(super) fn check_lifetime(
+        &self,
+        token: &Jwt<'_>,
+        ends_s: u64,
+        now_s: u64,
+    ) -> Result<(), AuthError> {
+        let Some(app) = &self.app else { return Ok(()) };
+        let issued_s = token.seconds("iat").ok_or_else(|| bad_claim("iat", "is missing"))?;
+        if issued_s > now_s.saturating_add(super::SKEW_S) {
+            return Err(bad_claim("iat", "is in the future; check the clock of the backend"));
+        }
+        if ends_s.saturating_sub(issued_s) > app.token_lifetime.as_secs() {
+            let why = "is too long after iat; shorten it, or raise the app's token_lifetime";
+            return Err(bad_claim("exp", why));
+        }
+        Ok(())
+    }
+
+    pub(super) fn may_name(&self, namespace: &str) -> bool {
+        let is_match = |glob: &String| matches(glob.as_bytes(), namespace.as_bytes());
+        !namespace.starts_with('_') && self.namespaces.iter().any(is_match)
     }
 
     /// The algorithm of the entry's only key. `None` for a set of keys.
@@ -260,16 +311,20 @@ impl Issuer {
     /// The namespace of a token. An entry with a single namespace decides it for tokens that name
     /// none, because login services know no namespaces.
     pub(super) fn namespace(&self, named: Option<&str>) -> Result<Namespace, AuthError> {
-        let name = match (named, &*self.namespaces) {
+        let of_app = self.app.as_ref().and_then(|app| app.default_namespace.as_ref());
+        let name = match (named.or(of_app.map(Namespace::as_str)), &*self.namespaces) {
             (Some(name), _) => name,
             (None, [only]) if !only.contains(['*', '?', '[', '\\']) => only.as_str(),
             (None, _) => "default",
         };
         let namespace =
             Namespace::parse(name).map_err(|_| bad_claim("namespace", "is not a valid name"))?;
-        let may_name = |glob: &str| matches(glob.as_bytes(), name.as_bytes());
-        if name.starts_with('_') || !self.namespaces.iter().any(|glob| may_name(glob)) {
-            let why = "is not allowed by the issuer's entry in the access file";
+        if !self.may_name(name) {
+            let why = match (&self.app, named) {
+                (None, _) => "is not allowed by the issuer's entry in the access file",
+                (Some(_), Some(_)) => "is not among the app's namespaces in the application's file",
+                (Some(_), None) => "is missing, and the app has no default namespace",
+            };
             return Err(bad_claim("namespace", why));
         }
         Ok(namespace)

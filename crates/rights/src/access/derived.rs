@@ -1,0 +1,113 @@
+//! Adds apps to a policy, with the keys and secrets that come from the cluster secrets.
+//!
+//! Invariant: the key and the tokens of an app open only its namespaces, and never the node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use waxwing_base::app::{AppSecret, key_id};
+use waxwing_base::origin::AllowedOrigin;
+use waxwing_base::types::Namespace;
+
+use super::{AccessPolicy, AuthError, Grant, Principal};
+use crate::apps::{App, Apps};
+use crate::derive::{ADMIN_ID, ClusterSecret};
+use crate::key::{self, KeyHash};
+use crate::{Quota, Right, Rules};
+
+/// The key of an app, or the admin key. Each request chooses its namespace.
+#[derive(Clone)]
+pub(super) struct DerivedKey {
+    /// One for each secret that is valid.
+    hashes: Vec<KeyHash>,
+    /// `None` for the admin key.
+    app: Option<Arc<App>>,
+}
+
+impl DerivedKey {
+    fn opens(&self, namespace: &Namespace) -> bool {
+        self.app.as_ref().is_none_or(|app| app.has(namespace.as_str()))
+    }
+
+    pub(super) fn authenticate(
+        &self,
+        id: &str,
+        credential: &[u8],
+        requested: Option<&Namespace>,
+    ) -> Result<Arc<Grant>, AuthError> {
+        let hash = self.hashes.iter().find(|hash| hash.matches(credential));
+        let by = hash.ok_or(AuthError::Unknown)?.bytes();
+        let namespace = match (requested, &self.app) {
+            (Some(namespace), _) if self.opens(namespace) => namespace.clone(),
+            (Some(_), _) => return Err(AuthError::OtherApp),
+            (None, Some(app)) => app.default_namespace.clone().ok_or(AuthError::NoNamespace)?,
+            (None, None) => Namespace::default(),
+        };
+        let mut rules = Rules::all_topics();
+        if self.app.is_none() {
+            rules.allow(Right::Admin, b"*");
+        }
+        let (principal, ends_s, issued_s, info) = (Principal::Key(id.into()), None, None, None);
+        Ok(Arc::new(Grant { principal, namespace, rules, ends_s, issued_s, info, by }))
+    }
+
+    pub(super) fn still_grants(&self, grant: &Grant) -> bool {
+        self.hashes.iter().any(|hash| hash.bytes() == grant.by) && self.opens(&grant.namespace)
+    }
+}
+
+impl AccessPolicy {
+    /// The policy of an access file, with these apps and the admin key. Returns an error if the
+    /// access file uses one of their names.
+    pub fn with_apps(mut self, apps: &Apps, secrets: &[ClusterSecret]) -> Result<Self, String> {
+        let file = Arc::make_mut(&mut self.file);
+        let hash = |key: String| KeyHash::of(key.as_bytes());
+        let hashes = secrets.iter().map(|secret| hash(secret.admin_key())).collect();
+        file.derived.insert(ADMIN_ID.into(), DerivedKey { hashes, app: None });
+        for app in apps.iter() {
+            let numbered = |secret| app.numbers.iter().map(move |number| (secret, *number));
+            let own: Vec<AppSecret> = (secrets.iter().flat_map(numbered))
+                .map(|(secret, number)| secret.app_secret(&app.name, number))
+                .collect();
+            let hashes = own.iter().map(|secret| hash(secret.key(&app.name))).collect();
+            let key = DerivedKey { hashes, app: Some(app.clone()) };
+            file.derived.insert(key_id(&app.name).into(), key);
+            file.issuers.add_app(app, &own)?;
+            let keys: Vec<_> = own.iter().map(AppSecret::handler_key).collect();
+            let rules = app.quota.rules.as_ref().map(|rules| Arc::new(rules.signed_with(&keys)));
+            file.quotas.add_app(app, Quota { rules, ..app.quota.clone() })?;
+            file.origins.extend(app.origins.iter().cloned());
+        }
+        if let Some(id) = file.derived.keys().find(|id| file.keys.contains_key(*id)) {
+            return Err(format!("the access file has a key with the id {id}; delete that key"));
+        }
+        self.quotas = file.quotas.clone();
+        Ok(self)
+    }
+
+    /// Whether the node has an application's file.
+    pub fn has_apps(&self) -> bool {
+        !self.file.derived.is_empty()
+    }
+
+    /// The app that this namespace belongs to.
+    pub fn app_of(&self, namespace: &str) -> Option<&App> {
+        self.quotas.app_of(namespace).map(|(app, _)| &**app)
+    }
+
+    /// The longest time for which the app of this namespace may issue a token.
+    pub fn token_lifetime(&self, namespace: &Namespace) -> Option<Duration> {
+        self.app_of(namespace.as_str()).map(|app| app.token_lifetime)
+    }
+
+    /// The origins of all apps.
+    pub fn origins(&self) -> &[AllowedOrigin] {
+        &self.file.origins
+    }
+
+    /// Whether a request with this key may choose this namespace, if the key is valid.
+    pub fn lets_choose(&self, credential: &[u8], namespace: &Namespace) -> bool {
+        let key = key::id_of(credential.trim_ascii()).and_then(|id| self.file.derived.get(id));
+        key.is_some_and(|key| key.opens(namespace))
+    }
+}
