@@ -1,5 +1,7 @@
-import { socketAddress } from './address.js';
+import { socketAddresses, type Address } from './address.js';
+import { SharedChannel } from './channel.js';
 import { checkText, WaxwingError } from './errors.js';
+import { Failover, pauseBefore } from './failover.js';
 import { Frames } from './frames.js';
 import type { JoinOptions } from './join.js';
 import { Listeners } from './listeners.js';
@@ -12,6 +14,7 @@ import { memoryStorage, pageStorage, storedTab, type AppStorage } from './storag
 import { onWake, within } from './time.js';
 import { Tokens } from './tokens.js';
 
+/** The options of `connect`. */
 export interface ConnectOptions {
   /**
    * Gets a token from your backend. The client calls it before the first join, before the token
@@ -25,6 +28,8 @@ export interface ConnectOptions {
   tab?: string;
   /** Keeps the positions of rooms with `store`. Default: `sessionStorage`. */
   storage?: AppStorage;
+  /** `false` saves about 60 bytes for each message, which then has no id, time and sender. */
+  details?: boolean;
   /** Uses long polling if a WebSocket does not connect within this time. */
   longPollFallbackMs?: number;
   /** Replaces the global `WebSocket`, for example by that of the package `ws`. */
@@ -37,8 +42,12 @@ const CLOSE_MS = 1000;
 const WAKE_MS = 5000;
 
 /** Creates a client. It connects when it joins the first room, so a server can call this while it renders. */
-export function connect(url: string, options: ConnectOptions = {}): Client {
-  return new Client(url, options);
+export function connect(address: Address, options?: ConnectOptions): Client;
+/** Creates a client for the node from which the page has imported `/v1/waxwing.js`. */
+export function connect(options?: ConnectOptions): Client;
+export function connect(first?: Address | ConnectOptions, options?: ConnectOptions): Client {
+  const isOptions = options === undefined && Object.prototype.toString.call(first) === '[object Object]';
+  return isOptions ? new Client(undefined, first as ConnectOptions) : new Client(first as Address, options ?? {});
 }
 
 /** A connection to the cluster, which all rooms share. */
@@ -48,33 +57,44 @@ export class Client {
   private readonly tokens: Tokens;
   private readonly storage: AppStorage;
   private readonly outage: Outage;
+  private readonly failover: Failover;
   private readonly errors = new Listeners<[WaxwingError]>();
-  private readonly rooms = new Map<string, { leave(): void }>();
+  private readonly channels = new Map<string, SharedChannel>();
   private tab: string | undefined;
   private connections = 0;
   private stopWaking: (() => void) | undefined;
   private state: 'new' | 'open' | 'closed' = 'new';
 
-  constructor(url: string, options: ConnectOptions) {
-    const address = socketAddress(url);
+  constructor(address: Address | undefined, options: ConnectOptions) {
+    const addresses = socketAddresses(address);
     const session = pageStorage();
     this.tab = options.tab;
     this.storage = options.storage ?? session ?? memoryStorage();
-    this.tokens = new Tokens(options.token, (error) => this.report(error));
-    this.outage = new Outage(address, (error) => this.report(error));
-    this.socket = new Socket(address, {
-      params: () => ({ tab: this.tab }),
+    this.tokens = new Tokens(options.token, (error) => this.tokenFailed(error), () => this.channels.size > 0);
+    this.outage = new Outage(addresses, (error) => this.report(error));
+    this.socket = new Socket(addresses[0]!, {
+      params: () => ({ tab: this.tab, ...(options.details === false ? {} : { waxwing_details: 1 }) }),
       sessionStorage: session ?? memoryStorage(),
       // Others see who is online, also if the window is in the background.
       reconnectWhenHidden: true,
+      reconnectAfterMs: (attempt) => pauseBefore(attempt, addresses.length),
       transport: options.transport,
       longPollFallbackMs: options.longPollFallbackMs,
     });
+    this.failover = new Failover(addresses, this.socket, options.longPollFallbackMs);
     this.frames = new Frames(this.socket);
     this.observe(this.socket);
   }
 
-  /** Joins a topic. Add your listeners right after this call, so that they miss no message. */
+  /** The address of the connection, or of the last attempt, such as `wss://live.example.com/socket`. */
+  get address(): string {
+    return this.failover.address;
+  }
+
+  /**
+   * Joins a topic. Add your listeners right after this call, so that they miss no message. Each call
+   * returns a room of its own. The page stays in the topic until all of them are left.
+   */
   join<Events extends object = AnyEvents, Meta extends object = Record<string, unknown>>(
     topic: string,
     options: JoinOptions<Meta> = {},
@@ -83,28 +103,25 @@ export class Client {
       throw new WaxwingError('closed', 'this client is closed', 'call connect() again', topic);
     }
     checkText('topic', topic);
-    if (this.rooms.has(topic)) {
-      const hint = 'use the room that join() has returned, or leave it first';
-      throw new WaxwingError('already_joined', `${topic}: the page is in this room already`, hint, topic);
-    }
-    const room = new Room<Events, Meta>(topic, options, {
+    const channel = this.channels.get(topic) ?? new SharedChannel(topic, {
       socket: this.socket,
       frames: this.frames,
       tokens: this.tokens,
       storage: this.storage,
       problem: () => this.outage.problem,
       report: (error) => this.report(error),
-      onLeft: () => this.rooms.delete(topic),
+      onLeft: () => this.channels.delete(topic),
     });
-    this.rooms.set(topic, room);
+    this.channels.set(topic, channel);
+    const room = new Room<Events, Meta>(channel, options);
     if (this.state === 'new') void this.open();
     return room;
   }
 
   /**
    * Calls the listener with each error that no promise returns: no node answers, or a node refuses
-   * a topic. The client continues to try. Without a listener, errors go to the console. Returns a
-   * function that removes the listener.
+   * a topic. The client continues to try, unless the room has ended. Without a listener, errors go
+   * to the console. Returns a function that removes the listener.
    */
   onError(listener: (error: WaxwingError) => unknown): () => void {
     return this.errors.add(listener);
@@ -112,10 +129,11 @@ export class Client {
 
   /** Leaves all rooms, and ends the connection. */
   async close(): Promise<void> {
-    this.rooms.forEach((room) => room.leave());
     this.state = 'closed';
+    this.channels.forEach((channel) => channel.leave());
     this.tokens.stop();
     this.outage.end();
+    this.failover.end();
     this.stopWaking?.();
     // After this answer, the node has carried out everything that the page has sent.
     await this.isSilentFor(CLOSE_MS);
@@ -152,8 +170,9 @@ export class Client {
   private observe(socket: Socket): void {
     const connect = socket.connect.bind(socket);
     socket.connect = () => {
-      if (this.state !== 'open') return;
-      this.outage.begin();
+      if (this.state !== 'open' || socket.isConnected()) return;
+      this.failover.next();
+      this.outage.attempt();
       try {
         connect();
       } catch {
@@ -163,7 +182,13 @@ export class Client {
     socket.onOpen(() => {
       this.connections += 1;
       this.outage.end();
+      this.failover.end();
     });
+  }
+
+  private tokenFailed(error: WaxwingError): void {
+    this.channels.forEach((channel) => channel.endIfRemoved());
+    if (this.channels.size > 0) this.report(error);
   }
 
   private report(error: WaxwingError): void {

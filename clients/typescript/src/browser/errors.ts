@@ -28,13 +28,22 @@ export interface Refusal {
 }
 
 const HINTS: Record<string, string> = {
-  unauthenticated: 'the option `token` of connect() must return a token of an issuer in the access file',
+  unauthenticated: 'the option `token` of connect() must return a token that your backend has signed for this cluster',
   token_expired: 'the option `token` of connect() must return a new token',
   forbidden: 'add the topic to the rights in the token, or in its issuer\'s entry',
-  topic_off: 'change `join` in the rule for this topic: waxwing namespace rule',
+  removed: 'the room has ended; if the user may return, join it again, which gets a new token',
+  topic_off: 'change `join` in the rule for this topic, in waxwing.app.toml or with waxwing namespace rule',
   event_not_allowed:
-    'allow the event in a rule for this topic: waxwing namespace rule --client-events; or publish it from your backend',
+    'add the event to `client_events` of the rule for this topic, in waxwing.app.toml or with waxwing namespace rule --client-events; or publish it from your backend',
 };
+
+/**
+ * Whether the backend or an operator has removed the user since the token was issued. For a removal
+ * from all topics, nodes have no code of its own.
+ */
+export function isRemoval({ reason, message = '' }: Refusal): boolean {
+  return reason === 'removed' || (reason === 'unauthenticated' && /\biat\b.* is before /.test(message));
+}
 
 /** Refuses a topic or an event that would make the node end the connection. */
 export function checkText(kind: 'topic' | 'event', name: string): void {

@@ -7,15 +7,17 @@
  *     room.onPeople((people) => console.log(people.map(({ key }) => key)));
  *     await room.send('typing', { user: 'ann' });
  *
- * The package contains phoenix.js. `Client` owns the connection, and `Room` is a topic on it. `Tokens`
- * keeps a valid token, `Position` knows which messages a page has, and `Outage` explains why no node
- * answers.
+ * The package contains phoenix.js. `Client` owns the connection, and `SharedChannel` is a topic on it,
+ * with one `Holder` for each `Room`. `Tokens` keeps a valid token, `Position` knows which messages a
+ * page has, `Failover` chooses the address, and `Outage` explains why no node answers.
  */
+export type { Address } from './address.js';
 export { connect, type Client, type ConnectOptions } from './client.js';
 export { WaxwingError, type HandlerResponse } from './errors.js';
+export type { RoomState } from './holder.js';
 export type { JoinOptions } from './join.js';
 export type { Gap, Message } from './message.js';
 export type { PeopleChange, Person } from './people.js';
-export type { AnyEvents, Room, RoomState } from './room.js';
+export type { AnyEvents, Room } from './room.js';
 export type { AppStorage } from './storage.js';
 export type { TokenSource } from './source.js';

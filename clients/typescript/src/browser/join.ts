@@ -1,6 +1,6 @@
-import type { Position } from './position.js';
 import type { Tokens } from './tokens.js';
 
+/** The options of `Client.join`. */
 export interface JoinOptions<Meta extends object = Record<string, unknown>> {
   /** Lists the user as online, with this metadata. */
   presence?: Meta;
@@ -17,35 +17,39 @@ export interface JoinOptions<Meta extends object = Record<string, unknown>> {
   self?: boolean;
 }
 
+/** What a join requests for all rooms that share its topic. */
+export interface Wishes {
+  since: string | number | undefined;
+  presence: object | undefined;
+  watch: JoinOptions['watch'];
+  self: boolean | undefined;
+}
+
 /**
  * The payload of a join. It needs a valid token and the stored position, so the client waits for
  * `complete` before it sends the join.
  */
-export class JoinRequest {
-  isComplete = false;
+export class JoinRequest<Sent extends Wishes = Wishes> {
   token: string | undefined;
-  since: string | number | undefined;
-  /** The metadata that the join has. */
-  presence: object | undefined;
+  /** What the join has, once it is complete. */
+  sent: Sent | undefined;
 
   constructor(
-    readonly options: JoinOptions<object>,
     private readonly tokens: Tokens,
-    private readonly position: Position,
+    private readonly wishes: (user: string) => Promise<Sent>,
   ) {}
 
   /** `bytesMax` is the limit of the join's frame. */
   async complete(bytesMax: number): Promise<object> {
     await this.tokens.ready();
-    await this.position.load(this.tokens.user);
+    const wishes = await this.wishes(this.tokens.user);
     this.token = this.tokens.text;
-    this.since = this.position.current ?? this.options.since;
-    this.isComplete = true;
-    const { presence, watch, self } = this.options;
+    const { since, watch, self } = wishes;
     // Other metadata follows the join, so that its refusal leaves the page in the room.
-    this.presence = fits(presence, bytesMax - (this.token?.length ?? 0)) ? presence : undefined;
+    const presence = fits(wishes.presence, bytesMax - (this.token?.length ?? 0)) ? wishes.presence : undefined;
+    this.sent = { ...wishes, presence };
     // With `waxwing`, the reply has the time and the limit of the node.
-    return { access_token: this.token, since: this.since, presence: this.presence, watch, self, waxwing: true };
+    return { access_token: this.token, since, presence, watch, self, waxwing: true };
   }
 }
 

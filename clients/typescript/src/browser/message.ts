@@ -1,15 +1,40 @@
 import { platform } from './platform.js';
 
+/** What a node sends as the `ref` of a message, if the client requests it. */
+export type Details = [id: string, time: number, sender: string | null, position: string | null, isReplayed: boolean];
+
 /** A message of a topic. */
 export class Message<Payload = unknown> {
+  /**
+   * Unique, and the same for all receivers and in history. Empty if the message has no details: a
+   * handler has pushed it to this page alone, the node is older, or `details` is off.
+   */
+  readonly id: string;
+  /** When a node has accepted the message, by its clock. Without details, when the message has arrived. */
+  readonly time: Date;
+  /**
+   * The user in the sender's token, which the node has checked. `~` for a page whose token names no
+   * user. `undefined` for a message of a backend or of a handler, and without details.
+   */
+  readonly sender: string | undefined;
+  /** Whether the message comes from history, because of `since` or because the page has missed it. */
+  readonly replayed: boolean;
+
   constructor(
     readonly topic: string,
     /** `message` if the publisher has set no event. */
     readonly event: string,
     /** An object if the publisher has sent a JSON object, and otherwise an `ArrayBuffer`. */
     readonly payload: Payload,
-  ) {}
+    details?: Details,
+  ) {
+    this.id = details?.[0] ?? '';
+    this.time = new Date(details?.[1] ?? Date.now());
+    this.sender = details?.[2] ?? undefined;
+    this.replayed = details?.[4] ?? false;
+  }
 
+  /** The payload as text. */
   get text(): string {
     const { payload } = this;
     return payload instanceof ArrayBuffer
@@ -17,6 +42,7 @@ export class Message<Payload = unknown> {
       : toText(payload);
   }
 
+  /** The payload as bytes. */
   get data(): Uint8Array {
     const { payload } = this;
     return payload instanceof ArrayBuffer

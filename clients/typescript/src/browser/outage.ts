@@ -11,28 +11,42 @@ export class Outage {
   /** The reason, once it is known. */
   problem: WaxwingError | undefined;
   private timer: unknown;
-  private isOver = true;
+  /** Attempts to connect in this outage. */
+  private attempts = 0;
+  private isDue = false;
+  private wasConnected = false;
 
   constructor(
-    private readonly address: string,
+    private readonly addresses: readonly string[],
     private readonly report: (error: WaxwingError) => void,
   ) {}
 
-  begin(): void {
-    if (!this.isOver) return;
-    this.isOver = false;
-    this.timer = platform.setTimeout(() => void this.explain(), PATIENCE_MS);
+  /** Call this before each attempt to connect. */
+  attempt(): void {
+    this.attempts += 1;
+    if (this.attempts > 1) return void this.explain();
+    this.timer = platform.setTimeout(() => {
+      this.isDue = true;
+      void this.explain();
+    }, PATIENCE_MS);
   }
 
+  /** The client is connected, or closed. */
   end(): void {
-    this.isOver = true;
+    this.attempts = 0;
+    this.isDue = false;
+    this.wasConnected = true;
     this.problem = undefined;
     platform.clearTimeout(this.timer);
   }
 
   private async explain(): Promise<void> {
-    const problem = await diagnose(this.address, DIAGNOSIS_MS);
-    if (this.isOver) return;
+    const { addresses } = this;
+    // An address that the client has not tried yet may work.
+    if (!this.isDue || (addresses.length > 1 && this.attempts <= addresses.length)) return;
+    this.isDue = false;
+    const problem = await diagnose(addresses, this.wasConnected, DIAGNOSIS_MS);
+    if (this.attempts === 0) return;
     this.problem = problem;
     this.report(problem);
   }

@@ -1,6 +1,7 @@
 // The parts of phoenix.js that this package uses. Its own types are a separate package, which
 // applications would have to install.
 import * as phoenix from 'phoenix';
+import type { Details } from './message.js';
 
 export interface Push {
   /** Whether the push has left this device, or waits for the join. */
@@ -9,10 +10,14 @@ export interface Push {
 }
 
 export interface Channel {
-  readonly state: 'closed' | 'errored' | 'joined' | 'joining' | 'leaving';
+  state: 'closed' | 'errored' | 'joined' | 'joining' | 'leaving';
   /** Receives every event before the callbacks of `on`, and returns the payload. */
-  onMessage: (event: string, payload: unknown, position?: string | null) => unknown;
+  onMessage: (event: string, payload: unknown, ref?: string | Details | null) => unknown;
+  /** Whether an event is for this channel, and not for an earlier join. */
+  isMember: (topic: string, event: string, payload: unknown, joinRef?: string | null) => boolean;
   join(): Push;
+  /** Sends the join again. The channel must have the state `errored`. */
+  rejoin(): void;
   leave(): Push;
   push(event: string, payload: object, timeout: number): Push;
   onError(callback: (reason: { reason?: string } | undefined) => void): void;
@@ -34,8 +39,10 @@ export interface Socket {
   /** Handles a frame of the node. */
   onConnMessage(message: { data: string }): void;
   /** The class of connections, and the current one. */
-  readonly transport: unknown;
+  transport: unknown;
   readonly conn: { send(frame: string | ArrayBuffer): void } | null;
+  /** The address for the next connection. */
+  endPoint: string;
   getLongPollTransport(): unknown;
   channel(topic: string, payload: () => object): Channel;
   connect(): void;
@@ -50,6 +57,7 @@ export interface SocketOptions {
   params: () => object;
   sessionStorage: object;
   reconnectWhenHidden: boolean;
+  reconnectAfterMs: (attempt: number) => number;
   transport?: unknown;
   longPollFallbackMs?: number;
 }

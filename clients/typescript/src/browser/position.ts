@@ -1,10 +1,36 @@
 import { STORAGE_MS, type AppStorage } from './storage.js';
 import { within } from './time.js';
 
+/** A position has the last id of each start of a node, with dots between them. An id begins with its start. */
+const START_LENGTH = 18;
+
+const startOf = (id: string) => id.slice(0, START_LENGTH);
+
+/** The id in the position that has the same start as this one. */
+function peerOf(id: string, position: string): string | undefined {
+  return position.split('.').find((other) => startOf(other) === startOf(id));
+}
+
+/** Whether a page at the position has all messages up to another position, or up to an id. */
+export function covers(position: string, other: string): boolean {
+  return other.split('.').every((id) => id <= (peerOf(id, position) ?? ''));
+}
+
+/** The position without the messages that another one lacks. */
+export function lowered(position: string, other: string): string {
+  return position.split('.').map((id) => [id, peerOf(id, other) ?? id].sort()[0]).join('.');
+}
+
+/** The position with the messages of another one. */
+export function raised(position: string, other: string): string {
+  const higher = other.split('.').filter((id) => !covers(position, id)).join('.');
+  return [...position.split('.').filter((id) => !peerOf(id, higher)), higher].filter(Boolean).join('.');
+}
+
 /**
  * How far the application has received a topic with history.
  *
- * `current` is the position for the next join. It rises with each message. The stored position is
+ * `current` rises with each message. The stored position is
  * for the next start of the application. It rises when the application has handled the message, and
  * all earlier ones. After a failure it stays, so the application receives the message again when it
  * starts the next time.

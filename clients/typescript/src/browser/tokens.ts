@@ -35,12 +35,15 @@ export class Tokens {
   private timer: unknown;
   private refusedRenewals = 0;
   private isStopped = false;
+  /** Continues the calls that have failed while no room needed a token. */
+  private resume: (() => void) | undefined;
   /** Receive each token that replaces a valid one. */
   readonly renewals = new Listeners<[token: string]>();
 
   constructor(
     private readonly source: TokenSource | undefined,
     private readonly onError: (error: WaxwingError) => void,
+    private readonly isNeeded = () => true,
   ) {}
 
   /** `undefined` if the application gives no tokens. */
@@ -54,6 +57,7 @@ export class Tokens {
 
   /** Waits until there is a token that has not expired. */
   async ready(): Promise<void> {
+    this.resume?.();
     if (!this.current || this.current.expires <= this.clock.now()) await this.renew();
   }
 
@@ -132,18 +136,21 @@ export class Tokens {
     return new Promise((resolve) => {
       let isDone = false;
       const call = (tries: number) => {
+        this.resume = undefined;
         let hasFailed = false;
         const fail = (reason: string) => {
           if (isDone || hasFailed) return;
           hasFailed = true;
           if (tries === 0) this.onError(failed(reason));
-          this.setTimer(pauseAfter(tries), () => call(tries + 1));
+          if (this.isNeeded()) this.setTimer(pauseAfter(tries), () => call(tries + 1));
+          else this.resume = () => call(0);
         };
         this.setTimer(CALL_MS, () => fail(`no answer within ${CALL_MS / 1000} s`));
         readToken(source).then(
           (text) => {
             if (!isDone) platform.clearTimeout(this.timer);
             isDone = true;
+            this.resume = undefined;
             resolve(text);
           },
           (error) => fail(reasonOf(error)),

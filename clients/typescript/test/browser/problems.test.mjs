@@ -82,9 +82,10 @@ test('missing node is reported within 5 seconds', async (context) => {
 });
 
 test('invalid address is refused at once', () => {
-  for (const address of [undefined, '', 'localhost:7404', 'ftp://localhost', 'ws://a b']) {
-    assert.throws(() => connect(address), { code: 'invalid', message: /use one such as wss:/ }, address);
+  for (const address of [undefined, { token: 't' }, [], ['ws://a', 7], '', 'localhost:7404', 'ftp://localhost', 'ws://a b']) {
+    assert.throws(() => connect(address), { code: 'invalid', message: /use one such as wss:/ }, String(address));
   }
+  assert.throws(() => connect('app=shop,pages=https://a,secret=hidden'), ({ message }) => !message.includes('hidden'));
 });
 
 test('address may have another scheme and path', async (context) => {

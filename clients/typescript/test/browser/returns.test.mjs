@@ -30,8 +30,8 @@ function slowStorage() {
 }
 
 /** Whether Ann would continue behind the last message. */
-const isStored = async (storage, { topic, position }) =>
-  (await storage.getItem(`waxwing:position:ann:${topic}`)) === position.current;
+const isStored = async (storage, { topic, holder }) =>
+  (await storage.getItem(`waxwing:position:ann:${topic}`)) === holder.position.current;
 
 test('lost connection with history loses no message', async (context) => {
   const ann = page(balancer.address, 'ann');

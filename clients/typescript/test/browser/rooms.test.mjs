@@ -93,7 +93,6 @@ test('room that is left can be joined again', async (context) => {
   // React does this with each effect during development.
   ann.join(topic).leave();
   const room = await enter(ann, topic);
-  assert.throws(() => ann.join(topic), { code: 'already_joined', topic });
   await publish(cluster, topic, 'hello');
   await until('the message', () => room.seen.messages.length === 1);
   room.leave();

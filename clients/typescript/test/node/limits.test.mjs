@@ -151,7 +151,7 @@ test('page refuses only the request', async (context) => {
   ann.socket.conn.close();
   await until('the next join', () => room.seen.gaps.length === 1);
   await room.send('move', {});
-  assert.deepEqual([room.request.presence, ann.problems], [{ seat: 'n' }, []]);
+  assert.deepEqual([room.channel.request.sent.presence, ann.problems], [{ seat: 'n' }, []]);
 });
 
 test('long polling keeps its requests within the limit', async (context) => {
