@@ -6,7 +6,7 @@
 //! - `phoenix` decodes what clients send. `channel` decides what it means, without sockets. `session`
 //!   connects the channels of a client with the broker.
 //! - `websocket` serves most clients, and `poll` and `events` those without WebSocket. `topics` and
-//!   `broadcast` answer single requests.
+//!   `broadcast` answer single requests, and `client_file` serves our own client.
 //! - `pubsub::web` encodes each message once for all clients that use the same form.
 //!
 //! Invariants:
@@ -20,6 +20,7 @@ mod admission;
 mod broadcast;
 mod channel;
 mod client;
+mod client_file;
 mod demo;
 mod entry;
 mod events;

@@ -22,6 +22,8 @@ pub(super) enum Route<'a> {
         topic: &'a str,
         event: &'a str,
     },
+    /// The client for browsers as one file.
+    ClientFile,
     Healthz,
     Readyz,
     /// The demo page and its files, on a development node only.
@@ -51,6 +53,9 @@ impl<'a> Route<'a> {
         }
         if path.ends_with("/v1/events") {
             return Some(Self::Events);
+        }
+        if path.ends_with("/v1/waxwing.js") {
+            return Some(Self::ClientFile);
         }
         if path.ends_with(HISTORY) {
             return Some(Self::Topics(HISTORY));
@@ -95,6 +100,7 @@ mod tests {
             ),
             ("/api/broadcast/game/9/events/cur", None),
             ("/api/broadcasts", None),
+            ("/live/v1/waxwing.js", Some(Route::ClientFile)),
             ("/healthz", Some(Route::Healthz)),
             ("/", Some(Route::Demo(""))),
             ("/status", None),
