@@ -184,6 +184,7 @@ impl Broker {
         let checked = self.checked(auth, topic, messages, reach, confirm);
         let mut publish = checked
             .inspect_err(|error| self.shared.refuse(auth, RequestKind::Publish, topic, error))?;
+        publish.messages.set_sender(auth.subject());
         self.until_ready().await;
         let router = &self.shared.router;
         // A node that starts receives the topic rules while this waits.

@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use waxwing_base::protobuf::Fields;
 use waxwing_base::types::{Incarnation, NodeName, SessionId, Topic};
 
 use super::history::{Position, Stamp, Start};
@@ -112,7 +113,9 @@ pub struct BatchHistory {
     stamp: Option<Stamp>,
     /// The position of this node's subscribers after the batch.
     position: OnceLock<Position>,
-    /// Read from the log for `Since::Replay`.
+    /// Read from a log for a client that has missed it, or has requested earlier messages.
+    is_from_log: bool,
+    /// Read from a log for `Since::Replay`.
     is_replayed: bool,
 }
 
@@ -139,7 +142,8 @@ impl fmt::Debug for Batch {
 impl Batch {
     /// Batch that was published on this node. The caller takes `head.first` under the topic's lock.
     pub fn local(head: Head, messages: Messages, origin: Arc<Origin>) -> Self {
-        let names = head.topic.name().len() + origin.name.len();
+        let sender = messages.sender().map_or(0, str::len);
+        let names = head.topic.name().len() + origin.name.len() + sender;
         let encoded = messages.payload_bytes() + messages.len() * encode::MESSAGE_OVERHEAD;
         // The RESP2 form repeats the topic for each message.
         let resp_form = messages.resp_form().map_or(0, Bytes::len);
@@ -181,17 +185,22 @@ impl Batch {
     /// Like `with_history`, with the stamp of the last message.
     #[must_use]
     pub fn with_stamped_history(self, start: Start, stamp: Option<Stamp>) -> Self {
-        let kept = BatchHistory { start, stamp, position: OnceLock::new(), is_replayed: false };
+        let position = OnceLock::new();
+        let kept = BatchHistory { start, stamp, position, is_from_log: false, is_replayed: false };
         Self { kept: Some(Box::new(kept)), ..self }
     }
 
-    /// Sets whether a batch with history is part of a replay.
+    /// Marks a batch that was read from a log for a client. `is_replayed`: for `Since::Replay`.
     #[must_use]
-    pub(super) fn replayed(mut self, is_replayed: bool) -> Self {
+    pub(super) fn read_from_log(mut self, is_replayed: bool) -> Self {
         if let Some(kept) = &mut self.kept {
-            kept.is_replayed = is_replayed;
+            (kept.is_from_log, kept.is_replayed) = (true, is_replayed);
         }
         self
+    }
+
+    pub(super) fn is_from_log(&self) -> bool {
+        self.kept.as_ref().is_some_and(|kept| kept.is_from_log)
     }
 
     pub(super) fn is_replayed(&self) -> bool {
@@ -338,6 +347,25 @@ impl Batch {
         self.head.count
     }
 
+    /// The user who has sent the messages.
+    pub fn sender(&self) -> Option<&str> {
+        match &self.source {
+            Source::Local(messages, _) | Source::Payloads(messages) => messages.sender(),
+            Source::Ready => web::sender_of_grpc(self.grpc()),
+        }
+    }
+
+    /// The id of the message with this number. `fields` are those from `visit_messages`.
+    pub(super) fn id(&self, number: u64, fields: &[u8]) -> Option<[u8; ID_LEN]> {
+        match &self.source {
+            Source::Local(_, origin) => Some(origin.id(number)),
+            Source::Ready => {
+                fields[Fields::new(fields, 0..fields.len()).next_bytes(1)?].try_into().ok()
+            }
+            Source::Payloads(_) => None,
+        }
+    }
+
     /// Whether this node has published the batch.
     pub(super) fn is_local(&self) -> bool {
         matches!(self.source, Source::Local(..))
@@ -376,6 +404,11 @@ impl Batch {
     /// Form for web clients, encoded once for all of them.
     pub fn web(&self, form: WebForm) -> &Bytes {
         self.web.get_or_init(Box::default).get(form, self)
+    }
+
+    /// Like `web`, with the id, the time and the sender of each message.
+    pub fn web_with_details(&self, form: WebForm) -> &Bytes {
+        self.web.get_or_init(Box::default).with_details(form, self)
     }
 
     /// Calls `visit` for each message. The event is empty if the message has none.

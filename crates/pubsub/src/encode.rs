@@ -17,6 +17,10 @@ use super::{Gap, GapReason, Messages, Origin};
 /// Largest size of an encoded message without its payload and fields, in bytes.
 pub(super) const MESSAGE_OVERHEAD: usize = 2 + ID_LEN + 11 + 14 + 6 + 6;
 
+/// The field of `waxwing.v1.Batch` with `Messages::sender`. Links and history keep the gRPC form as
+/// it is, also on older nodes. Clients skip the field, and can't write it.
+pub(super) const SENDER_FIELD: u32 = 4;
+
 const FRAME_EVENTS: u8 = 0x0A;
 const EVENT_BATCH: u8 = 0x1A;
 const EVENT_GAP: u8 = 0x22;
@@ -24,6 +28,7 @@ const EVENT_MARK: u8 = 0x3A;
 const BATCH_TOPIC: u8 = 0x0A;
 const BATCH_ORIGIN: u8 = 0x12;
 const BATCH_MESSAGES: u8 = 0x1A;
+const BATCH_SENDER: u8 = 0x22;
 const MESSAGE_ID: u8 = 0x0A;
 const MESSAGE_SEQ: u8 = 0x10;
 const MESSAGE_TIME: u8 = 0x1A;
@@ -41,6 +46,7 @@ pub(super) fn batch(head: &Head, origin: &Origin, messages: &Messages) -> Bytes 
         size
     };
     let mut body = delimited(topic.name().len()) + delimited(origin.name.len());
+    body += messages.sender().map_or(0, |sender| delimited(sender.len()));
     for (number, (payload, fields)) in (first..).zip(messages.iter()) {
         body += delimited(size_of(number, payload, fields));
     }
@@ -55,6 +61,10 @@ pub(super) fn batch(head: &Head, origin: &Origin, messages: &Messages) -> Bytes 
     out.put_slice(topic.name());
     put_head(&mut out, BATCH_ORIGIN, origin.name.len());
     out.put_slice(origin.name.as_bytes());
+    if let Some(sender) = messages.sender() {
+        put_head(&mut out, BATCH_SENDER, sender.len());
+        out.put_slice(sender.as_bytes());
+    }
     for (number, (payload, fields)) in (first..).zip(messages.iter()) {
         put_head(&mut out, BATCH_MESSAGES, size_of(number, payload, fields));
         put_head(&mut out, MESSAGE_ID, ID_LEN);
@@ -116,11 +126,11 @@ pub(super) fn part(batch: &Bytes, at: &Range<usize>) -> Bytes {
     let mut body = Vec::new();
     for event in fields(PREFIX_LEN.min(batch.len())..batch.len(), 1) {
         for inner in fields(event, 3) {
-            for name in fields(inner.clone(), 1) {
-                put_bytes(&mut body, 1, &batch[name]);
-            }
-            for origin in fields(inner.clone(), 2) {
-                put_bytes(&mut body, 2, &batch[origin]);
+            // The topic, the origin and the sender.
+            for number in [1, 2, SENDER_FIELD] {
+                for text in fields(inner.clone(), number) {
+                    put_bytes(&mut body, number, &batch[text]);
+                }
             }
             for message in fields(inner, 3).skip(at.start).take(at.len()) {
                 put_bytes(&mut body, 3, &batch[message]);

@@ -1,6 +1,7 @@
 //! Messages that one publisher sends to one topic together, before they have numbers.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -12,6 +13,7 @@ pub struct Messages {
     payload_bytes: usize,
     /// Whether the buffer is the RESP2 form of the messages.
     is_resp_form: bool,
+    sender: Option<Arc<str>>,
 }
 
 /// Position of one message in the buffer of its `Messages`.
@@ -30,7 +32,7 @@ impl Messages {
         debug_assert!(
             spans.iter().all(|s| s.payload.end.max(s.fields.end) as usize <= buffer.len())
         );
-        Self { buffer, spans, payload_bytes, is_resp_form: false }
+        Self { buffer, spans, payload_bytes, is_resp_form: false, sender: None }
     }
 
     /// `form` is the RESP2 form of the messages, and `spans` lie within it.
@@ -68,6 +70,15 @@ impl Messages {
         builder.finish()
     }
 
+    /// Names the user who has sent the messages. Those of backends and handlers have no sender.
+    pub fn set_sender(&mut self, sender: Option<&str>) {
+        self.sender = sender.map(Arc::from);
+    }
+
+    pub fn sender(&self) -> Option<&str> {
+        self.sender.as_deref()
+    }
+
     pub fn len(&self) -> usize {
         self.spans.len()
     }
@@ -92,14 +103,16 @@ impl Messages {
         for (payload, fields) in self.iter().skip(at.start).take(at.len()) {
             builder.push_raw(payload, fields);
         }
-        builder.finish()
+        Self { sender: self.sender.clone(), ..builder.finish() }
     }
 
     /// Consecutive parts with these numbers of messages. They share the buffer.
     pub(super) fn split(&self, lengths: &[usize]) -> Vec<Self> {
         let mut spans = self.spans.iter().cloned();
-        let part =
-            |len: &usize| Self::new(self.buffer.clone(), spans.by_ref().take(*len).collect());
+        let part = |len: &usize| {
+            let part = Self::new(self.buffer.clone(), spans.by_ref().take(*len).collect());
+            Self { sender: self.sender.clone(), ..part }
+        };
         lengths.iter().map(part).collect()
     }
 

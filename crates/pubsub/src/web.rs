@@ -3,18 +3,20 @@
 //!
 //! A connection uses one form from its first join on. `Batch::web` encodes each form once for all
 //! connections, with the head of the WebSocket frame. So a writer copies and encodes nothing.
-//! `forms` has the forms of batches, and `payload` tells JSON from bytes.
+//! `forms` has the forms of batches, `details` those with ids and senders, and `payload` tells JSON
+//! from bytes.
 //!
 //! Invariant: the bytes of a form don't depend on the client. Whatever differs between clients,
 //! such as a `join_ref`, is null in a batch, and set only in a `WebMessage` for one client.
 
+mod details;
 mod forms;
 mod payload;
 
 use bytes::Bytes;
 use smallvec::{SmallVec, smallvec};
 
-pub(super) use forms::{Visit, WebForms, event_of, visit_grpc};
+pub(super) use forms::{Visit, WebForms, event_of, sender_of_grpc, visit_grpc};
 pub use payload::{AS_BYTES, AS_MEMBERS, DATABASE_MEMBER, PAYLOAD_HEADER, header_for_bytes};
 
 /// What the topics of Supabase clients begin with.

@@ -19,6 +19,9 @@ use super::{FRONT, WebInner};
 
 /// Length of a `User-Agent` that is kept for operators.
 const AGENT_LEN_MAX: usize = 128;
+/// With this parameter, messages have their id, time and sender. Applications choose names for
+/// parameters of their own, so this one has a prefix.
+const DETAILS_PARAMETER: &str = "waxwing_details";
 
 /// Admits a client with channels.
 pub(super) fn admit(
@@ -36,7 +39,8 @@ pub(super) fn admit(
         Identity::Expired | Identity::Unknown => shared.take_connection(address),
     }?;
     let tab = Tab::of(parameter(query.unwrap_or_default(), TAB_PARAMETER).as_deref());
-    Ok((ClientStart { identity, credential, channels, tab, label }, permit))
+    let wants_details = parameter(query.unwrap_or_default(), DETAILS_PARAMETER).is_some();
+    Ok((ClientStart { identity, credential, channels, tab, label, wants_details }, permit))
 }
 
 impl WebInner {

@@ -42,6 +42,7 @@ use waxwing_pubsub::WebForm;
 
 use super::WebInner;
 use super::channel::{ChannelStep, Channels, PublishStep, ReplyTo};
+use super::entry::MessageForm;
 use super::identity::{Credential, Identity};
 use super::limits::Rates;
 use super::phoenix::ClientMessage;
@@ -72,6 +73,7 @@ pub(super) struct ClientStart {
     pub(super) channels: Channels,
     pub(super) tab: Tab,
     pub(super) label: ClientLabel,
+    pub(super) wants_details: bool,
 }
 
 /// What follows from the end of a session.
@@ -111,6 +113,7 @@ pub(super) struct Client {
     has_published: bool,
     /// A connection waits for its token only once.
     has_waited_for_token: bool,
+    wants_details: bool,
 }
 
 /// What runs and what waits. Whatever waits here continues when one of `running` is done.
@@ -169,7 +172,7 @@ enum Done {
 
 impl Client {
     pub(super) fn new(shared: Arc<WebInner>, start: ClientStart) -> Self {
-        let ClientStart { identity, credential, channels, tab, label } = start;
+        let ClientStart { identity, credential, channels, tab, label, wants_details } = start;
         let rates = Rates::new(&shared.deps.limits.get(), shared.deps.clock.now());
         Self {
             shared,
@@ -190,6 +193,7 @@ impl Client {
             has_news: false,
             has_published: false,
             has_waited_for_token: false,
+            wants_details,
         }
     }
 
@@ -293,6 +297,11 @@ impl Client {
 
     pub(super) fn form(&self) -> WebForm {
         self.channels.form()
+    }
+
+    /// The form of messages, for `entry::with_runs`.
+    pub(super) fn message_form(&self) -> MessageForm {
+        MessageForm { form: self.form(), has_details: self.wants_details }
     }
 
     fn handle(&mut self, message: ClientMessage) {

@@ -8,11 +8,24 @@ use waxwing_pubsub::{Gap, WebForm};
 use super::channel::wire_name;
 use super::phoenix;
 
+/// How a client receives messages.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct MessageForm {
+    pub(super) form: WebForm,
+    pub(super) has_details: bool,
+}
+
+impl From<WebForm> for MessageForm {
+    fn from(form: WebForm) -> Self {
+        Self { form, has_details: false }
+    }
+}
+
 /// Calls `use_runs` with the bytes of the entries. `joined` returns the names of all the client's
 /// topics.
 pub(super) fn with_runs<'a, T: Iterator<Item = &'a str>, R>(
     entries: &mut [MailboxEntry],
-    form: WebForm,
+    MessageForm { form, has_details }: MessageForm,
     joined: impl Fn() -> T,
     use_runs: impl FnOnce(&[&Bytes]) -> R,
 ) -> R {
@@ -22,6 +35,7 @@ pub(super) fn with_runs<'a, T: Iterator<Item = &'a str>, R>(
             *entry = MailboxEntry::event(encode_gap(gap, form, joined()).into());
         }
         match &*entry {
+            MailboxEntry::Batch(batch) if has_details => runs.push(batch.web_with_details(form)),
             MailboxEntry::Batch(batch) => runs.push(batch.web(form)),
             MailboxEntry::Event(run) => runs.push(run),
             // Clients of this port have no patterns, and only send queues have the last two.
@@ -37,10 +51,10 @@ pub(super) fn with_runs<'a, T: Iterator<Item = &'a str>, R>(
 /// Joins the bytes of several entries to a part of an HTTP response.
 pub(super) fn encode_all<'a, T: Iterator<Item = &'a str>>(
     mut entries: Vec<MailboxEntry>,
-    form: WebForm,
+    form: impl Into<MessageForm>,
     joined: impl Fn() -> T,
 ) -> Bytes {
-    with_runs(&mut entries, form, joined, |runs| {
+    with_runs(&mut entries, form.into(), joined, |runs| {
         if let [run] = runs {
             // All clients share these bytes.
             return Bytes::clone(run);

@@ -7,6 +7,7 @@
 //!   backend's.
 //! - The broker refuses events that belong to a handler, so no front can publish them to the topic.
 //! - An event has the same limits and the same rate as every publish.
+//! - Only the messages of backends and handlers have no sender.
 
 use std::sync::atomic::Ordering;
 
@@ -17,6 +18,9 @@ use waxwing_router::{Confirm, DeliveryScope, EnqueuedPublish, Publish, PublishEr
 
 use crate::auth::admissions::{self, Admissions};
 use crate::{Attachment, AuthContext, Broker, BrokerError, BrokerInner, RequestKind, check_sizes};
+
+/// The sender of an event whose client has no user, and is no backend.
+const GUEST: &str = "~";
 
 /// An event that a user sends to a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,6 +61,7 @@ impl Attachment {
         let mut publish = checked.inspect_err(|error| {
             self.refuse(RequestKind::Publish, event.topic.as_bytes(), error);
         })?;
+        publish.messages.set_sender(Some(auth.subject().unwrap_or(GUEST)));
         let (router, info) = (self.shared.router.clone(), self.info.clone());
         Ok(async move {
             // A node that starts receives the topic rules before the caller polls this.
@@ -88,6 +93,9 @@ impl Broker {
             .inspect_err(|error| {
                 self.shared.refuse(auth, RequestKind::Publish, event.topic, error);
             })?;
+        let guest = || auth.may_publish_to(&publish.topic).is_err().then_some(GUEST);
+        let sender = auth.subject().or_else(guest);
+        publish.messages.set_sender(sender);
         self.until_ready().await;
         let router = &self.shared.router;
         publish.history = router.kept_messages(&publish.topic, &publish.messages, auth.subject());

@@ -114,7 +114,7 @@ impl Attachment {
     pub fn publish(
         &self,
         topic: Topic,
-        messages: Messages,
+        mut messages: Messages,
         options: PublishOptions,
         now: Time,
     ) -> Result<
@@ -126,6 +126,7 @@ impl Attachment {
             .auth
             .may_publish(&topic, &messages, now)
             .inspect_err(|error| self.refuse(RequestKind::Publish, topic.name(), error))?;
+        messages.set_sender(self.info.auth.subject());
         let PublishOptions { exclude_self, reach, confirm } = options;
         let exclude = exclude_self.then(|| self.session());
         let router = self.shared.router.clone();

@@ -26,7 +26,9 @@ fn batch(first: u64, messages: &[(String, Vec<u8>)]) -> Batch {
     let count = messages.len() as u32;
     let exclude = Some(SessionId([3; 16]));
     let head = Head { topic: topic("room:1"), first, count, time_ms: 1_500, exclude, ticket: 0 };
-    Batch::local(head, builder.finish(), origin()).with_history(origin().start())
+    let mut messages = builder.finish();
+    messages.set_sender(Some("ann"));
+    Batch::local(head, messages, origin()).with_history(origin().start())
 }
 
 proptest! {
@@ -57,8 +59,10 @@ proptest! {
             prop_assert_eq!(part.position(), Some(&position));
             prop_assert_eq!(part.grpc(), expected.grpc());
             prop_assert_eq!(part.resp(Resp::Two), expected.resp(Resp::Two));
-            for form in [WebForm::Phoenix, WebForm::Events] {
+            prop_assert_eq!(part.sender(), Some("ann"));
+            for form in [WebForm::Phoenix, WebForm::Poll, WebForm::Events] {
                 prop_assert_eq!(part.web(form), expected.web(form));
+                prop_assert_eq!(part.web_with_details(form), expected.web_with_details(form));
             }
         }
     }
@@ -69,6 +73,7 @@ proptest! {
         let head = Head { count: 3, ..batch(1, &[]).head().clone() };
         let received = Batch::ready_made(head, "a".into(), bytes.into());
         prop_assert_eq!(received.part(2..3, None).count(), 1);
+        received.web_with_details(WebForm::Phoenix);
     }
 }
 

@@ -318,7 +318,7 @@ fn select(
         if first < end && replay_from.is_none_or(|from_ms| batch.head().time_ms >= from_ms) {
             left -= end - first;
             let part = batch.part(first..end, Some(position.clone()));
-            batches.push(Arc::new(part.replayed(replay_from.is_some())));
+            batches.push(Arc::new(part.read_from_log(replay_from.is_some())));
         }
     }
 }

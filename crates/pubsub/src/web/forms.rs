@@ -17,10 +17,11 @@ use waxwing_base::protobuf::Fields;
 
 use super::payload::{AS_BYTES, AS_MEMBERS, DATABASE_MEMBER, PayloadKind, header_of};
 use super::{
-    BINARY_NAME_LEN_MAX, DEFAULT_EVENT, MARK_EVENT, WebForm, WebFrame, WebMessage, put_frame,
-    put_json,
+    BINARY_NAME_LEN_MAX, DEFAULT_EVENT, MARK_EVENT, WebForm, WebFrame, WebMessage, details,
+    put_frame, put_json,
 };
 use crate::batch::{Batch, ID_LEN};
+use crate::encode::SENDER_FIELD;
 use crate::history::Position;
 
 /// Encoded forms of a batch, and what is known of its payloads. Created for the first web client
@@ -29,11 +30,38 @@ use crate::history::Position;
 pub(crate) struct WebForms {
     forms: [OnceLock<Bytes>; WebForm::COUNT],
     kinds: OnceLock<SmallVec<[PayloadKind; 4]>>,
+    /// `Phoenix` and `Poll` with details.
+    detailed: OnceLock<Box<[OnceLock<Bytes>; 2]>>,
 }
 
 impl WebForms {
     pub(crate) fn get(&self, form: WebForm, batch: &Batch) -> &Bytes {
         self.forms[form.index()].get_or_init(|| self.encode(form, batch))
+    }
+
+    /// Marks, and forms that our own client does not use, have no details.
+    pub(crate) fn with_details(&self, form: WebForm, batch: &Batch) -> &Bytes {
+        let has_details = matches!(form, WebForm::Phoenix | WebForm::Poll) && batch.count() > 0;
+        if !has_details {
+            return self.get(form, batch);
+        }
+        self.detailed.get_or_init(Box::default)[usize::from(form == WebForm::Poll)].get_or_init(
+            || {
+                let encode = |topic| details::encode(form, topic, batch, self.kinds(batch));
+                batch.topic().as_str().map(encode).unwrap_or_default()
+            },
+        )
+    }
+
+    fn kinds(&self, batch: &Batch) -> &[PayloadKind] {
+        self.kinds.get_or_init(|| {
+            let mut kinds = SmallVec::new();
+            batch.visit_messages(&mut |_, payload, fields| {
+                let is_bytes = header_of(fields) == AS_BYTES.as_bytes();
+                kinds.push(if is_bytes { PayloadKind::Bytes } else { PayloadKind::of(payload) });
+            });
+            kinds
+        })
     }
 
     fn encode(&self, form: WebForm, batch: &Batch) -> Bytes {
@@ -45,18 +73,9 @@ impl WebForms {
             put_mark(&mut out, form, &topic, batch.position());
             return out.into();
         }
-        let kinds = || {
-            let mut kinds = SmallVec::new();
-            batch.visit_messages(&mut |_, payload, fields| {
-                let is_bytes = header_of(fields) == AS_BYTES.as_bytes();
-                kinds.push(if is_bytes { PayloadKind::Bytes } else { PayloadKind::of(payload) });
-            });
-            kinds
-        };
         // Events have the same form for all kinds, so they don't need to check the payloads.
         let is_for_events = form == WebForm::Events;
-        let mut kinds =
-            if is_for_events { [].iter() } else { self.kinds.get_or_init(kinds).iter() };
+        let mut kinds = if is_for_events { [].iter() } else { self.kinds(batch).iter() };
         let mut positions = batch.positions();
         batch.visit_messages(&mut |event, payload, fields| {
             let kind = kinds.next().copied().unwrap_or(PayloadKind::Bytes);
@@ -145,22 +164,38 @@ fn put_phoenix(
     position: Option<&Position>,
 ) {
     if kind != PayloadKind::Object && !form.is_v1() && has_binary_names(topic, event) {
-        let mut frame = vec![2, topic.len() as u8, event.len() as u8];
-        for part in [topic.as_bytes(), event.as_bytes(), payload] {
-            frame.extend_from_slice(part);
-        }
-        if form == WebForm::Poll {
-            put_base64(out, &frame);
-            out.push(b',');
-        } else {
-            put_frame(out, WebFrame::Binary, &frame);
-        }
+        put_binary(out, form, topic, event, payload);
         return put_mark(out, form, topic, position);
     }
-    let payload = if kind == PayloadKind::Object { json(payload) } else { base64_object(payload) };
+    let payload = phoenix_payload(payload, kind);
     let reference = position.map(reference);
     WebMessage { join_ref: None, reference: reference.as_deref(), topic, event, payload: &payload }
         .put(form, out);
+}
+
+/// The payload of a text frame, which must be an object.
+pub(super) fn phoenix_payload(payload: &[u8], kind: PayloadKind) -> Cow<'_, str> {
+    if kind == PayloadKind::Object { json(payload) } else { base64_object(payload) }
+}
+
+/// Appends a binary broadcast of Phoenix. Check `has_binary_names` first.
+pub(super) fn put_binary(
+    out: &mut Vec<u8>,
+    form: WebForm,
+    topic: &str,
+    event: &str,
+    payload: &[u8],
+) {
+    let mut frame = vec![2, topic.len() as u8, event.len() as u8];
+    for part in [topic.as_bytes(), event.as_bytes(), payload] {
+        frame.extend_from_slice(part);
+    }
+    if form == WebForm::Poll {
+        put_base64(out, &frame);
+        out.push(b',');
+    } else {
+        put_frame(out, WebFrame::Binary, &frame);
+    }
 }
 
 /// Appends a broadcast of Supabase: the event and the payload are in an envelope. Its clients
@@ -233,11 +268,11 @@ fn imitates_meta(value: &RawValue) -> bool {
     }
 }
 
-const fn has_binary_names(topic: &str, event: &str) -> bool {
+pub(super) const fn has_binary_names(topic: &str, event: &str) -> bool {
     topic.len() <= BINARY_NAME_LEN_MAX && event.len() <= BINARY_NAME_LEN_MAX
 }
 
-fn json(payload: &[u8]) -> Cow<'_, str> {
+pub(super) fn json(payload: &[u8]) -> Cow<'_, str> {
     // This check is much faster for valid text.
     std::str::from_utf8(payload).map_or_else(|_| String::from_utf8_lossy(payload), Cow::Borrowed)
 }
@@ -306,6 +341,13 @@ pub(crate) fn event_of(fields: &[u8]) -> &str {
 
 /// Receives the event, the payload and the encoded fields of a message.
 pub(crate) type Visit<'a> = &'a mut dyn FnMut(&str, &[u8], &[u8]);
+
+/// The sender in the gRPC form of a batch.
+pub(crate) fn sender_of_grpc(grpc: &[u8]) -> Option<&str> {
+    let event = Fields::new(grpc, PREFIX_LEN.min(grpc.len())..grpc.len()).next_bytes(1)?;
+    let batch = Fields::new(grpc, event).next_bytes(3)?;
+    std::str::from_utf8(&grpc[Fields::new(grpc, batch).next_bytes(SENDER_FIELD)?]).ok()
+}
 
 /// Calls `visit` for each message in a gRPC form.
 pub(crate) fn visit_grpc(grpc: &Bytes, visit: Visit<'_>) {

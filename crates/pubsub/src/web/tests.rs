@@ -69,6 +69,24 @@ fn object_is_text_and_other_payload_is_binary() {
 }
 
 #[test]
+fn details_are_the_ref_or_precede_binary() {
+    let plain = batch("t", &[("e", b"{}"), ("e", b"x")]);
+    let origin = Arc::new(Origin::new(&NodeName::parse("a").unwrap(), Incarnation(1)));
+    let mut messages = plain.messages().into_owned();
+    messages.set_sender(Some("a\"n"));
+    let sent = Batch::local(plain.head().clone(), messages, origin.clone());
+    let text = |number, event| {
+        let id = origin.id_string(number);
+        (1, format!(r#"[null,["{id}",1,"a\"n",null,false],"t","{event}",{{}}]"#).into_bytes())
+    };
+    let expected = [text(7, "e"), text(8, "phx_details"), (2, b"\x02\x01\x01tex".to_vec())];
+    assert_eq!(frames(sent.web_with_details(WebForm::Phoenix)), expected);
+    for form in [WebForm::Phoenix, WebForm::Poll, WebForm::Realtime, WebForm::Events] {
+        assert_eq!(sent.web(form), plain.web(form), "other clients receive no sender");
+    }
+}
+
+#[test]
 fn supabase_clients_receive_envelope_or_kind_four() {
     let batch = batch("game:9", &[("cur", b"7"), ("cur", b"\xff")]);
     let text = br#"[null,null,"realtime:game:9","broadcast",{"type":"broadcast","event":"cur","payload":7}]"#;

@@ -225,7 +225,7 @@ impl PollSession {
         match taken {
             Ok(entries) => {
                 let client = &self.client;
-                let elements = encode_all(entries, client.form(), || client.topics());
+                let elements = encode_all(entries, client.message_form(), || client.topics());
                 self.output.extend_from_slice(&elements);
                 true
             }

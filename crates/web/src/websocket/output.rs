@@ -88,7 +88,7 @@ impl ClientSocket {
             // Encode outside the mailbox's lock. The first client encodes a message for all.
             let joined = || client.topics();
             let send = |runs: &[&Bytes]| self.output.send(&self.io, runs);
-            written += with_runs(&mut entries, client.form(), joined, send);
+            written += with_runs(&mut entries, client.message_form(), joined, send);
         }
     }
 

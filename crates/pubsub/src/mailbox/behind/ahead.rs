@@ -63,7 +63,8 @@ impl Ahead {
         }
         let mut position = position.clone();
         self.raise(&mut position);
-        (!numbers.is_empty()).then(|| Arc::new(batch.part(numbers, Some(position))))
+        let part = (!numbers.is_empty()).then(|| batch.part(numbers, Some(position)))?;
+        Some(Arc::new(if batch.is_from_log() { part.read_from_log(false) } else { part }))
     }
 }
 
