@@ -18,6 +18,7 @@ mod globals;
 mod handlers;
 mod health;
 mod history;
+mod init;
 mod keys;
 mod lease;
 mod members;
@@ -76,6 +77,8 @@ pub struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    /// Write the files of an application, for development or for production.
+    Init(Box<init::InitArgs>),
     /// Run a node until a signal or a command stops it.
     Start(Box<start::StartArgs>),
     /// Run a cluster on this machine, to try things and to cause failures.
@@ -170,6 +173,7 @@ pub async fn run(cli: Cli) -> ExitCode {
     cli.globals.color.apply();
     let globals = &cli.globals;
     let done = match cli.command {
+        Command::Init(args) => init::run(&args, globals),
         Command::Start(args) => start::run(*args).await,
         Command::Dev(args) => dev::run(&args).await,
         Command::CheckConfig(args) => settings::check(*args, globals),

@@ -7,6 +7,7 @@ mod access;
 mod certificates;
 mod handlers;
 mod history;
+mod init;
 mod mock_nodes;
 mod nodes;
 mod operators;
