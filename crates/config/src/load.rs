@@ -76,11 +76,11 @@ pub(super) fn load(sources: Sources, host: &Host) -> Result<Loaded, Faults> {
     loading.watch();
     loading.secrets(&sources.env);
     loading.redis_password(&sources.env);
+    loading.advertise(host);
     loading.tls();
     loading.web();
     loading.access(&sources);
     loading.data_dir();
-    loading.advertise(host);
     let Loading { mut config, origins, mut faults, warnings } = loading;
     validate::validate(&config, &origins, &mut faults);
     config.sources = sources;

@@ -178,9 +178,7 @@ fn advertised(config: &Config, check: &mut Check<'_>) {
 }
 
 /// Commands that create the certificates and keys for a client port.
-const TLS_RECIPE: &str =
-    "waxwing certs ca && waxwing certs node NAME, then --tls-cert NAME.pem --tls-key NAME.key";
-const PEER_RECIPE: &str = "the same, then --tls-peer-ca ca.pem on every node";
+const TLS_RECIPE: &str = "add --tls-derive, which needs only the cluster secret (or, for your own authority, waxwing certs ca && waxwing certs node NAME, then --tls-cert NAME.pem --tls-key NAME.key --tls-peer-ca ca.pem)";
 const WEB_TLS_RECIPE: &str = "set web.cert and web.key to a certificate that browsers accept, or list your load balancer in web.proxies";
 const WEB_KEYS_RECIPE: &str = "waxwing key create --file access.toml, then --access-file access.toml with an [[issuer]] for the tokens of your users";
 const KEYS_RECIPE: &str = "waxwing key create --file access.toml for each client, then --access-file access.toml (or, if every client may do everything, waxwing certs client NAME for each, then --tls-client-ca ca.pem)";
@@ -204,12 +202,12 @@ fn access(config: &Config, check: &mut Check<'_>) {
 fn protected(config: &Config, check: &mut Check<'_>) {
     let security = &config.security;
     let has_access = security.requires_keys();
-    let has_tls = config.tls.cert.is_some();
+    let has_tls = config.tls.derive || config.tls.cert.is_some();
     for (name, address) in listeners(config).iter().filter(|(name, _)| *name != "peer") {
         let is_web = *name == "web";
-        // Browsers use neither the node's certificate nor client certificates.
+        // Browsers have a certificate of their own, and show none.
         let has_tls = if is_web {
-            config.web.cert.is_some() || !config.web.proxies.is_empty()
+            config.web.cert.is_some() || config.web.node_cert || !config.web.proxies.is_empty()
         } else {
             has_tls
         };
@@ -264,11 +262,11 @@ fn protected(config: &Config, check: &mut Check<'_>) {
         ),
     );
     check(
-        is_local || security.allow_plaintext || config.tls.peer_ca.is_some(),
+        is_local || security.allow_plaintext || config.tls.derive || config.tls.peer_ca.is_some(),
         "listen",
         "peer",
         format!(
-            "{peer} is open to other hosts without TLS between nodes: {TLS_RECIPE}; {PEER_RECIPE}; or use --allow-plaintext"
+            "{peer} is open to other hosts without TLS between nodes: {TLS_RECIPE}; or use --allow-plaintext"
         ),
     );
 }

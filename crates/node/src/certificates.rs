@@ -1,9 +1,11 @@
-//! Notices changed certificate files, so that the node uses renewed certificates without a command.
+//! Notices changed certificate files, and the day on which the node issues its next certificate. So
+//! the node uses renewed certificates without a command.
 
 use std::time::Duration;
 
 use waxwing_config::Config;
 use waxwing_config::apps::FileStates;
+use waxwing_runtime::tls::today;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -12,6 +14,8 @@ pub(super) struct Certificates {
     seen: FileStates,
     /// Whether the files must be read again, also without a change.
     is_due: bool,
+    /// The day of the latest check, if the node issues its own certificate.
+    day: Option<i64>,
 }
 
 impl Certificates {
@@ -20,10 +24,14 @@ impl Certificates {
         let Config { tls, web, .. } = config;
         let files =
             [&tls.cert, &tls.key, &tls.client_ca, &tls.peer_ca, &web.cert, &web.key].into_iter();
-        Self { seen: FileStates::of(files.flatten().cloned()), is_due: true }
+        Self {
+            seen: FileStates::of(files.flatten().cloned()),
+            is_due: true,
+            day: tls.derive.then(today),
+        }
     }
 
-    /// Waits until a file has changed. Never returns without TLS.
+    /// Waits until a file or the day has changed. Never returns without TLS.
     pub(super) async fn changed(&mut self, is_on: bool) {
         loop {
             if !is_on {
@@ -31,8 +39,9 @@ impl Certificates {
             }
             tokio::time::sleep(POLL_INTERVAL).await;
             let now = self.seen.current();
-            if std::mem::take(&mut self.is_due) || now != self.seen {
-                self.seen = now;
+            let day = self.day.map(|_| today());
+            if std::mem::take(&mut self.is_due) || now != self.seen || day != self.day {
+                (self.seen, self.day) = (now, day);
                 return;
             }
         }
@@ -47,6 +56,21 @@ impl Certificates {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn new_day_renews_an_issued_certificate() {
+        let mut config = Config::for_test("a");
+        config.tls.derive = true;
+        let mut certificates = Certificates::of(&config);
+        certificates.changed(true).await;
+        let quiet = Duration::from_secs(60);
+        // A clock may also be set back.
+        for step in [-1, 1] {
+            assert!(tokio::time::timeout(quiet, certificates.changed(true)).await.is_err());
+            certificates.day = certificates.day.map(|day| day + step);
+            assert!(tokio::time::timeout(quiet, certificates.changed(true)).await.is_ok());
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn replaced_file_is_noticed_once() {

@@ -158,7 +158,8 @@ fn take_tls(
     }
     let expires = date(material.not_after());
     tls.set(material);
-    Some(format!("certificates read again; this node's certificate expires {expires}"))
+    let done = if current.tls.derive { "issued a certificate" } else { "certificates read again" };
+    Some(format!("{done}; this node's certificate expires {expires}"))
 }
 
 /// Applies the certificate for browsers. Returns a description of the change.

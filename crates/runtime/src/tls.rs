@@ -1,6 +1,7 @@
 //! TLS for client ports and links. Nodes without TLS never use this module.
 //!
 //! - `certificate` reads certificates, and `issue` creates them.
+//! - `derived` makes an authority and a node's certificate from the cluster secrets.
 //! - `material` checks the TLS files of a node and prepares handshakes.
 //! - `peer` verifies the certificates of other nodes.
 //! - `accepted` is a server stream that does its handshake during the first read or write.
@@ -18,6 +19,7 @@
 mod accepted;
 pub mod certificate;
 pub mod client_socket;
+mod derived;
 pub mod input;
 pub mod issue;
 mod material;
@@ -40,6 +42,7 @@ use waxwing_base::types::NodeName;
 use crate::net::Stream;
 use accepted::ServerStream;
 pub use accepted::{HANDSHAKE_BYTES_MAX, count_failure};
+pub use derived::{Derivation, DerivedAuthority, today};
 pub use material::{InvalidValue, Material, Part, Pems};
 pub use web::{WebMaterial, WebTls};
 

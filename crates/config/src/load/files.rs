@@ -4,14 +4,17 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::sync::Arc;
 
-use waxwing_runtime::tls::{Material, Part, Pems, WebMaterial};
+use waxwing_base::app::NODE_NAME;
+use waxwing_rights::derive::ClusterSecret;
+use waxwing_runtime::tls::{Derivation, InvalidValue, Material, Part, Pems, WebMaterial, today};
 
 use super::Loading;
 use crate::fault::{Fault, Origin};
 use crate::secrets::{self, reason};
 use crate::text::MARK_BYTES;
 use crate::unknown::{REDIS_PASSWORD_VARIABLE, SECRET_VARIABLE};
-use crate::{Secret, TlsConfig};
+use crate::web::host_and_port;
+use crate::{Config, Secret, TlsConfig};
 
 impl Loading {
     pub(super) fn secrets(&mut self, env: &[(String, OsString)]) {
@@ -86,11 +89,16 @@ impl Loading {
         }
     }
 
-    /// Reads the files of the section `tls` and checks them together.
+    /// Reads or issues the node's certificate, and checks it with the other files of `tls`.
     pub(super) fn tls(&mut self) {
-        let TlsConfig { cert, key, client_ca, peer_ca, .. } = self.config.tls.clone();
-        let (cert, key) = match (cert, key) {
-            (Some(cert), Some(key)) => (cert, key),
+        let TlsConfig { cert, key, client_ca, peer_ca, derive, .. } = self.config.tls.clone();
+        let files = match (cert, key) {
+            (None, None) if derive => None,
+            _ if derive => {
+                let what = "issues the certificate of this node, but tls.cert or tls.key is set too; remove these two, or remove tls.derive to use your own certificate";
+                return self.tls_fault("derive", what);
+            }
+            (Some(cert), Some(key)) => Some((cert, key)),
             (Some(_), None) => {
                 return self.tls_fault("cert", "its private key is missing; set tls.key");
             }
@@ -100,7 +108,7 @@ impl Loading {
             (None, None) => {
                 for (name, path) in [("client_ca", client_ca), ("peer_ca", peer_ca)] {
                     if path.is_some() {
-                        let what = "has no effect without a certificate of this node; set tls.cert";
+                        let what = "has no effect without a certificate of this node; set tls.derive or tls.cert";
                         self.tls_fault(name, what);
                     }
                 }
@@ -112,25 +120,29 @@ impl Loading {
                 if is_secret { secrets::read_private(path) } else { secrets::read_public(path) };
             text.map_err(|what| self.tls_fault(name, what)).ok()
         };
-        let cert = read("cert", &cert, false);
-        let key = read("key", &key, true);
+        let own = files.map(|(cert, key)| read("cert", &cert, false).zip(read("key", &key, true)));
         let client_ca = client_ca.map(|path| read("client_ca", &path, false));
         let peer_ca = peer_ca.map(|path| read("peer_ca", &path, false));
-        let (Some(cert), Some(key)) = (cert, key) else { return };
         if matches!(client_ca, Some(None)) || matches!(peer_ca, Some(None)) {
             return;
         }
-        let pems = Pems {
-            cert: &cert,
-            key: &key,
-            client_ca: client_ca.as_ref().and_then(Option::as_deref),
-            peer_ca: peer_ca.as_ref().and_then(Option::as_deref),
+        let client_ca = client_ca.as_ref().and_then(Option::as_deref);
+        let peer_ca = peer_ca.as_ref().and_then(Option::as_deref);
+        let Config { cluster, node, .. } = &self.config;
+        let material = match &own {
+            Some(Some((cert, key))) => {
+                let pems = Pems { cert, key, client_ca, peer_ca };
+                Material::validate(pems, &cluster.name, &node.name)
+            }
+            Some(None) => return,
+            None => issue(&self.config, client_ca, peer_ca),
         };
-        match Material::validate(pems, &self.config.cluster.name, &self.config.node.name) {
+        match material {
             Ok(material) => self.config.tls.material = Some(Arc::new(material)),
             Err(errors) => {
                 for error in errors {
                     let name = match error.part {
+                        Part::Cert | Part::Key if derive => "derive",
                         Part::Cert => "cert",
                         Part::Key => "key",
                         Part::ClientCa => "client_ca",
@@ -149,6 +161,9 @@ impl Loading {
 
     /// Reads the certificate for browsers, and its key.
     pub(super) fn web(&mut self) {
+        if self.config.web.node_cert {
+            return self.node_cert();
+        }
         let (cert, key) = match (self.config.web.cert.clone(), self.config.web.key.clone()) {
             (Some(cert), Some(key)) => (cert, key),
             (Some(_), None) => {
@@ -170,6 +185,24 @@ impl Loading {
                     self.web_fault(name, error.what);
                 }
             }
+        }
+    }
+
+    fn node_cert(&mut self) {
+        let Config { tls, web, .. } = &self.config;
+        let material = if web.cert.is_some() || web.key.is_some() {
+            Err("uses the certificate of this node, but web.cert or web.key is set too; remove these two, or remove web.node_cert".to_owned())
+        } else if let Some(of_node) = &tls.material {
+            WebMaterial::of_node(of_node)
+        } else if tls.derive || tls.cert.is_some() {
+            // The section `tls` has reported why there is no certificate.
+            return;
+        } else {
+            Err("has no effect without a certificate of this node; set tls.derive".to_owned())
+        };
+        match material {
+            Ok(material) => self.config.web.material = Some(Arc::new(material)),
+            Err(what) => self.web_fault("node_cert", what),
         }
     }
 
@@ -211,6 +244,27 @@ impl Loading {
             self.faults.add(&origin, "node.data_dir", what);
         }
     }
+}
+
+/// Issues the node's certificate with the authority of its first secret.
+fn issue(
+    config: &Config,
+    client_ca: Option<&str>,
+    peer_ca: Option<&str>,
+) -> Result<Material, Vec<InvalidValue>> {
+    let Config { cluster, node, listen, advertise, .. } = config;
+    let secrets = cluster.deriving_secrets();
+    let secrets = secrets.map_err(|what| vec![InvalidValue { part: Part::Key, what }])?;
+    let seeds: Vec<_> = secrets.iter().map(ClusterSecret::authority_seed).collect();
+    let advertised = [&advertise.grpc, &advertise.peer, &advertise.http, &advertise.redis];
+    let advertised = advertised.into_iter().flatten().filter_map(|address| host_and_port(address));
+    let bound = [Some(listen.grpc), listen.http, listen.redis, listen.web].into_iter().flatten();
+    let hosts: Vec<String> = std::iter::once(NODE_NAME.to_owned())
+        .chain(advertised.map(|(host, _)| host.trim_matches(['[', ']']).to_owned()))
+        .chain(bound.map(|it| it.ip()).filter(|ip| !ip.is_unspecified()).map(|ip| ip.to_string()))
+        .collect();
+    Derivation { seeds: &seeds, hosts: &hosts, day: today(), client_ca, peer_ca }
+        .issue(&cluster.name, &node.name)
 }
 
 fn probe_writing(dir: &Path) -> std::io::Result<()> {

@@ -25,7 +25,7 @@ pub struct Reloaded {
 const EMPTY: &str = "has no key and no issuer, so it may be incomplete and is not applied; create a key: waxwing key create --file FILE; to refuse all clients, restart the node";
 
 impl Config {
-    /// Reads the TLS files again. Their paths stay the same.
+    /// Reads the TLS files again, or issues a new certificate. The paths stay the same.
     pub fn reload_tls(&self) -> Result<TlsConfig, Faults> {
         let mut loading = Loading::new(self.clone());
         loading.config.tls.material = None;
@@ -63,13 +63,27 @@ impl Config {
             .collect();
         // The node reads these limits only when it starts.
         let Limits { presence_transfer, streams, gossip_message, members, .. } = self.limits;
-        let WebConfig { cert, key, material, .. } = new.web;
+        // An issued certificate has the new secrets, but the name and addresses that the node uses.
+        let mut next = self.clone();
+        next.cluster.secrets = new.cluster.secrets;
+        if self.tls.derive == new.tls.derive {
+            next.tls = new.tls;
+        }
+        if next.tls.derive {
+            next.tls = next.reload_tls()?;
+        }
+        if self.web.node_cert || new.web.node_cert {
+            next.web = next.reload_web()?;
+        } else {
+            let WebConfig { cert, key, material, .. } = new.web;
+            next.web = WebConfig { cert, key, material, ..next.web };
+        }
         Ok(Reloaded {
             limits: Limits { presence_transfer, streams, gossip_message, members, ..new.limits },
             log_level: new.log.level,
-            secrets: new.cluster.secrets,
-            tls: new.tls,
-            web: WebConfig { cert, key, material, ..self.web.clone() },
+            secrets: next.cluster.secrets,
+            tls: next.tls,
+            web: next.web,
             access: new.security.access,
             waiting,
         })

@@ -48,7 +48,7 @@ pub fn authority(name: &str, validity: Validity) -> Result<Issued, String> {
 }
 
 /// Signs certificates.
-pub struct Authority(Issuer<'static, KeyPair>);
+pub struct Authority(pub(super) Issuer<'static, KeyPair>);
 
 impl std::fmt::Debug for Authority {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

@@ -57,15 +57,15 @@ pub struct InvalidValue {
 pub struct Material {
     fronts: [Arc<ServerConfig>; Front::ALL.len()],
     peers: Option<Peers>,
+    pub(super) own: Arc<SingleCertAndKey>,
     requires_client_cert: bool,
     not_after: i64,
-    digest: [u8; 32],
+    pub(super) digest: [u8; 32],
 }
 
 struct Peers {
     acceptor: Arc<ServerConfig>,
     nodes: Arc<PeerVerifier>,
-    own: Arc<SingleCertAndKey>,
     provider: Arc<CryptoProvider>,
 }
 
@@ -114,13 +114,13 @@ impl Material {
     }
 
     pub(super) fn peer_dialer(&self, peer: &NodeName) -> Option<ClientConfig> {
-        let Peers { nodes, own, provider, .. } = self.peers.as_ref()?;
+        let Peers { nodes, provider, .. } = self.peers.as_ref()?;
         let mut config = ClientConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&[&TLS13])
             .ok()?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(nodes.expecting(peer.clone())))
-            .with_client_cert_resolver(own.clone());
+            .with_client_cert_resolver(self.own.clone());
         config.alpn_protocols = vec![PEER_PROTOCOL.to_vec()];
         config.enable_sni = false;
         // Each link authenticates both nodes again.
@@ -179,7 +179,6 @@ impl Validation {
                 self.keep(Part::PeerCa, acceptor).map(|acceptor| Peers {
                     acceptor,
                     nodes,
-                    own: own.clone(),
                     provider: provider.clone(),
                 })
             }
@@ -187,12 +186,13 @@ impl Validation {
         };
         let not_after =
             certificates.iter().map(|certificate| certificate.not_after).min().unwrap_or_default();
-        match fronts {
-            Some(fronts) if self.errors.is_empty() => {
+        match (fronts, own) {
+            (Some(fronts), Some(own)) if self.errors.is_empty() => {
                 let requires_client_cert = clients.is_some();
                 Ok(Material {
                     fronts,
                     peers,
+                    own,
                     requires_client_cert,
                     not_after,
                     digest: digest(pems),
@@ -264,7 +264,7 @@ impl Validation {
     }
 }
 
-fn digest(pems: Pems<'_>) -> [u8; 32] {
+pub(super) fn digest(pems: Pems<'_>) -> [u8; 32] {
     let mut digest = Sha256::new();
     for text in [pems.cert, pems.key, pems.client_ca.unwrap_or(""), pems.peer_ca.unwrap_or("")] {
         digest.update((text.len() as u64).to_le_bytes());

@@ -9,11 +9,11 @@ use rustls::ServerConfig;
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{PrivateKeyDer, UnixTime};
-use sha2::{Digest as _, Sha256};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use waxwing_base::pem::ders;
 
 use super::certificate::Certificate;
-use super::material::{InvalidValue, Part};
+use super::material::{InvalidValue, Material, Part, Pems, digest};
 
 /// A valid certificate and its key, ready for handshakes.
 pub struct WebMaterial {
@@ -43,31 +43,33 @@ impl WebMaterial {
         }
         let key_der = PrivateKeyDer::from_pem_slice(key.as_bytes())
             .map_err(|_| invalid(Part::Key, "contains no private key in PEM format".to_owned()))?;
+        let own = CertifiedKey::from_der(chain, key_der, &ring::default_provider()).map_err(|_| {
+            let what =
+                "is not the key of the certificate; set a certificate and key that belong together";
+            invalid(Part::Key, what.to_owned())
+        })?;
+        let not_after = certificates.iter().map(|certificate| certificate.not_after).min();
+        let digest = digest(Pems { cert, key, client_ca: None, peer_ca: None });
+        Self::new(Arc::new(own.into()), not_after.unwrap_or_default(), digest)
+            .map_err(|what| invalid(Part::Cert, what))
+    }
+
+    /// The node's own certificate, for a proxy that trusts its authority.
+    pub fn of_node(node: &Material) -> Result<Self, String> {
+        Self::new(node.own.clone(), node.not_after(), node.digest())
+    }
+
+    fn new(own: Arc<SingleCertAndKey>, not_after: i64, digest: [u8; 32]) -> Result<Self, String> {
         let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_safe_default_protocol_versions()
-            .map_err(|error| invalid(Part::Cert, error.to_string()))?
+            .map_err(|error| error.to_string())?
             .with_no_client_auth()
-            .with_single_cert(chain, key_der)
-            .map_err(|_| {
-                let what = "is not the key of the certificate; set a certificate and key that belong together";
-                invalid(Part::Key, what.to_owned())
-            })?;
+            .with_cert_resolver(own);
         // Clients that return need no new signature, even if thousands return at once.
-        config.ticketer =
-            ring::Ticketer::new().map_err(|error| invalid(Part::Cert, error.to_string()))?;
+        config.ticketer = ring::Ticketer::new().map_err(|error| error.to_string())?;
         // WebSockets need HTTP/1.1.
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        let not_after = certificates.iter().map(|certificate| certificate.not_after).min();
-        let mut digest = Sha256::new();
-        for text in [cert, key] {
-            digest.update((text.len() as u64).to_le_bytes());
-            digest.update(text);
-        }
-        Ok(Self {
-            config: Arc::new(config),
-            not_after: not_after.unwrap_or_default(),
-            digest: digest.finalize().into(),
-        })
+        Ok(Self { config: Arc::new(config), not_after, digest })
     }
 
     /// Expiry of the certificate chain, in seconds since 1970.
