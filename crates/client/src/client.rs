@@ -24,12 +24,12 @@ use super::{connect, spawn};
 /// Limit of commands that wait for the driver. Further calls wait until there is room.
 const COMMANDS_MAX: usize = 64;
 
-/// Settings of a client. Start from `Options::new`.
+/// Settings of a client. Start from `Options::from_env` or `Options::new`.
 #[derive(Clone)]
 pub struct Options {
     /// The nodes' gRPC addresses, as `host:port`. The nodes report further addresses.
     pub addresses: Vec<String>,
-    /// Empty: the key's namespace, or the default namespace without a key.
+    /// The tenant. Empty: the key's first namespace, or the default namespace without a key.
     pub namespace: String,
     /// A key or a signed token, sent as a bearer token.
     pub key: Option<String>,

@@ -8,6 +8,7 @@
 //! Modules, in reading order:
 //!
 //! - `client`: the handles that applications use
+//! - `app`: options from `WAXWING_APP`
 //! - `message`, `presence`, `roster`: events, results and requests
 //! - `session`: decides where to connect and what to send, without I/O
 //! - `scan`, `codec`, `publish_encoding`: decode and encode frames
@@ -18,6 +19,8 @@
 //! - `lease`: leases, which use unary calls
 //! - `raw_subscriber`, `raw_watcher`: cheap receivers for load generators
 
+#[doc(hidden)]
+pub mod app;
 mod client;
 mod codec;
 #[doc(hidden)]

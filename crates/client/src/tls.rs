@@ -10,17 +10,21 @@ use std::time::Duration;
 use rustls::client::ResolvesClientCert;
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{PrivateKeyDer, ServerName};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::sign::CertifiedKey;
-use rustls::{ClientConfig, RootCertStore, SignatureScheme};
+use rustls::{CertificateError, ClientConfig, RootCertStore, SignatureScheme};
 use tokio::io::AsyncBufRead as _;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+use waxwing_base::app::NODE_NAME;
 pub use waxwing_base::pem::ders;
 
 /// How long to wait for the rejection of a client without a certificate.
 const REJECTION_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// The error for a node that no derived authority of this client has signed.
+pub const OTHER_AUTHORITY: &str = "the node has another authority, so nothing was sent: it belongs to another cluster, or the cluster secret has changed; `waxwing app env` prints the current WAXWING_APP";
 
 tokio::task_local! {
     /// Whether the node has requested a client certificate in the current handshake.
@@ -29,7 +33,11 @@ tokio::task_local! {
 
 /// The trusted authority and an optional client certificate. Cheap to clone.
 #[derive(Clone)]
-pub struct ClientTls(Arc<ClientConfig>);
+pub struct ClientTls {
+    config: Arc<ClientConfig>,
+    /// Whether the authorities come from cluster secrets.
+    is_derived: bool,
+}
 
 /// Stands in for a client certificate, and records when a node requests one.
 #[derive(Debug)]
@@ -56,8 +64,24 @@ impl ClientTls {
     /// Reads certificates and keys in PEM format. `ca` is the authority that signed the nodes'
     /// certificates. `own` is a client certificate with its key, for nodes that require one.
     pub fn new(ca: &str, own: Option<(&str, &str)>) -> Result<Self, String> {
+        Self::trusting(ders(ca)?, own)
+    }
+
+    /// Trusts the authorities of cluster secrets. Their certificates have one name, which is
+    /// checked for every address.
+    pub fn derived(
+        authorities: &[CertificateDer<'static>],
+        own: Option<(&str, &str)>,
+    ) -> Result<Self, String> {
+        Ok(Self { is_derived: true, ..Self::trusting(authorities.to_vec(), own)? })
+    }
+
+    fn trusting(
+        authorities: Vec<CertificateDer<'static>>,
+        own: Option<(&str, &str)>,
+    ) -> Result<Self, String> {
         let mut roots = RootCertStore::empty();
-        for der in ders(ca)? {
+        for der in authorities {
             roots.add(der).map_err(|_| "contains a certificate that can't be an authority")?;
         }
         let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
@@ -75,25 +99,40 @@ impl ClientTls {
             }
         };
         config.alpn_protocols = vec![b"h2".to_vec()];
-        Ok(Self(Arc::new(config)))
+        Ok(Self { config: Arc::new(config), is_derived: false })
     }
 
     /// Connects to a node. Its certificate must contain `host`, which is a DNS name or an IP
-    /// address.
+    /// address, unless the authority is derived.
     pub async fn connect(&self, host: &str, port: u16) -> io::Result<TlsStream<TcpStream>> {
         let bare = host.trim_start_matches('[').trim_end_matches(']');
-        let name = ServerName::try_from(bare.to_owned()).map_err(io::Error::other)?;
+        let name = if self.is_derived { NODE_NAME } else { bare };
+        let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
         let tcp = TcpStream::connect((bare, port)).await?;
         tcp.set_nodelay(true)?;
-        let handshake = TlsConnector::from(self.0.clone()).connect(name, tcp);
+        let handshake = TlsConnector::from(self.config.clone()).connect(name, tcp);
         // Boxed, because this future and its result are large.
         let (connected, certificate_requested) = Box::pin(note_request(handshake)).await;
-        let mut stream = connected?;
+        let mut stream = match connected {
+            Err(error) if self.is_derived && is_other_authority(&error) => {
+                return Err(io::Error::other(OTHER_AUTHORITY));
+            }
+            connected => connected?,
+        };
         if certificate_requested && is_rejected(&mut stream).await {
             return Err(io::Error::other("the node requires a client certificate"));
         }
         Ok(stream)
     }
+}
+
+fn is_other_authority(error: &io::Error) -> bool {
+    matches!(
+        error.get_ref().and_then(|error| error.downcast_ref()),
+        Some(rustls::Error::InvalidCertificate(
+            CertificateError::UnknownIssuer | CertificateError::BadSignature
+        ))
+    )
 }
 
 /// Awaits a handshake. Returns its result, and whether the node has requested a client certificate.
