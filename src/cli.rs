@@ -18,6 +18,7 @@ mod globals;
 mod handlers;
 mod health;
 mod history;
+mod implied;
 mod init;
 mod keys;
 mod lease;
@@ -51,7 +52,9 @@ mod tests;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::error::ErrorKind;
+use clap::parser::ValueSource;
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 pub use failure::Usage;
 pub use globals::{ColorWhen, Globals, OutputForm};
@@ -159,12 +162,28 @@ impl Cli {
 /// Parses the arguments. Returns the exit code if there is nothing to run, which is after help, a
 /// version or a usage error. Their text is already printed.
 pub fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, ExitCode> {
-    Cli::try_parse_from(args).map_err(|mut error| {
+    parse_and_complete(args).map_err(|mut error| {
         tips::add(&mut error);
         // If stderr is closed, the error can't be reported.
         let _ = error.print();
         if error.use_stderr() { ExitCode::from(failure::USAGE) } else { ExitCode::SUCCESS }
     })
+}
+
+fn parse_and_complete(args: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
+    let mut command = Cli::command();
+    let matches = command.try_get_matches_from_mut(args)?;
+    let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
+    match cli.command {
+        Command::Start(_) | Command::CheckConfig(_) | Command::Reload(_) | Command::Config(_) => {
+            if cli.globals.cluster_secret_file.is_some() {
+                let what = "--cluster-secret-file is for commands that connect to a node; the setting of a node is --secret-file";
+                return Err(command.error(ErrorKind::ArgumentConflict, what));
+            }
+        }
+        _ => cli.globals.complete(matches.value_source("node") != Some(ValueSource::DefaultValue)),
+    }
+    Ok(cli)
 }
 
 /// Runs the command and returns its exit code.

@@ -13,7 +13,10 @@ use waxwing_client::ClientTls;
 use waxwing_config::secrets::{read_private, read_public};
 use waxwing_config::value::parse_duration;
 use waxwing_config::{Secret, address};
+use waxwing_rights::derive::ClusterSecret;
 
+use super::failure::Usage;
+use super::implied::{self, Implied};
 use super::output::print_notice;
 
 const GRPC_PORT: u16 = 7400;
@@ -21,7 +24,7 @@ const GRPC_PORT: u16 = 7400;
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "Options of every command")]
 pub struct Globals {
-    /// Nodes to use, tried in this order until one answers.
+    /// Nodes to use, tried in this order until one answers. WAXWING_APP replaces the default.
     #[arg(
         long,
         global = true,
@@ -32,9 +35,12 @@ pub struct Globals {
         value_parser = node_address
     )]
     pub node: Vec<String>,
-    /// Namespace to use. A key has its own.
+    /// Namespace to use, such as that of a tenant.
     #[arg(short, long, global = true, value_name = "NAME", value_parser = namespace)]
     pub namespace: Option<Namespace>,
+    /// File with the cluster secret, which gives the admin key and the authority for TLS.
+    #[arg(long, global = true, value_name = "FILE")]
+    pub cluster_secret_file: Option<PathBuf>,
     /// File with the client's key or token. WAXWING_KEY can hold the key itself instead.
     #[arg(long, global = true, value_name = "FILE")]
     pub key_file: Option<PathBuf>,
@@ -47,7 +53,6 @@ pub struct Globals {
         global = true,
         value_name = "FILE",
         env = "WAXWING_CLIENT_CERT",
-        requires = "tls_ca",
         requires = "client_key"
     )]
     pub client_cert: Option<PathBuf>,
@@ -71,6 +76,9 @@ pub struct Globals {
     /// Print only data and errors.
     #[arg(short, long, global = true)]
     pub quiet: bool,
+    /// An error counts only for commands that connect to a node.
+    #[arg(skip = Ok(Implied::default()))]
+    pub(super) implied: Result<Implied, String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -99,32 +107,69 @@ impl ColorWhen {
 }
 
 impl Globals {
-    /// The TLS settings, or `None` without `--tls-ca`.
+    /// Adds what the options leave open. `has_nodes` is false if `--node` has its default.
+    pub(super) fn complete(&mut self, has_nodes: bool) {
+        self.implied = implied::find(self, has_nodes);
+        if let Some(implied) = self.implied.as_ref().ok().filter(|it| !it.nodes.is_empty()) {
+            self.node.clone_from(&implied.nodes);
+        }
+    }
+
+    /// The secrets of `--cluster-secret-file`, or of a node's variables. Empty if there are none.
+    pub fn cluster_secrets(&self) -> anyhow::Result<Vec<ClusterSecret>> {
+        Ok(implied::cluster_secrets(self).map_err(Usage)?)
+    }
+
+    fn implied(&self) -> Result<&Implied, Usage> {
+        self.implied.as_ref().map_err(|what| Usage(what.clone()))
+    }
+
+    /// Whether the user has named a key, and not only a secret that gives one.
+    pub(super) fn has_own_key(&self) -> bool {
+        self.key_file.is_some() || std::env::var_os("WAXWING_KEY").is_some()
+    }
+
+    /// The TLS settings, or `None` without an authority.
     pub fn tls(&self) -> anyhow::Result<Option<ClientTls>> {
-        let Some(ca) = &self.tls_ca else { return Ok(None) };
         let read = |text: Result<String, String>| text.map_err(anyhow::Error::msg);
         let invalid =
             |file: &Path, what: String| anyhow::anyhow!("read {}: {what}", file.display());
-        let authority = read(read_public(ca)).context("read --tls-ca")?;
-        let tls = ClientTls::new(&authority, None).map_err(|what| invalid(ca, what))?;
+        let derived = &self.implied()?.authorities;
+        let authority = self.tls_ca.as_ref().map(|ca| read(read_public(ca)));
+        let authority = authority.transpose().context("read --tls-ca")?;
+        let with = |own| match &authority {
+            Some(authority) => ClientTls::new(authority, own),
+            None => ClientTls::derived(derived, own),
+        };
+        let tls = match &self.tls_ca {
+            Some(ca) => with(None).map_err(|what| invalid(ca, what))?,
+            None if !derived.is_empty() => {
+                with(None).map_err(|what| Usage(format!("WAXWING_APP: the part ca {what}")))?
+            }
+            None if self.client_cert.is_some() => {
+                return Err(Usage("--client-cert needs TLS; add --tls-ca FILE".to_owned()).into());
+            }
+            None => return Ok(None),
+        };
         let (Some(cert), Some(key)) = (&self.client_cert, &self.client_key) else {
             return Ok(Some(tls));
         };
         let own_cert = read(read_public(cert)).context("read --client-cert")?;
         ders(&own_cert).map_err(|what| invalid(cert, what))?;
         let own_key = read(read_private(key)).context("read --client-key")?;
-        let tls = ClientTls::new(&authority, Some((&own_cert, &own_key)));
-        tls.map(Some).map_err(|what| invalid(key, what))
+        with(Some((&own_cert, &own_key))).map(Some).map_err(|what| invalid(key, what))
     }
 
     /// Warns, once per process, that the key is about to be sent to another host without TLS.
     pub(super) fn warn_of_plaintext(&self, addresses: &[String]) {
         static WARNED: AtomicBool = AtomicBool::new(false);
-        let has_key = self.key_file.is_some() || std::env::var_os("WAXWING_KEY").is_some();
+        let Ok(implied) = &self.implied else { return };
+        let has_key = self.has_own_key() || implied.key.is_some();
         let far = addresses.iter().find(|address| !address::is_near(address));
         if let Some(far) = far
             && has_key
             && self.tls_ca.is_none()
+            && implied.authorities.is_empty()
             && !WARNED.swap(true, Ordering::Relaxed)
         {
             let what = format!(
@@ -139,9 +184,11 @@ impl Globals {
     pub fn key(&self) -> anyhow::Result<Option<Secret>> {
         let text = match &self.key_file {
             Some(path) => read_private(path).map_err(anyhow::Error::msg).context("read key")?,
+            // An option comes before a variable.
+            None if self.cluster_secret_file.is_some() => return Ok(self.implied()?.key.clone()),
             None => match std::env::var("WAXWING_KEY") {
                 Ok(text) => text,
-                Err(std::env::VarError::NotPresent) => return Ok(None),
+                Err(std::env::VarError::NotPresent) => return Ok(self.implied()?.key.clone()),
                 Err(std::env::VarError::NotUnicode(_)) => {
                     anyhow::bail!("read key: WAXWING_KEY is not valid UTF-8");
                 }

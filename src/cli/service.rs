@@ -12,9 +12,9 @@ use super::Globals;
 use super::connect::{Connection, Credentials, timed_out};
 use super::failure::Hinted;
 
-pub(super) const OTHER_PORT: &str = "check the port: 7400 is for gRPC by default, 7401 for other nodes, 7402 for HTTP, 7403 for Redis clients, 7404 for browsers. If the node uses TLS, check --tls-ca and --client-cert";
+pub(super) const OTHER_PORT: &str = "check the port: 7400 is for gRPC by default, 7401 for other nodes, 7402 for HTTP, 7403 for Redis clients, 7404 for browsers. If the node uses TLS, set WAXWING_APP or --cluster-secret-file, or check --tls-ca and --client-cert";
 
-pub(super) const GIVE_KEY: &str = "add a key: --key-file FILE, or WAXWING_KEY";
+pub(super) const GIVE_KEY: &str = "add a key that the nodes know: set WAXWING_APP, run the command in the folder that has the .env of waxwing init, or use --cluster-secret-file FILE, --key-file FILE or WAXWING_KEY";
 
 /// A node names this command if a token is invalid. Its error code is the same as for keys.
 pub(super) const TOKEN_COMMAND: &str = "waxwing token inspect";

@@ -17,14 +17,15 @@ use waxwing_node::with_published_keys;
 use waxwing_rights::token::{Audience, Claims, Signer, TOKEN_LEN_MAX, inspect};
 use waxwing_runtime::supervise::Clock;
 
-use super::Globals;
 use super::failure::Usage;
 use super::output::{escape, json, line, print_notice};
 use super::rights::RightsArgs;
+use super::{Globals, implied};
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  waxwing token mint --issuer https://app.example.com --sign-with app.secret -n acme --subscribe 'room:*' --expires 1h\n  \
+    after_help = "Examples:\n  waxwing token create --subject ann --subscribe 'room:*'      # with WAXWING_APP or .env\n  \
+                  waxwing token create --issuer https://app.example.com --sign-with app.secret -n acme --subscribe 'room:*' --expires 1h\n  \
                   waxwing token inspect token.jwt\n  waxwing token inspect --file access.toml < token.jwt"
 )]
 pub struct TokenArgs {
@@ -35,6 +36,7 @@ pub struct TokenArgs {
 #[derive(Debug, Subcommand)]
 enum TokenCommand {
     /// Sign a token and print it.
+    #[command(visible_alias = "create")]
     Mint(Box<MintArgs>),
     /// Show the claims of a token. With --file, also check whether a node with that file accepts
     /// it.
@@ -44,14 +46,15 @@ enum TokenCommand {
 #[derive(Debug, Args)]
 struct MintArgs {
     /// Name of the issuer, as in the nodes' access file.
-    #[arg(long, value_name = "NAME")]
-    issuer: String,
+    #[arg(long, value_name = "NAME", requires = "sign_with")]
+    issuer: Option<String>,
     /// Id of the issuer's key.
-    #[arg(long, value_name = "ID", default_value = "")]
+    #[arg(long, value_name = "ID", default_value = "", requires = "sign_with")]
     kid: String,
-    /// File with the issuer's shared secret (HS256) or private key in PEM (EdDSA).
-    #[arg(long, value_name = "FILE")]
-    sign_with: PathBuf,
+    /// File with the issuer's shared secret (HS256) or private key in PEM (EdDSA). Default: the
+    /// secret of the app in WAXWING_APP.
+    #[arg(long, value_name = "FILE", requires = "issuer")]
+    sign_with: Option<PathBuf>,
     /// Audience, as in the issuer's entry.
     #[arg(long, value_name = "NAME", default_value = "waxwing")]
     audience: String,
@@ -99,16 +102,26 @@ fn mint(args: MintArgs, globals: &Globals) -> anyhow::Result<()> {
             "the token would have no rights; add --publish, --subscribe, --presence or --lease";
         return Err(Usage(what.to_owned()).into());
     }
-    let text = read_private(&args.sign_with).map_err(anyhow::Error::msg)?;
-    let shown = args.sign_with.display();
-    let signer = Signer::read(&text).map_err(|what| anyhow::anyhow!("{shown} {what}"))?;
+    let (issuer, signer) = match args.issuer.zip(args.sign_with) {
+        Some((issuer, file)) => {
+            let text = read_private(&file).map_err(anyhow::Error::msg)?;
+            let shown = file.display();
+            (issuer, Signer::read(&text).map_err(|what| anyhow::anyhow!("{shown} {what}"))?)
+        }
+        None => {
+            let what = "there is no secret to sign with; set WAXWING_APP, run the command in the folder that has the .env of waxwing init, or add --issuer NAME --sign-with FILE";
+            let app = implied::app().map_err(Usage)?.ok_or_else(|| Usage(what.to_owned()))?;
+            (app.name, Signer::Secret(app.secret.token_secret().into_bytes()))
+        }
+    };
+    let now = now_s();
     let claims = Claims {
-        iss: args.issuer,
+        iss: issuer,
         aud: Audience::One(args.audience),
         sub: args.subject,
-        exp: now_s().saturating_add(args.expires.as_secs().max(1)),
+        exp: now.saturating_add(args.expires.as_secs().max(1)),
         nbf: None,
-        iat: Some(now_s()),
+        iat: Some(now),
         namespace: globals.namespace.as_ref().map(ToString::to_string),
         info: args.info.map(Value::Object),
         rights: args.rights.to_raw(),

@@ -1,5 +1,7 @@
 //! Explains why no node accepted this client, and what to do.
 
+use waxwing_client::tls::OTHER_AUTHORITY;
+
 use super::failure::Hinted;
 use super::service::{CHECK_TOKEN, GIVE_KEY, OTHER_PORT, TOKEN_COMMAND};
 
@@ -29,7 +31,7 @@ const KNOWN_ANSWERS: &[(&[&str], &str, &str)] = &[
     (
         &["(other_namespace)", "another namespace than the one named"],
         UNAUTHENTICATED,
-        "remove -n, because the key has its own namespace; or use a key of that namespace",
+        "remove -n, or name a namespace of this key or app; or use a key of that namespace",
     ),
     (
         &["(namespace_sessions)", "the namespace has its"],
@@ -43,6 +45,11 @@ const KNOWN_ANSWERS: &[(&[&str], &str, &str)] = &[
     ),
     (&["(token_key_pending)"], REFUSED, "try again in 30 seconds; see: waxwing token inspect"),
     (&["(draining)", "this node is draining"], REFUSED, "add another node to --node"),
+    (
+        &[OTHER_AUTHORITY],
+        BAD_CERTIFICATE,
+        "check the address, and that WAXWING_APP or --cluster-secret-file belongs to this cluster; if the nodes have tls.cert, add --tls-ca FILE",
+    ),
     (
         &["valid for name"],
         BAD_CERTIFICATE,
@@ -71,7 +78,7 @@ const KNOWN_ANSWERS: &[(&[&str], &str, &str)] = &[
     (
         &["InvalidContentType"],
         WRONG_PROTOCOL,
-        "if the node does not use TLS, remove --tls-ca; also check the port: 7400 is for gRPC by default",
+        "if the node does not use TLS, remove --tls-ca, --cluster-secret-file and WAXWING_APP; also check the port: 7400 is for gRPC by default",
     ),
     // Errors of tonic and hyper after a connection to the HTTP port, the peer port, the Redis port,
     // or a port with TLS.

@@ -8,6 +8,7 @@ mod client_leases;
 mod client_limits;
 mod commands;
 mod copies;
+mod derived;
 mod dev;
 mod drain;
 mod floods;
