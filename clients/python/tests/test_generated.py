@@ -1,4 +1,4 @@
-"""The protocol code in the package belongs to the .proto files of the repository."""
+"""Generated files belong to their sources: the protocol code, and the reference in the manual."""
 
 from __future__ import annotations
 
@@ -20,3 +20,9 @@ def test_protocol_code_is_current() -> None:
     for name, text in import_module("generate").generate().items():
         file = ROOT / "src" / "waxwing_client" / "_proto" / name
         assert file.read_text() == text, "run: python scripts/generate.py"
+
+
+def test_reference_is_current() -> None:
+    sys.path.append(str(ROOT / "scripts"))
+    reference = import_module("reference")
+    assert reference.PAGE.read_text() == reference.render(), "run: python scripts/reference.py"
