@@ -197,6 +197,12 @@ pub(super) async fn warn_if_not_on_disk(control: &Control, globals: &Globals) {
     }
 }
 
+/// How the node uses the state of the cluster. `None` if it does not answer, which does not matter
+/// after a change is made.
+pub(super) async fn use_of_state(globals: &Globals) -> Option<waxwing_status::ControlStatus> {
+    Some(super::admin::Admin::connect(globals).await.ok()?.status().await.ok()?.control)
+}
+
 fn is_only_in_memory(members: &[v1::ControlMember]) -> bool {
     let mut voters = members.iter().filter(|member| matches!(&*member.role, "leader" | "voter"));
     !voters.any(|voter| voter.durable)

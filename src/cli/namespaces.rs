@@ -12,7 +12,7 @@ use waxwing_rights::rates::{self, RateUnit};
 
 use super::Globals;
 use super::control::client::{Control, PAGE_LEN};
-use super::control::{confirm, warn_if_not_on_disk};
+use super::control::{confirm, use_of_state, warn_if_not_on_disk};
 use super::failure::Usage;
 use super::output::{counted, json, line, print_notice};
 
@@ -246,6 +246,11 @@ async fn print_changed(
             "warning: the node ignores this change, because its access file has an entry for {name}; change that entry"
         );
         print_notice(globals, &text);
+    }
+    if use_of_state(globals).await.is_some_and(|node| node.ignores_rules) {
+        let text = "warning: this change has no effect, because a node without keys ignores quotas and rules; \
+                    start it with --app-file or --access-file, or use: waxwing dev";
+        print_notice(globals, text);
     }
     warn_if_not_on_disk(control, globals).await;
     Ok(())

@@ -30,11 +30,19 @@ use crate::{AuthContext, Broker, BrokerError, BrokerInner, Incidents};
 
 /// Authenticates clients by the node's access policy. Cheap to clone.
 #[derive(Clone)]
-pub struct Authenticator(Arc<Inner>);
+pub struct Authenticator(Arc<Inner>, Credentials);
+
+/// Whether an authenticator with a policy requires a key or token.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Credentials {
+    Required,
+    /// Every client has all rights, within the rules and quotas of its namespace.
+    Ignored,
+}
 
 struct Inner {
-    /// `None` if clients need no key. The policy can change while the node runs, but not to or from
-    /// `None`.
+    /// `None` if the node has no policy. The policy can change while the node runs, but not to or
+    /// from `None`.
     access: Option<RwLock<Arc<AccessPolicy>>>,
     missing_rules: RwLock<Option<MissingRules>>,
     usages: NamespaceUsages,
@@ -70,24 +78,32 @@ impl fmt::Debug for Authenticator {
 
 impl Authenticator {
     pub fn new(access: Option<Arc<AccessPolicy>>, clock: Clock) -> Self {
-        Self::with_incidents(access, clock, Arc::new(Incidents::new(clock)))
-    }
-
-    /// Like `new`, for a second authenticator of the same node. Both record refusals in
-    /// `incidents`.
-    pub fn with_incidents(
-        access: Option<Arc<AccessPolicy>>,
-        clock: Clock,
-        incidents: Arc<Incidents>,
-    ) -> Self {
-        Self(Arc::new(Inner {
+        let inner = Inner {
             access: access.map(RwLock::new),
             missing_rules: RwLock::default(),
             usages: NamespaceUsages::default(),
             clock,
             has_unknown_signer: AtomicBool::new(false),
-            incidents,
-        }))
+            incidents: Arc::new(Incidents::new(clock)),
+        };
+        Self(Arc::new(inner), Credentials::Required)
+    }
+
+    /// For a development node without keys. It applies rules and quotas, and only pages need a
+    /// token.
+    pub fn open(access: Arc<AccessPolicy>, clock: Clock) -> Self {
+        Self(Self::new(Some(access), clock).0, Credentials::Ignored)
+    }
+
+    /// The authenticator of the port for browsers. It shares the policy and the usage of quotas.
+    #[must_use]
+    pub fn for_pages(&self) -> Self {
+        Self(self.0.clone(), Credentials::Required)
+    }
+
+    /// The policy that checks credentials. `None` if clients need no key.
+    fn keys(&self) -> Option<&RwLock<Arc<AccessPolicy>>> {
+        self.0.access.as_ref().filter(|_| self.1 == Credentials::Required)
     }
 
     pub(crate) fn clock(&self) -> Clock {
@@ -100,7 +116,7 @@ impl Authenticator {
 
     /// Whether clients need a key.
     pub fn requires_auth(&self) -> bool {
-        self.0.access.is_some()
+        self.keys().is_some()
     }
 
     /// Why the node refuses the namespaces that may have rules in the cluster, if it does.
@@ -112,7 +128,7 @@ impl Authenticator {
         *self.0.missing_rules.write() = missing;
     }
 
-    /// The access policy. `None` if clients need no key.
+    /// The access policy. `None` if the node applies neither keys nor rules.
     pub fn policy(&self) -> Option<Arc<AccessPolicy>> {
         self.0.access.as_ref().map(|access| access.read().clone())
     }
@@ -177,10 +193,12 @@ impl Authenticator {
         credential: Option<&[u8]>,
         requested: Option<Namespace>,
     ) -> Result<AuthContext, BrokerError> {
-        let Some(access) = &self.0.access else {
+        let Some(access) = self.keys() else {
             let namespace = requested.unwrap_or_default();
             waxwing_scheduler::move_to(&namespace);
-            return Ok(AuthContext { front, ..AuthContext::anonymous(namespace) });
+            let Inner { access, usages, clock, .. } = &*self.0;
+            let usage = access.as_ref().map(|it| usages.of(&namespace, &it.read(), clock.now()));
+            return Ok(AuthContext { front, usage, ..AuthContext::anonymous(namespace) });
         };
         // The lock is held until the quota is looked up. Otherwise a new entry could keep a quota
         // of the old policy.
@@ -242,7 +260,7 @@ impl Authenticator {
     /// Whether this credential allows observing the node. An invalid one counts as a failed
     /// authentication, a missing one does not.
     pub fn may_observe(&self, front: &'static str, credential: Option<&[u8]>) -> bool {
-        let (Some(access), Some(credential)) = (&self.0.access, credential) else {
+        let (Some(access), Some(credential)) = (self.keys(), credential) else {
             return !self.requires_auth();
         };
         let grant = self.0.check(&access.read(), credential, None);
@@ -253,7 +271,7 @@ impl Authenticator {
 
     /// Whether `authenticate` would accept this credential. Counts no failures.
     pub fn accepts(&self, credential: Option<&[u8]>, requested: Option<Namespace>) -> bool {
-        let namespace = match (&self.0.access, credential) {
+        let namespace = match (self.keys(), credential) {
             (None, _) => Some(requested.unwrap_or_default()),
             (Some(_), None) => None,
             (Some(access), Some(credential)) => {
@@ -266,7 +284,7 @@ impl Authenticator {
 
     /// Whether a request with this credential may choose this namespace.
     pub fn lets_choose(&self, credential: Option<&[u8]>, namespace: &Namespace) -> bool {
-        self.0.access.as_ref().is_none_or(|access| {
+        self.keys().is_none_or(|access| {
             credential.is_some_and(|credential| access.read().lets_choose(credential, namespace))
         })
     }
@@ -302,6 +320,8 @@ pub struct UnreadKeys {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AuthReport {
     pub requires_auth: bool,
+    /// Whether the node applies neither quotas nor topic rules.
+    pub ignores_rules: bool,
     /// Keys of the access file.
     pub keys: usize,
     /// Token issuers of the access file.
@@ -330,7 +350,9 @@ impl AuthReport {
 
 impl Authenticator {
     pub fn report(&self) -> AuthReport {
-        let Some(access) = &self.0.access else { return AuthReport::default() };
+        let Some(access) = self.keys() else {
+            return AuthReport { ignores_rules: self.0.access.is_none(), ..AuthReport::default() };
+        };
         let access = access.read().clone();
         let unread_keys = access.published().iter().filter_map(|(address, set)| {
             let why = set.failure.as_ref()?.to_string();
@@ -339,6 +361,7 @@ impl Authenticator {
         });
         AuthReport {
             requires_auth: true,
+            ignores_rules: false,
             keys: access.keys(),
             issuers: access.issuers(),
             cluster_keys: access.cluster_keys(),
@@ -399,7 +422,8 @@ impl BrokerInner {
     /// Rejects a client whose key was revoked after it authenticated.
     pub(crate) fn check_not_revoked(&self, auth: &AuthContext) -> Result<(), BrokerError> {
         let Some(access) = &self.authenticator.0.access else { return Ok(()) };
-        let is_valid = auth.grant.is_some() && auth.is_still_granted_by(&access.read());
+        let may_connect = auth.grant.is_some() || !self.authenticator.requires_auth();
+        let is_valid = may_connect && auth.is_still_granted_by(&access.read());
         if is_valid { Ok(()) } else { Err(BrokerError::Auth(AuthError::Unknown)) }
     }
 }

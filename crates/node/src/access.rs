@@ -12,11 +12,12 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use waxwing_base::types::Time;
-use waxwing_broker::Broker;
-use waxwing_config::{SecurityConfig, StaleKeys};
+use waxwing_broker::{Authenticator, Broker};
+use waxwing_config::{Config, StaleKeys};
 use waxwing_control::model::AccessChange;
 use waxwing_control::service::{ChangeCursor, ControlHandle};
 use waxwing_rights::AccessPolicy;
+use waxwing_rights::development::{self, Defaults};
 use waxwing_rights::jwks::{JwkSet, PublishedKeys, PublishedSet};
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::{Clock, Shutdown};
@@ -38,6 +39,8 @@ pub(super) struct AccessUpdater {
     control: ControlHandle,
     clock: Clock,
     stale_keys: StaleKeys,
+    /// The issuers and the default rules of a development node without keys.
+    development: Option<(Arc<AccessPolicy>, Defaults)>,
     current: Mutex<AccessState>,
 }
 
@@ -56,10 +59,13 @@ struct AccessState {
     published: Arc<PublishedKeys>,
 }
 
-/// The access policy of a node at its start. `None` if clients need no key.
-pub(super) fn initial_access(security: &SecurityConfig) -> Option<Arc<AccessPolicy>> {
-    let open = || security.control_keys.then(Arc::default);
-    security.access.clone().or_else(open)
+/// The authenticator of a node, with the policy that it has at its start.
+pub(super) fn authenticator(config: &Config, clock: Clock) -> Authenticator {
+    let without_file = || config.security.control_keys.then(Arc::default);
+    match config.security.access.clone().or_else(without_file) {
+        None if config.web.development => Authenticator::open(development::policy().into(), clock),
+        access => Authenticator::new(access, clock),
+    }
 }
 
 fn log_left_out_keys(file: &AccessPolicy) {
@@ -70,11 +76,16 @@ fn log_left_out_keys(file: &AccessPolicy) {
 
 impl AccessUpdater {
     pub(super) fn new(
-        security: &SecurityConfig,
+        config: &Config,
         broker: Broker,
         control: ControlHandle,
         clock: Clock,
-    ) -> Self {
+    ) -> anyhow::Result<Self> {
+        let (security, authenticator) = (&config.security, broker.authenticator());
+        let open = authenticator.policy().filter(|_| !authenticator.requires_auth());
+        let handler = config.web.development_handler.as_deref();
+        let development = open.map(|issuers| Defaults::new(handler).map(|it| (issuers, it)));
+        let development = development.transpose().map_err(anyhow::Error::msg)?;
         let current = AccessState {
             file: security.access.clone(),
             seen: ChangeCursor::default(),
@@ -86,9 +97,10 @@ impl AccessUpdater {
         };
         security.access.iter().for_each(|file| log_left_out_keys(file));
         let stale_keys = security.stale_keys;
-        let updater = Self { broker, control, clock, stale_keys, current: Mutex::new(current) };
+        let current = Mutex::new(current);
+        let updater = Self { broker, control, clock, stale_keys, development, current };
         updater.set(&mut updater.current.lock(), None);
-        updater
+        Ok(updater)
     }
 
     pub(super) fn has_file(&self) -> bool {
@@ -202,13 +214,17 @@ impl AccessUpdater {
         current: &mut AccessState,
         changes: Option<&BTreeSet<AccessChange>>,
     ) -> Option<usize> {
-        let file = current.file.clone().unwrap_or_default();
+        let issuers = || self.development.as_ref().map(|(issuers, _)| issuers.clone());
+        let file = current.file.clone().or_else(issuers).unwrap_or_default();
         // The changes may have revoked one of these keys.
         if changes.is_none() || current.overridden > 0 {
             current.overridden = file.count_overridden(&self.control);
         }
-        let access = file.with_cluster(self.control.access(current.closed, current.overridden));
-        let access = access.with_published(current.published.clone());
+        let mut cluster = self.control.access(current.closed, current.overridden);
+        if let Some((_, defaults)) = &self.development {
+            defaults.add_to(&mut cluster.quotas);
+        }
+        let access = file.with_cluster(cluster).with_published(current.published.clone());
         self.broker.update_access(&Arc::new(access), changes)
     }
 

@@ -21,7 +21,6 @@ use waxwing_link::{LinkConfig, LinkLimits, Links};
 use waxwing_membership::{Addresses, IncarnationStore, Membership, MembershipConfig};
 use waxwing_replicator::{Replicator, ReplicatorConfig, SHARDS_SETTING};
 use waxwing_resp::{RespDeps, RespFront};
-use waxwing_rights::development;
 use waxwing_router::{Router, RouterConfig};
 use waxwing_runtime::metrics::Exporter;
 use waxwing_runtime::supervise::{SharedCommands, Shutdown, Supervisor, Task};
@@ -130,20 +129,10 @@ pub(super) async fn start(
         membership.clone(),
         limits.clone(),
         &supervisor,
-        Authenticator::new(access::initial_access(&config.security), clock),
+        access::authenticator(&config, clock),
     );
-    let access = AccessUpdater::new(&config.security, broker.clone(), control.handle(), clock);
-    let web_authenticator = if config.web.development && !broker.authenticator().requires_auth() {
-        let policy = match &config.web.development_handler {
-            Some(url) => development::policy_with_handler(url).map_err(anyhow::Error::msg)?,
-            None => development::policy(),
-        };
-        router.set_history_rules(policy.quotas().history_rules());
-        let incidents = broker.authenticator().incidents().clone();
-        Authenticator::with_incidents(Some(policy.into()), clock, incidents)
-    } else {
-        broker.authenticator().clone()
-    };
+    let access = AccessUpdater::new(&config, broker.clone(), control.handle(), clock)?;
+    let web_authenticator = broker.authenticator().for_pages();
     let handlers = Handlers::start(HandlersDeps {
         transport: Arc::new(HttpTransport::new(config.security.handler_networks.clone())),
         authenticator: web_authenticator.clone(),
@@ -329,7 +318,7 @@ fn start_control(parts: &Arc<Parts>, control: &Control) {
     let supervisor = &parts.supervisor;
     let (of_task, shutdown) = (control.clone(), supervisor.shutdown().clone());
     supervisor.spawn_restarting(Task::Control, move || of_task.clone().run(shutdown.clone()));
-    if parts.broker.authenticator().requires_auth() {
+    if parts.broker.authenticator().policy().is_some() {
         let (of_task, shutdown) = (parts.access.clone(), supervisor.shutdown().clone());
         supervisor
             .spawn_restarting(Task::ControlAccess, move || of_task.clone().run(shutdown.clone()));

@@ -72,6 +72,8 @@ fn control(inputs: &StatusInputs) -> ControlStatus {
     };
     let leader = group.and_then(|group| group.leader.as_ref());
     ControlStatus {
+        ignores_keys: !inputs.auth.requires_auth,
+        ignores_rules: inputs.auth.ignores_rules,
         role: role.to_owned(),
         leader: leader.map(|leader| leader.name.clone()).unwrap_or_default(),
         term: group.map_or(0, |group| group.term),

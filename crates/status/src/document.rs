@@ -198,6 +198,10 @@ pub struct ControlStatus {
     pub namespaces: u64,
     pub keys: u64,
     pub leases: u64,
+    /// Whether clients can use this node without a key.
+    pub ignores_keys: bool,
+    /// Whether this node applies neither quotas nor topic rules.
+    pub ignores_rules: bool,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

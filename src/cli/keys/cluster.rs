@@ -10,7 +10,7 @@ use waxwing_rights::raw::RawRights;
 use super::{CreateArgs, Listed, expiry, print_key};
 use crate::cli::Globals;
 use crate::cli::control::client::{Control, PAGE_LEN};
-use crate::cli::control::warn_if_not_on_disk;
+use crate::cli::control::{use_of_state, warn_if_not_on_disk};
 use crate::cli::output::print_notice;
 
 /// The variable that sets the access file of a node.
@@ -54,6 +54,11 @@ pub(super) async fn create(
         "the key is not shown again; every node with an access file or --control-keys accepts it",
     );
     print_key(&key.id, &key.namespace, &text, globals)?;
+    if use_of_state(globals).await.is_some_and(|node| node.ignores_keys) {
+        let text = "warning: this key has no effect, because the node accepts clients without one; \
+                    start it with --app-file, --access-file or --control-keys";
+        print_notice(globals, text);
+    }
     warn_if_not_on_disk(&control, globals).await;
     Ok(())
 }

@@ -21,7 +21,7 @@ const OVERRIDDEN_MAX: Duration = Duration::from_secs(1);
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Authenticator {
-    /// Who may join a topic, by the rules of its namespace. `None` if clients need no key.
+    /// Who may join a topic, by the rules of its namespace. `None` if the node applies no rules.
     pub fn join_rule(&self, namespace: &Namespace, topic: &str) -> Option<JoinRule> {
         let quota = self.policy()?.first_quota(namespace);
         let rules = quota.as_ref().and_then(|quota| quota.rules.as_ref());
@@ -110,8 +110,8 @@ impl Broker {
         let until = clock.now() + if is_overridden { OVERRIDDEN_MAX } else { APPLIED_MAX };
         loop {
             let without = self.nodes_without_rules(namespace, revision);
-            // Nodes that require no keys apply no rules.
-            let is_over = clock.now() >= until || !self.authenticator().requires_auth();
+            // Nodes without a policy apply no rules.
+            let is_over = clock.now() >= until || self.authenticator().policy().is_none();
             if without.is_empty() || is_over {
                 return without;
             }
@@ -124,14 +124,11 @@ impl Broker {
         let (own, authenticator) = (membership.me(), self.authenticator());
         // If the access file replaces the rules here, it also does on nodes with the same rules.
         let is_overridden = authenticator.overrides_namespace(namespace);
-        let lacks = |rules: Option<u64>| {
-            if authenticator.requires_auth() {
-                (rules == own.rules) == is_overridden
-            } else {
-                rules.is_none()
-            }
-        };
         let policy = authenticator.policy();
+        let has_policy = policy.is_some();
+        let lacks = |rules: Option<u64>| {
+            if has_policy { (rules == own.rules) == is_overridden } else { rules.is_none() }
+        };
         let is_applied_here =
             !is_overridden && policy.is_some_and(|policy| is_applied(&policy, revision, own.rules));
         let members = membership.members();
