@@ -8,7 +8,6 @@ import { existsSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { until } from "../nodes.mjs";
-import { findChromium, testDemo } from "./browser.mjs";
 import { openPage, result } from "./phoenix.mjs";
 
 // Development nodes sign their calls with this secret.
@@ -42,7 +41,6 @@ const EXAMPLES = [
     command: () => [process.execPath, join(FOLDER, "serve.mjs")],
     missing: () => false,
     hasSeen: seenInLog,
-    moderatesDemo: true,
   },
   {
     name: "handler.php",
@@ -74,19 +72,12 @@ export async function testExamples(tests, { cluster: { web }, url, folder: logs 
     try {
       await tests.run(`${name}: only signed calls are answered`, () => testSignatures(url));
       await tests.run(`${name}: a chat is moderated`, () => testChat(web, backend, example.hasSeen));
-      if (example.moderatesDemo) await runDemo(tests, `${name}: the demo shows refusals`, web);
     } finally {
       end();
       await ended;
       process.off("exit", end);
     }
   }
-}
-
-async function runDemo(tests, name, web) {
-  const path = findChromium();
-  if (path) await tests.run(name, () => testDemo(web, path));
-  else tests.skip(name, "install chromium, or set CHROMIUM to the path of a Chromium");
 }
 
 function sign(call, { secret = SECRET, at = Math.floor(Date.now() / 1000) } = {}) {

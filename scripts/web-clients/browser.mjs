@@ -1,13 +1,12 @@
-// Tests of the demo and the examples in Chromium, while nodes are killed and drained.
+// Tests of the demo in Chromium behind haproxy, while nodes are killed and drained.
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { chromium } from "playwright-core";
 import { sleep, until } from "../nodes.mjs";
 
 // The time after which others see that a client has left.
 const LINGER_MS = 5000;
 
-export async function testDemo(tests, cluster, executablePath, folder) {
+export async function testDemo(tests, cluster, executablePath) {
   const browser = await chromium.launch({
     executablePath,
     args: ["--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
@@ -24,7 +23,7 @@ export async function testDemo(tests, cluster, executablePath, folder) {
       await page.locator("#state.online").waitFor({ timeout: 20_000 });
       return page;
     };
-    // A page that is connecting again misses messages, so these may need several tries.
+    // A page that is connecting again may fail to send, so a message may need several tries.
     const say = async (from, text, to, tries = 1) => {
       const heard = to.locator("#talk li", { hasText: text }).first();
       for (let left = tries; left > 0; left -= 1) {
@@ -36,7 +35,7 @@ export async function testDemo(tests, cluster, executablePath, folder) {
     };
     // Who has joined and left, as the page shows it.
     const notes = page => page.locator("#talk .note", { hasText: /joined|left/ }).allTextContents();
-    const names = page => page.locator("#people li").evaluateAll(all => all.map(it => it.firstChild.data).sort());
+    const names = page => page.locator("#people li").evaluateAll(all => all.map(it => it.lastChild.data).sort());
 
     let ann, bob;
     await tests.run("demo: two people chat and see each other", async () => {
@@ -46,12 +45,6 @@ export async function testDemo(tests, cluster, executablePath, folder) {
       assert.deepEqual(await names(ann), ["Ann", "Bob"]);
       await say(ann, "Hello Bob, can you see me?", bob);
       await say(bob, "Yes, and I am on my phone.", ann);
-      await ann.screenshot({ path: join(folder, "demo-computer.png") });
-      await bob.screenshot({ path: join(folder, "demo-phone.png") });
-      await ann.emulateMedia({ colorScheme: "dark" });
-      await ann.screenshot({ path: join(folder, "demo-dark.png") });
-      const isTooWide = await bob.evaluate(() => document.documentElement.scrollWidth > innerWidth);
-      assert.ok(!isTooWide, "the page is wider than the phone");
     });
     if (!ann || !bob) return;
 

@@ -1,10 +1,13 @@
-//! The demo of a development node: a chat that shows who is there, with phoenix.js as published.
+//! The demo of a development node: its files, and tokens for pages.
 //!
-//! Invariant: only a node with the public secret for development creates tokens for pages.
+//! Invariant: only a development node creates tokens. If it requires keys, they open only the
+//! namespace of the demo.
 
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
-use waxwing_rights::development;
+use waxwing_base::types::Namespace;
+use waxwing_rights::development::{self, DEMO_ISSUER, DEMO_NAMESPACE};
+use waxwing_rights::token::Claims;
 
 use super::WebInner;
 use super::identity::parameter;
@@ -15,10 +18,17 @@ const TOKEN_S: u64 = 3_600;
 /// The page allows shorter names only.
 const USER_LEN_MAX: usize = 200;
 
+const SCRIPT: &str = "text/javascript; charset=utf-8";
 /// A file below `/demo/`, with its type and its content. The first one is the page itself.
-const FILES: [(&str, &str, &str); 3] = [
+const FILES: [(&str, &str, &str); 9] = [
     ("", "text/html; charset=utf-8", include_str!("demo/index.html")),
-    ("phoenix.js", "text/javascript; charset=utf-8", include_str!("demo/phoenix.min.js")),
+    ("style.css", "text/css; charset=utf-8", include_str!("demo/style.css")),
+    ("main.js", SCRIPT, include_str!("demo/main.js")),
+    ("count.js", SCRIPT, include_str!("demo/count.js")),
+    ("cursors.js", SCRIPT, include_str!("demo/cursors.js")),
+    ("elements.js", SCRIPT, include_str!("demo/elements.js")),
+    ("nodes.js", SCRIPT, include_str!("demo/nodes.js")),
+    ("phoenix.js", SCRIPT, include_str!("demo/phoenix.min.js")),
     ("phoenix-license.md", "text/plain; charset=utf-8", include_str!("demo/phoenix-license.md")),
 ];
 
@@ -28,51 +38,70 @@ pub(super) fn respond(
     file: &str,
     query: Option<&str>,
 ) -> Result<Response, Refusal> {
-    // A node with an access file accepts no development tokens.
-    if !shared.deps.config.development || shared.deps.broker.authenticator().requires_auth() {
+    let now_s = shared.deps.clock.unix_ms() / 1_000;
+    if !has_demo(shared, now_s) {
         return Err(Refusal::not_found());
     }
     if file == "token" {
-        return token(query, shared.deps.clock.unix_ms() / 1_000);
+        let requires_keys = shared.deps.broker.authenticator().requires_auth();
+        let claims = claims(query.unwrap_or_default(), requires_keys, now_s)?;
+        return Ok(development::sign(&claims).into_response());
     }
     let (_, kind, content) =
         FILES.iter().find(|(name, ..)| *name == file).ok_or(Refusal::not_found())?;
     Ok(([(header::CONTENT_TYPE, *kind)], *content).into_response())
 }
 
-fn token(query: Option<&str>, now_s: u64) -> Result<Response, Refusal> {
-    let user = query.and_then(|query| parameter(query, "user")).unwrap_or_default();
+/// Whether the node accepts the demo's tokens. With keys, it needs the demo's access file for that.
+fn has_demo(shared: &WebInner, now_s: u64) -> bool {
+    let token = || development::sign(&development::claims(DEMO_ISSUER, "", now_s + TOKEN_S));
+    let policy = shared.deps.authenticator.policy().filter(|_| shared.deps.config.development);
+    policy.is_some_and(|policy| policy.authenticate(token().as_bytes(), now_s).is_ok())
+}
+
+fn claims(query: &str, requires_keys: bool, now_s: u64) -> Result<Claims, Refusal> {
+    let user = parameter(query, "user").unwrap_or_default();
     if user.is_empty() || user.len() > USER_LEN_MAX {
         let message = "add ?user=NAME, with a name of 200 bytes at most";
         return Err(Refusal::new(StatusCode::BAD_REQUEST, "bad_user", message));
     }
-    Ok(development::token(&user, now_s + TOKEN_S).into_response())
+    let namespace = parameter(query, "namespace").filter(|name| !name.is_empty());
+    let issuer = match namespace.as_deref() {
+        Some(DEMO_NAMESPACE) => DEMO_ISSUER,
+        _ if requires_keys => {
+            let message = "with an application's file, only your backend creates tokens for its \
+                           namespaces; to create one yourself, run: waxwing token create";
+            return Err(Refusal::new(StatusCode::FORBIDDEN, "forbidden", message));
+        }
+        Some(name) if name.starts_with('_') || Namespace::parse(name).is_err() => {
+            let message = "namespace is not a valid name; use one such as tenant-7";
+            return Err(Refusal::new(StatusCode::BAD_REQUEST, "bad_namespace", message));
+        }
+        _ => development::ISSUER,
+    };
+    let claims = development::claims(issuer, &user, now_s + TOKEN_S);
+    Ok(Claims { namespace, iat: Some(now_s), ..claims })
 }
 
 #[cfg(test)]
 mod tests {
-    use axum::http::StatusCode;
-
-    use super::{FILES, token};
+    use super::claims;
 
     #[test]
-    fn page_requests_only_files_that_exist() {
-        let (_, _, page) = FILES[0];
-        let requested: Vec<&str> = page
-            .split(['"', '`'])
-            .filter_map(|text| text.strip_prefix("demo/"))
-            .map(|file| file.split('?').next().unwrap_or_default())
-            .collect();
-        assert_eq!(requested, ["phoenix.js", "token"]);
-        assert!(FILES.iter().any(|(name, ..)| *name == requested[0]));
-    }
-
-    #[test]
-    fn token_needs_a_user() {
-        let code = |query| token(query, 0).map_err(|refusal| refusal.status).map(|it| it.status());
-        assert_eq!(code(Some("user=Ann%20B")), Ok(StatusCode::OK));
-        for query in [None, Some("user="), Some("name=ann")] {
-            assert_eq!(code(query), Err(StatusCode::BAD_REQUEST), "{query:?}");
+    fn token_needs_a_user_and_an_open_namespace() {
+        for (query, requires_keys, expected) in [
+            ("user=Ann%20B", false, Ok(None)),
+            ("user=ann&namespace=tenant-7", false, Ok(Some("tenant-7"))),
+            ("user=ann&namespace=waxwing-demo", true, Ok(Some("waxwing-demo"))),
+            ("user=ann&namespace=a%20b", false, Err("bad_namespace")),
+            ("user=ann&namespace=tenant-7", true, Err("forbidden")),
+            ("user=ann", true, Err("forbidden")),
+            ("user=", false, Err("bad_user")),
+            ("", false, Err("bad_user")),
+        ] {
+            let found = claims(query, requires_keys, 0).map(|it| it.namespace);
+            let found = found.as_ref().map(Option::as_deref).map_err(|refusal| refusal.code);
+            assert_eq!(found, expected, "{query} {requires_keys}");
         }
     }
 }

@@ -49,7 +49,7 @@ impl WebInner {
         }
         check(headers, &self.origins(), requires_keys).inspect_err(|refused| {
             if self.origin_log.allows(self.deps.clock.now()) {
-                refused.log();
+                refused.log(self.deps.config.development_token.is_some());
             }
         })
     }
@@ -59,11 +59,12 @@ impl WebInner {
         self.deps.broker.authenticator().requires_auth() && !self.deps.config.development
     }
 
-    /// The origins of the settings and of all apps.
+    /// The origins of the settings and of all apps. An app's file also serves production, so it
+    /// opens no development node to other machines' pages.
     fn origins(&self) -> Cow<'_, [AllowedOrigin]> {
         let listed = &self.deps.config.origins[..];
         match self.deps.broker.authenticator().policy() {
-            Some(policy) if !policy.origins().is_empty() => {
+            Some(policy) if !policy.origins().is_empty() && !self.deps.config.development => {
                 [listed, policy.origins()].concat().into()
             }
             _ => listed.into(),
@@ -145,8 +146,12 @@ fn check(
 
 impl OriginRefused {
     /// Logs the refusal with the setting that would allow it.
-    fn log(&self) {
+    fn log(&self, is_of_dev: bool) {
         match self {
+            Self::Origin(name) | Self::Host(name) if is_of_dev => log::warn!(
+                ?name,
+                "refused a web page; waxwing dev serves only localhost, *.localhost and 127.0.0.1"
+            ),
             Self::Origin(origin) => log::warn!(
                 ?origin,
                 "refused a web page; if it is yours, add its origin to origins in the application's file, or to web.origins"

@@ -91,9 +91,9 @@ async fn metadata_keeps_its_bytes_until_the_leave() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn demo_is_on_development_nodes_only() {
     let node = start(|_| ()).await;
-    for path in ["/", "/demo/phoenix.js"] {
+    for (path, text) in [("/", "demo/main.js"), ("/demo/phoenix.js", "Socket")] {
         let (status, response) = request(&node, &format!("GET {path}"), "", "").await;
-        assert!(status == 200 && response.contains("Socket"), "{path}: {response}");
+        assert!(status == 200 && response.contains(text), "{path}: {response}");
     }
     let (status, response) = request(&node, "GET /demo/token?user=ann", "", "").await;
     assert_eq!(status, 200, "{response}");

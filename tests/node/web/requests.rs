@@ -156,6 +156,7 @@ async fn with_origins(listed: &str) -> TestNode {
     let mut keys = Keys::default();
     keys.add("default", "admin = true");
     start(|config| {
+        config.web.development = false;
         config.security.access = Some(keys.access());
         config.web.origins = setting("ORIGINS", listed).origins;
     })
