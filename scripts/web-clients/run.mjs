@@ -44,6 +44,7 @@ const { testPhoenix } = await import("./phoenix.mjs");
 const { testSupabase } = await import("./supabase.mjs");
 const { testPython } = await import("./python.mjs");
 const { testDemo } = await import("./browser.mjs");
+const { testButtons } = await import("./demo.mjs");
 const { testExamples } = await import("./examples.mjs");
 const { testHaproxy } = await import("./haproxy.mjs");
 const { testStreams } = await import("./streams.mjs");
@@ -70,7 +71,8 @@ try {
   if (browser) {
     await testExamples(tests, cluster, browser, folder);
     await testStreams(tests, cluster, browser);
-    await testDemo(tests, cluster, browser, folder);
+    await testDemo(tests, cluster, browser);
+    await testButtons(tests, resolve(program), browser, folder);
     await testStatus(tests, cluster, browser, folder);
     console.log(`screenshots: ${folder}`);
   } else {

@@ -1,9 +1,14 @@
 //! `waxwing dev`: runs a cluster on this machine, and causes failures on request.
 //!
 //! Each node is a process. For each pair of nodes, one proxy per direction carries the traffic.
+//! Pages connect through a balancer. With an application's file, the nodes require keys.
+//!
 //! Nothing starts unless every port is free. A node ends when its standard input closes, and this
 //! process holds the other end, so no node outlives this process.
 
+mod app;
+mod balancer;
+mod buttons;
 mod cluster;
 mod keys;
 mod logs;
@@ -15,19 +20,28 @@ mod table;
 
 use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::net::Ipv4Addr;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use clap::Args;
+use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use waxwing_config::Host;
-use waxwing_rights::development;
 use waxwing_rights::handler::check_url;
+use waxwing_rights::key::KeyHash;
+use waxwing_rights::token::Claims;
+use waxwing_rights::{apps, development};
 use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor};
 
-use crate::cli::{output, signals};
-use cluster::Cluster;
+use crate::cli::{Usage, output, signals};
+use app::AppFile;
+use balancer::Balancer;
+use buttons::Buttons;
+use cluster::{Cluster, Environment};
 use keys::Key;
 use logs::Logs;
 use plan::{NODES_MAX, Plan};
@@ -40,7 +54,10 @@ const READY_TIME_MAX: Duration = Duration::from_secs(20);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum bytes of a line of keys. The rest is read as another line.
 const KEY_LINE_MAX: u64 = 256;
-/// How long the printed token is valid. Its secret is public, so a long time does no harm.
+/// Maximum number of waiting actions of the demo's buttons.
+const CLICKS_MAX: usize = 16;
+/// How long the printed token is valid without an application's file. Its secret is public, so a
+/// long time does no harm.
 const TOKEN_LASTS: Duration = Duration::from_secs(30 * 24 * 3_600);
 
 /// Runs a cluster on this machine.
@@ -50,17 +67,24 @@ pub struct DevArgs {
     #[arg(long, value_name = "N", default_value_t = NODES, value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
     nodes: u16,
     /// First port. Node i uses this port + 10*i for gRPC, + 1 for other nodes, + 2 for HTTP, + 3
-    /// for Redis clients, + 4 for browsers
+    /// for Redis clients, + 4 for browsers. This port + 4 leads to any node that runs
     #[arg(long, value_name = "PORT", default_value_t = BASE_PORT, value_parser = clap::value_parser!(u16).range(1..))]
     base_port: u16,
     /// Let clients of other hosts use the nodes, without TLS and keys. Only for tests. WAXWING_DEV=1
     /// does the same, also for `waxwing start`
     #[arg(long)]
     all_addresses: bool,
-    /// Address of a handler in your application, which decides who joins topics from browsers, and
-    /// answers their events
+    /// Without an application's file: the address of a handler in your application, which decides
+    /// who joins topics from browsers, and answers their events
     #[arg(long, value_name = "URL", value_parser = handler)]
     handler: Option<String>,
+    /// The application's file. With it, the nodes check keys, tokens and rules as in production.
+    /// Default: waxwing.app.toml, if the current folder has one
+    #[arg(long, value_name = "FILE", conflicts_with = "handler")]
+    app_file: Option<PathBuf>,
+    /// Ignore waxwing.app.toml, so that clients need no key
+    #[arg(long, conflicts_with = "app_file")]
+    no_app_file: bool,
 }
 
 fn handler(text: &str) -> Result<String, String> {
@@ -81,9 +105,11 @@ pub(super) async fn run(args: &DevArgs) -> anyhow::Result<()> {
         plan.open(Host::detect().ipv4.unwrap_or(Ipv4Addr::LOCALHOST));
     }
     plan.handler.clone_from(&args.handler);
+    let mut app = app_file(args)?.map(|path| AppFile::open(&path)).transpose()?;
     plan.check_ports_free()?;
+    let pages = TcpListener::bind(plan.pages()).await.context("listen on the port for pages")?;
     if let Some((first, last)) = plan.open_ports() {
-        print_notice(format_args!("{}", open::warning(first, last)));
+        print_notice(format_args!("{}", open::warning(first, last, app.is_some())));
     }
     let logs = Logs::create().context("make a directory for the logs")?;
     if let Some(url) = &args.handler {
@@ -91,8 +117,11 @@ pub(super) async fn run(args: &DevArgs) -> anyhow::Result<()> {
         print_notice(format_args!("the nodes sign their calls to {url} with the secret {secret}"));
     }
     let supervisor = Supervisor::new(Shutdown::new());
-    let mut cluster = Cluster::start(plan, logs, &supervisor, Clock::new())?;
-    let outcome = serve(&mut cluster).await;
+    let of_app = app.as_ref().map(|app| app.variables(logs.path())).transpose()?;
+    let environment =
+        Environment { dev_token: random_token()?, of_app: of_app.unwrap_or_default() };
+    let mut cluster = Cluster::start(plan, logs, environment, &supervisor, Clock::new())?;
+    let outcome = serve(&mut cluster, app.as_mut(), pages, &supervisor).await;
     supervisor.shutdown().cancel();
     let failed = cluster.end().await;
     let keep = outcome.is_err() || failed.is_some();
@@ -105,8 +134,38 @@ pub(super) async fn run(args: &DevArgs) -> anyhow::Result<()> {
     failed.map_or(Ok(()), |what| Err(anyhow::Error::msg(what)))
 }
 
+/// The application's file that the flags or the current folder name.
+fn app_file(args: &DevArgs) -> Result<Option<PathBuf>, Usage> {
+    // A broken link is an error, and no reason to open the cluster.
+    let default = Some(PathBuf::from(apps::FILE)).filter(|path| path.symlink_metadata().is_ok());
+    let path = args.app_file.clone().or(default).filter(|_| !args.no_app_file);
+    if path.is_some() && args.handler.is_some() {
+        return Err(Usage(format!(
+            "--handler has no effect with {}; set `handler` in that file, or add --no-app-file",
+            apps::FILE
+        )));
+    }
+    Ok(path)
+}
+
+fn random_token() -> anyhow::Result<String> {
+    let mut random = [0; 18];
+    getrandom::fill(&mut random).map_err(|error| anyhow::anyhow!("no random numbers: {error}"))?;
+    Ok(URL_SAFE_NO_PAD.encode(random))
+}
+
 /// Runs until a key or a signal ends it. Returns an error if the cluster did not start.
-async fn serve(cluster: &mut Cluster) -> anyhow::Result<()> {
+async fn serve(
+    cluster: &mut Cluster,
+    mut app: Option<&mut AppFile>,
+    pages: TcpListener,
+    supervisor: &Supervisor,
+) -> anyhow::Result<()> {
+    let (acts, mut clicks) = mpsc::channel(CLICKS_MAX);
+    let token = KeyHash::of(cluster.dev_token().as_bytes());
+    let buttons = Buttons { token, is_open: cluster.plan().open_ports().is_some(), acts };
+    let targets = watch::Sender::new(cluster.targets());
+    Balancer::start(pages, targets.subscribe(), buttons, supervisor);
     let received = signals::received();
     tokio::pin!(received);
     let mut hangup = signal(SignalKind::hangup())?;
@@ -123,50 +182,72 @@ async fn serve(cluster: &mut Cluster) -> anyhow::Result<()> {
         cluster.logs().path().display()
     ));
     loop {
-        tokio::select! {
+        let messages = tokio::select! {
             _ = &mut received => return Ok(()),
             _ = hangup.recv() => return Ok(()),
             () = &mut too_late, if !up => return Err(cluster.not_up_in_time(READY_TIME_MAX)),
             _ = check.tick() => {
-                for message in cluster.refresh().await {
-                    print_notice(format_args!("{message}"));
+                let mut messages = cluster.refresh().await;
+                if let Some(app) = app.as_mut().filter(|_| up) {
+                    messages.extend(app.check(cluster));
                 }
-                if !up {
-                    if let Some(error) = cluster.failed_to_start() {
-                        return Err(error);
-                    }
-                    if cluster.all_ready() {
-                        up = true;
-                        show(cluster)?;
-                        print_notice(format_args!("{}", keys::HELP));
-                    }
-                }
+                messages
             }
+            Some(act) = clicks.recv() => cluster.act(act).await,
             line = input.recv(), if input_open => match line {
                 Some(Input::Line(line)) => match keys::parse(&line, cluster.size()) {
                     Ok(Key::Quit) => return Ok(()),
-                    Ok(Key::Show) => show(cluster)?,
-                    Ok(Key::Help) => print_notice(format_args!("{}", keys::HELP)),
-                    Ok(Key::Act(act)) => {
-                        for message in cluster.act(act).await {
-                            print_notice(format_args!("{message}"));
-                        }
-                    }
-                    Err(message) => print_notice(format_args!("{message}")),
+                    Ok(Key::Show) => show(cluster, app.as_deref())?,
+                    Ok(Key::Help) => vec![keys::HELP.to_owned()],
+                    Ok(Key::Act(act)) => cluster.act(act).await,
+                    Err(message) => vec![message],
                 },
                 // On a terminal, the end of the input is Ctrl-D, which ends the cluster. In scripts
                 // and services, only signals do.
                 Some(Input::End) if io::stdin().is_terminal() => return Ok(()),
-                Some(Input::End) | None => input_open = false,
+                Some(Input::End) | None => {
+                    input_open = false;
+                    Vec::new()
+                }
             },
+        };
+        // Before the messages, because programs connect when they have read one.
+        targets.send_replace(cluster.targets());
+        print_notices(&messages);
+        if !up {
+            if let Some(error) = cluster.failed_to_start() {
+                return Err(error);
+            }
+            if cluster.all_ready() {
+                up = true;
+                print_notices(&show(cluster, app.as_deref())?);
+                print_notice(format_args!("{}", keys::HELP));
+            }
         }
     }
 }
 
-fn show(cluster: &Cluster) -> io::Result<()> {
-    let expires = Clock::new().unix_ms() / 1_000 + TOKEN_LASTS.as_secs();
-    let token = development::token("developer", expires);
-    output::line(&table::render(&cluster.rows(), &program(), &token))
+/// Prints the table. Returns messages about the application's file.
+fn show(cluster: &Cluster, app: Option<&AppFile>) -> io::Result<Vec<String>> {
+    let now_s = Clock::new().unix_ms() / 1_000;
+    let claims =
+        development::claims(development::ISSUER, "developer", now_s + TOKEN_LASTS.as_secs());
+    let claims = Claims { iat: Some(now_s), ..claims };
+    let page_token = app.map_or_else(|| development::sign(&claims), |app| app.sign(&claims));
+    let hints = table::Hints {
+        program: &program(),
+        page_token: &page_token,
+        dev_token: cluster.dev_token(),
+        has_app: app.is_some(),
+    };
+    output::line(&table::render(&cluster.rows(), hints))?;
+    Ok(app.map(|app| app.describe(cluster.plan())).unwrap_or_default())
+}
+
+fn print_notices(messages: &[String]) {
+    for message in messages {
+        print_notice(format_args!("{message}"));
+    }
 }
 
 /// The program as the user called it, for commands that can be pasted.

@@ -1,6 +1,11 @@
 //! Tests of `waxwing dev`. They start the program and write keys to its standard input.
 
+mod app_file;
+mod pages;
+mod rules;
+
 use std::net::{SocketAddr, TcpListener};
+use std::path::Path;
 use std::process::{ExitStatus, Stdio};
 
 use cluster_tests::cli;
@@ -22,8 +27,13 @@ struct Dev {
 
 impl Dev {
     fn start() -> Self {
+        Self::start_in(Path::new("."), &[])
+    }
+
+    fn start_in(folder: &Path, flags: &[&str]) -> Self {
         let base_port = reserve_row(30);
-        let dev = cli::waxwing(&["dev", "--nodes", "3", "--base-port", &base_port.to_string()]);
+        let mut dev = cli::waxwing(&["dev", "--base-port", &base_port.to_string()]);
+        dev.args(flags).current_dir(folder);
         let mut child = Command::from(dev)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -70,6 +80,26 @@ impl Dev {
                 _ => {}
             }
         }
+    }
+
+    /// Returns the rest of the next line of standard output that begins with this text.
+    async fn printed(&mut self, start: &str) -> String {
+        loop {
+            let line = within(start, self.stdout.next_line()).await.unwrap().expect("dev runs");
+            if let Some(rest) = line.strip_prefix(start) {
+                return rest.trim().to_owned();
+            }
+        }
+    }
+
+    /// The address with this distance from the first port.
+    fn at(&self, offset: u16) -> SocketAddr {
+        SocketAddr::from(([127, 0, 0, 1], self.base_port + offset))
+    }
+
+    async fn quit(mut self) {
+        self.keys("q").await;
+        assert!(self.wait().await.success());
     }
 
     async fn wait(mut self) -> ExitStatus {
@@ -129,6 +159,19 @@ async fn dev_keys_control_nodes_and_links() {
     }
 }
 
+/// Sends a request with a key or token, and any other headers.
+async fn call(address: SocketAddr, line: &str, credential: &str, headers: &str) -> (u16, String) {
+    let body = if line.starts_with("POST") { "hello" } else { "" };
+    exchange(address, line, &format!("Authorization: Bearer {credential}\r\n{headers}"), body).await
+}
+
+/// A token of `/demo/token`.
+async fn demo_token(dev: &Dev, query: &str) -> String {
+    let (status, response) = exchange(dev.at(4), &format!("GET /demo/token?{query}"), "", "").await;
+    assert_eq!(status, 200, "{response}");
+    response.rsplit("\r\n").next().unwrap().to_owned()
+}
+
 /// Requests the presences of a topic as a web page does. Returns the status code.
 async fn request(port: u16, token: &str) -> u16 {
     let address = SocketAddr::from(([127, 0, 0, 1], port));
@@ -139,13 +182,7 @@ async fn request(port: u16, token: &str) -> u16 {
 #[tokio::test]
 async fn pages_need_the_printed_token() {
     let mut dev = Dev::start();
-    dev.rows().await;
-    let token = loop {
-        let line = within("dev prints a token", dev.stdout.next_line()).await.unwrap().unwrap();
-        if let Some(token) = line.strip_prefix("  token ") {
-            break token.trim().to_owned();
-        }
-    };
+    let token = dev.printed("  token ").await;
     let port = dev.base_port + 4;
     assert_eq!(request(port, &token).await, 200);
     assert_eq!(request(port, "a.b.c").await, 401);

@@ -1,6 +1,7 @@
 //! The nodes' processes, the proxies between them, and the actions of `Act`.
 
-use std::net::SocketAddr;
+use std::ffi::OsString;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::time::Duration;
@@ -8,21 +9,44 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures_util::future::join_all;
 use nix::sys::signal::Signal;
-use waxwing_base::types::NodeName;
+use waxwing_base::types::{NodeName, Time};
 use waxwing_runtime::supervise::{Clock, Supervisor};
 
+use super::balancer::Target;
 use super::keys::Act;
 use super::logs::Logs;
-use super::plan::Plan;
+use super::plan::{Plan, PlannedNode};
 use super::probe::{self, Answer};
 use super::process::Process;
 use super::table::Row;
 use crate::proxy::{Proxy, ProxyHandle};
 
-#[derive(Debug)]
+/// A ready node that answers no check keeps its pages for this time. The machine may only be busy.
+const SILENCE_MAX: Duration = Duration::from_secs(2);
+/// What a node logs after it has applied its settings, and if it has refused them.
+const RELOADED: [&str; 2] = ["settings read again:", "settings read again;"];
+const NOT_RELOADED: &str = "settings read again have errors";
+
+/// The environment of the nodes. It holds secrets.
+pub(super) struct Environment {
+    pub(super) dev_token: String,
+    pub(super) of_app: Vec<(&'static str, OsString)>,
+}
+
+/// How far the nodes are after `Cluster::reload`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Reload {
+    Waiting,
+    Applied,
+    /// A node has refused the settings. This is the end of its log.
+    Refused(String),
+}
+
 pub(super) struct Cluster {
     plan: Plan,
     logs: Logs,
+    environment: Environment,
+    clock: Clock,
     nodes: Vec<Node>,
     /// `proxies[i][j]` carries the traffic from node i to node j.
     proxies: Vec<Vec<Option<ProxyHandle>>>,
@@ -31,7 +55,13 @@ pub(super) struct Cluster {
 #[derive(Debug)]
 struct Node {
     process: Option<Process>,
+    /// The address of the process for browsers.
+    web: Option<SocketAddr>,
     answer: Answer,
+    /// When the node last answered that it is ready, unless it has denied that since.
+    ready_at: Option<Time>,
+    /// The size of the log when the node received SIGHUP, until it has logged the result.
+    reloading: Option<u64>,
     /// Why there is no process, if there is none.
     end: End,
     /// Whether to report when the node is ready.
@@ -52,6 +82,7 @@ impl Cluster {
     pub(super) fn start(
         plan: Plan,
         logs: Logs,
+        environment: Environment,
         supervisor: &Supervisor,
         clock: Clock,
     ) -> anyhow::Result<Self> {
@@ -65,7 +96,7 @@ impl Cluster {
             .map(|i| (0..size).map(|j| proxy(i, j)).collect())
             .collect::<anyhow::Result<_>>()?;
         let nodes = plan.nodes.iter().map(|_| Node::new()).collect();
-        let mut cluster = Self { plan, logs, nodes, proxies };
+        let mut cluster = Self { plan, logs, environment, clock, nodes, proxies };
         for i in 0..size {
             cluster.start_node(i, true)?;
         }
@@ -78,6 +109,14 @@ impl Cluster {
 
     pub(super) const fn logs(&self) -> &Logs {
         &self.logs
+    }
+
+    pub(super) const fn plan(&self) -> &Plan {
+        &self.plan
+    }
+
+    pub(super) fn dev_token(&self) -> &str {
+        &self.environment.dev_token
     }
 
     pub(super) fn all_ready(&self) -> bool {
@@ -118,14 +157,20 @@ impl Cluster {
                 self.nodes[i].set_ended(end);
             }
         }
+        let token = self.dev_token();
         let probes =
             self.nodes.iter().zip(&self.plan.nodes).map(async |(node, plan)| match &node.process {
-                Some(process) if !process.is_stopped() => probe::get_state(plan.http).await,
+                Some(process) if !process.is_stopped() => probe::get_state(plan.http, token).await,
                 _ => Answer::Silent,
             });
         let answers = join_all(probes).await;
         for (i, answer) in answers.into_iter().enumerate() {
             let node = &mut self.nodes[i];
+            node.ready_at = match answer {
+                Answer::Ready => Some(self.clock.now()),
+                Answer::NotReady(_) => None,
+                Answer::Silent => node.ready_at,
+            };
             node.answer = answer;
             if node.announce && node.answer == Answer::Ready {
                 node.announce = false;
@@ -144,6 +189,43 @@ impl Cluster {
             Act::Cut(i, j) => self.cut_or_heal(i, j),
         };
         vec![done]
+    }
+
+    /// Makes the ready nodes read their files at once. The others notice a change by themselves.
+    pub(super) fn reload(&mut self) {
+        for (node, plan) in self.nodes.iter_mut().zip(&self.plan.nodes) {
+            let process = node.process.as_ref().filter(|_| node.ready_at.is_some());
+            node.reloading = process.map(|_| self.logs.size(&plan.name));
+            process.inspect(|process| process.reload());
+        }
+    }
+
+    /// Reads in the logs what the nodes have done after `reload`.
+    pub(super) fn check_reload(&mut self) -> Reload {
+        let mut reload = Reload::Applied;
+        for (node, plan) in self.nodes.iter_mut().zip(&self.plan.nodes) {
+            let Some(start) = node.reloading else { continue };
+            let log = self.logs.since(&plan.name, start);
+            if RELOADED.iter().any(|text| log.contains(text)) {
+                node.reloading = None;
+            } else if log.contains(NOT_RELOADED) {
+                return Reload::Refused(self.logs.tail(&plan.name).trim_end().to_owned());
+            } else if node.is_serving(self.clock.now()) {
+                reload = Reload::Waiting;
+            }
+        }
+        reload
+    }
+
+    pub(super) fn targets(&self) -> Vec<Target> {
+        let target = |(node, plan): (&Node, &PlannedNode)| Target {
+            name: plan.name.to_string(),
+            state: node.state(),
+            address: node.web,
+            is_serving: node.is_serving(self.clock.now()),
+            http_port: plan.http.port(),
+        };
+        self.nodes.iter().zip(&self.plan.nodes).map(target).collect()
     }
 
     /// Ends all nodes. Returns a sentence about the first one that had failed, if there is one.
@@ -182,11 +264,21 @@ impl Cluster {
     fn start_node(&mut self, i: usize, first_start: bool) -> anyhow::Result<()> {
         let dial: Vec<Option<SocketAddr>> =
             self.proxies[i].iter().map(|proxy| proxy.as_ref().map(ProxyHandle::addr)).collect();
-        let flags = self.plan.flags(i, &dial, first_start);
+        let web = match i {
+            0 => free_address().context("find a free port")?,
+            _ => self.plan.nodes[i].web,
+        };
+        let flags = self.plan.flags(i, web, &dial, first_start);
+        let mut variables = self.environment.of_app.clone();
+        variables.push(("WAXWING_DEV_TOKEN", self.dev_token().into()));
+        // Rules and removed users survive the death of all nodes, as in production.
+        let data_dir = self.logs.path().join(self.name(i).to_string());
+        variables.push(("WAXWING_NODE_DATA_DIR", data_dir.into()));
         let log = self.logs.open(self.name(i)).context("open a node's log")?;
-        let process = Process::start(&flags, log)
+        let process = Process::start(&flags, &variables, log)
             .with_context(|| format!("start the process of node {}", self.name(i)))?;
-        self.nodes[i] = Node { process: Some(process), announce: !first_start, ..Node::new() };
+        self.nodes[i] =
+            Node { process: Some(process), web: Some(web), announce: !first_start, ..Node::new() };
         Ok(())
     }
 
@@ -251,9 +343,27 @@ impl Cluster {
     }
 }
 
+/// An address for the first node, because the balancer has its port for browsers.
+fn free_address() -> std::io::Result<SocketAddr> {
+    TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()
+}
+
 impl Node {
     const fn new() -> Self {
-        Self { process: None, answer: Answer::Silent, end: End::NotStarted, announce: false }
+        Self {
+            process: None,
+            web: None,
+            answer: Answer::Silent,
+            ready_at: None,
+            reloading: None,
+            end: End::NotStarted,
+            announce: false,
+        }
+    }
+
+    fn is_serving(&self, now: Time) -> bool {
+        self.process.as_ref().is_some_and(|process| !process.is_stopped())
+            && self.ready_at.is_some_and(|at| now.since(at) < SILENCE_MAX)
     }
 
     fn set_ended(&mut self, end: End) {

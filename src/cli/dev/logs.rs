@@ -1,5 +1,5 @@
-//! A directory with one log for each node. It is removed after a clean end, and kept after a
-//! failure.
+//! A directory with the log and the data directory of each node. It is removed after a clean end,
+//! and kept after a failure.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read, Seek, SeekFrom};
@@ -11,6 +11,7 @@ use waxwing_base::types::NodeName;
 /// Lines of a log that are shown when its node fails.
 const TAIL_LINES: usize = 5;
 const TAIL_BYTES: u64 = 4_096;
+const READ_BYTES_MAX: u64 = 1 << 20;
 const TRIES_MAX: u32 = 100;
 
 #[derive(Debug)]
@@ -48,18 +49,26 @@ impl Logs {
         File::options().create(true).append(true).open(self.file(node))
     }
 
-    /// The last lines, indented.
-    pub(super) fn tail(&self, node: &NodeName) -> String {
+    /// The size of a log in bytes.
+    pub(super) fn size(&self, node: &NodeName) -> u64 {
+        fs::metadata(self.file(node)).map_or(0, |file| file.len())
+    }
+
+    /// The log from this byte on. Empty if it can't be read.
+    pub(super) fn since(&self, node: &NodeName, start: u64) -> String {
         let read = || -> io::Result<Vec<u8>> {
             let mut file = File::open(self.file(node))?;
-            let size = file.metadata()?.len();
-            file.seek(SeekFrom::Start(size.saturating_sub(TAIL_BYTES)))?;
+            file.seek(SeekFrom::Start(start))?;
             let mut text = Vec::new();
-            file.take(TAIL_BYTES).read_to_end(&mut text)?;
+            file.take(READ_BYTES_MAX).read_to_end(&mut text)?;
             Ok(text)
         };
-        let text = read().unwrap_or_default();
-        let text = String::from_utf8_lossy(&text);
+        String::from_utf8_lossy(&read().unwrap_or_default()).into_owned()
+    }
+
+    /// The last lines, indented.
+    pub(super) fn tail(&self, node: &NodeName) -> String {
+        let text = self.since(node, self.size(node).saturating_sub(TAIL_BYTES));
         let mut lines: Vec<&str> = text.lines().rev().take(TAIL_LINES).collect();
         lines.reverse();
         lines.into_iter().map(|line| format!("  {line}\n")).collect()

@@ -28,7 +28,14 @@ fn parse(value: Option<&OsStr>) -> Result<bool, Usage> {
 /// so that the variable never removes the protection of a configured node.
 pub(in crate::cli) async fn run_in_place_of(settings: &[String]) -> anyhow::Result<()> {
     refuse(settings)?;
-    let args = DevArgs { nodes: NODES, base_port: BASE_PORT, all_addresses: true, handler: None };
+    let args = DevArgs {
+        nodes: NODES,
+        base_port: BASE_PORT,
+        all_addresses: true,
+        handler: None,
+        app_file: None,
+        no_app_file: true,
+    };
     super::run(&args).await
 }
 
@@ -43,9 +50,10 @@ fn refuse(settings: &[String]) -> Result<(), Usage> {
 }
 
 /// Says what an open cluster means.
-pub(super) fn warning(first_port: u16, last_port: u16) -> String {
+pub(super) fn warning(first_port: u16, last_port: u16, has_keys: bool) -> String {
+    let missing = if has_keys { "TLS" } else { "TLS and keys" };
     format!(
-        "warning: every host that reaches this one can use the cluster, without TLS and keys, on ports {first_port} to {last_port}; use it for tests only"
+        "warning: every host that reaches this one can use the cluster, without {missing}, on ports {first_port} to {last_port}; use it for tests only"
     )
 }
 

@@ -26,6 +26,7 @@ pub(super) struct PlannedNode {
     pub(super) peer: SocketAddr,
     pub(super) http: SocketAddr,
     pub(super) redis: SocketAddr,
+    /// The balancer listens on that of the first node.
     pub(super) web: SocketAddr,
 }
 
@@ -74,6 +75,11 @@ impl Plan {
         if self.open_at.is_some() { all } else { local }
     }
 
+    /// The address on which the balancer listens.
+    pub(super) fn pages(&self) -> SocketAddr {
+        self.listen(self.nodes[0].web)
+    }
+
     /// Returns an error that lists all ports that are in use.
     pub(super) fn check_ports_free(&self) -> anyhow::Result<()> {
         let mut taken = String::new();
@@ -102,10 +108,11 @@ impl Plan {
 
     /// The flags of `waxwing start` for node `i`. `dial[j]` is the proxy from node `i` to node j.
     /// All traffic to other nodes goes through proxies, including the first messages. So a cut
-    /// stops all of it.
+    /// stops all of it. `web` is the node's own address for browsers.
     pub(super) fn flags(
         &self,
         i: usize,
+        web: SocketAddr,
         dial: &[Option<SocketAddr>],
         first_start: bool,
     ) -> Vec<String> {
@@ -116,7 +123,7 @@ impl Plan {
             ("--listen-peer", node.peer),
             ("--listen-http", self.listen(node.http)),
             ("--listen-redis", self.listen(node.redis)),
-            ("--listen-web", self.listen(node.web)),
+            ("--listen-web", if web == node.web { self.listen(web) } else { web }),
         ] {
             flags.extend([flag.to_owned(), addr.to_string()]);
         }
@@ -135,7 +142,6 @@ impl Plan {
             flags.extend(["--advertise-grpc".to_owned(), advertised.to_string()]);
             flags.extend(["--insecure".to_owned(), "--open-development".to_owned()]);
         }
-        // Browsers need a token, as in production. All other clients need none.
         flags.extend(["--development".to_owned(), "--exit-with-parent".to_owned()]);
         if let Some(url) = &self.handler {
             flags.extend(["--development-handler".to_owned(), url.clone()]);
@@ -182,7 +188,8 @@ mod tests {
     fn node_dials_others_only_through_proxies() {
         let plan = Plan::new(3, 7400).unwrap();
         let proxy = |port| Some(SocketAddr::from(([127, 0, 0, 1], port)));
-        let flags = plan.flags(1, &[proxy(9_001), None, proxy(9_003)], true).join(" ");
+        let web = plan.nodes[1].web;
+        let flags = plan.flags(1, web, &[proxy(9_001), None, proxy(9_003)], true).join(" ");
         assert_eq!(
             flags,
             "start --name b --listen-grpc 127.0.0.1:7410 --listen-peer 127.0.0.1:7411 --listen-http 127.0.0.1:7412 \
@@ -190,7 +197,7 @@ mod tests {
              --join 127.0.0.1:9001 --dial a=127.0.0.1:9001 --join 127.0.0.1:9003 --dial c=127.0.0.1:9003 \
              --expect 3 --development --exit-with-parent"
         );
-        let again = plan.flags(1, &[proxy(9_001), None, proxy(9_003)], false).join(" ");
+        let again = plan.flags(1, web, &[proxy(9_001), None, proxy(9_003)], false).join(" ");
         assert!(!again.contains("--expect"), "{again}");
     }
 
@@ -200,11 +207,12 @@ mod tests {
         assert_eq!(plan.open_ports(), None);
         plan.open([10, 0, 0, 9].into());
         assert_eq!(plan.open_ports(), Some((7400, 7404)));
+        assert_eq!(plan.pages().to_string(), "0.0.0.0:7404");
         plan.handler = Some("http://app:8000/waxwing".to_owned());
         assert_eq!(
-            plan.flags(0, &[None], true).join(" "),
+            plan.flags(0, ([127, 0, 0, 1], 9_004).into(), &[None], true).join(" "),
             "start --name a --listen-grpc 0.0.0.0:7400 --listen-peer 127.0.0.1:7401 --listen-http 0.0.0.0:7402 \
-             --listen-redis 0.0.0.0:7403 --listen-web 0.0.0.0:7404 --expect 1 --advertise-grpc 10.0.0.9:7400 \
+             --listen-redis 0.0.0.0:7403 --listen-web 127.0.0.1:9004 --expect 1 --advertise-grpc 10.0.0.9:7400 \
              --insecure --open-development --development --exit-with-parent \
              --development-handler http://app:8000/waxwing"
         );

@@ -1,5 +1,6 @@
 //! The process of one node. It ends by itself when its standard input closes.
 
+use std::ffi::OsString;
 use std::fs::File;
 use std::io;
 use std::process::{ExitStatus, Stdio};
@@ -25,7 +26,12 @@ pub(super) struct Process {
 }
 
 impl Process {
-    pub(super) fn start(flags: &[String], log: File) -> io::Result<Self> {
+    /// `variables` hold the secrets, because all users can read the flags of a process.
+    pub(super) fn start(
+        flags: &[String],
+        variables: &[(&str, OsString)],
+        log: File,
+    ) -> io::Result<Self> {
         let mut command = Command::new(std::env::current_exe()?);
         command
             .args(flags)
@@ -42,7 +48,7 @@ impl Process {
                 command.env_remove(name);
             }
         }
-        let child = command.spawn()?;
+        let child = command.envs(variables.iter().cloned()).spawn()?;
         let pid = child.id().and_then(|pid| i32::try_from(pid).ok());
         let pid = pid.ok_or_else(|| io::Error::other("the process ended at once"))?;
         Ok(Self { child, pid: Pid::from_raw(pid), stopped: false })
@@ -81,6 +87,14 @@ impl Process {
             let _ = tokio::time::timeout(STOP_TIME_MAX, stopping).await;
         }
         Ok(())
+    }
+
+    /// Sends SIGHUP.
+    pub(super) fn reload(&self) {
+        if self.child.id().is_some() {
+            // An error means that the process has just ended.
+            let _ = signal::kill(self.pid, Signal::SIGHUP);
+        }
     }
 
     /// Sends SIGKILL.

@@ -18,8 +18,20 @@ pub(super) struct Row {
     pub(super) cut_from: Vec<String>,
 }
 
-/// `token` is for web pages, which have to send one.
-pub(super) fn render(rows: &[Row], program: &str, token: &str) -> String {
+/// What follows the table.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Hints<'a> {
+    pub(super) program: &'a str,
+    /// A token for web pages.
+    pub(super) page_token: &'a str,
+    /// The token that opens the demo's buttons and the status page.
+    pub(super) dev_token: &'a str,
+    /// Whether commands take the nodes and the key from `WAXWING_APP`.
+    pub(super) has_app: bool,
+}
+
+pub(super) fn render(rows: &[Row], hints: Hints<'_>) -> String {
+    let Hints { program, page_token, dev_token, has_app } = hints;
     let mut table =
         Table::new(&["#", "NAME", "PID", "GRPC", "PEER", "HTTP", "REDIS", "WEB", "STATE"]);
     for (i, row) in rows.iter().enumerate() {
@@ -47,21 +59,30 @@ pub(super) fn render(rows: &[Row], program: &str, token: &str) -> String {
     }
     let mut out = table.render();
     if let (Some(first), Some(last)) = (rows.first(), rows.last()) {
-        let _ = write!(out, "\ntry:\n  {program} --node {} subscribe room:1", last.grpc);
-        let _ = write!(out, "\n  {program} --node {} publish room:1 hi", first.grpc);
-        let _ = write!(out, "\n  {program} --node {} presence watch room:1", last.grpc);
-        let _ = write!(out, "\n  {program} --node {} presence track room:1 alice", first.grpc);
-        let _ = write!(out, "\n  redis-cli -p {} publish room:1 hi", first.redis.port());
-        let _ = write!(out, "\nstatus page: http://{}/", first.http);
-        let _ = write!(out, "\nfor browsers:\n  demo    http://{}/", first.web);
-        let _ = write!(out, "\n  socket  ws://{}/socket\n  token   {token}", first.web);
+        out += "\ntry:";
+        for (row, command) in [
+            (last, "subscribe room:1"),
+            (first, "publish room:1 hi"),
+            (last, "presence watch room:1"),
+            (first, "presence track room:1 alice"),
+        ] {
+            let node = if has_app { String::new() } else { format!(" --node {}", row.grpc) };
+            let _ = write!(out, "\n  {program}{node} {command}");
+        }
+        if !has_app {
+            let _ = write!(out, "\n  redis-cli -p {} publish room:1 hi", first.redis.port());
+        }
+        let running = rows.iter().find(|row| row.pid.is_some()).unwrap_or(first);
+        let _ = write!(out, "\nstatus page: http://{}/#dev={dev_token}", running.http);
+        let _ = write!(out, "\nfor browsers:\n  demo    http://{}/#dev={dev_token}", first.web);
+        let _ = write!(out, "\n  socket  ws://{}/socket\n  token   {page_token}", first.web);
     }
     out
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Row, render};
+    use super::{Hints, Row, render};
 
     #[test]
     fn table_is_aligned_and_shows_commands() {
@@ -88,12 +109,14 @@ try:
   waxwing --node 127.0.0.1:17410 presence watch room:1
   waxwing --node 127.0.0.1:7400 presence track room:1 alice
   redis-cli -p 7403 publish room:1 hi
-status page: http://127.0.0.1:7402/
+status page: http://127.0.0.1:7402/#dev=d
 for browsers:
-  demo    http://127.0.0.1:7404/
+  demo    http://127.0.0.1:7404/#dev=d
   socket  ws://127.0.0.1:7404/socket
   token   a.b.c";
-        let shown = anstream::adapter::strip_str(&render(&rows, "waxwing", "a.b.c")).to_string();
+        let hints =
+            Hints { program: "waxwing", page_token: "a.b.c", dev_token: "d", has_app: false };
+        let shown = anstream::adapter::strip_str(&render(&rows, hints)).to_string();
         assert_eq!(shown, expected);
     }
 }
