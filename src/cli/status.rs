@@ -2,7 +2,9 @@
 
 use std::fmt::Write as _;
 
-use waxwing_status::{HistoryStatus, LimitStatus, LoadStatus, StatusReport, TaskStatus};
+use waxwing_status::{
+    HistoryStatus, LimitStatus, LoadStatus, SessionsStatus, StatusReport, TaskStatus,
+};
 
 use super::Globals;
 use super::admin::Admin;
@@ -103,11 +105,7 @@ fn head(out: &mut String, report: &StatusReport) -> std::fmt::Result {
         counted(cluster.members as u64, "live member"),
         cluster.ready
     )?;
-    write!(out, "sessions  {} attached, ", thousands(sessions.grpc))?;
-    if sessions.web > 0 {
-        write!(out, "{} from browsers, ", thousands(sessions.web))?;
-    }
-    writeln!(out, "{} lingering", thousands(sessions.lingering))?;
+    write_sessions(out, sessions)?;
     writeln!(
         out,
         "pub/sub   {}, {}, {}",
@@ -117,13 +115,17 @@ fn head(out: &mut String, report: &StatusReport) -> std::fmt::Result {
     )?;
     writeln!(
         out,
-        "messages  {} published, {} delivered, {} forwarded, {} dropped in {}",
+        "messages  {} published, {} delivered, {} forwarded, {} dropped",
         thousands(pubsub.published_total),
         thousands(pubsub.delivered_total),
         thousands(pubsub.forwarded_total),
         thousands(pubsub.dropped_total),
-        counted(pubsub.gaps_total, "gap")
     )?;
+    // After a reconnect or the death of a node, a gap reports a loss that no node has counted.
+    if pubsub.gaps_total > 0 {
+        let gaps = counted(pubsub.gaps_total, "report");
+        writeln!(out, "gaps      {gaps} to subscribers that messages may be missing")?;
+    }
     write_load(out, &report.load)?;
     write_history(out, &report.history)?;
     write!(
@@ -139,6 +141,20 @@ fn head(out: &mut String, report: &StatusReport) -> std::fmt::Result {
         write!(out, ", {} repairs under way", thousands(presence.pending_repairs))?;
     }
     writeln!(out)
+}
+
+/// Writes the sessions of all fronts.
+fn write_sessions(out: &mut String, sessions: &SessionsStatus) -> std::fmt::Result {
+    let SessionsStatus { grpc, redis, http, web, lingering } = *sessions;
+    let fronts = [(grpc, "gRPC"), (redis, "Redis"), (http, "HTTP"), (web, "from browsers")];
+    let used = fronts.iter().filter(|(count, _)| *count > 0);
+    let used: Vec<_> =
+        used.map(|(count, front)| format!("{} {front}", thousands(*count))).collect();
+    write!(out, "sessions  {} attached", thousands(grpc + redis + http + web))?;
+    if !used.is_empty() {
+        write!(out, " ({})", used.join(", "))?;
+    }
+    writeln!(out, ", {} lingering", thousands(lingering))
 }
 
 /// Writes the namespaces that use at least a hundredth of a thread.
@@ -192,9 +208,28 @@ fn is_near(limit: &LimitStatus) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use waxwing_status::{HistoryStatus, StatusReport};
+    use waxwing_status::{HistoryStatus, SessionsStatus, StatusReport};
 
     use super::draw;
+
+    #[test]
+    fn sessions_of_all_fronts_are_counted() {
+        let mut report = StatusReport::default();
+        assert!(draw(&report).contains("\nsessions  0 attached, 0 lingering\n"));
+        report.sessions = SessionsStatus { grpc: 1, redis: 2, http: 0, web: 1_000, lingering: 4 };
+        let line = "sessions  1,003 attached (1 gRPC, 2 Redis, 1,000 from browsers), 4 lingering";
+        assert!(draw(&report).lines().any(|drawn| drawn == line), "{}", draw(&report));
+    }
+
+    #[test]
+    fn gaps_have_a_line_of_their_own() {
+        let mut report = StatusReport::default();
+        assert!(!draw(&report).contains("gap"));
+        report.pubsub.gaps_total = 23;
+        let lines =
+            " 0 dropped\ngaps      23 reports to subscribers that messages may be missing\n";
+        assert!(draw(&report).contains(lines), "{}", draw(&report));
+    }
 
     #[test]
     fn history_is_shown_if_it_is_on() {
