@@ -207,10 +207,10 @@ impl BrokerError {
             Self::OlderRevision { .. } => "send rising revisions, or 0",
             Self::Publish(PublishError::UnknownNode(_)) => "see: waxwing members",
             Self::Quota { .. } => {
-                "raise the quota: waxwing namespace update, or [[namespace]] of the access file"
+                "raise the quota in waxwing.app.toml; without that file: waxwing namespace update, or the access file"
             }
             Self::Rate { .. } => {
-                "publish less, or raise the rate: waxwing namespace update, or the access file"
+                "publish less, or raise the rate in waxwing.app.toml; without that file: waxwing namespace update, or the access file"
             }
             Self::Auth(AuthError::Missing) => {
                 "send a key as authorization: Bearer KEY, as AUTH NAMESPACE KEY, or with --key-file"
@@ -230,19 +230,19 @@ impl BrokerError {
             }
             Self::OtherUser => "connect again with the new token",
             Self::TopicOff => {
-                "change join in the rule for this topic: waxwing namespace rule, or [[namespace.rule]] of the access file"
+                "change join of this topic's rule in waxwing.app.toml; without that file: waxwing namespace rule, or the access file"
             }
             Self::HandlerOnly => {
                 "use a client such as phoenix.js; to subscribe, a key with the right serve also works"
             }
             Self::NoHandler => {
-                "set handler in the rule for this topic: waxwing namespace rule, or [[namespace.rule]] of the access file"
+                "set handler in waxwing.app.toml; without that file: waxwing namespace rule --handler, or the access file"
             }
             Self::EventNotAllowed => {
-                "list the event in a rule for this topic: waxwing namespace rule --client-events, or client_events of a [[namespace.rule]] in the access file"
+                "add the event to client_events of this topic's rule in waxwing.app.toml; without that file: waxwing namespace rule --client-events, or the access file"
             }
             Self::NoHistory => {
-                "set history in a rule for this topic: waxwing namespace rule --history, or [[namespace.rule]] of the access file"
+                "set history of this topic's rule in waxwing.app.toml; without that file: waxwing namespace rule --history, or the access file"
             }
             Self::Draining => "connect to another node",
             Self::RulesUnknown => "try again, or connect to another node; see: waxwing status",

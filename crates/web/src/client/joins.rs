@@ -239,7 +239,8 @@ impl Client {
         self.work().subscribing.retain(|topic| *topic != join.topic);
         if join.options.replay.is_some() && pending.starts.is_empty() {
             let message = "this topic has no history to replay; remove replay from the channel, or \
-                           set a rule: waxwing namespace rule --history";
+                           set history of its rule in waxwing.app.toml; without that file: \
+                           waxwing namespace rule --history";
             let refusal = Refusal::for_good("no_history", message);
             if let Some(refused) = self.channels.refused(join.id, &refusal) {
                 self.note_refusal(&refusal.of_request(RequestKind::Join, &join.topic));
