@@ -3,6 +3,7 @@
 
 const HTTP = at => `127.0.0.1:${7402 + 10 * at}`;
 const DAY = 86_400;
+const BROWSER = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/131.0.0.0 Safari/537.36";
 
 // A smooth curve with some noise, which is the same in each run.
 const wave = (at, size) => size * (1 + 0.08 * Math.sin(at / 23) + 0.03 * Math.sin(at / 3.7));
@@ -63,7 +64,7 @@ function dead(second) {
       problem("slow_sessions", "warning", "1 session of a reads messages too slowly",
         "run: waxwing sessions list --slow --node 10.0.0.5:7400", 12, ["a"])],
     slow: [{
-      node: "a", session: "5a1f0c2e9b7d4e6f8a0b1c2d3e4f5a6b", namespace: "default", user: "ann", program: "phoenix.js",
+      node: "a", session: "5a1f0c2e9b7d4e6f8a0b1c2d3e4f5a6b", namespace: "default", user: "ann", program: BROWSER,
       address: "10.1.4.20:51234", waiting_bytes: 790 << 10, waiting_max: 1 << 20, dropped: 1204,
     }],
     history: { ...all.history, is_copied: false },
@@ -123,7 +124,36 @@ function names(second) {
   };
 }
 
-export const SCENES = { well, dead, crowd, namespace, many, names };
+// The nodes of `waxwing dev`, with two pages on one of them.
+function quiet(second) {
+  const all = well(second);
+  return {
+    ...all, cluster: "dev", headline: { ...all.headline, text: "All well: 3 nodes, 2 connections" }, topics: [], handlers: [],
+    now: { ...all.now, users: 2, connections: 2, published: wave(5 * second, 0.4), delivered: 0.8 },
+    nodes: all.nodes.map((it, at) => ({ ...it, connections: at ? 0 : 2, published: at ? 0 : 0.4, up_s: 400, certificate_expires: "" })),
+  };
+}
+
+export const SCENES = { well, quiet, dead, crowd, namespace, many, names };
+
+// What a developer sees, as in crates/status/src/developer.rs. The scene `names` has hostile names.
+export function ofDeveloper(scene) {
+  const isHostile = scene === "names";
+  const [users, topics] = isHostile ? [HOSTILE, HOSTILE] : [["ann", "bob"], ["board:1", "user:bob"]];
+  const payloads = isHostile ? HOSTILE : [`{"text":"Is the plan for Friday ready?"}`, `{"card":17,"to":"done"}`, `{"text":"Yes, have a look."}`];
+  const messages = payloads.map((payload, at) =>
+    ({ id: `m${at}`, time: new Date(Date.now() - 9000 * (4 - at)).toISOString(), event: isHostile ? payload : ["chat", "move"][at % 2], payload }));
+  const row = namespace => (topic, at) => ({ namespace, topic, subscriptions: at ? 1 : 2, present: at ? 0 : 2 });
+  return {
+    directory: {
+      topics: [...topics.map(row("default")), row("tenant-7")("orders", 1)], is_partial: false,
+      people: users.map((user, at) => ({ namespace: "default", user, connections: 1, topics: topics.slice(0, at + 1) })),
+    },
+    messages: { messages: messages.slice(1) },
+    history: { messages: messages.slice(0, 2) },
+    presence: { keys: users.map(key => ({ key, metas: [{ meta: { name: key } }] })), count: { keys: users.length } },
+  };
+}
 
 // The figures of the five minutes before `second`.
 export const past = (scene, second) => Array.from({ length: 60 }, (_, at) => {
@@ -132,7 +162,7 @@ export const past = (scene, second) => Array.from({ length: 60 }, (_, at) => {
 });
 
 const who = (user, change = {}) => ({
-  node: "b", namespace: "default", user, key: "", session: "0f1e2d3c4b5a69788796a5b4c3d2e1f0", front: "web", program: "phoenix.js",
+  node: "b", namespace: "default", user, key: "", session: "0f1e2d3c4b5a69788796a5b4c3d2e1f0", front: "web", program: BROWSER,
   address: "10.1.4.20:51234", ...change,
 });
 
@@ -162,7 +192,7 @@ export function answer({ about, topic }, followed) {
   return {
     ...base, clients: [client], total: 1,
     cause: { code: "right", level: "error", text: `${about} is connected, but \`${topic || "room:7"}\` was refused 12 times: its token allows \`room:8\`.`,
-      next_step: `Let the login server sign a token for \`${topic || "room:7"}\`.` },
+      next_step: `Allow \`${topic || "room:7"}\` in the token that your backend or login service signs.` },
     others: [{ code: "expired", level: "info", text: `${about} was refused 19 minutes ago, and has connected since.`, next_step: "" }],
     refused: [{
       ...who(about), request: "join", topic: topic || "room:7", code: "forbidden", reason: "right", message: "the token does not allow this topic",

@@ -5,18 +5,19 @@
 //
 // It listens on 127.0.0.1 only, and prints the addresses. It joins the files of the page and sends
 // its policy as crates/http/src/page.rs does, and answers like
-// crates/http/src/operator.
+// crates/http/src/operator. Add #dev=developer to an address for the developer's part.
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { SCENES, answer, past } from "./status-documents.mjs";
+import { SCENES, answer, ofDeveloper, past } from "./status-documents.mjs";
 
 const FOLDER = new URL("../../crates/http/src/page/", import.meta.url);
 // The scene `key` accepts the first key. The second one may only publish.
 export const KEYS = { observer: "observer", publisher: "publisher" };
+export const DEV_TOKEN = "developer";
 
 const read = name => readFileSync(new URL(name, FOLDER), "utf8");
 const hash = text => `'sha256-${createHash("sha256").update(text).digest("base64")}'`;
@@ -86,8 +87,12 @@ class Mock {
         "cache-control": "no-store", "x-content-type-options": "nosniff" }).end(html);
       return;
     }
-    authenticate(scene, request.headers);
-    if (route === "GET status/cluster") {
+    const isDeveloper = request.headers["waxwing-dev-token"] === DEV_TOKEN;
+    if (!isDeveloper) authenticate(scene, request.headers);
+    const document = isDeveloper && ofDeveloper(scene)[route === "GET status/dev" ? "directory" : path.at(-1)];
+    if (document) json(document);
+    else if (isDeveloper && route === "POST v1/publish") json({ results: [{ id: "m9" }] });
+    else if (route === "GET status/cluster") {
       const { namespace } = values(["namespace"]);
       if (!/^[\w.-]*$/.test(namespace)) throw new Failure(400, "bad_namespace", "this is no name of a namespace");
       this.stream(scene, request, response, json);

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// Tests of the status page in Chromium, with prepared documents and on three nodes. This runs the
-// first part, which needs no node:
+// Tests of the status page in Chromium, with prepared documents, on three nodes, and in `waxwing dev`.
+// This runs the first part, which needs no node:
 //
 //   CHROMIUM=/usr/bin/chromium scripts/web-clients/status.mjs
 import assert from "node:assert/strict";
@@ -13,7 +13,7 @@ import WebSocket from "ws";
 import { sign } from "../../examples/web/token.mjs";
 import { Tests } from "./check.mjs";
 import { until } from "../nodes.mjs";
-import { KEYS, startMock } from "./status-mock.mjs";
+import { DEV_TOKEN, KEYS, startMock } from "./status-mock.mjs";
 
 const DESKTOP = { viewport: { width: 1280, height: 900 } };
 const PHONE = { viewport: { width: 360, height: 740 }, isMobile: true, hasTouch: true };
@@ -58,8 +58,9 @@ async function testPage(tests, mock, open) {
   const run = (name, test) => tests.run(`status page: ${name}`, test);
 
   await run("every scene fits into a phone", async () => {
-    for (const scene of ["well", "dead", "crowd", "namespace", "many", "names", "single"]) {
-      const page = await open(`${mock.url}${scene}/#why=42&topic=room:7`, PHONE);
+    for (const scene of ["well", "quiet", "dead", "crowd", "namespace", "many", "names", "single"]) {
+      const page = await open(`${mock.url}${scene}/#why=42&topic=room:7&dev=${DEV_TOKEN}&open=board:1`, PHONE);
+      await page.locator("#messages li").first().waitFor();
       await page.locator("#figures").waitFor();
       await page.locator("#answer .cause").waitFor();
       assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${scene} is too wide`);
@@ -72,6 +73,48 @@ async function testPage(tests, mock, open) {
     await page.locator("#slow td", { hasText: "<b onclick" }).first().waitFor();
     await page.locator("#slow a", { hasText: "<b onclick" }).click();
     await page.locator("#answer .cause .sentence", { hasText: "<b onclick" }).waitFor();
+    assert.equal(await page.locator("main img, main b[onclick]").count(), 0);
+  });
+
+  await run("a healthy cluster has no empty parts, and names are short", async () => {
+    const page = await open(`${mock.url}quiet/#why=42`);
+    await page.locator("#answer .cause").waitFor();
+    await page.locator("#figures .note", { hasText: /^on 1 node$/ }).waitFor();
+    assert.deepEqual(await page.locator("#cluster h2:visible").allTextContents(), ["Last 5 minutes", "Nodes", "Other checks", "Nothing to report"]);
+    assert.match(await page.locator("#quiet").textContent(), /No busy topic in the last 10 seconds/);
+    assert.equal(await page.locator("#answer td small").first().textContent(), "Chrome 131 on Linux");
+    await page.setViewportSize({ width: 800, height: 900 });
+    const lines = await page.locator("#answer .name", { hasText: "user:42" }).evaluate(name => {
+      const range = document.createRange();
+      range.selectNodeContents(name);
+      return range.getClientRects().length;
+    });
+    assert.equal(lines, 1);
+    const [red, green] = await page.locator("#question button").evaluate(it => getComputedStyle(it).backgroundColor.match(/\d+/g).map(Number));
+    assert.ok(red < green, "the main button looks like an error");
+    assert.ok(await page.locator("#developer").isHidden());
+  });
+
+  await run("the token of dev replaces a key, and leaves the address", async () => {
+    const page = await open(`${mock.url}key/#dev=earlier`);
+    await page.locator("#notice").waitFor();
+    await headline(page, "needs a key");
+    await page.goto(`${mock.url}key/#dev=${DEV_TOKEN}`);
+    await headline(page, "All well");
+    await page.locator("#tenants a", { hasText: "tenant-7" }).click();
+    await page.locator("#tenants [aria-current]", { hasText: "tenant-7" }).waitFor();
+    assert.deepEqual(await page.locator("#topic-list bdi").allTextContents(), ["orders"]);
+    assert.equal(page.url(), `${mock.url}key/#namespace=tenant-7`);
+    await page.reload();
+    await page.locator("#developer").waitFor();
+    assert.match(await page.locator("#nodes a").first().getAttribute("href"), new RegExp(`#.*dev=${DEV_TOKEN}`));
+  });
+
+  await run("payloads stay text", async () => {
+    const page = await open(`${mock.url}names/#dev=${DEV_TOKEN}`);
+    await page.locator("#topic-list a", { hasText: "<b onclick" }).click();
+    await page.locator("#messages li", { hasText: "history" }).locator("pre", { hasText: "<b onclick" }).waitFor();
+    assert.equal(await page.locator("#messages li").count(), 4);
     assert.equal(await page.locator("main img, main b[onclick]").count(), 0);
   });
 
@@ -194,7 +237,8 @@ async function testNodes(tests, cluster, open, folder) {
     await state(page, c, "down").waitFor({ timeout: 10_000 });
     const seconds = (Date.now() - killed) / 1000;
     assert.ok(seconds <= 3, `${seconds} s`);
-    await headline(page, "c is down");
+    await headline(page, /c is down: its? /);
+    assert.match(await page.locator("#checks dd").first().textContent(), /none to c, which is down/);
     await page.emulateMedia({ colorScheme: "dark" });
     await shoot(page, "dark");
     await page.emulateMedia({ colorScheme: "light" });

@@ -1,6 +1,7 @@
 //! Tests of the HTTP port. This file has their helpers, and the tests of the plain pages.
 
 mod connections;
+mod developer;
 mod history;
 mod operator;
 mod presence;

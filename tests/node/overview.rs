@@ -66,7 +66,7 @@ async fn killed_node_is_down_until_it_returns() {
     // The others notice the death within 2 s.
     assert!(before <= 4, "{before} documents show a dead node as alive");
     assert!(row(&document, "b").is_some_and(|node| node.answers), "{document:#?}");
-    let is_headline = |it: &Overview| it.headline.text.starts_with("c is down: ");
+    let is_headline = |it: &Overview| it.headline.text.starts_with("c is down: it");
     let (document, _) = documents.until("the headline names c", is_headline).await;
     let (level, next_step) = (&*document.headline.level, &*document.headline.next_step);
     assert_eq!(level, "warning");

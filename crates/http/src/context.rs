@@ -21,6 +21,8 @@ pub(super) struct HttpContext {
     pub exporter: Arc<Exporter>,
     /// The front's name in metrics and reports.
     pub front: &'static str,
+    /// As in `HttpDeps`.
+    pub is_local_only: bool,
     /// Each `StreamPermit` has a clone, so the reference count gives their number. `None` if the
     /// port limits event streams itself.
     pub streams: Option<Arc<()>>,

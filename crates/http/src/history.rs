@@ -1,6 +1,6 @@
 //! Topics with history: reads and deletes messages that the nodes keep.
 
-mod codec;
+pub(super) mod codec;
 
 use std::sync::Arc;
 

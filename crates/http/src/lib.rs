@@ -4,12 +4,13 @@
 //! - Limits cover everything that a client can make grow: connections, the size and duration of a
 //!   request's head and body, and the time to read a response.
 //! - All responses except the plain-text pages are JSON, including errors.
-//! - The status page (`page`, `operator`) is the only web page that may use the front. The front
-//!   sends no CORS headers, and refuses changes from other pages. So a foreign page can't publish
-//!   through its visitor's machine.
+//! - The status page (`page`, `operator`, `developer`) is the only web page that may use the
+//!   front. The front sends no CORS headers, and refuses changes from other pages. So a foreign
+//!   page can't publish through its visitor's machine.
 
 mod body;
 mod context;
+mod developer;
 mod error;
 mod events;
 mod history;
@@ -61,6 +62,8 @@ pub struct HttpDeps {
     pub exporter: Arc<Exporter>,
     /// `None` for plain HTTP.
     pub tls: Option<Tls>,
+    /// Whether the port refuses web pages of other machines, as a development node does.
+    pub is_local_only: bool,
 }
 
 #[derive(Debug)]
@@ -72,7 +75,8 @@ pub struct HttpFront {
 
 impl HttpFront {
     pub fn new(deps: HttpDeps) -> Self {
-        let HttpDeps { status, broker, router, limits, supervisor, exporter, tls } = deps;
+        let HttpDeps { status, broker, router, limits, supervisor, exporter, tls, is_local_only } =
+            deps;
         let context = Arc::new(HttpContext {
             status,
             broker,
@@ -80,6 +84,7 @@ impl HttpFront {
             limits,
             exporter,
             front: FRONT,
+            is_local_only,
             streams: Some(Arc::default()),
         });
         Self { supervisor, tls, context }
@@ -111,6 +116,7 @@ fn routes(context: Arc<HttpContext>) -> Router {
         .route("/v1/publish", post(publish::publish_many))
         .merge(operator::reading_routes())
         .merge(operator::changing_routes())
+        .merge(developer::routes())
         .merge(topics::routes())
         .fallback(pages::not_found)
         .method_not_allowed_fallback(pages::method_not_allowed)

@@ -22,16 +22,17 @@ use waxwing_broker::{AuthContext, BrokerError, DisconnectReason, View};
 use waxwing_front::json::{Json, json_response};
 use waxwing_front::request::accepts_events;
 use waxwing_rights::AuthError;
-use waxwing_status::{Question, TopicName};
+use waxwing_status::{Developer, Question, TopicName};
 
 use super::context::HttpContext;
 use super::error::ApiError;
 use super::events;
 use super::publish::wait_for_result;
 
-pub(super) use own_page::is_own_page;
+pub(super) use own_page::{is_local_request, is_of_this_machine, is_own_page};
+pub(super) use request::query;
 use request::{
-    ClusterQuery, DisconnectRequest, FollowRequest, TestRequest, WhyQuery, query, read_json, view,
+    ClusterQuery, DisconnectRequest, FollowRequest, TestRequest, WhyQuery, read_json, view,
 };
 
 /// The paths that read.
@@ -62,6 +63,7 @@ pub(super) fn changing_routes() -> Router<Arc<HttpContext>> {
 async fn cluster(
     State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
+    developer: Option<Extension<Developer>>,
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
@@ -73,10 +75,12 @@ async fn cluster(
         let events = documents.map(move |json| -> Result<_, DisconnectReason> {
             // The closure owns the permit, so that it ends with the stream.
             let _ = &permit;
-            context.broker.recheck_auth(&auth).map_err(|error| match error {
-                BrokerError::Auth(AuthError::Expired) => DisconnectReason::Expired,
-                _ => DisconnectReason::Revoked,
-            })?;
+            if developer.is_none() {
+                context.broker.recheck_auth(&auth).map_err(|error| match error {
+                    BrokerError::Auth(AuthError::Expired) => DisconnectReason::Expired,
+                    _ => DisconnectReason::Revoked,
+                })?;
+            }
             Ok(events::event_of("overview", &json))
         });
         return Ok(events::response(Box::pin(events)));

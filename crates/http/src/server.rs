@@ -26,11 +26,12 @@ use waxwing_runtime::net::{self, AcceptLoop, Guarded, StallGuard};
 use waxwing_runtime::supervise::descriptors::{Descriptors, Place, ReservedConnections};
 use waxwing_runtime::supervise::{Shutdown, Supervisor, Task};
 use waxwing_runtime::tls::{Front, Tls};
+use waxwing_status::Developer;
 
 use super::context::HttpContext;
 use super::error::ApiError;
-use super::operator::is_own_page;
-use super::{HEAD_BYTES_MAX, HEADERS_MAX, STOP_WITHIN};
+use super::operator::{is_of_this_machine, is_own_page};
+use super::{HEAD_BYTES_MAX, HEADERS_MAX, STOP_WITHIN, developer};
 
 /// Size of hyper's read buffer. A request head between `HEAD_BYTES_MAX` and this size gets a JSON
 /// error. A longer one gets hyper's 431 response without a body.
@@ -174,7 +175,11 @@ pub(super) async fn guard(
     next: Next,
 ) -> Response {
     let authenticator = context.broker.authenticator();
+    if let Some(developer) = developer::identify(&context.status, request.headers()) {
+        request.extensions_mut().insert(developer);
+    }
     let validated = validate(&request, authenticator.requires_auth())
+        .and_then(|()| if context.is_local_only { require_this_machine(&request) } else { Ok(()) })
         .and_then(|()| authenticate(authenticator, &request));
     let mut response = match validated {
         Ok(auth) => {
@@ -205,6 +210,9 @@ fn authenticate(authenticator: &Authenticator, request: &Request) -> Result<Auth
         let text = value.to_str().map_err(|_| bad("the namespace is not ASCII".to_owned()))?;
         Namespace::parse(text).map_err(|error| bad(error.to_string()))
     });
+    if is_of_developer(request) {
+        return Ok(AuthContext::anonymous(requested.transpose()?.unwrap_or_default()));
+    }
     let credential =
         headers.get(header::AUTHORIZATION).and_then(|credential| bearer(credential.as_bytes()));
     let authenticate = match request.uri().path() {
@@ -213,6 +221,22 @@ fn authenticate(authenticator: &Authenticator, request: &Request) -> Result<Auth
         _ => Authenticator::authenticate,
     };
     Ok(authenticate(authenticator, super::FRONT, credential, requested.transpose()?)?)
+}
+
+/// Keeps websites away from a development node, also under a name that they point to this machine.
+fn require_this_machine(request: &Request) -> Result<(), ApiError> {
+    let is_health_check = matches!(request.uri().path(), "/healthz" | "/readyz");
+    if is_health_check || is_of_this_machine(request.headers()) {
+        return Ok(());
+    }
+    let message = "a development node answers only pages of this machine";
+    let hint = "use the address 127.0.0.1 or localhost, or run: waxwing dev --all-addresses";
+    Err(ApiError::new(StatusCode::FORBIDDEN, "cross_origin", message, hint))
+}
+
+/// Whether the request has the token of `waxwing dev`, which replaces a key.
+fn is_of_developer(request: &Request) -> bool {
+    request.extensions().get::<Developer>().is_some()
 }
 
 fn validate(request: &Request, requires_auth: bool) -> Result<(), ApiError> {
@@ -231,6 +255,7 @@ fn validate(request: &Request, requires_auth: bool) -> Result<(), ApiError> {
     let changes = [Method::POST, Method::PUT, Method::DELETE].contains(request.method());
     if changes
         && request.headers().contains_key(header::ORIGIN)
+        && !is_of_developer(request)
         && !is_own_page(request.uri().path(), request.headers(), requires_auth)
     {
         let (message, hint) = if request.uri().path().starts_with("/status/") {

@@ -65,10 +65,18 @@ pub struct TopicRoutes(Router);
 impl TopicRoutes {
     /// The caller limits the number of event streams.
     pub fn new(deps: HttpDeps) -> Self {
-        let HttpDeps { status, broker, router, limits, exporter, .. } = deps;
+        let HttpDeps { status, broker, router, limits, exporter, is_local_only, .. } = deps;
         let (front, streams) = (FRONT, None);
-        let context =
-            Arc::new(HttpContext { status, broker, router, limits, exporter, front, streams });
+        let context = Arc::new(HttpContext {
+            status,
+            broker,
+            router,
+            limits,
+            exporter,
+            front,
+            is_local_only,
+            streams,
+        });
         let routes = routes()
             .fallback(pages::not_found)
             .method_not_allowed_fallback(pages::method_not_allowed);

@@ -234,6 +234,7 @@ pub(super) async fn start(
             supervisor: supervisor.clone(),
             exporter: exporter.clone(),
             tls,
+            is_local_only: parts.config.web.development && !parts.config.web.open_development,
         });
         let (ended, shutdown) = (sessions_ended, shutdown.clone());
         supervisor.spawn(Task::FrontHttp, async move {
@@ -277,6 +278,8 @@ fn start_web(
         supervisor: parts.supervisor.clone(),
         exporter: exporter.clone(),
         tls: None,
+        // The front for browsers checks origins itself.
+        is_local_only: false,
     });
     let front = WebFront::new(WebDeps {
         status: status.clone(),

@@ -343,6 +343,16 @@ impl ReplicatorHandle {
         self.0.shards.lock(shard_of(topic)).tracker.count(topic)
     }
 
+    /// The topics with presences, on all nodes. Visits all of them.
+    pub fn topics(&self) -> Vec<(Topic, Count)> {
+        let mut all = Vec::new();
+        for shard in 0..SHARDS {
+            let tracker = &self.0.shards.lock(shard).tracker;
+            all.extend(tracker.topics().map(|(topic, count)| (topic.clone(), count)));
+        }
+        all
+    }
+
     /// Number of visible presences in the namespace, on all nodes.
     pub fn presences_in(&self, namespace: &Namespace) -> usize {
         self.0.shards.presences_in(namespace)

@@ -1,7 +1,7 @@
 //! Records when messages of a topic arrive, for an operator who follows the topic.
 //!
 //! A follower is a subscriber on this node. So it receives the messages of all nodes, and other
-//! topics cost nothing. It keeps no content.
+//! topics cost nothing. It keeps content only on a node of `waxwing dev`.
 //!
 //! Invariants:
 //!
@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use waxwing_base::types::{Namespace, SessionId, Time, Topic};
 use waxwing_broker::{BrokerError, View};
 use waxwing_pubsub::mailbox::{Closed, MailboxEntry};
-use waxwing_pubsub::{Copies, GapReason, Mailbox};
+use waxwing_pubsub::{Batch, Copies, GapReason, Mailbox};
 use waxwing_router::{Confirmed, RouterHandle};
 use waxwing_runtime::supervise::{Clock, Shutdown, Task};
 
@@ -32,6 +32,10 @@ use super::why::messages;
 pub const FOLLOW: Duration = Duration::from_secs(300);
 /// Topics that one node follows at the same time.
 const TOPICS_MAX: usize = 20;
+/// The same for a node that keeps content, because a developer opens topic after topic.
+const TOPICS_WITH_CONTENT_MAX: usize = 200;
+/// Limit for the content of one topic, in bytes. The latest batch stays even if it is larger.
+const CONTENT_MAX: usize = 1 << 20;
 /// Messages of a topic with a row. The earlier ones are only counted.
 const ROWS_MAX: usize = 100;
 /// Limit for messages that the follower has not taken yet, in bytes.
@@ -55,6 +59,8 @@ struct Record {
     /// Each message with the time of its arrival, the latest first.
     messages: VecDeque<(Time, MessageRow)>,
     more: u64,
+    /// The latest batches, the oldest first. `None` if the node keeps no content.
+    content: Option<VecDeque<Arc<Batch>>>,
 }
 
 /// What was recorded of a topic.
@@ -68,7 +74,7 @@ pub(super) struct FollowedMessages {
 
 impl StatusHandle {
     /// Records the messages of a topic for `FOLLOW` from now on. An empty namespace is that of the
-    /// view, or `default`. The operator needs no right to subscribe, because the record has no
+    /// view, or `default`. The operator needs no right to subscribe, because operators get no
     /// content.
     pub fn follow(&self, topic: &TopicName, view: &View) -> Result<(), BrokerError> {
         let deps = &self.shared.deps;
@@ -81,8 +87,14 @@ impl StatusHandle {
         }
         let topic =
             deps.router.hasher().topic(&namespace, &topic.topic, deps.limits.get().topic)?;
-        let until = deps.clock.now() + FOLLOW;
-        let follower = self.shared.followed.begin(&deps.router, deps.clock, topic, until)?;
+        self.follow_topic(topic)
+    }
+
+    pub(super) fn follow_topic(&self, topic: Topic) -> Result<(), BrokerError> {
+        let deps = &self.shared.deps;
+        let keeps_content = deps.node.development_token.is_some();
+        let follower =
+            self.shared.followed.begin(&deps.router, deps.clock, topic, keeps_content)?;
         if let Some(follower) = follower {
             let shutdown = deps.supervisor.shutdown().clone();
             deps.supervisor.spawn(Task::TopicFollower, follower.run(shutdown));
@@ -108,22 +120,25 @@ impl FollowedTopics {
         router: &RouterHandle,
         clock: Clock,
         topic: Topic,
-        until: Time,
+        keeps_content: bool,
     ) -> Result<Option<Follower>, BrokerError> {
+        let until = clock.now() + FOLLOW;
         let mut records = self.0.lock();
         if let Some(record) = records.get_mut(&topic) {
             record.until = record.until.max(until);
             return Ok(None);
         }
-        if records.len() >= TOPICS_MAX {
+        let most = if keeps_content { TOPICS_WITH_CONTENT_MAX } else { TOPICS_MAX };
+        if records.len() >= most {
             let what = format!(
-                "this node already follows {TOPICS_MAX} topics, the maximum; try again in 5 minutes"
+                "this node already follows {most} topics, the maximum; try again in 5 minutes"
             );
             return Err(BrokerError::Invalid(what));
         }
         let mailbox = subscribe(router, &topic);
         let follower = mailbox.id();
-        let record = Record { follower, until, messages: VecDeque::new(), more: 0 };
+        let content = keeps_content.then(VecDeque::new);
+        let record = Record { follower, until, messages: VecDeque::new(), more: 0, content };
         records.insert(topic.clone(), record);
         let (followed, router) = (self.clone(), router.clone());
         Ok(Some(Follower { followed, router, clock, topic, mailbox, receivers: None }))
@@ -145,6 +160,13 @@ impl FollowedTopics {
             messages: record.messages.iter().map(row).collect(),
             more: record.more,
         }
+    }
+
+    /// The latest batches, the oldest first.
+    pub(super) fn content(&self, topic: &Topic) -> Vec<Arc<Batch>> {
+        let records = self.0.lock();
+        let content = records.get(topic).and_then(|record| record.content.as_ref());
+        content.into_iter().flatten().cloned().collect()
     }
 
     /// The time until the follower ends. `None` if it has to end now.
@@ -232,6 +254,9 @@ impl Follower {
         let kept = record.messages.len().min(ROWS_MAX);
         record.more += more + (record.messages.len() - kept) as u64;
         record.messages.truncate(kept);
+        if let Some(content) = &mut record.content {
+            keep_content(content, entries);
+        }
     }
 
     /// The number of subscriptions to the topic, without this one.
@@ -245,6 +270,22 @@ impl Follower {
             }
         }
     }
+}
+
+/// Adds the batches of `entries`, and drops the oldest ones that are over a limit.
+fn keep_content(content: &mut VecDeque<Arc<Batch>>, entries: &[MailboxEntry]) {
+    content.extend(entries.iter().filter_map(|entry| match entry {
+        MailboxEntry::Batch(batch) if batch.count() > 0 => Some(batch.clone()),
+        _ => None,
+    }));
+    let (mut messages, mut bytes) = (0, 0);
+    let fitting = content.iter().rev().take_while(|batch| {
+        messages += batch.count() as usize;
+        bytes += batch.cost();
+        messages <= ROWS_MAX && bytes <= CONTENT_MAX
+    });
+    let kept = fitting.count().max(1);
+    content.drain(..content.len().saturating_sub(kept));
 }
 
 /// Waits for entries of the mailbox.
@@ -288,7 +329,7 @@ mod tests {
         let router = start_router(&supervisor, clock).await;
         tokio::time::pause();
         let (followed, topic) = (FollowedTopics::default(), topic(&router, "room"));
-        let begin = || followed.begin(&router, clock, topic.clone(), clock.now() + FOLLOW);
+        let begin = || followed.begin(&router, clock, topic.clone(), true);
         let follower = begin().unwrap().expect("the topic is not followed");
         let run = follower.run(supervisor.shutdown().clone());
         let running = supervisor.spawn(Task::TopicFollower, run);
@@ -313,6 +354,7 @@ mod tests {
         tokio::time::timeout(FOLLOW / 2, recording).await.expect("all messages are recorded");
         let FollowedMessages { messages, more, .. } = followed.read(&topic, clock.now());
         assert_eq!((messages.len(), more), (ROWS_MAX, 5));
+        assert_eq!(followed.content(&topic).len(), ROWS_MAX);
         let last = &messages[0];
         assert_eq!((&*last.event, last.bytes, last.receivers), ("typing", 2, Some(0)));
 
@@ -333,7 +375,7 @@ mod tests {
         let followed = FollowedTopics::default();
         let begin = |number: usize| {
             let topic = topic(&router, &format!("room:{number}"));
-            followed.begin(&router, clock, topic, clock.now() + FOLLOW)
+            followed.begin(&router, clock, topic, false)
         };
         let mut followers: Vec<_> = (0..TOPICS_MAX).map(|number| begin(number).unwrap()).collect();
         assert!(matches!(begin(TOPICS_MAX), Err(BrokerError::Invalid(_))));

@@ -86,7 +86,12 @@ pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>
     for handler in &inputs.handlers.handlers {
         let Some(why) = handler.failing() else { continue };
         let HandlerReport { namespace, url, .. } = handler;
-        let message = format!("the handler {url} of the namespace {namespace} fails: {why}");
+        let name = format!("the handler {url} of the namespace {namespace}");
+        let message = if handler.is_down {
+            format!("{name} fails: {why}")
+        } else {
+            format!("the last call to {name} has failed: {why}")
+        };
         let subject = format!("{namespace} {url}");
         let found = problem(codes::HANDLER_FAILING, &subject, message, why.advice());
         all.push(DetectedProblem { namespace: namespace.to_string(), ..found });

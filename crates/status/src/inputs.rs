@@ -13,6 +13,7 @@ use waxwing_link::{Direction, LinkReport, LinkState};
 use waxwing_membership::{Member, MemberState, Problem, SharedMembers};
 use waxwing_replicator::PresenceReport;
 use waxwing_rights::cluster::MissingRules;
+use waxwing_rights::key::KeyHash;
 use waxwing_router::{HistoryReport, RouterReport};
 use waxwing_runtime::supervise::{NamespaceLoad, TaskReport};
 
@@ -26,10 +27,16 @@ pub struct NodeInputs {
     pub allow_anonymous: bool,
     /// Expected number of nodes. 0 if not configured.
     pub expect: usize,
+    /// The name of the application's file, for hints. `None` if the node has none.
+    pub app_file: Option<String>,
+    /// The token of `waxwing dev`. `None` if that command has not started the node.
+    pub development_token: Option<KeyHash>,
 }
 
 impl NodeInputs {
     pub fn of(config: &Config) -> Self {
+        let app_file = config.security.app_file.as_ref().and_then(|path| path.file_name());
+        let token = config.web.development_token.as_ref();
         Self {
             name: config.node.name.clone(),
             cluster: config.cluster.name.clone(),
@@ -37,6 +44,8 @@ impl NodeInputs {
             allow_plaintext: config.security.allow_plaintext,
             allow_anonymous: config.security.allow_anonymous,
             expect: config.cluster.expect,
+            app_file: app_file.map(|name| name.to_string_lossy().into_owned()),
+            development_token: token.map(|token| KeyHash::of(token.expose())),
         }
     }
 

@@ -4,11 +4,12 @@
 //! `StatusHandle::gather` collects plain `StatusInputs` from the node's modules. All decisions,
 //! such as what is a problem and whether the cluster has converged, depend only on these inputs.
 //!
-//! `overview` shows all nodes at once, and `why` finds out why a client gets no messages. `peers`
-//! calls the other nodes for both.
+//! `overview` shows all nodes at once, and `why` finds out why a client gets no messages. `developer`
+//! lists topics, people and messages in `waxwing dev`. `peers` calls the other nodes for them.
 
 mod actions;
 mod assemble;
+mod developer;
 mod document;
 mod follow;
 mod gauges;
@@ -29,6 +30,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 pub use actions::{TEST_EVENT, TestResult, TestedNode};
+pub use developer::{Developer, Directory, PersonRow, TopicRow};
 pub use document::{
     AddressesStatus, ClusterStatus, ControlStatus, HistoryStatus, LimitStatus, LinkStatus,
     LoadStatus, MemberStatus, NodeStatus, PresenceStatus, ProblemStatus, PubsubStatus,

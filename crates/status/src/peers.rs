@@ -17,7 +17,7 @@ use waxwing_runtime::log;
 
 use super::overview::summary::NodeSummary;
 use super::why::facts::{ClientQuery, NodeClients, TopicFacts, TopicName};
-use super::{StatusHandle, StatusInner};
+use super::{Directory, StatusHandle, StatusInner};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -30,6 +30,8 @@ pub(super) enum Call {
     Topics(Vec<TopicName>),
     /// End a session.
     Disconnect { session: String },
+    /// Topics and people. Only nodes of `waxwing dev` send and answer it.
+    Directory,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -40,6 +42,7 @@ pub(super) enum Reply {
     Topics(Vec<TopicFacts>),
     /// Whether the node had the session.
     Disconnected(bool),
+    Directory(Directory),
     Refused(String),
 }
 
@@ -84,6 +87,10 @@ impl StatusHandle {
             }
             Call::Clients(query) => Reply::Clients(Box::new(self.clients_here(&query))),
             Call::Topics(topics) => Reply::Topics(self.topics_here(&topics)),
+            Call::Directory if self.shared.deps.node.development_token.is_none() => {
+                Reply::Refused("waxwing dev has not started it".to_owned())
+            }
+            Call::Directory => Reply::Directory(self.directory_here()),
             Call::Disconnect { session } => match self.shared.deps.broker.kill(&session).await {
                 Ok(()) => Reply::Disconnected(true),
                 Err(BrokerError::UnknownSession(_)) => Reply::Disconnected(false),

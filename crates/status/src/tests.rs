@@ -74,6 +74,8 @@ fn healthy() -> StatusInputs {
             allow_plaintext: false,
             allow_anonymous: false,
             expect: 3,
+            app_file: None,
+            development_token: None,
         },
         started: Time::ZERO,
         now: Time::from_millis(100_000),

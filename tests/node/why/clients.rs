@@ -128,7 +128,7 @@ async fn handler_that_is_down_is_named() {
     let backend = Backend::start(|_| async { (200, json!({})) });
     let cluster = Cluster::start_with(&["a", "b"], |config| backend.use_in(config)).await;
     let nodes = [cluster.node("a"), cluster.node("b")];
-    let url = format!("The handler http://{}/waxwing gives no valid answer", backend.address());
+    let url = format!("The handler http://{}/waxwing failed once, so ann", backend.address());
     drop(backend);
     let mut page = Browser::connect(&nodes[1], &token("ann")).await;
     page.send(json!(["1", "1", "room", "phx_join", {}]).to_string()).await;

@@ -28,7 +28,7 @@ struct MessageRow {
 }
 
 /// The messages of a batch, and their size.
-pub(super) fn encode(batch: &Batch) -> (Vec<Box<RawValue>>, usize) {
+pub(crate) fn encode(batch: &Batch) -> (Vec<Box<RawValue>>, usize) {
     let time = rfc3339_millis(UNIX_EPOCH + Duration::from_millis(batch.head().time_ms));
     let messages = decode_batch(batch).unwrap_or_default().messages.into_iter();
     let rows: Vec<_> =

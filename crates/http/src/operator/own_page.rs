@@ -17,15 +17,44 @@ const PATHS: &str = "/status/";
 
 /// Whether the status page of this node has sent the request.
 pub(crate) fn is_own_page(path: &str, headers: &HeaderMap, requires_keys: bool) -> bool {
-    let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
-    let origin = text(header::ORIGIN.as_str()).and_then(|origin| origin.split_once("://"));
-    let (Some((_, page)), Some(host)) = (origin, text(header::HOST.as_str())) else { return false };
-    // Some browsers send this only over TLS and to this machine.
-    let is_same_site = text("sec-fetch-site").is_none_or(|site| site == "same-origin");
     path.starts_with(PATHS)
-        && is_same_site
-        && page.eq_ignore_ascii_case(host)
-        && (requires_keys || host_and_port(host).is_some_and(|(name, _)| is_unowned(name)))
+        && is_same_origin(headers)
+        && (requires_keys || has_unowned_host(headers))
+}
+
+/// Whether a program or the status page has sent the request, to a host without an owner. Browsers
+/// send no `Origin` when a page reads from its own host.
+pub(crate) fn is_local_request(headers: &HeaderMap) -> bool {
+    has_unowned_host(headers) && (!headers.contains_key(header::ORIGIN) || is_same_origin(headers))
+}
+
+/// Whether the request comes from a program, or from a page of this machine. Containers reach their
+/// host under a name with the reserved ending `.internal`.
+pub(crate) fn is_of_this_machine(headers: &HeaderMap) -> bool {
+    let is_known = |host: &str| is_unowned(host) || host.ends_with(".internal");
+    let is_local = |origin: &str| {
+        let page = origin.split_once("://").and_then(|(_, page)| host_and_port(page));
+        page.is_some_and(|(host, _)| is_loopback_host(host))
+    };
+    let host = text(headers, "host").and_then(host_and_port);
+    (!headers.contains_key(header::HOST) || host.is_some_and(|(name, _)| is_known(name)))
+        && (!headers.contains_key(header::ORIGIN) || text(headers, "origin").is_some_and(is_local))
+}
+
+fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    headers.get(name).and_then(|value| value.to_str().ok())
+}
+
+fn is_same_origin(headers: &HeaderMap) -> bool {
+    let origin = text(headers, "origin").and_then(|origin| origin.split_once("://"));
+    let (Some((_, page)), Some(host)) = (origin, text(headers, "host")) else { return false };
+    // Some browsers send this only over TLS and to this machine.
+    let is_same_site = text(headers, "sec-fetch-site").is_none_or(|site| site == "same-origin");
+    is_same_site && page.eq_ignore_ascii_case(host)
+}
+
+fn has_unowned_host(headers: &HeaderMap) -> bool {
+    text(headers, "host").and_then(host_and_port).is_some_and(|(name, _)| is_unowned(name))
 }
 
 /// Whether this host always means the same address: an IP address, a name of this machine, or

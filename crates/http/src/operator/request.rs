@@ -52,7 +52,7 @@ pub(super) struct DisconnectRequest {
 }
 
 /// `names` are all names that the query may have, for the error.
-pub(super) fn query<T: DeserializeOwned>(uri: &Uri, names: &'static str) -> Result<T, ApiError> {
+pub(crate) fn query<T: DeserializeOwned>(uri: &Uri, names: &'static str) -> Result<T, ApiError> {
     Query::try_from_uri(uri).map(|Query(query)| query).map_err(|_| {
         let message = "invalid query: it has a name that this path does not know, or a name twice";
         ApiError::bad_request("bad_query", message, names)

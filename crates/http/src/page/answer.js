@@ -7,9 +7,9 @@ const person = who => {
   const label = named(who.user || who.key || who.address || "a client");
   return [
     best
-      ? answerLink({ why: best, topic: whyState.question.topic, namespace: whyState.question.namespace }, label)
+      ? answerLink({ why: best, topic: whyState.question.topic }, label)
       : label,
-    (who.program || who.front) && el("small", {}, named(who.program || who.front)),
+    (who.program || who.front) && el("small", {}, program(who.program || who.front)),
     who.namespace &&
       who.namespace !== (whyState.question.namespace || "default") &&
       el("small", {}, "namespace ", named(who.namespace)),
@@ -45,7 +45,7 @@ function connections({ clients, total, topic }) {
         where(client),
         client.is_connected ? `for ${lasting(client.since_s)}` : [sign("warning", false), " no, but it may return"],
         ...(topic ? [receives(client)] : []),
-        [names.length ? named(names.join(", ")) : "none", others > 0 && ` and ${number(others)} more`],
+        [names.length ? nameList(names) : "none", others > 0 && ` and ${number(others)} more`],
         bar(client.waiting_bytes, client.waiting_max, bytes(client.waiting_bytes)),
         number(client.dropped),
         el(
@@ -71,7 +71,7 @@ const refusals = ({ refused }) =>
     refused.map(row => [
       [person(row), row.is_unverified && el("small", {}, "not verified: any client can claim this name")],
       [row.request, " ", row.topic && named(row.topic)],
-      [row.message, row.allowed.length > 0 && el("small", {}, "allowed: ", named(row.allowed.join(", ")))],
+      [row.message, row.allowed.length > 0 && el("small", {}, "allowed: ", nameList(row.allowed))],
       number(row.count),
       ago(row.last_s),
       where(row),
@@ -123,7 +123,7 @@ function subscriptions({ topics }) {
       plural(total, "subscription"),
       namespaces.length > 1 && [" in the namespace ", named(namespace)],
       nodes.length > 0 && [" (", named(nodes.join(", ")), ")"],
-      handler && [". The handler ", named(handler), failure ? ` fails: ${failure}` : ` ${role}`],
+      handler && [". The handler ", named(handler), failure ? ` has failed: ${failure}` : ` ${role}`],
     );
   });
 }
@@ -150,7 +150,7 @@ function buttons({ topic }, left) {
     topic &&
       (left ? el("span", {}, `Following for another ${lasting(left)}`) : button("follow", "Follow for 5 minutes")),
     button("again", "Ask again"),
-    el("a", { href: `#${query({ namespace: whyState.question.namespace })}` }, "Close"),
+    el("a", { href: addressWith({ why: "", topic: "" }) }, "Close"),
     el("small", {}, `Answered at ${clock(whyState.at)}`),
   );
 }

@@ -77,7 +77,7 @@ const refusalTime = namespace => (namespace ? "recently" : "in the last 5 minute
 // `pointer` is the position of the pointer on a chart.
 function figures({ now, refused, nodes, namespace }, past, pointer) {
   const marked = pointer === null ? null : past.near(pointer);
-  const live = nodes.filter(node => node.state !== "down").length;
+  const used = nodes.filter(node => node.connections > 0).length;
   const perSecond = value => `${rate(value)}/s`;
   const refusals = Object.values(refused).reduce((sum, count) => sum + count, 0);
   return el(
@@ -90,7 +90,7 @@ function figures({ now, refused, nodes, namespace }, past, pointer) {
       it => it.connections,
       number,
       number(now.connections),
-      `on ${plural(live, "node")}`,
+      used ? `on ${plural(used, "node")}` : "on no node",
       marked,
     ),
     figure(
@@ -161,7 +161,6 @@ function nodesTable(nodes, showsAll) {
 const nothing = text => el("p", { class: "note" }, text);
 
 function problemList(problems) {
-  if (!problems.length) return nothing("No problems");
   return el(
     "ul",
     { class: "problems" },
@@ -188,17 +187,17 @@ function problemList(problems) {
 }
 
 // A link to the answer about a client or a topic.
-const answerLink = (question, ...text) => el("a", { href: `#${query(question)}` }, text);
+const answerLink = (question, ...text) => el("a", { href: addressWith({ why: "", topic: "", ...question }) }, text);
 
-function slowClients(slow, namespace) {
+function slowClients(slow) {
   const rows = orders.slow.apply("slow", slow, client => client.session).slice(0, ROWS_MAX);
   return table(
     "Slow clients",
     ["Client", "Node", "Waiting", "Lost messages"],
     rows.map(client => [
       [
-        answerLink({ why: client.user || client.session, namespace }, named(client.user || client.address)),
-        client.program && el("small", {}, " ", named(client.program)),
+        answerLink({ why: client.user || client.session }, named(client.user || client.address)),
+        client.program && el("small", {}, " ", program(client.program)),
       ],
       [named(client.node), el("small", {}, " ", client.address)],
       bar(client.waiting_bytes, client.waiting_max, bytes(client.waiting_bytes)),
@@ -208,7 +207,7 @@ function slowClients(slow, namespace) {
   );
 }
 
-function busyTopics(topics, namespace) {
+function busyTopics(topics) {
   const rows = orders.topics.apply("topics", topics, topic => `${topic.namespace} ${topic.topic}`).slice(0, ROWS_MAX);
   const most = Math.max(...topics.map(topic => topic.published));
   const hasOthers = topics.some(topic => topic.namespace !== topics[0].namespace);
@@ -217,7 +216,7 @@ function busyTopics(topics, namespace) {
     ["Topic", "Messages/s", "Subscriptions"],
     rows.map(topic => [
       [
-        answerLink({ topic: topic.topic, namespace }, named(topic.topic)),
+        answerLink({ topic: topic.topic }, named(topic.topic)),
         hasOthers && el("small", {}, " ", named(topic.namespace)),
       ],
       bar(topic.published, most, rate(topic.published)),
@@ -282,11 +281,18 @@ function certificate(nodes, field, what) {
 function otherChecks({ broken_links: links, nodes, leases, history, namespace }) {
   const row = (title, ...items) => items.flat().length > 0 && [el("dt", {}, title), el("dd", {}, el("ul", {}, items))];
   const item = (level, text) => el("li", {}, sign(level, false), ` ${text}`);
-  const isAlone = nodes.filter(node => node.state !== "down").length < 2;
+  const down = nodes.filter(node => node.state === "down").map(node => node.name);
+  const others = down.length ? "all others are up" : "all are up";
   return el(
     "dl",
     {},
-    row("Links", links.length ? brokenLinks(links) : item("ok", isAlone ? "there is no other node" : "all are up")),
+    row(
+      "Links",
+      down.map(name => item("warning", `none to ${name}, which is down`)),
+      brokenLinks(links),
+      nodes.length < 2 ? item("ok", "there is no other node") : [],
+      !links.length && nodes.length - down.length > 1 ? item("ok", others) : [],
+    ),
     row(
       "Certificates",
       certificate(nodes, "certificate_expires", ""),
@@ -317,42 +323,35 @@ function otherChecks({ broken_links: links, nodes, leases, history, namespace })
   );
 }
 
-// Shows `pageState`.
-function showCluster({ latest, past, pointer, showsAllNodes, namespace }) {
-  const { nodes, problems, refused, gaps, slow, topics } = latest;
-  const part = (id, title, ...content) =>
-    el("section", { id, "aria-labelledby": `${id}-title` }, el("h2", { id: `${id}-title` }, title), content);
-  show(
-    "cluster",
+// Shows `pageState`. Parts without content share one list. Each part keeps its place in the
+// document, so that the others keep their focus when it comes or goes.
+function showCluster({ latest, past, pointer, showsAllNodes }) {
+  const { nodes, problems, refused, gaps, slow, topics, namespace } = latest;
+  const quiet = [];
+  const part = (id, title, content, without) => {
+    if (!content && without) quiet.push(without);
+    return el(
+      "section",
+      { id, class: id === "past" ? null : "card", "aria-labelledby": `${id}-title`, hidden: !content },
+      el("h2", { id: `${id}-title` }, title),
+      content || null,
+    );
+  };
+  const counts = (all, meanings) => Object.keys(all).length > 0 && bars(all, meanings);
+  const parts = [
     part("past", "Last 5 minutes", figures(latest, past, pointer)),
     part("nodes", "Nodes", nodesTable(nodes, showsAllNodes)),
-    part("problems", "Problems", problemList(problems)),
-    el(
-      "div",
-      { class: "pair" },
-      part(
-        "refused",
-        "Refused requests",
-        Object.keys(refused).length ? bars(refused, REFUSED) : nothing(`None ${refusalTime(latest.namespace)}`),
-      ),
-      !latest.namespace &&
-        part(
-          "gaps",
-          "Reports of lost messages",
-          Object.keys(gaps).length ? bars(gaps, GAPS) : nothing("None in the last 5 minutes"),
-        ),
-    ),
-    el(
-      "div",
-      { class: "pair" },
-      part("topics", "Busy topics", topics.length ? busyTopics(topics, namespace) : nothing("No messages")),
-      part("slow", "Slow clients", slow.length ? slowClients(slow, namespace) : nothing("All clients read in time")),
-    ),
-    el(
-      "div",
-      { class: "pair" },
-      part("checks", "Other checks", otherChecks(latest)),
-      latest.handlers.length > 0 && part("handlers", "Handlers", handlers(latest.handlers)),
-    ),
-  );
+    part("problems", "Problems", problems.length > 0 && problemList(problems), "No problems"),
+  ];
+  const halves = [
+    part("refused", "Refused requests", counts(refused, REFUSED), `No refused requests ${refusalTime(namespace)}`),
+    part("gaps", "Reports of lost messages", counts(gaps, GAPS), !namespace && "No lost messages in the last 5 minutes"),
+    // Nodes sample one of 16 messages, and only while a page is open.
+    part("topics", "Busy topics", topics.length > 0 && busyTopics(topics), "No busy topic in the last 10 seconds"),
+    part("slow", "Slow clients", slow.length > 0 && slowClients(slow), "No slow clients"),
+    part("handlers", "Handlers", latest.handlers.length > 0 && handlers(latest.handlers)),
+    part("checks", "Other checks", otherChecks(latest)),
+  ];
+  const list = quiet.length > 0 && el("ul", {}, quiet.map(text => el("li", {}, text)));
+  show("cluster", parts, el("div", { class: "pair" }, halves, part("quiet", "Nothing to report", list)));
 }

@@ -50,6 +50,28 @@ function show(id, ...children) {
 // A name that a user has chosen. It may be written from right to left.
 const named = text => el("bdi", {}, String(text));
 
+// The first match counts, because most browsers also claim to be the later ones.
+const BROWSERS = {
+  Edge: /Edg\w*\/(\d+)/,
+  Opera: /OPR\/(\d+)/,
+  Firefox: /(?:Firefox|FxiOS)\/(\d+)/,
+  Chrome: /(?:Chrome|CriOS)\/(\d+)/,
+  Safari: /Version\/(\d+)/,
+};
+const SYSTEMS = { Android: /Android/, iOS: /iPhone|iPad/, Windows: /Windows/, macOS: /Mac OS/, Linux: /Linux/ };
+
+// The name of a client program. That of a browser becomes short, such as Firefox 128 on Linux.
+function program(name) {
+  if (!name.includes("Mozilla/")) return named(name);
+  const find = all => Object.entries(all).find(([, pattern]) => pattern.test(name)) ?? [];
+  const [[browser, pattern], [system]] = [find(BROWSERS), find(SYSTEMS)];
+  const short = browser ? `${browser} ${pattern.exec(name)[1]}` : "a browser";
+  return el("span", { title: name }, short, system && ` on ${system}`);
+}
+
+// Names with commas between them. A line breaks between names, and inside one only if it is long.
+const nameList = names => names.map((name, at) => [at > 0 && ", ", el("bdi", { class: "name" }, name)]);
+
 // A sentence from a node. Names and commands are between backquotes, and become code.
 function withCode(text) {
   const parts = String(text).split("`");

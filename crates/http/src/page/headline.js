@@ -37,4 +37,7 @@ const announce = text => {
 
 // The address of this page on another node, if it can be there.
 const pageOf = node =>
-  node.http && !node.me && node.state !== "down" && `${location.protocol}//${node.http}/${location.hash}`;
+  node.http &&
+  !node.me &&
+  node.state !== "down" &&
+  `${location.protocol}//${node.http}/${addressWith({ dev: directoryState.latest && devToken.text })}`;

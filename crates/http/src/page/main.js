@@ -33,6 +33,11 @@ async function watch() {
   }
 }
 
+function watchAll() {
+  watch();
+  watchDirectory();
+}
+
 function draw() {
   const { latest, at } = pageState;
   const isLate = Date.now() - at > LATE_MS;
@@ -65,8 +70,10 @@ function showScope({ cluster, node, namespace, topics, slow, handlers }) {
   const isLimited = namespace && !pageState.namespace;
   const limit = isLimited && [", only namespace ", named(namespace)];
   show("scope", "Cluster ", named(cluster), ", connected to node ", named(node), limit);
-  const known = new Set(["default", ...[topics, slow, handlers].flat().map(row => row.namespace)]);
-  $("namespace").hidden = isLimited || (known.size < 2 && !pageState.namespace);
+  const known = new Set(["default", ...knownTenants(), ...[topics, slow, handlers].flat().map(row => row.namespace)]);
+  // A developer chooses among few namespaces with links.
+  const hasLinks = Boolean(directoryState.latest) && known.size <= TENANTS_MAX;
+  $("namespace").hidden = isLimited || hasLinks || (known.size < 2 && !pageState.namespace);
   show(
     "namespaces",
     [...known].sort().map(name => el("option", { value: name })),
@@ -99,7 +106,7 @@ function showRefusal(error) {
 
 // The address of the page has the question and the namespace, so that operators can share the answer.
 function readAddress() {
-  const { why = "", topic = "", namespace = "" } = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
+  const { why = "", topic = "", namespace = "" } = addressValues();
   $("about").value = why;
   $("topic").value = topic;
   $("namespace").querySelector("input").value = namespace;
@@ -108,21 +115,22 @@ function readAddress() {
     if (!document.hidden) watch();
   }
   answerQuestion({ why, topic, namespace });
+  if (!document.hidden) watchTopic();
 }
 
 const openAddress = values => {
-  const hash = `#${query(values)}`;
+  const hash = addressWith(values);
   if (hash === (location.hash || "#")) readAddress();
   else location.hash = hash;
 };
 
 $("question").addEventListener("submit", event => {
   event.preventDefault();
-  openAddress({ why: $("about").value.trim(), topic: $("topic").value.trim(), namespace: pageState.namespace });
+  openAddress({ why: $("about").value.trim(), topic: $("topic").value.trim() });
 });
 
 $("namespace").addEventListener("change", event => {
-  openAddress({ ...whyState.question, namespace: event.target.value.trim() });
+  openAddress({ namespace: event.target.value.trim(), open: "", in: "" });
 });
 
 $("access").addEventListener("submit", event => {
@@ -160,18 +168,24 @@ $("cluster").addEventListener("pointermove", pointAt);
 $("cluster").addEventListener("pointerleave", pointAt);
 
 window.addEventListener("hashchange", () => {
+  const { question } = whyState;
+  const opened = [topicState.namespace, topicState.topic].join();
+  if (takeDevToken()) watchAll();
   readAddress();
-  // The answer is above the link that was clicked.
-  if (!$("answer").hidden && !$("question").contains(document.activeElement)) $("answer").focus();
+  // What a link opens can be far from the link.
+  if (topicState.topic && opened !== [topicState.namespace, topicState.topic].join()) $("opened").focus();
+  else if (question !== whyState.question && !$("answer").hidden && !$("question").contains(document.activeElement))
+    $("answer").focus();
 });
 
 // A hidden page needs nothing from the nodes.
 document.addEventListener("visibilitychange", () => {
   if (document.hidden) {
-    pageState.watching?.abort();
+    for (const running of [pageState.watching, directoryState.running, topicState.running]) running?.abort();
     document.title = "Waxwing (paused)";
   } else if ($("access").hidden) {
-    watch();
+    watchAll();
+    watchTopic();
     if (followedFor(whyState.answer) > 0) answerQuestion(whyState.question, true);
   }
 });
@@ -180,6 +194,6 @@ setInterval(() => {
   if (!pageState.watching?.signal.aborted && Date.now() - pageState.at > LATE_MS) draw();
 }, 1000);
 
-credential.read();
-if (!document.hidden) watch();
+takeDevToken();
+if (!document.hidden) watchAll();
 readAddress();

@@ -1,4 +1,4 @@
-// Requests to the node, and the operator's key. The key stays in this tab.
+// Requests to the node, with the operator's key or the token of `waxwing dev`. Both stay in this tab.
 
 // After this time without data, the page connects to the node again.
 const SILENCE_MAX_MS = 8_000;
@@ -7,26 +7,32 @@ const SINGLE_MS = 2_000;
 // How long to wait after a node has ended a stream.
 const AFTER_END_MS = 500;
 
-const credential = {
-  text: "",
-  // Some browsers have no storage in private windows. A reload then loses the key.
-  read() {
+// A text that lasts as long as the tab. Some browsers have no storage in private windows. A reload
+// then loses the text.
+class TabSecret {
+  text = "";
+
+  constructor(name) {
+    this.name = name;
     try {
-      this.text = sessionStorage.getItem("key") ?? "";
+      this.text = sessionStorage.getItem(name) ?? "";
     } catch {
       /* There is no storage. */
     }
-  },
+  }
+
   keep(text) {
     this.text = text;
     try {
-      if (text) sessionStorage.setItem("key", text);
-      else sessionStorage.removeItem("key");
+      if (text) sessionStorage.setItem(this.name, text);
+      else sessionStorage.removeItem(this.name);
     } catch {
       /* There is no storage. */
     }
-  },
-};
+  }
+}
+const credential = new TabSecret("key");
+const devToken = new TabSecret("dev");
 
 // The error of a request that the node has refused.
 class Refusal extends Error {
@@ -49,6 +55,7 @@ async function request(path, { body, headers, ...options } = {}) {
     headers: {
       ...headers,
       ...(credential.text && { authorization: `Bearer ${credential.text}` }),
+      ...(devToken.text && { "waxwing-dev-token": devToken.text }),
       ...(body && { "content-type": "application/json" }),
     },
     body: body && JSON.stringify(body),
@@ -62,6 +69,12 @@ async function request(path, { body, headers, ...options } = {}) {
 // Leaves out empty values. Colons stay, because most topics have one.
 const query = values =>
   new URLSearchParams(Object.entries(values).filter(([, value]) => value)).toString().replaceAll("%3A", ":");
+
+// The values in the address of the page.
+const addressValues = () => Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
+
+// An address that differs from the current one in these values.
+const addressWith = change => `#${query({ ...addressValues(), ...change })}`;
 
 const pause = (ms, signal) =>
   new Promise(resolve => {

@@ -38,7 +38,7 @@ async function answerQuestion(question, isAutomatic = false) {
     // An operator may have written client and topic into the first field.
     const both = about?.split(/\s+/) ?? [];
     if (isNew && both.length === 2 && !topic && !isKnown(answer)) {
-      location.replace(`#${query({ why: both[0], topic: both[1], namespace })}`);
+      location.replace(addressWith({ why: both[0], topic: both[1] }));
       return;
     }
     Object.assign(whyState, { answer, at: Date.now() });

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use waxwing_base::types::NodeName;
+use waxwing_base::types::{NodeName, Topic};
 use waxwing_pubsub::history::{Loss, SecondCopy};
 
 use super::super::RouterHandle;
@@ -59,6 +59,11 @@ pub struct HistoryReport {
 }
 
 impl RouterHandle {
+    /// The topics with messages in this node's own log. Visits all of them.
+    pub fn kept_topics(&self) -> Vec<Topic> {
+        self.0.registry.history().own.lock().topics(|_| true)
+    }
+
     pub fn history_report(&self) -> HistoryReport {
         let router = &self.0;
         let (history, tasks) = (router.registry.history(), &router.history);

@@ -20,7 +20,7 @@ pub(super) const ROWS_MAX: usize = 20;
 /// The same for handlers, the worst first.
 pub(super) const HANDLERS_MAX: usize = 50;
 /// Nodes use namespaces that begin with this character for themselves.
-const INTERNAL: char = '_';
+pub(crate) const INTERNAL: char = '_';
 
 /// The state of one node. `now` and `past` count all its clients.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -22,8 +22,7 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     }
     for member in inputs.members.iter().filter(|member| !member.me) {
         if member.state == MemberState::Down {
-            let why = member.problem.as_deref().unwrap_or("silent");
-            let message = format!("{} is down: {why}", member.name);
+            let message = format!("{} is down: {}", member.name, why_down(member));
             let hint = format!(
                 "look at {}: does it run, and what is at the end of its log?",
                 place(member)
@@ -38,6 +37,19 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
                 all.push(problem(codes::VERSIONS_DIFFER, member.name.as_str(), message, hint));
             }
         }
+    }
+}
+
+/// The cause as a sentence. Tables of members have the short form.
+fn why_down(member: &Member) -> &str {
+    match member.problem.as_deref() {
+        None | Some("silent") => "it does not answer",
+        Some("silent since this node first learned of it") => "it has never answered",
+        Some("silent; connection refused") => "its address refuses connections",
+        Some("silent; another incarnation answers at its address") => {
+            "another process answers at its address"
+        }
+        Some(other) => other,
     }
 }
 

@@ -8,14 +8,17 @@ use crate::inputs::StatusInputs;
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     if let Some(missing) = inputs.auth.missing_rules {
-        let effect = "it refuses the clients of namespaces that its access file does not name";
+        let effect = match inputs.node.app_file {
+            Some(_) => "it refuses the tokens of users",
+            None => "it refuses the clients of namespaces that its access file does not name",
+        };
         let message = format!("{}; {effect}", missing.why);
         all.push(problem(codes::RULES_UNKNOWN, "", message, missing.hint));
     }
     if inputs.auth.has_cluster_rules && !inputs.control.durable {
         let message = "this node takes topic rules from the cluster and has no data directory; after a restart, it needs a Raft quorum to serve clients";
-        let hint =
-            format!("give the node on {} a node.data_dir, and restart it", place(&inputs.me));
+        let me = place(&inputs.me);
+        let hint = format!("add the setting node.data_dir on {me}, and restart the node");
         all.push(problem(codes::RULES_NOT_STORED, "", message.to_owned(), hint));
     }
     for peer in inputs.members.live_peers() {
@@ -31,9 +34,12 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         } else if peer.rules != inputs.me.rules && know_rules {
             let message = format!("{name} applies other topic rules than this node");
             let me = &inputs.node.name;
-            let hint = format!(
-                "compare the [[namespace]] entries in the access files of {me} and {name}, and whether both require keys"
-            );
+            let hint = match &inputs.node.app_file {
+                Some(file) => format!("compare {file} and its variables on nodes {me} and {name}"),
+                None => format!(
+                    "compare the [[namespace]] entries in the access files of {me} and {name}, and whether both require keys"
+                ),
+            };
             all.push(problem(codes::TOPIC_RULES_DIFFER, name, message, hint));
         }
     }

@@ -172,11 +172,35 @@ fn every_problem_has_a_first_step() {
 }
 
 #[test]
+fn hint_names_the_file_of_the_application() {
+    let found = found(|inputs| {
+        (inputs.me.rules, inputs.node.app_file) = (Some(7), Some("shop.toml".to_owned()));
+    });
+    assert_eq!(found[0].hint, "compare shop.toml and its variables on nodes a and b");
+}
+
+#[test]
+fn cause_of_down_node_is_a_sentence() {
+    for (problem, expected) in [
+        (None, "c is down: it does not answer"),
+        (Some("silent; connection refused"), "c is down: its address refuses connections"),
+    ] {
+        let found = found(|inputs| {
+            set_state(inputs, "c", MemberState::Down);
+            let members = Arc::make_mut(&mut inputs.members);
+            members.by_name.get_mut(&name("c")).unwrap().problem = problem.map(str::to_owned);
+        });
+        assert!(found.iter().any(|one| one.message == expected), "{found:?}");
+    }
+}
+
+#[test]
 fn first_step_names_the_host() {
     let all = all();
     for (code, expected) in [
         ("member_down", "look at host 10.0.0.3 of node c: does it run,"),
         ("link_down", "check on host 10.0.0.1 of node a that TCP reaches 10.0.0.2:7401"),
+        ("rules_not_stored", "add the setting node.data_dir on host 10.0.0.1 of node a, and"),
         ("slow_sessions", "run: waxwing sessions list --slow --node 10.0.0.1:7400"),
         ("control_voters_missing", "look at the end of the log on host 10.0.0.2 of node b"),
     ] {

@@ -61,8 +61,20 @@ impl StatusHandle {
             let client = self.connected_client(lower.clone(), "", view).await;
             client.map(|_| lower).unwrap_or_default()
         };
+        let deps = &self.shared.deps;
+        let is_of_app = |name: &TopicName| deps.broker.authenticator().is_of_app(&name.namespace);
+        let is_about_app = about.topics.is_empty() || about.topics.iter().any(is_of_app);
+        let app_file = deps.node.app_file.clone().filter(|_| is_about_app);
         if about.topics.is_empty() {
-            return Facts { about, nodes, publishes, moved, other_name, ..Facts::default() };
+            return Facts {
+                about,
+                nodes,
+                publishes,
+                moved,
+                other_name,
+                app_file,
+                ..Facts::default()
+            };
         }
 
         let topics = self.topics_everywhere(&about.topics, view).await;
@@ -86,7 +98,18 @@ impl StatusHandle {
             client if !is_known && !client.is_empty() => self.present_in(client, &about.topics),
             _ => String::new(),
         };
-        Facts { about, nodes, publishes, topics, kept, similar, moved, other_name, present_in }
+        Facts {
+            about,
+            nodes,
+            publishes,
+            topics,
+            kept,
+            similar,
+            moved,
+            other_name,
+            present_in,
+            app_file,
+        }
     }
 
     /// The first of these topics with a presence of this key.

@@ -168,6 +168,9 @@ pub struct TopicFacts {
     pub handler: String,
     /// Why its last request from this node failed. Empty while it answers.
     pub handler_failure: String,
+    /// Whether several requests in a row have not reached the handler, so that most calls fail at
+    /// once.
+    pub is_handler_down: bool,
     /// Whether the node keeps messages of the topic.
     pub has_history: bool,
     /// How long this node continues to record messages of the topic. 0 if no operator follows it
@@ -214,6 +217,8 @@ pub(super) struct Facts {
     pub other_name: String,
     /// A topic that has a presence with the name of an unknown client. Empty if there is none.
     pub present_in: String,
+    /// The name of the application's file, unless the topic belongs to no app.
+    pub app_file: Option<String>,
 }
 
 /// A member of the cluster, also one that is down.

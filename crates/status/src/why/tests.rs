@@ -238,6 +238,50 @@ fn limit_to_raise_has_its_full_name() {
 }
 
 #[test]
+fn steps_name_the_file_of_the_application() {
+    for (request, code, expected) in [
+        ("join", "namespace_topics", "Raise `topics` of the app in shop.toml."),
+        ("join", "topic_off", "Change `join` of the topic's rule in shop.toml."),
+        ("join", "no_handler", "Set `handler` of the app in shop.toml."),
+        (
+            "join",
+            "forbidden",
+            "Allow `room:7` in the token that your backend or login service signs.",
+        ),
+        (
+            "publish",
+            "event_not_allowed",
+            "Add the event to `client_events` of the topic's rule in shop.toml.",
+        ),
+    ] {
+        let mut facts = Facts { app_file: Some("shop.toml".to_owned()), ..healthy() };
+        let row = refused(&mut facts, request, code).clone();
+        if request == "join" {
+            outside(&mut facts);
+        } else {
+            (facts.publishes, facts.kept) = (vec![row], [].into());
+        }
+        assert_eq!(find(&facts)[0].next_step, expected, "{code}");
+    }
+}
+
+#[test]
+fn single_failure_of_handler_is_named() {
+    let mut facts = healthy();
+    about_topic(&mut facts);
+    let topic = &mut facts.topics[1];
+    (topic.join, topic.handler) = ("handler".to_owned(), "http://app/".to_owned());
+    topic.handler_failure = "status 500".to_owned();
+    let causes = find(&facts);
+    assert_eq!(codes(&causes), [("no_subscribers", "error"), ("handler_down", "info")]);
+    let text = "The last call from b to the handler http://app/ has failed: status 500.";
+    assert_eq!(causes[1].text, text);
+    refused(&mut facts, "join", "handler_down").count = 1;
+    let text = "The handler http://app/ failed once, so 42 could not join `room:7`: status 500.";
+    assert_eq!(find(&facts)[0].text, text);
+}
+
+#[test]
 fn answer_lists_everything_once_and_the_latest_first() {
     let mut facts = healthy();
     let recorded = MessageRow { id: "m1".to_owned(), receivers: Some(7), ..MessageRow::default() };

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use waxwing_base::types::{Namespace, Topic};
 use waxwing_broker::{ClientSearch, SessionFilter, View};
 use waxwing_membership::MemberState;
+use waxwing_webhook::HandlerReport;
 
 use super::facts::{ClientQuery, NodeClients, TopicFacts, TopicName};
 use super::rows::Rows;
@@ -85,7 +86,8 @@ impl StatusHandle {
     fn topic_facts(&self, namespace: &Namespace, name: &str) -> Option<TopicFacts> {
         let deps = &self.shared.deps;
         let topic = self.topic(namespace, name)?;
-        let (handler, handler_failure) = self.topic_handler(namespace, name);
+        let called = self.topic_handler(namespace, name);
+        let handler = called.url.to_string();
         let rule = deps.broker.authenticator().join_rule(namespace, name);
         // A development node has no rules for clients without keys.
         let join =
@@ -97,7 +99,8 @@ impl StatusHandle {
             subscriptions: self.subscribers_here(namespace, name),
             join: join.to_owned(),
             handler,
-            handler_failure,
+            handler_failure: called.failing().map(ToString::to_string).unwrap_or_default(),
+            is_handler_down: called.is_down,
             has_history: deps.router.kept(&topic, None).is_some(),
             followed_s: left.as_millis().div_ceil(1_000) as u64,
             messages,
@@ -128,23 +131,20 @@ impl StatusHandle {
         sessions.into_iter().map(|session| session.namespace).collect()
     }
 
-    /// The address of the topic's handler, and why its last request failed. Both can be empty.
-    fn topic_handler(&self, namespace: &Namespace, topic: &str) -> (String, String) {
+    /// The topic's handler. Its address is empty if the topic has none.
+    fn topic_handler(&self, namespace: &Namespace, topic: &str) -> HandlerReport {
         let deps = &self.shared.deps;
         let called = deps.handlers.report().handlers;
         let mut called = called.into_iter().filter(|handler| handler.namespace == *namespace);
         let authenticator = deps.broker.authenticator();
-        if !authenticator.requires_auth() {
+        match authenticator.topic_handler(namespace, topic) {
+            Some(handler) => {
+                let called = called.find(|one| *one.url == *handler.url()).unwrap_or_default();
+                HandlerReport { url: handler.url().into(), ..called }
+            }
+            None if authenticator.requires_auth() => HandlerReport::default(),
             // The only handler of a development node decides about all topics.
-            let handler = called.next().unwrap_or_default();
-            let failure = handler.failing().map(ToString::to_string);
-            return (handler.url.into(), failure.unwrap_or_default());
+            None => called.next().unwrap_or_default(),
         }
-        let Some(handler) = authenticator.topic_handler(namespace, topic) else {
-            return (String::new(), String::new());
-        };
-        let called = called.find(|one| *one.url == *handler.url()).unwrap_or_default();
-        let failure = called.failing().map(ToString::to_string);
-        (handler.url().to_owned(), failure.unwrap_or_default())
     }
 }

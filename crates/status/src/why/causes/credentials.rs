@@ -12,7 +12,7 @@ pub(super) fn clock(facts: &Facts) -> Option<Cause> {
     let holds =
         |row: &&RefusedRow| row.request == "connect" && !row.is_unverified && !facts.is_over(row);
     let mut refusals = facts.refusals().into_iter().filter(holds);
-    refusals.find_map(|row| clock_of_node(facts, row).or_else(|| clock_of_login_server(facts, row)))
+    refusals.find_map(|row| clock_of_node(facts, row).or_else(|| clock_of_issuer(facts, row)))
 }
 
 /// How long it took until the token became valid, when it was refused.
@@ -44,20 +44,23 @@ fn clock_of_node(facts: &Facts, row: &RefusedRow) -> Option<Cause> {
     Some(Cause::error("clock", text, "Set the clocks of both hosts with NTP: timedatectl"))
 }
 
-fn clock_of_login_server(facts: &Facts, row: &RefusedRow) -> Option<Cause> {
+fn clock_of_issuer(facts: &Facts, row: &RefusedRow) -> Option<Cause> {
     let client = facts.client();
     let text = if let Some(ahead_s) = too_new_s(row) {
         let ahead = lasting(ahead_s as f64);
-        format!("The login server's clock is {ahead} ahead: tokens of {client} are not valid yet.")
+        format!(
+            "The clock of the token's issuer is {ahead} ahead: tokens of {client} are not valid yet."
+        )
     } else if row.reason == "expired" && row.has_new_tokens {
         // A new token has just been issued.
         let behind = lasting(row.issued_s.or(row.expired_s)? as f64);
         let effect = format!("each new token of {client} has already expired");
-        format!("The login server's clock is {behind} behind: {effect}.")
+        format!("The clock of the token's issuer is {behind} behind: {effect}.")
     } else {
         return None;
     };
-    let step = "Set the clocks of the login server and of the nodes with NTP: timedatectl";
+    let step =
+        "Set the clocks of the nodes, and of your backend or login service, with NTP: timedatectl";
     Some(Cause::error("clock", text, step))
 }
 
@@ -107,6 +110,9 @@ pub(super) fn credential(facts: &Facts) -> Option<Cause> {
     };
     let step = match row.who.credential() {
         "key" => "See which keys are valid: waxwing key list",
+        _ if facts.app_file.is_some() => {
+            "Check the WAXWING_APP of your backend, and the token: waxwing token inspect FILE"
+        }
         _ => "Check the token: waxwing token inspect FILE --file access.toml",
     };
     Some(Cause::error("credential", text, step))
@@ -124,7 +130,13 @@ pub(super) fn namespace(facts: &Facts) -> Option<Cause> {
             let own = quoted(&row.who.namespace);
             let why = format!("its {what} is for {own}, but it requests another namespace");
             let text = format!("{client} was refused: {why}.");
-            (text, format!("Leave the namespace out: the {what} decides it."))
+            let step = match &facts.app_file {
+                Some(file) if what == "key" => {
+                    format!("Add the namespace to `namespaces` of the app in {file}.")
+                }
+                _ => format!("Leave the namespace out: the {what} decides it."),
+            };
+            (text, step)
         };
         return Some(Cause::error("namespace", text, step));
     }
@@ -148,7 +160,7 @@ pub(super) fn namespace(facts: &Facts) -> Option<Cause> {
     let (client, topic) = (facts.client(), facts.topic());
     let text =
         format!("{client} is in the namespace {own}, but the {what} of {topic} are in {other}.");
-    let step = format!("Sign its token for {other}, or publish with a key of {own}.");
+    let step = format!("Sign its token for {other}, or publish in {own}.");
     Some(Cause::warning("namespace", text, step))
 }
 
@@ -168,6 +180,6 @@ fn namespaces_of_topic(facts: &Facts) -> Option<Cause> {
     let text = format!(
         "The subscribers of {topic} are in the namespace {own}, but its messages are in {other}."
     );
-    let step = format!("Namespaces don't share topics: publish with a key or token of {own}.");
+    let step = format!("Namespaces don't share topics: publish in {own}.");
     Some(Cause::warning("namespace", text, step))
 }

@@ -2,8 +2,8 @@
 
 use waxwing_base::glob::matches;
 
-use super::{Cause, presence};
-use crate::why::facts::{Facts, RefusedRow};
+use super::{Cause, INFO, presence};
+use crate::why::facts::{Facts, RefusedRow, TopicFacts};
 use crate::why::similar::is_similar;
 use crate::words::{ago, argument, first_words, quoted, times};
 
@@ -38,7 +38,7 @@ pub(super) fn right(facts: &Facts) -> Option<Cause> {
     };
     let step = match what {
         "key" => format!("Create a key that may subscribe to {topic}: waxwing key create"),
-        _ => format!("Let the login server sign a token for {topic}."),
+        _ => format!("Allow {topic} in the token that your backend or login service signs."),
     };
     Some(Cause::error("right", text, step))
 }
@@ -74,46 +74,58 @@ pub(super) fn topic_off(facts: &Facts) -> Option<Cause> {
         ),
         "no_handler" => (
             format!("A handler must decide who joins {topic}, but no rule names a handler."),
-            "Name it: waxwing namespace rule NAMESPACE PATTERN --handler URL --handler-secret-file FILE"
-                .to_owned(),
+            match &facts.app_file {
+                Some(file) => format!("Set `handler` of the app in {file}."),
+                None => "Name it: waxwing namespace rule NAMESPACE PATTERN --handler URL --handler-secret-file FILE".to_owned(),
+            },
         ),
         _ => {
             let of_refused = refused.map(|row| &row.who.namespace[..]);
             let of_topic = || facts.about.topics.first().map(|topic| &topic.namespace[..]);
             let namespace = argument(of_refused.or_else(of_topic).unwrap_or_default(), "NAMESPACE");
             let text = format!("A rule closes {topic}: no client may join it.");
-            (text, format!("See the rules: waxwing namespace show {namespace}"))
+            let step = match &facts.app_file {
+                Some(file) => format!("Change `join` of the topic's rule in {file}."),
+                None => format!("See the rules: waxwing namespace show {namespace}"),
+            };
+            (text, step)
         }
     };
     Some(Cause::error("topic_off", text, step))
 }
 
-/// The handler that decides about the topic gives no valid answer.
+/// The topic's handler gives no valid answer. One failed call says nothing about the next one, so
+/// only a handler that is down keeps all clients out.
 pub(super) fn handler_down(facts: &Facts) -> Option<Cause> {
+    const STEP: &str = "Look at the log of your application.";
+    let failing = facts.own_topics().filter(|topic| !topic.handler_failure.is_empty());
+    let failing = failing.max_by_key(|topic| topic.is_handler_down);
     let refused = facts.refusal(JOIN, &["handler_down"]);
-    let failing = facts.own_topics().find(|topic| !topic.handler_failure.is_empty());
-    let holds = match (refused, failing) {
-        (Some(row), None) => row.last_s < HANDLER_RETURNS_S,
-        (Some(_), Some(_)) => true,
-        // Some handlers only answer events.
-        (None, Some(topic)) => topic.join == "handler" && facts.subscriptions() == 0,
-        (None, None) => false,
-    };
-    if !holds {
-        return None;
-    }
+    let refused = refused.filter(|row| failing.is_some() || row.last_s < HANDLER_RETURNS_S);
     let topic = refused.map_or_else(|| facts.topic(), |row| quoted(&row.topic));
-    let named = facts.own_topics().find(|topic| !topic.handler.is_empty());
-    let text = match failing.or(named) {
-        Some(of) => {
-            format!(
-                "The handler {} gives no valid answer, so no client can join {topic}.",
-                of.handler
-            )
-        }
-        None => format!("The handler of {topic} gives no valid answer, so no client can join it."),
+    let named = failing.or_else(|| facts.own_topics().find(|topic| !topic.handler.is_empty()));
+    let handler = named.map_or_else(|| format!("of {topic}"), |named| named.handler.clone());
+    let why = failing.map(|of| format!(": {}", first_words(&of.handler_failure, 10)));
+    let why = why.unwrap_or_default();
+    // Some handlers only answer events.
+    let keeps_out = |of: &TopicFacts| {
+        of.is_handler_down
+            && (refused.is_some() || of.join == "handler" && facts.subscriptions() == 0)
     };
-    Some(Cause::error("handler_down", text, "Look at the log of your application."))
+    if failing.is_some_and(keeps_out) {
+        let effect = format!("so no client can join {topic}");
+        let text = format!("The handler {handler} gives no valid answer, {effect}.");
+        return Some(Cause::error("handler_down", text, STEP));
+    }
+    if let Some(row) = refused {
+        let (often, client) = (times(row.count), facts.name(&row.who));
+        let effect = format!("so {client} could not join {topic}");
+        let text = format!("The handler {handler} failed {often}, {effect}{why}.");
+        return Some(Cause::error("handler_down", text, STEP));
+    }
+    let node = &failing?.node;
+    let text = format!("The last call from {node} to the handler {handler} has failed{why}.");
+    Some(Cause::new("handler_down", INFO, text, STEP))
 }
 
 /// The handler has answered that the client may not join.
@@ -138,12 +150,15 @@ pub(super) fn limit(facts: &Facts) -> Option<Cause> {
     } else {
         format!("{}: {why}.", facts.describe_refusal())
     };
-    Some(Cause::error("limit", text, limit_step(row)))
+    Some(Cause::error("limit", text, limit_step(facts, row)))
 }
 
 /// How to raise the limit that has caused a refusal.
-pub(super) fn limit_step(row: &RefusedRow) -> String {
+pub(super) fn limit_step(facts: &Facts, row: &RefusedRow) -> String {
     if let Some(quota) = row.code.strip_prefix("namespace_") {
+        if let Some(file) = &facts.app_file {
+            return format!("Raise `{quota}` of the app in {file}.");
+        }
         let namespace = argument(&row.who.namespace, "NAMESPACE");
         let option = quota.replace('_', "-");
         let value = if quota.starts_with("publish_") { "RATE" } else { "N" };

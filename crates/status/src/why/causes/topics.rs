@@ -64,8 +64,14 @@ pub(super) fn refused_publishes(facts: &Facts) -> Option<Cause> {
     let text = format!("{} can't publish to {topic}: {why}.", row.who.name());
     let code = if row.reason == "rule" { "right" } else { code_of(row) };
     let step = match code {
+        "right" if row.code == "event_not_allowed" => match &facts.app_file {
+            Some(file) => {
+                format!("Add the event to `client_events` of the topic's rule in {file}.")
+            }
+            None => "Allow the event: waxwing namespace rule --client-events".to_owned(),
+        },
         "right" => format!("Create a key that may publish to {topic}: waxwing key create"),
-        "limit" => limit_step(row),
+        "limit" => limit_step(facts, row),
         _ => "Look at the log of the program that publishes.".to_owned(),
     };
     Some(Cause::warning(code, text, step))

@@ -111,6 +111,7 @@ const TROUBLES: &[(&str, &str, Change, Change)] = &[
             refused(it, "join", "handler_down");
             it.topics[1].handler = "http://app/".to_owned();
             it.topics[1].handler_failure = "cannot connect".to_owned();
+            it.topics[1].is_handler_down = true;
         },
         inside,
     ),
@@ -129,7 +130,7 @@ const TROUBLES: &[(&str, &str, Change, Change)] = &[
     ),
     (
         "clock",
-        "The login server's clock is 4 minutes behind: each new token of 42 has already expired.",
+        "The clock of the token's issuer is 4 minutes behind: each new token of 42 has already expired.",
         |it| {
             gone(it);
             let row = refused(it, "connect", "key_expired");
@@ -139,7 +140,7 @@ const TROUBLES: &[(&str, &str, Change, Change)] = &[
     ),
     (
         "clock",
-        "The login server's clock is 4 minutes ahead: tokens of 42 are not valid yet.",
+        "The clock of the token's issuer is 4 minutes ahead: tokens of 42 are not valid yet.",
         |it| {
             gone(it);
             refused(it, "connect", "unauthenticated").valid_in_s = Some(240);
