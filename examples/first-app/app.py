@@ -6,7 +6,6 @@ from random import randrange
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect
 from django.urls import path
-
 from waxwing_client.http import Http
 
 DEBUG, ROOT_URLCONF, SECRET_KEY = True, __name__, "for this example only"

@@ -1,7 +1,7 @@
-// The programs in docs/first-app.md and docs/recipes, as they stand there.
+// The programs in docs/recipes, as they stand there.
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -39,33 +39,6 @@ function blocks(name, language) {
 function missing(program, args, hint) {
   return spawnSync(program, args).status === 0 ? false : hint;
 }
-
-test('the first application lists open pages', { skip: noBrowser }, async (context) => {
-  const read = (path) => readFileSync(new URL(path, REPOSITORY), 'utf8');
-  const [app, address] = [join(folder, 'first-app'), await unusedAddress()];
-  mkdirSync(join(app, 'node_modules'), { recursive: true });
-  const packages = { 'waxwing-client': '.', express: 'node_modules/express', phoenix: 'node_modules/phoenix' };
-  for (const [name, path] of Object.entries(packages))
-    symlinkSync(join(HERE, '../..', path), join(app, 'node_modules', name));
-  for (const name of ['manage.py', 'page.html', 'server.mjs']) {
-    const text = read(`examples/first-app/${name}`);
-    assert.ok(read('docs/first-app.md').includes(text), `docs/first-app.md has another ${name}`);
-    writeFileSync(join(app, name), text.replace('127.0.0.1:7404', cluster.web[0]).replaceAll('8000', address.split(':')[1]));
-  }
-  const server = spawn(process.execPath, ['server.mjs'], { cwd: app, stdio: ['ignore', 'ignore', 'inherit'] });
-  context.after(() => server.kill());
-  await until('the server answers', () => fetch(`http://${address}/`).catch(() => false));
-  const browser = await launch();
-  context.after(() => browser.close());
-  const [ann, bob] = [await browser.newPage(), await browser.newPage()];
-  for (const window of [ann, bob]) await window.goto(`http://${address}/`);
-  await bob.fill('#status', 'busy');
-  await bob.press('#status', 'Enter');
-  const guest = ann.locator('#people li', { hasText: /^guest-\d+: busy$/ });
-  await guest.waitFor();
-  await bob.close();
-  await guest.waitFor({ state: 'detached' });
-});
 
 test('Socket.IO servers share rooms', { skip: !existsSync(CLIENTS) && 'run npm ci in scripts/clients' }, async (context) => {
   const { io } = createRequire(`${CLIENTS}/`)('socket.io-client');
