@@ -8,6 +8,7 @@ mod login_services;
 mod namespaces;
 mod quotas;
 mod redis;
+mod removal;
 pub(crate) mod renewal;
 mod revocation;
 pub(crate) mod tokens;

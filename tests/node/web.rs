@@ -10,7 +10,7 @@ mod history;
 mod identity;
 mod pages;
 mod people;
-mod polling;
+pub(crate) mod polling;
 mod requests;
 mod rooms;
 mod topics;

@@ -1,12 +1,13 @@
 //! `Control`: namespaces, keys, leases and the Raft group. Reads use the local Raft state, and the
 //! group makes all changes. `leases` serves all clients with the right `lease`. `access` (namespaces
-//! and keys), `fields` (topic rules and disconnected users) and `group` serve operators.
+//! and keys), `fields` (topic rules) and `group` serve operators. `removal` also serves backends.
 
 mod access;
 pub(crate) mod convert;
 mod fields;
 mod group;
 mod leases;
+mod removal;
 
 use std::sync::Arc;
 
@@ -24,9 +25,10 @@ use waxwing_proto::v1::{
     DisconnectUserResponse, GetNamespaceRequest, InitControlRequest, InitControlResponse,
     LeaseEvent, ListAuditRequest, ListAuditResponse, ListKeysRequest, ListKeysResponse,
     ListLeasesRequest, ListLeasesResponse, ListNamespacesRequest, ListNamespacesResponse,
-    NamespaceInfo, ReleaseLeaseRequest, ReleaseLeaseResponse, RenewLeaseRequest,
-    RenewLeaseResponse, RestoreControlResponse, RevokeKeyRequest, RevokeKeyResponse,
-    SetTopicRuleRequest, SetTopicRuleResponse, UpdateNamespaceRequest, WatchLeasesRequest,
+    NamespaceInfo, ReleaseLeaseRequest, ReleaseLeaseResponse, RemoveUserRequest,
+    RemoveUserResponse, RenewLeaseRequest, RenewLeaseResponse, RestoreControlResponse,
+    RevokeKeyRequest, RevokeKeyResponse, SetTopicRuleRequest, SetTopicRuleResponse,
+    UpdateNamespaceRequest, WatchLeasesRequest,
 };
 
 use crate::{Reply, ResponseStream};
@@ -114,7 +116,11 @@ impl Control for ControlService {
         &self,
         request: Request<DisconnectUserRequest>,
     ) -> Reply<DisconnectUserResponse> {
-        fields::disconnect_user(self, request).await
+        removal::disconnect_user(self, request).await
+    }
+
+    async fn remove_user(&self, request: Request<RemoveUserRequest>) -> Reply<RemoveUserResponse> {
+        removal::remove_user(self, request).await
     }
 
     async fn create_key(&self, request: Request<CreateKeyRequest>) -> Reply<CreateKeyResponse> {

@@ -10,16 +10,18 @@
 pub(crate) mod admissions;
 pub(crate) mod context;
 pub(crate) mod http_writers;
+pub(crate) mod removed;
 pub(crate) mod renewal;
 pub(crate) mod revocation;
 pub(crate) mod topic_rules;
 
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::RwLock;
 use waxwing_base::types::Namespace;
+use waxwing_control::service::ControlHandle;
 use waxwing_rights::cluster::MissingRules;
 use waxwing_rights::{AccessPolicy, Action, AuthError, Claimed, Grant, Handler};
 use waxwing_runtime::metrics::names;
@@ -45,6 +47,8 @@ struct Inner {
     /// from `None`.
     access: Option<RwLock<Arc<AccessPolicy>>>,
     missing_rules: RwLock<Option<MissingRules>>,
+    /// Has the removed users.
+    control: OnceLock<ControlHandle>,
     usages: NamespaceUsages,
     clock: Clock,
     /// Whether a client has sent a token that an unknown key of a known issuer signed.
@@ -60,11 +64,12 @@ impl Inner {
         requested: Option<&Namespace>,
     ) -> Result<Arc<Grant>, AuthError> {
         let now_s = self.clock.unix_ms() / 1_000;
-        access.authenticate_in(credential, requested, now_s).inspect_err(|why| {
+        let grant = access.authenticate_in(credential, requested, now_s).inspect_err(|why| {
             if matches!(why, AuthError::UnknownSigner { .. } | AuthError::KeyPending { .. }) {
                 self.has_unknown_signer.store(true, Ordering::Relaxed);
             }
-        })
+        })?;
+        Ok(self.remaining(&grant)?.map_or(grant, Arc::new))
     }
 }
 
@@ -81,6 +86,7 @@ impl Authenticator {
         let inner = Inner {
             access: access.map(RwLock::new),
             missing_rules: RwLock::default(),
+            control: OnceLock::new(),
             usages: NamespaceUsages::default(),
             clock,
             has_unknown_signer: AtomicBool::new(false),
@@ -179,11 +185,9 @@ impl Authenticator {
         requested: Option<Namespace>,
     ) -> Result<AuthContext, BrokerError> {
         // Read first. The rules that open the node may also refuse this credential.
-        let was_closed = self.missing_rules().is_some();
+        let missing = self.missing_rules();
         let auth = self.check_credential(front, credential, requested)?;
-        if was_closed && !self.overrides_namespace(auth.namespace().as_str()) {
-            return Err(BrokerError::RulesUnknown);
-        }
+        self.check_open(missing, &auth)?;
         Ok(auth)
     }
 
@@ -419,8 +423,9 @@ impl Broker {
 }
 
 impl BrokerInner {
-    /// Rejects a client whose key was revoked after it authenticated.
+    /// Rejects a client whose key was revoked, or whose user was removed, after it authenticated.
     pub(crate) fn check_not_revoked(&self, auth: &AuthContext) -> Result<(), BrokerError> {
+        self.authenticator.check_not_removed(auth)?;
         let Some(access) = &self.authenticator.0.access else { return Ok(()) };
         let may_connect = auth.grant.is_some() || !self.authenticator.requires_auth();
         let is_valid = may_connect && auth.is_still_granted_by(&access.read());

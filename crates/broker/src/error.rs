@@ -95,6 +95,8 @@ pub enum BrokerError {
     OtherUser,
     #[error("{}", Self::forbidden(*.0))]
     Forbidden(Right),
+    #[error("the user was removed from this topic")]
+    Removed,
     /// A rule of the namespace has `join = off` for the topic.
     #[error("this topic is off: no client may subscribe to it or see its presence")]
     TopicOff,
@@ -161,6 +163,7 @@ impl BrokerError {
             Self::OtherNamespace => "other_namespace",
             Self::OtherUser => "other_user",
             Self::Forbidden(_) => "forbidden",
+            Self::Removed => "removed",
             Self::TopicOff => "topic_off",
             Self::HandlerOnly => "handler_only",
             Self::NoHandler => "no_handler",
@@ -229,6 +232,7 @@ impl BrokerError {
                 "leave the namespace out: the key decides it; with WAXWING_APP, add it to namespaces in the application's file"
             }
             Self::OtherUser => "connect again with the new token",
+            Self::Removed => "only a token that was issued after the removal opens the topic",
             Self::TopicOff => {
                 "change join of this topic's rule in waxwing.app.toml; without that file: waxwing namespace rule, or the access file"
             }

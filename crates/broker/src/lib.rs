@@ -5,6 +5,7 @@
 //! - `auth` finds out who a client is and what it may do. `usage` applies the quotas.
 //! - `sessions` opens and ends attachments. `lease_sessions` reports those with leases to control.
 //! - `requests` checks and carries out what clients send.
+//! - `removal` removes a user on all nodes.
 //! - `diagnosis` has what operators see of clients.
 //!
 //! Invariant: no lock is held while an attachment closes or while the node waits for a peer.
@@ -13,14 +14,15 @@ mod auth;
 mod diagnosis;
 pub mod error;
 mod lease_sessions;
+mod removal;
 mod requests;
 mod sessions;
 mod usage;
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -40,6 +42,7 @@ pub use diagnosis::view::View;
 pub use error::{BadKey, BrokerError, SessionNotHere};
 pub use lease_sessions::LeaseSessionGuard;
 pub use lease_sessions::reports::report;
+pub use removal::{RemoveError, RemoveFailure, RemoveRequest};
 pub use requests::client_events::ClientEvent;
 pub use requests::history::HistoryDeletion;
 pub use requests::name_steps::NameSteps;
@@ -94,6 +97,9 @@ struct BrokerInner {
     topics: AtomicU64,
     /// Number of events that users and handlers have sent.
     client_events: AtomicU64,
+    removals: OnceLock<removal::RemovalDeps>,
+    /// Held while the clients of removed users end. It comes before the lock of the table.
+    ending_removed: Mutex<()>,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -159,6 +165,8 @@ impl Broker {
             finishing: Arc::default(),
             topics: AtomicU64::new(0),
             client_events: AtomicU64::new(0),
+            removals: OnceLock::new(),
+            ending_removed: Mutex::default(),
         });
         shared.router.set_directory(Arc::new(Directory(Arc::downgrade(&shared))));
         let (reaped, shutdown) = (Arc::downgrade(&shared), supervisor.shutdown().clone());
@@ -181,6 +189,8 @@ impl Broker {
         reach: DeliveryScope,
         confirm: Confirm,
     ) -> Result<Published, BrokerError> {
+        // The body of a request can arrive long after its token.
+        let auth = &*self.authenticator().remaining(auth)?;
         let checked = self.checked(auth, topic, messages, reach, confirm);
         let mut publish = checked
             .inspect_err(|error| self.shared.refuse(auth, RequestKind::Publish, topic, error))?;

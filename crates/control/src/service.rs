@@ -5,6 +5,7 @@
 //! - `writer` joins waiting changes into one log entry.
 //! - `cluster_view` provides the members of the cluster.
 //! - `formats` changes the format of the state, once all members read the new one.
+//! - `removals` stores which users are removed.
 //! - `rpc_handler` answers other members.
 //!
 //! Invariant: a store belongs to one group at a time, and the group changes only under the store's
@@ -14,6 +15,7 @@ mod cluster_view;
 mod formats;
 mod init;
 mod reconcile;
+mod removals;
 mod reopen;
 mod rpc_handler;
 mod view;
@@ -45,6 +47,7 @@ use writer::PendingProposal;
 pub use cluster_view::ClusterView;
 pub use formats::FormatError;
 pub use init::BootstrapError;
+pub use removals::RemovalError;
 pub use view::{MemberView, Role};
 
 pub use super::raft::bootstrap::WaitReason;

@@ -60,6 +60,7 @@ pub fn status_of(error: &BrokerError) -> Status {
         BrokerError::OtherNamespace
         | BrokerError::OtherUser
         | BrokerError::Forbidden(_)
+        | BrokerError::Removed
         | BrokerError::TopicOff
         | BrokerError::HandlerOnly
         | BrokerError::NoHandler
@@ -82,6 +83,7 @@ pub fn status_of_ending(reason: &DisconnectReason) -> Option<Status> {
         | DisconnectReason::SessionEnded
         | DisconnectReason::Killed
         | DisconnectReason::TopicOff
+        | DisconnectReason::RightsChanged
         | DisconnectReason::ReportedLeft
         | DisconnectReason::Stalled(_)
         | DisconnectReason::OutputLimit

@@ -97,6 +97,7 @@ impl From<BrokerError> for ApiError {
             BrokerError::OtherNamespace
             | BrokerError::OtherUser
             | BrokerError::Forbidden(_)
+            | BrokerError::Removed
             | BrokerError::TopicOff
             | BrokerError::HandlerOnly
             | BrokerError::NoHandler

@@ -19,6 +19,7 @@ mod page;
 mod pages;
 mod presence;
 mod publish;
+mod remove;
 mod server;
 mod topics;
 
@@ -114,6 +115,7 @@ fn routes(context: Arc<HttpContext>) -> Router {
         .route("/healthz", get(pages::healthz))
         .route("/readyz", get(pages::readyz))
         .route("/v1/publish", post(publish::publish_many))
+        .route("/v1/remove", post(remove::remove))
         .merge(operator::reading_routes())
         .merge(operator::changing_routes())
         .merge(developer::routes())

@@ -37,6 +37,7 @@ DELETE /v1/topics/{topic}/presence/{key}/{id}   remove a presence
 GET    /v1/topics/{topic}/history               list kept messages; ?since=&limit=
 DELETE /v1/topics/{topic}/history[/{id}]        delete all kept messages, or one
 DELETE /v1/history?user={user}                  delete the kept messages of a user
+POST   /v1/remove                               remove a user from one topic or all; {\"user\",\"topic\"}
 
 - The header Waxwing-Event names the event of a published body. Messages in an array can have
   \"payload_base64\" instead of \"payload\", and \"event\" and \"headers\".

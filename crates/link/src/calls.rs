@@ -45,16 +45,19 @@ pub(super) enum CallKind {
     History,
     /// What operators want to know of all nodes.
     Status,
+    /// Confirmations that a user is removed.
+    Removal,
 }
 
 impl CallKind {
-    const ALL: [Self; 3] = [Self::Control, Self::History, Self::Status];
+    const ALL: [Self; 4] = [Self::Control, Self::History, Self::Status, Self::Removal];
 
     const fn path(self) -> &'static str {
         match self {
             Self::Control => "/waxwing.peer.v1.Calls/Call",
             Self::History => "/waxwing.peer.v1.Calls/History",
             Self::Status => "/waxwing.peer.v1.Calls/Status",
+            Self::Removal => "/waxwing.peer.v1.Calls/Removal",
         }
     }
 }

@@ -179,6 +179,16 @@ impl LinksHandle {
         calls::call(&self.shared, CallKind::Status, peer, payload).await
     }
 
+    /// Like `answer_calls`, for confirmations that a user is removed.
+    pub fn answer_removal_calls(&self, handler: Arc<dyn CallHandler>) {
+        self.shared.calls.answer_with(CallKind::Removal, handler);
+    }
+
+    /// Like `call_status`, for the handler of `answer_removal_calls`.
+    pub async fn call_removal(&self, peer: &NodeName, payload: Bytes) -> Result<Bytes, CallError> {
+        calls::call(&self.shared, CallKind::Removal, peer, payload).await
+    }
+
     pub fn history_caller(&self) -> HistoryCaller {
         HistoryCaller(Arc::downgrade(&self.shared))
     }

@@ -133,6 +133,7 @@ pub(super) async fn start(
     );
     let access = AccessUpdater::new(&config, broker.clone(), control.handle(), clock)?;
     let web_authenticator = broker.authenticator().for_pages();
+    broker.start_removals(control.handle(), links.handle());
     let handlers = Handlers::start(HandlersDeps {
         transport: Arc::new(HttpTransport::new(config.security.handler_networks.clone())),
         authenticator: web_authenticator.clone(),

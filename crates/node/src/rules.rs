@@ -1,12 +1,16 @@
 //! Keeps a node that requires keys closed while it may lack topic rules of the cluster.
 //! `knowledge` decides, and the broker refuses the clients.
 //!
+//! A node with an application's file also refuses all users meanwhile, because it may lack their
+//! removal. After a restart, it first catches up with the Raft group.
+//!
 //! Invariant: the node opens only after the broker has the rules of the state that opened it.
 
 mod knowledge;
 mod no_group;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -27,13 +31,17 @@ pub(super) struct RulesGuard {
     parts: Arc<Parts>,
     knowledge: Mutex<Knowledge>,
     no_group: Mutex<NoGroupFile>,
+    /// Whether the state on the disk may lack removals from the time when the node was down.
+    is_behind: AtomicBool,
 }
 
 impl RulesGuard {
     /// Closes the node if necessary.
     pub(super) fn new(parts: Arc<Parts>) -> Self {
         let no_group = Mutex::new(NoGroupFile::open(parts.config.node.data_dir.as_deref()));
-        let guard = Self { parts, knowledge: Mutex::default(), no_group };
+        let has_group = parts.control.report().group.is_some();
+        let is_behind = AtomicBool::new(has_group && parts.config.security.app_file.is_some());
+        let guard = Self { parts, knowledge: Mutex::default(), no_group, is_behind };
         guard.check();
         guard
     }
@@ -41,6 +49,27 @@ impl RulesGuard {
     /// Runs until the shutdown.
     pub(super) async fn run(self: Arc<Self>) {
         let shutdown = self.parts.supervisor.shutdown();
+        tokio::select! {
+            _ = async { tokio::join!(self.follow(), self.catch_up()) } => shutdown.cancelled().await,
+            () = shutdown.cancelled() => {}
+        }
+    }
+
+    /// A node without a leader opens, too. Its disk has all removals that it has confirmed.
+    async fn catch_up(&self) {
+        if !self.is_behind.load(Ordering::Relaxed) {
+            return;
+        }
+        if !self.parts.control.catch_up().await {
+            log::warn!(
+                "no Raft leader answers: this node may lack removals of users until one does"
+            );
+        }
+        self.is_behind.store(false, Ordering::Relaxed);
+        self.check();
+    }
+
+    async fn follow(&self) {
         let (mut members, mut state) =
             (self.parts.membership.watch(), self.parts.control.changes());
         while !self.knowledge.lock().is_final() {
@@ -50,10 +79,8 @@ impl RulesGuard {
                 () = tokio::time::sleep(CHECK_INTERVAL), if needs_time => {}
                 _ = members.changed() => {}
                 _ = state.changed() => {}
-                () = shutdown.cancelled() => return,
             }
         }
-        shutdown.cancelled().await;
     }
 
     fn check(&self) {
@@ -78,12 +105,16 @@ impl RulesGuard {
             self.no_group.lock().set(has_no_group);
         }
         let reason = self.knowledge.lock().update(&seen, self.parts.clock.now());
+        let is_behind = self.is_behind.load(Ordering::Relaxed);
+        let reason = reason.or(is_behind.then_some(ClosedReason::Starting));
+        let refuses_users = self.parts.config.security.app_file.is_some();
         let is_ignored = injected_bugs::is(InjectedBug::OpenWithoutRules) && broker.is_ready();
         let authenticator = broker.authenticator();
         let has_own_rules = authenticator.policy().is_some_and(|it| it.lists_namespaces_by_name());
         let missing = reason.filter(|_| !is_ignored).map(|reason| {
             let (why, hint) = describe(reason);
-            MissingRules { why, hint, allows_readiness: has_own_rules && !seen.has_other_rules() }
+            let allows_readiness = has_own_rules && !refuses_users && !seen.has_other_rules();
+            MissingRules { why, hint, allows_readiness, refuses_users }
         });
         let before = authenticator.missing_rules();
         if missing == before {

@@ -3577,12 +3577,35 @@ pub struct DisconnectUserRequest {
     /// The claim `sub` of the user's tokens.
     #[prost(string, tag = "2")]
     pub user: ::prost::alloc::string::String,
-    /// How long the tokens are refused, at least until the last of them has expired. Absent: 30 days.
+    /// As in `RemoveUserRequest`.
     #[prost(message, optional, tag = "3")]
     pub refuse_for: ::core::option::Option<::prost_types::Duration>,
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct DisconnectUserResponse {}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DisconnectUserResponse {
+    /// As in `RemoveUserResponse`.
+    #[prost(string, repeated, tag = "1")]
+    pub unconfirmed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RemoveUserRequest {
+    /// The claim `sub` of the user's tokens.
+    #[prost(string, tag = "1")]
+    pub user: ::prost::alloc::string::String,
+    /// Absent: all topics.
+    #[prost(string, optional, tag = "2")]
+    pub topic: ::core::option::Option<::prost::alloc::string::String>,
+    /// How long the tokens are refused, at least until the last of them has expired. Absent: the
+    /// `token_lifetime` of the namespace's app, or else 30 days.
+    #[prost(message, optional, tag = "3")]
+    pub refuse_for: ::core::option::Option<::prost_types::Duration>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RemoveUserResponse {
+    /// Nodes that may still serve the user: they are down, cut off, or of an earlier version.
+    #[prost(string, repeated, tag = "1")]
+    pub unconfirmed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CreateNamespaceRequest {
     /// A name with `*` is a template for namespaces without an entry of their own. `*` matches any
@@ -4047,6 +4070,34 @@ pub mod control_client {
                 .insert(GrpcMethod::new("waxwing.v1.Control", "WatchLeases"));
             self.inner.server_streaming(req, path, codec).await
         }
+        /// Removes a user from one topic or from all, in the namespace of the call. The user's sessions
+        /// end, and the tokens that the user has now are refused there. Tokens that are issued after the
+        /// response work. Requires a key with the right `serve` for these topics, or `admin`. The request
+        /// can be repeated safely.
+        pub async fn remove_user(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RemoveUserRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RemoveUserResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/waxwing.v1.Control/RemoveUser",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("waxwing.v1.Control", "RemoveUser"));
+            self.inner.unary(req, path, codec).await
+        }
         pub async fn create_namespace(
             &mut self,
             request: impl tonic::IntoRequest<super::CreateNamespaceRequest>,
@@ -4185,8 +4236,7 @@ pub mod control_client {
                 .insert(GrpcMethod::new("waxwing.v1.Control", "SetTopicRule"));
             self.inner.unary(req, path, codec).await
         }
-        /// Ends all sessions of a user, and refuses the tokens that the user has now. The sessions end
-        /// within a second on each member that is connected to the leader.
+        /// Like `RemoveUser` from all topics.
         pub async fn disconnect_user(
             &mut self,
             request: impl tonic::IntoRequest<super::DisconnectUserRequest>,
@@ -4470,6 +4520,17 @@ pub mod control_server {
             tonic::Response<Self::WatchLeasesStream>,
             tonic::Status,
         >;
+        /// Removes a user from one topic or from all, in the namespace of the call. The user's sessions
+        /// end, and the tokens that the user has now are refused there. Tokens that are issued after the
+        /// response work. Requires a key with the right `serve` for these topics, or `admin`. The request
+        /// can be repeated safely.
+        async fn remove_user(
+            &self,
+            request: tonic::Request<super::RemoveUserRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RemoveUserResponse>,
+            tonic::Status,
+        >;
         async fn create_namespace(
             &self,
             request: tonic::Request<super::CreateNamespaceRequest>,
@@ -4506,8 +4567,7 @@ pub mod control_server {
             tonic::Response<super::SetTopicRuleResponse>,
             tonic::Status,
         >;
-        /// Ends all sessions of a user, and refuses the tokens that the user has now. The sessions end
-        /// within a second on each member that is connected to the leader.
+        /// Like `RemoveUser` from all topics.
         async fn disconnect_user(
             &self,
             request: tonic::Request<super::DisconnectUserRequest>,
@@ -4880,6 +4940,51 @@ pub mod control_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/waxwing.v1.Control/RemoveUser" => {
+                    #[allow(non_camel_case_types)]
+                    struct RemoveUserSvc<T: Control>(pub Arc<T>);
+                    impl<
+                        T: Control,
+                    > tonic::server::UnaryService<super::RemoveUserRequest>
+                    for RemoveUserSvc<T> {
+                        type Response = super::RemoveUserResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RemoveUserRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Control>::remove_user(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RemoveUserSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

@@ -323,6 +323,7 @@ fn error_text(error: &BrokerError) -> String {
         BrokerError::Auth(_) => "NOAUTH",
         BrokerError::Forbidden(_)
         | BrokerError::OtherNamespace
+        | BrokerError::Removed
         | BrokerError::TopicOff
         | BrokerError::HandlerOnly => "NOPERM",
         _ => "ERR",

@@ -12,7 +12,6 @@ use waxwing_base::origin::AllowedOrigin;
 use waxwing_base::types::Namespace;
 
 pub use super::auth_error::AuthError;
-use super::auth_error::bad_claim;
 use super::cluster::{ClusterAccess, ClusterKey, ClusterKeys};
 use super::issuers::Issuers;
 use super::jwks::PublishedKeys;
@@ -283,13 +282,7 @@ impl AccessPolicy {
         // Tokens contain dots and keys don't.
         if credential.len() > TOKEN_LEN_MAX || credential.contains(&b'.') {
             let Self { file, quotas, published, .. } = self;
-            let grant = file.issuers.authenticate(credential, published, quotas, now_s)?;
-            if self.is_refused(&grant) {
-                let why =
-                    "is before the time at which an operator disconnected this user; sign in again";
-                return Err(bad_claim("iat", why));
-            }
-            return Ok(grant);
+            return file.issuers.authenticate(credential, published, quotas, now_s);
         }
         let id = key::id_of(credential).ok_or(AuthError::Malformed)?;
         if let Some(key) = self.file.derived.get(id) {
@@ -324,11 +317,6 @@ impl AccessPolicy {
         Ok(Arc::new(Grant { principal, namespace, rules, ends_s, issued_s, info, by }))
     }
 
-    /// Whether an operator has disconnected the user since the token was issued.
-    fn is_refused(&self, grant: &Grant) -> bool {
-        self.cluster.as_ref().is_some_and(|cluster| cluster.refused.has(grant))
-    }
-
     /// Revision of the cluster's state that this policy has. `None` without cluster data.
     pub fn cluster_revision(&self) -> Option<u64> {
         self.cluster.as_ref().map(|cluster| cluster.revision)
@@ -349,7 +337,6 @@ impl AccessPolicy {
             Principal::Token { issuer, kid, .. } => {
                 self.file.issuers.still_grants(issuer, kid, grant, &self.published)
                     && (self.quotas.is_empty() || self.quotas.of(&grant.namespace).is_some())
-                    && !self.is_refused(grant)
             }
         }
     }

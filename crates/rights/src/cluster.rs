@@ -10,7 +10,6 @@ use sha2::{Digest as _, Sha256};
 use super::Quota;
 use super::key::KeyHash;
 use super::raw::RawRights;
-use super::refused::RefusedTokens;
 
 /// Access to the keys that are stored in the cluster.
 pub trait ClusterKeys: std::fmt::Debug + Send + Sync {
@@ -56,8 +55,7 @@ pub type ClusterQuotas = Vec<(Box<str>, Arc<Quota>)>;
 pub struct ClusterAccess {
     pub keys: Arc<dyn ClusterKeys>,
     pub quotas: ClusterQuotas,
-    pub refused: RefusedTokens,
-    /// Revision of the state that has these quotas and refused tokens.
+    /// Revision of the state that has these quotas.
     pub revision: u64,
     /// Rejects all of these keys, because the node can't check that they are still valid.
     pub closed: bool,
@@ -73,6 +71,8 @@ pub struct MissingRules {
     pub hint: &'static str,
     /// Whether the node is ready nevertheless, for the namespaces of its access file.
     pub allows_readiness: bool,
+    /// Whether the node refuses users in all namespaces, because it may lack their removal.
+    pub refuses_users: bool,
 }
 
 impl std::fmt::Debug for KeyVersion {
@@ -102,8 +102,6 @@ mod tests {
 
     use super::super::key::{KeyHash, RANDOM_LEN, generate};
     use super::super::raw::RawRights;
-    use super::super::refused::RefusedTokens;
-    use super::super::token::{Audience, Claims, Signer};
     use super::super::{AccessPolicy, Action, AuthError, Quota};
     use super::{ClusterAccess, ClusterKey, ClusterKeys, KeyVersion};
 
@@ -151,7 +149,6 @@ mod tests {
         ClusterAccess {
             keys: store.clone(),
             quotas: Vec::new(),
-            refused: RefusedTokens::default(),
             revision: 1,
             closed: false,
             overridden: 0,
@@ -218,42 +215,6 @@ mod tests {
         store.0.lock().clear();
         assert!(!access.still_grants(&grant));
         assert!(!AccessPolicy::default().still_grants(&grant));
-    }
-
-    #[test]
-    fn disconnected_user_needs_a_new_token() {
-        let secret = "a shared secret of more than thirty-two bytes";
-        let text = "[[issuer]]\nname = \"app\"\nalgorithm = \"HS256\"\nsecret_file = \"s\"\naudience = \"waxwing\"\nnamespaces = [\"*\"]\n";
-        let file = AccessPolicy::parse(text, &|_, _| Ok(secret.to_owned())).unwrap();
-        let token = |sub: &str, namespace: &str, iat| {
-            let claims = Claims {
-                iss: "app".to_owned(),
-                aud: Audience::One("waxwing".to_owned()),
-                sub: sub.to_owned(),
-                exp: 1_000,
-                iat,
-                namespace: Some(namespace.to_owned()),
-                ..Claims::default()
-            };
-            Signer::read(secret).unwrap().mint(&claims, "").unwrap()
-        };
-        let mut refused = RefusedTokens::default();
-        refused.insert("acme", "ann", 500);
-        let store = Arc::new(KeyStore::default());
-        let after = file.with_cluster(ClusterAccess { refused, ..cluster(&store) });
-        for (sub, namespace, iat, is_accepted) in [
-            ("ann", "acme", Some(499), false),
-            ("ann", "acme", None, false),
-            ("ann", "acme", Some(500), true),
-            ("ann", "shop", Some(499), true),
-            ("bob", "acme", None, true),
-        ] {
-            let token = token(sub, namespace, iat);
-            let grant = file.authenticate(token.as_bytes(), 600).unwrap();
-            assert_eq!(after.still_grants(&grant), is_accepted, "{sub} {namespace} {iat:?}");
-            let again = after.authenticate(token.as_bytes(), 600).map(drop);
-            assert_eq!(again.is_ok(), is_accepted, "{again:?}");
-        }
     }
 
     #[test]

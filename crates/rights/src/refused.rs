@@ -1,25 +1,37 @@
-//! Users whom an operator has disconnected. Their earlier tokens are refused until they have
-//! expired.
+//! What remains of the tokens of a user whom a backend or an operator has removed.
 
-use std::collections::HashMap;
-
+use super::auth_error::{AuthError, bad_claim};
 use super::{Grant, Principal};
 
-/// For each namespace, the users and a Unix time in seconds. Tokens that were issued before this
-/// time are refused.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct RefusedTokens(HashMap<Box<str>, HashMap<Box<str>, u64>>);
+/// Where the nodes refuse a token.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Removed {
+    Everywhere,
+    /// Empty if the token keeps all its rights.
+    From(Vec<Box<str>>),
+}
 
-impl RefusedTokens {
-    pub fn insert(&mut self, namespace: &str, user: &str, before_s: u64) {
-        self.0.entry(namespace.into()).or_default().insert(user.into(), before_s);
+impl Grant {
+    /// The user that the token names. `None` for a key, and for a token without a subject.
+    pub fn subject(&self) -> Option<&str> {
+        match &self.principal {
+            Principal::Token { subject, .. } => Some(&**subject).filter(|it| !it.is_empty()),
+            Principal::Key(_) => None,
+        }
     }
 
-    /// A token without its time of issue counts as an earlier one.
-    pub(super) fn has(&self, grant: &Grant) -> bool {
-        let Principal::Token { subject, .. } = &grant.principal else { return false };
-        let users = self.0.get(grant.namespace.as_str());
-        let before_s = users.and_then(|users| users.get(subject));
-        before_s.is_some_and(|before_s| grant.issued_s.is_none_or(|issued| issued < *before_s))
+    /// This grant without any right to these topics. `None` if it has lost them already.
+    pub fn without(&self, removed: &Removed) -> Result<Option<Self>, AuthError> {
+        let Removed::From(topics) = removed else {
+            let why = "is before the time at which this user was disconnected; sign in again";
+            return Err(bad_claim("iat", why));
+        };
+        let mut new = topics.iter().filter(|it| !self.rules.is_removed(it.as_bytes())).peekable();
+        if new.peek().is_none() {
+            return Ok(None);
+        }
+        let mut rules = self.rules.clone();
+        new.for_each(|topic| rules.remove(topic.as_bytes()));
+        Ok(Some(Self { rules, ..self.for_backend() }))
     }
 }

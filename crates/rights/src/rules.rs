@@ -63,6 +63,8 @@ pub type Rule = (Right, Box<[u8]>);
 pub struct Rules {
     allow: Vec<Rule>,
     deny: Vec<Rule>,
+    /// The topics from which the user was removed. `deny` has them too, and decides.
+    removed: Vec<Box<[u8]>>,
 }
 
 impl Rules {
@@ -82,6 +84,39 @@ impl Rules {
 
     pub fn deny(&mut self, right: Right, glob: &[u8]) {
         self.deny.push((right, glob.into()));
+    }
+
+    /// Denies all rights to the topic with exactly this name.
+    pub(super) fn remove(&mut self, topic: &[u8]) {
+        let glob: Vec<u8> = topic.iter().flat_map(|byte| [b'\\', *byte]).collect();
+        for right in [Right::Publish, Right::Subscribe, Right::Presence, Right::Serve] {
+            self.deny(right, &glob);
+        }
+        self.removed.push(topic.into());
+    }
+
+    pub(super) fn is_removed(&self, topic: &[u8]) -> bool {
+        self.removed.iter().any(|removed| **removed == *topic)
+    }
+
+    /// Whether the user was removed from any topic.
+    pub fn has_removed(&self) -> bool {
+        !self.removed.is_empty()
+    }
+
+    /// Whether the action uses a topic from which the user was removed.
+    pub fn reaches_removed(&self, action: Action<'_>) -> bool {
+        match action {
+            Action::SubscribePattern(glob) | Action::ServePattern(glob) => {
+                self.removed.iter().any(|topic| matches(glob, topic))
+            }
+            Action::Publish(topic)
+            | Action::Subscribe(topic)
+            | Action::Track(topic)
+            | Action::Watch(topic)
+            | Action::Serve(topic) => self.is_removed(topic),
+            Action::Lease(_) | Action::Observe | Action::Admin => false,
+        }
     }
 
     /// Whether there is a permission with this right. Denials don't matter.
@@ -148,6 +183,25 @@ impl Action<'_> {
 #[cfg(test)]
 mod tests {
     use super::{Action, Right, Rules};
+
+    #[test]
+    fn removed_topic_is_a_name_and_no_pattern() {
+        let mut rules = Rules::all_topics();
+        rules.remove(br"a*[1]\");
+        for (action, expected) in [
+            (Action::Publish(br"a*[1]\"), false),
+            (Action::Subscribe(br"a*[1]\"), false),
+            (Action::Track(br"a*[1]\"), false),
+            (Action::Watch(br"a*[1]\"), false),
+            (Action::SubscribePattern(b"a*"), false),
+            (Action::Subscribe(br"ab1\"), true),
+            (Action::SubscribePattern(b"ab*"), true),
+            (Action::Lease(br"a*[1]\"), true),
+        ] {
+            assert_eq!(rules.allows(action), expected, "{action:?}");
+            assert_eq!(rules.reaches_removed(action), !expected, "{action:?}");
+        }
+    }
 
     #[test]
     fn denials_override_permissions() {

@@ -100,6 +100,7 @@ impl From<BrokerError> for Refusal {
             BrokerError::OtherNamespace
             | BrokerError::OtherUser
             | BrokerError::Forbidden(_)
+            | BrokerError::Removed
             | BrokerError::TopicOff
             | BrokerError::HandlerOnly
             | BrokerError::NoHandler

@@ -12,7 +12,7 @@ use waxwing_node::NodeHandle;
 use super::{backend, publish, request, start, token};
 
 /// A client that polls.
-pub(super) struct Poller<'a> {
+pub(crate) struct Poller<'a> {
     node: &'a NodeHandle,
     query: String,
     /// The token of the session.
@@ -20,7 +20,7 @@ pub(super) struct Poller<'a> {
 }
 
 impl<'a> Poller<'a> {
-    pub(super) async fn connect(node: &'a NodeHandle, query: &str) -> Self {
+    pub(crate) async fn connect(node: &'a NodeHandle, query: &str) -> Self {
         let query = format!("{query}&vsn=2.0.0");
         let mut poller = Self { node, query, token: String::new() };
         let answer = poller.exchange("GET", "").await;
@@ -40,12 +40,12 @@ impl<'a> Poller<'a> {
         serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap()
     }
 
-    pub(super) async fn push(&self, lines: &[String]) {
+    pub(crate) async fn push(&self, lines: &[String]) {
         assert_eq!(self.exchange("POST", &lines.join("\n")).await, json!({ "status": 200 }));
     }
 
     /// Polls until this many messages have arrived. Texts are decoded.
-    pub(super) async fn messages(&self, count: usize) -> Vec<Value> {
+    pub(crate) async fn messages(&self, count: usize) -> Vec<Value> {
         let mut messages = Vec::new();
         while messages.len() < count {
             let answer = self.exchange("GET", "").await;
@@ -61,7 +61,7 @@ impl<'a> Poller<'a> {
         messages
     }
 
-    pub(super) async fn join(&self, topic: &str) {
+    pub(crate) async fn join(&self, topic: &str) {
         self.push(&[json!(["1", "1", topic, "phx_join", { "watch": "none" }]).to_string()]).await;
         let reply = json!(["1", "1", topic, "phx_reply", { "status": "ok", "response": {} }]);
         assert_eq!(self.messages(1).await, [reply]);

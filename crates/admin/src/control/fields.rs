@@ -1,19 +1,15 @@
-//! Changes of what namespaces store besides their quota: topic rules and disconnected users.
+//! Changes of what namespaces store besides their quota: topic rules.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tonic::{Code, Request, Response, Status};
-use waxwing_base::types::Namespace;
 use waxwing_control::model::bounds::NOTE_LEN_MAX;
-use waxwing_control::model::refused_tokens::REFUSED_TOKENS;
 use waxwing_control::model::topic_rules::TOPIC_RULES;
 use waxwing_control::model::{Answer, Change, ControlState, Refusal};
 use waxwing_control::service::FormatError;
 use waxwing_grpc::{GrpcDeps, RequestContext, convert::status};
-use waxwing_proto::v1::{
-    DisconnectUserRequest, DisconnectUserResponse, SetTopicRuleRequest, SetTopicRuleResponse,
-};
+use waxwing_proto::v1::{SetTopicRuleRequest, SetTopicRuleResponse};
 use waxwing_rights::TopicRules;
 
 use super::access::{ONLY_IN_FILE, info_of, other_answer, unknown_namespace};
@@ -23,11 +19,6 @@ use super::{ControlService, author, proposal_error, refused};
 /// How often a change is repeated because the field has changed meanwhile.
 const TRIES_MAX: usize = 20;
 const TRY_INTERVAL: Duration = Duration::from_millis(50);
-
-/// Tokens rarely live longer.
-const REFUSE_FOR_DEFAULT: Duration = Duration::from_secs(30 * 86_400);
-const REFUSE_FOR_MAX: Duration = Duration::from_secs(10 * 365 * 86_400);
-const USER_LEN_MAX: usize = 1_024;
 
 pub(super) async fn set_topic_rule(
     ControlService { deps, .. }: &ControlService,
@@ -74,39 +65,6 @@ pub(super) async fn set_topic_rule(
         namespace: Some(info_of(deps, &namespace)?.into_inner()),
         not_applied: not_applied.iter().map(ToString::to_string).collect(),
     }))
-}
-
-pub(super) async fn disconnect_user(
-    ControlService { deps, .. }: &ControlService,
-    request: Request<DisconnectUserRequest>,
-) -> Result<Response<DisconnectUserResponse>, Status> {
-    RequestContext::require_admin(&request)?;
-    let by = author(&request);
-    let DisconnectUserRequest { mut namespace, user, refuse_for } = request.into_inner();
-    if namespace.is_empty() {
-        namespace = Namespace::default().to_string();
-    }
-    if user.is_empty() || user.len() > USER_LEN_MAX {
-        let why = format!("a user has 1 to {USER_LEN_MAX} bytes: the claim sub of the tokens");
-        return Err(status(Code::InvalidArgument, "bad_user", why));
-    }
-    let refuse_for = match refuse_for.map(Duration::try_from) {
-        None => REFUSE_FOR_DEFAULT,
-        Some(Ok(refuse_for)) if !refuse_for.is_zero() => refuse_for.min(REFUSE_FOR_MAX),
-        Some(_) => {
-            let why = "refuse_for must be more than 0";
-            return Err(status(Code::InvalidArgument, "bad_user", why));
-        }
-    };
-    let now_s = deps.clock.unix_ms() / 1_000;
-    change_field(deps, &by, |state| {
-        let mut users = state.disconnected_users(&namespace).map_err(Status::internal)?;
-        users.add(&user, now_s, now_s + refuse_for.as_secs().max(1));
-        let what = format!("disconnected the user {user} of {namespace}");
-        set_field(state, &namespace, REFUSED_TOKENS, users.to_field(), &what)
-    })
-    .await?;
-    Ok(Response::new(DisconnectUserResponse {}))
 }
 
 fn set_field(

@@ -60,10 +60,7 @@ impl AuthContext {
 
     /// The user that the client's token names. `None` for a key, and for a token without a subject.
     pub fn subject(&self) -> Option<&str> {
-        match &self.grant.as_ref()?.principal {
-            Principal::Token { subject, .. } => Some(&**subject).filter(|it| !it.is_empty()),
-            Principal::Key(_) => None,
-        }
+        self.grant.as_ref()?.subject()
     }
 
     /// The user's data in the token, such as a name and a picture, as JSON.
@@ -104,6 +101,28 @@ impl AuthContext {
 
     pub fn may_admin(&self) -> Result<(), BrokerError> {
         self.check(Action::Admin)
+    }
+
+    /// Whether the client may remove users of this namespace from the topic, or from all topics.
+    pub(crate) fn may_remove(
+        &self,
+        namespace: &Namespace,
+        topic: Option<&str>,
+    ) -> Result<(), BrokerError> {
+        if self.may_admin().is_ok() {
+            return Ok(());
+        }
+        // A page has a token, whatever rights it names.
+        if self.key_id() == Some("") {
+            return Err(BrokerError::Forbidden(Right::Serve));
+        }
+        let action = topic.map_or(Action::ServePattern(b"*"), |it| Action::Serve(it.as_bytes()));
+        self.check_in_namespace(namespace, action)
+    }
+
+    /// Whether the client's user was removed from a topic.
+    pub(crate) fn has_removed(&self) -> bool {
+        self.grant.as_ref().is_some_and(|grant| grant.rules.has_removed())
     }
 
     /// Whether the client may hold and see this lease in its own namespace.
@@ -322,7 +341,12 @@ impl AuthContext {
     fn check(&self, action: Action<'_>) -> Result<(), BrokerError> {
         match &self.grant {
             Some(grant) if !grant.rules.allows(action) => {
-                Err(BrokerError::Forbidden(action.right()))
+                let is_removed = grant.rules.reaches_removed(action);
+                Err(if is_removed {
+                    BrokerError::Removed
+                } else {
+                    BrokerError::Forbidden(action.right())
+                })
             }
             _ => Ok(()),
         }

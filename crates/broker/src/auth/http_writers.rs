@@ -111,6 +111,13 @@ impl HttpWriters {
         affected.filter_map(|session| Some((session, self.auth_of(session)?.clone()))).collect()
     }
 
+    /// The writers with a token of a user of this name.
+    pub(crate) fn of_user(&self, user: &str) -> Vec<(SessionId, AuthContext)> {
+        let all = self.by_key.of("").filter_map(|id| Some((id, self.auth_of(id)?)));
+        let own = all.filter(|(_, auth)| auth.subject() == Some(user));
+        own.map(|(session, auth)| (session, auth.clone())).collect()
+    }
+
     /// The context of the latest put.
     pub(crate) fn auth_of(&self, session: SessionId) -> Option<&AuthContext> {
         self.by_session.get(&session).map(|writer| &writer.auth)

@@ -5,11 +5,13 @@ use std::hash::Hash;
 use std::sync::Arc;
 
 use waxwing_base::types::small_set::SmallSet;
+use waxwing_base::types::{Namespace, SessionId};
 use waxwing_control::model::AccessChange;
 use waxwing_rights::AccessPolicy;
 
-use crate::sessions::decisions::Input;
-use crate::{AuthContext, Broker, DisconnectReason, Table};
+use crate::sessions::decisions::{AttachmentId, Input};
+use crate::sessions::state::{AttachmentState, ClientInfo};
+use crate::{AuthContext, Broker, BrokerInner, DisconnectReason, Table};
 
 /// Clients by the id of their key. Clients with tokens have the id "", which no key has.
 #[derive(Debug)]
@@ -88,25 +90,72 @@ impl Broker {
         shared.router.set_history_rules(access.quotas().history_rules());
         // A client that the old policy accepted is in the table by now. If not, `check_not_revoked`
         // rejects it when it registers.
-        let (mut attachments, mut sessions, mut http_writers) = {
-            let table = shared.table.lock();
-            let attachments = table.attachments_by_key.affected(changes).into_iter();
-            let sessions = table.clients_by_key.affected(changes).into_iter();
-            (
-                attachments
-                    .filter_map(|id| table.attachments.get(&id).cloned())
-                    .collect::<Vec<_>>(),
-                sessions
-                    .filter_map(|id| Some((id, table.clients.get(&id)?.clone())))
-                    .collect::<Vec<_>>(),
-                table.http_writers.affected(changes),
-            )
-        };
-        attachments.retain(|state| !state.info().auth.is_still_granted_by(access));
-        sessions.retain(|(_, info)| !info.auth.is_still_granted_by(access));
-        http_writers.retain(|(_, auth)| !auth.is_still_granted_by(access));
+        let clients = Clients::affected(&shared.table.lock(), changes);
+        let ended = shared.end_clients(clients, |auth| {
+            (!auth.is_still_granted_by(access)).then_some(DisconnectReason::Revoked)
+        });
+        // Other nodes wait for this before they report that a change of the rules is applied.
+        shared.membership.set_rules(access.quotas().rules_digest());
+        Some(ended)
+    }
+}
+
+/// Clients that may have lost their rights. They are checked without the lock of the table.
+#[derive(Default)]
+pub(super) struct Clients {
+    attachments: Vec<Arc<AttachmentState>>,
+    sessions: Vec<(SessionId, Arc<ClientInfo>)>,
+    http_writers: Vec<(SessionId, AuthContext)>,
+}
+
+impl Clients {
+    /// See `ByKey::affected`.
+    pub(super) fn affected(table: &Table, changes: Option<&BTreeSet<AccessChange>>) -> Self {
+        let attachments = table.attachments_by_key.affected(changes);
+        let sessions = table.clients_by_key.affected(changes);
+        Self::new(table, &attachments, &sessions, table.http_writers.affected(changes))
+    }
+
+    pub(super) fn of_user(table: &Table, namespace: &str, user: &str) -> Self {
+        let Ok(namespace) = Namespace::parse(namespace) else { return Self::default() };
+        let sessions: Vec<SessionId> = table.users.of(&namespace, user).collect();
+        // A session counts for its latest client. Its older attachment can be of another user.
+        let all = sessions.iter().copied().chain(table.sessions.overlapping());
+        let views = all.filter_map(|session| table.sessions.view(session));
+        let attachments: Vec<_> =
+            views.flat_map(|it| [it.attachment, it.older]).flatten().collect();
+        Self::new(table, &attachments, &sessions, table.http_writers.of_user(user))
+    }
+
+    fn new(
+        table: &Table,
+        attachments: &[AttachmentId],
+        sessions: &[SessionId],
+        http_writers: Vec<(SessionId, AuthContext)>,
+    ) -> Self {
+        let attachments = attachments.iter().filter_map(|id| table.attachments.get(id).cloned());
+        let sessions = sessions.iter().filter_map(|id| Some((*id, table.clients.get(id)?.clone())));
+        Self { attachments: attachments.collect(), sessions: sessions.collect(), http_writers }
+    }
+}
+
+impl BrokerInner {
+    /// Ends the clients for which there is a `reason`, and everything that their sessions own.
+    /// Returns how many sessions ended.
+    pub(super) fn end_clients(
+        &self,
+        Clients { attachments, mut sessions, mut http_writers }: Clients,
+        reason: impl Fn(&AuthContext) -> Option<DisconnectReason>,
+    ) -> usize {
+        // Checked first, so that each attachment of these sessions ends for its own reason.
+        sessions.retain(|(_, info)| reason(&info.auth).is_some());
+        http_writers.retain(|(_, auth)| reason(auth).is_some());
         for state in attachments {
-            state.end(DisconnectReason::Revoked);
+            if let Some(reason) = reason(&state.info().auth) {
+                state.end(reason);
+                // Its front may have read further requests already.
+                state.set_receive_only();
+            }
         }
         for (session, info) in &sessions {
             // Peers receive no report: they apply the change themselves. The session may have
@@ -114,18 +163,16 @@ impl Broker {
             let is_same = |table: &Table| {
                 table.clients.get(session).is_some_and(|now| Arc::ptr_eq(now, info))
             };
-            let _ = shared.decide_if(Input::Kill { session: *session }, is_same);
+            let _ = self.decide_if(Input::Kill { session: *session }, is_same);
         }
         for (session, auth) in http_writers {
-            let mut table = shared.table.lock();
+            let mut table = self.table.lock();
             if table.http_writers.auth_of(session) == Some(&auth) {
                 table.http_writers.forget(session);
-                shared.replicator.ended(session);
+                self.replicator.ended(session);
             }
         }
-        // Other nodes wait for this before they report that a change of the rules is applied.
-        shared.membership.set_rules(access.quotas().rules_digest());
-        Some(sessions.len())
+        sessions.len()
     }
 }
 

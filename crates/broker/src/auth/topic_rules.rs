@@ -1,8 +1,8 @@
 //! Finds out who may join a topic, applies changed topic rules to connected clients, and finds out
 //! which nodes apply them.
 //!
-//! Invariant: a node that may lack rules of the cluster has only attachments of namespaces that its
-//! access file names. The module `rules` of the node decides when that is.
+//! Invariant: a node that may lack rules of the cluster has only attachments of namespaces whose
+//! rules are in its files. The module `rules` of the node decides when that is.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -28,10 +28,21 @@ impl Authenticator {
         Some(rules.map(|rules| rules.join(topic.as_bytes())).unwrap_or_default())
     }
 
-    /// Refuses a client if the node may lack the rules of its namespace.
+    /// Refuses a client if the node may lack the rules of its namespace, or its user's removal.
     pub(crate) fn check_rules_known(&self, auth: &AuthContext) -> Result<(), BrokerError> {
-        // An entry of the cluster precedes a template of the file, so only a name counts.
-        if self.missing_rules().is_some() && !self.overrides_namespace(auth.namespace().as_str()) {
+        self.check_open(self.missing_rules(), auth)
+    }
+
+    pub(super) fn check_open(
+        &self,
+        missing: Option<MissingRules>,
+        auth: &AuthContext,
+    ) -> Result<(), BrokerError> {
+        let Some(missing) = missing else { return Ok(()) };
+        let name = auth.namespace().as_str();
+        // An entry of the cluster precedes a template of the access file, so only a name counts.
+        let has_rules = self.overrides_namespace(name) || self.is_of_app(name);
+        if !has_rules || missing.refuses_users && auth.subject().is_some() {
             return Err(BrokerError::RulesUnknown);
         }
         Ok(())
@@ -144,7 +155,6 @@ mod tests {
 
     use waxwing_base::types::Namespace;
     use waxwing_rights::cluster::{ClusterAccess, ClusterKey, ClusterKeys, KeyVersion};
-    use waxwing_rights::refused::RefusedTokens;
     use waxwing_rights::{AccessPolicy, JoinRule, Quota};
     use waxwing_runtime::supervise::Clock;
 
@@ -196,7 +206,6 @@ mod tests {
         let policy = policy.with_cluster(ClusterAccess {
             keys: Arc::new(NoKeys),
             quotas: Vec::new(),
-            refused: RefusedTokens::default(),
             revision: 7,
             closed: false,
             overridden: 0,

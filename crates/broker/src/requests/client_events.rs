@@ -86,6 +86,7 @@ impl Broker {
         auth: &AuthContext,
         event: ClientEvent<'_>,
     ) -> Result<Published, BrokerError> {
+        let auth = &*self.authenticator().remaining(auth)?;
         let now = self.shared.clock.now();
         let checked = checked(&self.shared, auth, event, &[], None, now, &admissions::NONE);
         let mut publish = checked

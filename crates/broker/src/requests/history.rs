@@ -48,7 +48,10 @@ impl Broker {
         let most = if limit == 0 { PAGE } else { limit.min(PAGE_MAX) };
         // A node that has just started does not know all logs.
         self.shared.until_members_known().await;
-        Ok(router.read_history(topic, since, most).await)
+        let page = router.read_history(topic.clone(), since, most).await;
+        // The page may have messages from after a removal.
+        self.authenticator().remaining(auth)?.may_subscribe(&topic, &admissions::NONE)?;
+        Ok(page)
     }
 
     /// Deletes messages on all nodes. Backends may delete what they may publish. Messages of a user

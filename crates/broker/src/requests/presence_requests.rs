@@ -133,6 +133,7 @@ impl Broker {
         auth: &AuthContext,
         mut request: TrackRequest,
     ) -> Result<(Track, Arc<Limits>), BrokerError> {
+        let auth = &*self.authenticator().remaining(auth)?;
         let limits = auth.limits(&self.shared.limits);
         let validated = if request.id.is_empty() {
             Err(BadKey::IdEmpty.into())
@@ -146,6 +147,7 @@ impl Broker {
     }
 
     fn presence_topic(&self, auth: &AuthContext, topic: &str) -> Result<Topic, BrokerError> {
+        let auth = &*self.authenticator().remaining(auth)?;
         let (shared, limits) = (&self.shared, self.shared.limits.get());
         let parsed = shared.topic(auth.namespace(), topic, &limits);
         let may = parsed.and_then(|it| auth.may_watch(&it, &admissions::NONE).map(|()| it));

@@ -78,6 +78,11 @@ impl Sessions {
         self.lingers.iter().map(|(until, session)| (session, until))
     }
 
+    /// Sessions with an older attachment that still receives.
+    pub(crate) fn overlapping(&self) -> impl Iterator<Item = SessionId> {
+        self.overlaps.iter().map(|(_, session)| *session)
+    }
+
     /// When the session ends, if it lingers.
     pub(crate) fn linger_end(&self, session: SessionId) -> Option<Time> {
         match self.by_id.get(&session)? {

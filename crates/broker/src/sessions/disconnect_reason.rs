@@ -21,6 +21,8 @@ pub enum DisconnectReason {
     Killed,
     /// The client's key was revoked or changed.
     Revoked,
+    /// The client's user was removed from a topic.
+    RightsChanged,
     /// A topic rule has closed a topic that the client had joined.
     TopicOff,
     /// Another node has sent the `leave` of this client to a handler, because this node was cut off.
@@ -57,6 +59,7 @@ impl DisconnectReason {
             Self::SessionEnded => "session_ended",
             Self::Killed => "killed",
             Self::Revoked => "revoked",
+            Self::RightsChanged => "rights_changed",
             Self::TopicOff => "topic_off",
             Self::ReportedLeft => "reported_left",
             Self::Expired => "expired",
@@ -81,6 +84,9 @@ impl fmt::Display for DisconnectReason {
             Self::SessionEnded => f.write_str("the session was ended by another attachment"),
             Self::Killed => f.write_str("the session was killed"),
             Self::Revoked => f.write_str("the client's key was revoked or changed"),
+            Self::RightsChanged => {
+                f.write_str("the user was removed from a topic; connect and join the others again")
+            }
             Self::TopicOff => {
                 f.write_str("a topic of this client was closed; connect and join the others again")
             }

@@ -159,6 +159,11 @@ impl Broker {
             // tracks.
             attachment.state.is_registered.store(true, Ordering::Relaxed);
             shared.replicator.attached(&attachment.state.owner());
+            if attachment.auth().has_removed() {
+                // A node that has missed the removal may have a presence in that topic. Clients
+                // track their other presences again.
+                attachment.untrack_forgotten();
+            }
         }
         shared.announce(&outputs).await;
 
@@ -187,9 +192,10 @@ impl Broker {
         sessions_max: usize,
     ) -> Result<(Attachment, Vec<Output>), BrokerError> {
         let shared = &self.shared;
-        let ends = request.auth.expires_at(shared.clock);
+        let auth = &*shared.authenticator.remaining(&request.auth)?;
+        let ends = auth.expires_at(shared.clock);
         let info = Arc::new(ClientInfo {
-            auth: AuthContext { front: request.front, ..request.auth.clone() },
+            auth: AuthContext { front: request.front, ..auth.clone() },
             ends,
             client: Mutex::new(presentable(&request.client)),
             address: request.address.as_str().into(),
@@ -207,10 +213,9 @@ impl Broker {
         } else if table.attachments.len() >= sessions_max {
             Some(BrokerError::TooManySessions { max: sessions_max })
         } else {
-            let authorized = shared.check_not_revoked(&request.auth);
-            let authorized =
-                authorized.and_then(|()| shared.authenticator.check_rules_known(&request.auth));
-            authorized.and_then(|()| table.acquire_session_permit(session, &request.auth)).err()
+            let authorized = shared.check_not_revoked(auth);
+            let authorized = authorized.and_then(|()| shared.authenticator.check_rules_known(auth));
+            authorized.and_then(|()| table.acquire_session_permit(session, auth)).err()
         };
         if let Some(refused) = refused {
             drop(table);
@@ -218,7 +223,7 @@ impl Broker {
             return Err(refused);
         }
         table.attachments.insert(attachment, state.clone());
-        table.attachments_by_key.insert(&request.auth, attachment);
+        table.attachments_by_key.insert(auth, attachment);
         table.expiries.extend(ends.map(|ends| (ends, attachment)));
         if is_draining {
             let pace = Pace::of(request.front);

@@ -53,6 +53,11 @@ impl Users {
         })
     }
 
+    pub(crate) fn of(&self, namespace: &Namespace, user: &str) -> impl Iterator<Item = SessionId> {
+        let sessions = self.by_namespace.get(namespace).and_then(|users| users.get(user));
+        sessions.into_iter().flat_map(SmallSet::iter).copied()
+    }
+
     pub(crate) fn sessions(&self, view: &View, user: &str) -> Vec<SessionId> {
         let in_view = self.by_namespace.iter().filter(|(namespace, _)| view.includes(namespace));
         let sessions = in_view.filter_map(|(_, users)| users.get(user));

@@ -12,6 +12,7 @@ use super::bounds::FIELD_LEN_MAX;
 use super::command::{Answer, Refusal};
 use super::index::size_of_field;
 use super::records::{validate_note, validate_template};
+use super::refused_tokens::is_list;
 use super::state::{AccessChange, ApplyContext, ControlState};
 
 /// The first format of the state that has fields.
@@ -46,12 +47,6 @@ impl ControlState {
 
     pub fn field(&self, name: &str, field: u16) -> Option<&[u8]> {
         Some(&self.find_field(name, field)?.value)
-    }
-
-    /// The names of all namespaces that have this field.
-    pub(super) fn with_field(&self, field: u16) -> impl Iterator<Item = &str> {
-        let all = self.fields.iter().flatten();
-        all.filter(move |(_, fields)| fields.contains_key(&field)).map(|(name, _)| &**name)
     }
 
     fn find_field(&self, name: &str, field: u16) -> Option<&Field> {
@@ -116,6 +111,13 @@ impl ControlState {
         self.index.bytes = self.index.bytes - old + new;
         self.revision += 1;
         let fields = self.fields.get_or_insert_default();
+        if is_list(name, field) {
+            let old = fields.get(name).and_then(|of_name| of_name.get(&field));
+            let old = old.map(|old| &*old.value);
+            context.touched.users.extend(self.index.refusals.replace(name, field, old, value));
+        } else {
+            context.touched.access.insert(AccessChange::Namespaces);
+        }
         if let Some(value) = value {
             let value = Field { revision: self.revision, value: value.into() };
             fields.entry(name.into()).or_default().insert(field, value);
@@ -125,7 +127,6 @@ impl ControlState {
                 fields.remove(name);
             }
         }
-        context.touched.access.insert(AccessChange::Namespaces);
         Ok(self.record_change(context, what.to_owned()))
     }
 }

@@ -6,6 +6,7 @@ use waxwing_base::types::SessionId;
 
 use super::fields::Field;
 use super::records::{KeyEntry, Lease, LeaseKey, Owner};
+use super::refused_tokens::Refusals;
 use super::state::ControlState;
 
 /// Data derived from the other fields.
@@ -15,6 +16,7 @@ pub(super) struct Index {
     /// Keys and leases per namespace. A namespace without either has no entry.
     pub(super) contents: BTreeMap<Box<str>, Contents>,
     pub(super) bytes: u64,
+    pub(super) refusals: Refusals,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -57,6 +59,11 @@ impl Index {
         index.bytes += state.namespaces.keys().map(|name| size_of_namespace(name)).sum::<u64>();
         let fields = state.fields.iter().flatten();
         index.bytes += fields.map(|(name, fields)| size_of_fields(name, fields)).sum::<u64>();
+        for (name, fields) in state.fields.iter().flatten() {
+            for (number, field) in fields {
+                index.refusals.replace(name, *number, None, Some(&field.value));
+            }
+        }
         for (id, key) in &state.keys {
             index.add_key(id, key);
         }

@@ -6,6 +6,7 @@ use super::bounds::NAMESPACES_MAX;
 use super::command::{Answer, Bound, Refusal};
 use super::index::{size_of_fields, size_of_namespace};
 use super::records::{LeaseKey, NamespaceEntry, QuotaRecord, validate_template};
+use super::refused_tokens::LISTS_TEMPLATE;
 use super::state::{AccessChange, ApplyContext, ControlState};
 
 impl ControlState {
@@ -49,7 +50,7 @@ impl ControlState {
         self.revision += 1;
         let entry = NamespaceEntry { quota: quota.clone(), revision: self.revision };
         self.namespaces.insert(name.into(), entry);
-        context.touched.access.insert(AccessChange::Namespaces);
+        note_entry(name, context);
         Ok(self.record_change(context, format!("created the namespace {name}")))
     }
 
@@ -90,8 +91,11 @@ impl ControlState {
         self.index.bytes -= size_of_namespace(name);
         if let Some(fields) = self.fields.as_mut().and_then(|fields| fields.remove(name)) {
             self.index.bytes -= size_of_fields(name, &fields);
+            for (number, field) in fields {
+                self.index.refusals.replace(name, number, Some(&field.value), None);
+            }
         }
-        context.touched.access.insert(AccessChange::Namespaces);
+        note_entry(name, context);
         if existing.keys > 0 {
             let index = &mut self.index;
             self.keys.retain(|id, key| {
@@ -116,5 +120,12 @@ impl ControlState {
             (keys, leases) => format!(", its {keys} keys and {leases} leases"),
         };
         Ok(self.record_change(context, format!("deleted the namespace {name}{with}")))
+    }
+}
+
+/// Notes that an entry was created or deleted. No client ever sees `LISTS_TEMPLATE`.
+fn note_entry(name: &str, context: &mut ApplyContext<'_>) {
+    if name != LISTS_TEMPLATE {
+        context.touched.access.insert(AccessChange::Namespaces);
     }
 }

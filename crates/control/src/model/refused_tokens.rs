@@ -1,23 +1,76 @@
-//! Users whom an operator has disconnected, which a field of their namespace stores as a JSON list.
-//! Nodes refuse the tokens that these users had.
+//! Users who were removed from a topic or from all. Nodes refuse the tokens that these users had.
+//! Fields of namespaces store them as JSON lists:
 //!
-//! Invariant: an entry that this version cannot read stays in the list, and the others apply.
+//! - `LISTS` fields under the name `LISTS_NAME` have the entries of all namespaces. A hash chooses
+//!   the list, so a removal rewrites few bytes, and needs no entry of its namespace. Each write
+//!   drops the expired entries of its list, whichever namespace they belong to.
+//! - The field `REFUSED_TOKENS` of a namespace has users who are removed from all its topics.
+//!   Earlier versions read only this field, so it has no entry for one topic.
+//!
+//! Invariant: an entry that this version cannot read stays in its list, and the others apply.
+
+use std::collections::BTreeMap;
+use std::hash::Hasher as _;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use waxwing_rights::refused::RefusedTokens;
+use siphasher::sip::SipHasher24;
+use waxwing_rights::refused::Removed;
 
+use super::bounds::{FIELD_LEN_MAX, NOTE_LEN_MAX};
+use super::command::Change;
+use super::records::QuotaRecord;
 use super::state::ControlState;
 
-/// Number of the field. It is part of the format and is never reused.
-pub const REFUSED_TOKENS: u16 = 2;
+/// Numbers of fields are part of the format and are never reused.
+const REFUSED_TOKENS: u16 = 2;
+const FIRST_LIST: u16 = 1_024;
+const LISTS: u16 = 2_048;
+/// No namespace has this name, because it has a `*`.
+const LISTS_NAME: &str = "waxwing*removals";
+/// Members of all versions accept a field only if its name matches an entry, or if there are no
+/// entries. This template exists during one log entry for that purpose.
+pub(super) const LISTS_TEMPLATE: &str = "waxwing*removals*";
+/// All lists together take at most half of `STATE_BYTES_MAX`.
+const LIST_LEN_MAX: usize = 16 << 10;
+/// The part of a list that one namespace may take, so that it leaves room for others.
+const SHARE_LEN_MAX: usize = 12 << 10;
 
+/// A request to refuse tokens. Members also send it to each other, as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct DisconnectedUser {
-    user: String,
+pub struct Removal {
+    pub namespace: String,
+    pub user: String,
+    /// `None` for all topics.
+    pub topic: Option<String>,
     /// Unix time in seconds. Tokens that were issued before it are refused.
-    before_s: u64,
+    pub before_s: u64,
     /// Unix time in seconds at which all of these tokens have expired.
+    pub until_s: u64,
+}
+
+/// A namespace and one of its users.
+pub type UserKey = (Box<str>, Box<str>);
+
+/// Why the state cannot take a removal.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ListError {
+    #[error("the cluster stores its maximum of removed users")]
+    Full,
+    #[error("the stored list of removed users is invalid: {0}")]
+    Unreadable(String),
+}
+
+/// A removal as a list stores it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Stored {
+    /// `None` in `REFUSED_TOKENS`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    namespace: Option<String>,
+    user: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    topic: Option<String>,
+    before_s: u64,
     until_s: u64,
     /// What newer versions store.
     #[serde(flatten)]
@@ -27,112 +80,218 @@ struct DisconnectedUser {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 enum Entry {
-    User(DisconnectedUser),
+    Known(Stored),
     /// An entry of a newer version.
     Unknown(Value),
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct DisconnectedUsers(Vec<Entry>);
+#[derive(Debug, Default)]
+struct List(Vec<Entry>);
 
-impl DisconnectedUsers {
-    fn parse(value: &[u8]) -> Result<Self, String> {
-        serde_json::from_slice(value).map(Self).map_err(|error| error.to_string())
+impl List {
+    fn parse(value: Option<&[u8]>) -> Result<Self, ListError> {
+        let entries = value.map_or(Ok(Vec::new()), serde_json::from_slice);
+        entries.map(Self).map_err(|error| ListError::Unreadable(error.to_string()))
     }
 
-    /// `None` if there are no users.
-    pub fn to_field(&self) -> Option<Box<[u8]>> {
-        // These values can always be encoded.
-        let encoded = serde_json::to_vec(&self.0).unwrap_or_default();
-        (!self.0.is_empty()).then(|| encoded.into())
-    }
-
-    /// Refuses the tokens that the user has now. Forgets users whose tokens have expired.
-    pub fn add(&mut self, user: &str, now_s: u64, until_s: u64) {
-        self.0.retain(|entry| !matches!(entry, Entry::User(user) if user.until_s <= now_s));
-        // A token of this second may be older than this change.
-        let before_s = now_s + 1;
-        let is_known = |known: &&mut DisconnectedUser| known.user == user;
-        if let Some(known) = self.0.iter_mut().filter_map(Entry::user_mut).find(is_known) {
-            // The clock of another node may be ahead of this one's.
-            known.before_s = known.before_s.max(before_s);
-            known.until_s = known.until_s.max(until_s);
-        } else {
-            let (user, other) = (user.to_owned(), Map::new());
-            self.0.push(Entry::User(DisconnectedUser { user, before_s, until_s, other }));
+    /// Adds the entry, and drops those whose tokens have expired.
+    fn add(&mut self, new: Stored, now_s: u64) {
+        self.0.retain(|entry| !matches!(entry, Entry::Known(it) if it.until_s <= now_s));
+        for entry in &mut self.0 {
+            if let Entry::Known(it) = entry
+                && (&it.namespace, &it.user, &it.topic) == (&new.namespace, &new.user, &new.topic)
+            {
+                // The clock of another node may be ahead of this one's.
+                it.before_s = it.before_s.max(new.before_s);
+                it.until_s = it.until_s.max(new.until_s);
+                return;
+            }
         }
+        self.0.push(Entry::Known(new));
     }
 
-    fn users(&self) -> impl Iterator<Item = &DisconnectedUser> {
+    fn known(&self) -> impl Iterator<Item = &Stored> {
         self.0.iter().filter_map(|entry| match entry {
-            Entry::User(user) => Some(user),
+            Entry::Known(stored) => Some(stored),
             Entry::Unknown(_) => None,
         })
     }
 }
 
-impl Entry {
-    fn user_mut(&mut self) -> Option<&mut DisconnectedUser> {
-        match self {
-            Self::User(user) => Some(user),
-            Self::Unknown(_) => None,
-        }
+fn encode(value: &impl Serialize) -> Vec<u8> {
+    // These values can always be encoded.
+    serde_json::to_vec(value).unwrap_or_default()
+}
+
+/// Whether this field is a list of removed users.
+pub(super) fn is_list(name: &str, field: u16) -> bool {
+    field == REFUSED_TOKENS
+        || name == LISTS_NAME && (FIRST_LIST..FIRST_LIST + LISTS).contains(&field)
+}
+
+impl Removal {
+    /// The number of the field for this removal. Readers don't depend on it.
+    fn field(&self) -> u16 {
+        let mut hash = SipHasher24::new();
+        hash.write(&encode(&(&self.namespace, &self.user, &self.topic)));
+        FIRST_LIST + (hash.finish() % u64::from(LISTS)) as u16
+    }
+
+    fn stored(&self) -> Stored {
+        let Self { namespace, user, topic, before_s, until_s } = self.clone();
+        Stored { namespace: Some(namespace), user, topic, before_s, until_s, other: Map::new() }
+    }
+
+    /// The line for the audit log.
+    fn describe(&self) -> Box<str> {
+        let Self { namespace, user, .. } = self;
+        let what = match &self.topic {
+            Some(topic) => format!("removed the user {user} of {namespace} from {topic}"),
+            None => format!("disconnected the user {user} of {namespace}"),
+        };
+        what.chars().filter(|c| !c.is_control()).take(NOTE_LEN_MAX).collect()
     }
 }
 
-impl ControlState {
-    /// The disconnected users of a namespace, to change them.
-    pub fn disconnected_users(&self, namespace: &str) -> Result<DisconnectedUsers, String> {
-        let stored = self.field(namespace, REFUSED_TOKENS);
-        stored.map_or_else(|| Ok(DisconnectedUsers::default()), DisconnectedUsers::parse)
-    }
+/// The entries of all lists, by namespace and user. Those of a user are sorted.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Refusals(BTreeMap<Box<str>, BTreeMap<Box<str>, Vec<Indexed>>>);
 
-    /// The tokens that nodes refuse.
-    pub fn refused_tokens(&self, now_s: u64) -> RefusedTokens {
-        let mut refused = RefusedTokens::default();
-        for namespace in self.with_field(REFUSED_TOKENS) {
-            let users = self.disconnected_users(namespace).unwrap_or_default();
-            for user in users.users().filter(|user| user.until_s > now_s) {
-                refused.insert(namespace, &user.user, user.before_s);
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Indexed {
+    field: u16,
+    topic: Option<Box<str>>,
+    before_s: u64,
+    until_s: u64,
+}
+
+impl Refusals {
+    /// Follows the change of a field. Returns the users with a new or changed entry.
+    pub(super) fn replace(
+        &mut self,
+        name: &str,
+        field: u16,
+        old: Option<&[u8]>,
+        new: Option<&[u8]>,
+    ) -> Vec<UserKey> {
+        if !is_list(name, field) {
+            return Vec::new();
+        }
+        let [old, new] = [old, new].map(|value| indexed(name, field, value));
+        for ((namespace, user), entry) in old.iter().filter(|it| new.binary_search(it).is_err()) {
+            let Some(users) = self.0.get_mut(namespace) else { continue };
+            let Some(entries) = users.get_mut(user) else { continue };
+            entries.retain(|it| it != entry);
+            if entries.is_empty() {
+                users.remove(user);
+            }
+            if users.is_empty() {
+                self.0.remove(namespace);
             }
         }
-        refused
+        let added = new.into_iter().filter(|it| old.binary_search(it).is_err());
+        let add = |(key, entry): (UserKey, Indexed)| {
+            let users = self.0.entry(key.0.clone()).or_default();
+            let entries = users.entry(key.1.clone()).or_default();
+            entries.reserve_exact(1);
+            entries.insert(entries.partition_point(|it| *it < entry), entry);
+            key
+        };
+        added.map(add).collect()
+    }
+
+    fn in_force(&self, namespace: &str, user: &str, now_s: u64) -> impl Iterator<Item = &Indexed> {
+        let entries = self.0.get(namespace).and_then(|users| users.get(user));
+        entries.into_iter().flatten().filter(move |entry| entry.until_s > now_s)
+    }
+}
+
+/// The readable entries of a list, sorted.
+fn indexed(name: &str, field: u16, value: Option<&[u8]>) -> Vec<(UserKey, Indexed)> {
+    let list = List::parse(value).unwrap_or_default();
+    let entries = list.known().filter_map(|it| {
+        let (namespace, topic) = match field {
+            REFUSED_TOKENS => (name, None),
+            _ => (it.namespace.as_deref()?, it.topic.as_deref().map(Into::into)),
+        };
+        let entry = Indexed { field, topic, before_s: it.before_s, until_s: it.until_s };
+        Some(((namespace.into(), it.user.as_str().into()), entry))
+    });
+    let mut entries: Vec<(UserKey, Indexed)> = entries.collect();
+    entries.sort_unstable();
+    entries.dedup();
+    entries
+}
+
+impl ControlState {
+    /// Where nodes refuse a token of this user. A token without its time of issue counts as an
+    /// earlier one.
+    pub fn removed(
+        &self,
+        namespace: &str,
+        user: &str,
+        issued_s: Option<u64>,
+        now_s: u64,
+    ) -> Removed {
+        let entries = self.index.refusals.in_force(namespace, user, now_s);
+        let later = entries.filter(|entry| issued_s.is_none_or(|issued| issued < entry.before_s));
+        let topics: Option<Vec<_>> = later.map(|entry| entry.topic.clone()).collect();
+        topics.map_or(Removed::Everywhere, Removed::From)
+    }
+
+    /// Whether the state refuses the tokens of this removal.
+    pub fn has_removal(&self, removal: &Removal, now_s: u64) -> bool {
+        self.index.refusals.in_force(&removal.namespace, &removal.user, now_s).any(|entry| {
+            entry.topic.as_deref() == removal.topic.as_deref()
+                && entry.before_s >= removal.before_s
+                && entry.until_s >= removal.until_s
+        })
+    }
+
+    pub fn has_removals(&self) -> bool {
+        !self.index.refusals.0.is_empty()
+    }
+
+    /// The changes that store a removal. They belong into one log entry.
+    pub fn changes_for(&self, removal: &Removal, now_s: u64) -> Result<Vec<Change>, ListError> {
+        let field = removal.field();
+        let mut list = List::parse(self.field(LISTS_NAME, field))?;
+        list.add(removal.stored(), now_s);
+        let own = list.known().filter(|it| it.namespace.as_ref() == Some(&removal.namespace));
+        let value = encode(&list.0);
+        if value.len() > LIST_LEN_MAX || encode(&own.collect::<Vec<_>>()).len() > SHARE_LEN_MAX {
+            return Err(ListError::Full);
+        }
+        let set = self.set_list(LISTS_NAME, field, value, removal);
+        if self.is_namespace(LISTS_NAME) {
+            return Ok(vec![set]);
+        }
+        Ok(vec![
+            Change::CreateNamespace { name: LISTS_TEMPLATE.into(), quota: QuotaRecord::default() },
+            set,
+            Change::DeleteNamespace { name: LISTS_TEMPLATE.into(), contents: false },
+        ])
+    }
+
+    /// The change that stores a removal where earlier versions read it. `None` if they have no
+    /// place for it.
+    pub fn change_for_earlier_versions(&self, removal: &Removal, now_s: u64) -> Option<Change> {
+        let name = removal.namespace.as_str();
+        if removal.topic.is_some() || !self.is_namespace(name) {
+            return None;
+        }
+        let mut list = List::parse(self.field(name, REFUSED_TOKENS)).ok()?;
+        list.add(Stored { namespace: None, ..removal.stored() }, now_s);
+        let value = Some(encode(&list.0)).filter(|value| value.len() <= FIELD_LEN_MAX)?;
+        Some(self.set_list(name, REFUSED_TOKENS, value, removal))
+    }
+
+    fn set_list(&self, name: &str, field: u16, value: Vec<u8>, removal: &Removal) -> Change {
+        let (expected, what) = (Some(self.field_revision(name, field)), removal.describe());
+        let (name, value) = (name.into(), Some(value.into()));
+        Change::SetNamespaceField { name, field, value, expected, what }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::DisconnectedUsers;
-
-    #[test]
-    fn users_are_forgotten_when_their_tokens_have_expired() {
-        let stored = br#"[{"user":"ann","before_s":11,"until_s":500,"why":"spam"}]"#;
-        let mut users = DisconnectedUsers::parse(stored).unwrap();
-        users.add("bob", 20, 100);
-        users.add("ann", 30, 400);
-        let field = users.to_field().unwrap();
-        assert_eq!(DisconnectedUsers::parse(&field).as_ref(), Ok(&users));
-        let ann = users.users().next().unwrap();
-        assert_eq!((ann.before_s, ann.until_s, ann.other["why"].as_str()), (31, 500, Some("spam")));
-        users.add("cat", 100, 200);
-        assert_eq!(rows(&users), [("ann", 31, 500), ("cat", 101, 200)]);
-        users.add("cat", 600, 700);
-        assert_eq!(rows(&users), [("cat", 601, 700)]);
-        users.add("cat", 590, 650);
-        assert_eq!(rows(&users), [("cat", 601, 700)], "the clock of this node is behind");
-    }
-
-    #[test]
-    fn entries_of_newer_versions_stay_in_the_list() {
-        let stored = br#"[{"device":"d1","until_s":5},{"user":"ann","before_s":11,"until_s":500}]"#;
-        let mut users = DisconnectedUsers::parse(stored).unwrap();
-        assert_eq!(rows(&users), [("ann", 11, 500)]);
-        users.add("bob", 20, 100);
-        let field = String::from_utf8(users.to_field().unwrap().into()).unwrap();
-        assert!(field.contains(r#"{"device":"d1","until_s":5}"#), "{field}");
-    }
-
-    fn rows(users: &DisconnectedUsers) -> Vec<(&str, u64, u64)> {
-        users.users().map(|user| (&*user.user, user.before_s, user.until_s)).collect()
-    }
-}
+mod tests;

@@ -19,6 +19,7 @@ use super::command::{Answer, Answers, Batch, Bound, Change, Command, Refusal};
 use super::fields::{FieldChange, Fields};
 use super::index::Index;
 use super::records::{AuditLine, GroupId, KeyEntry, Lease, LeaseKey, LeaseState, NamespaceEntry};
+use super::refused_tokens::UserKey;
 
 /// Tokens start at the Unix time in seconds times this. So they rise even after a group without
 /// disks has lost everything. They stay below 2^53 for thousands of years.
@@ -62,6 +63,8 @@ pub struct Applied {
 pub struct Touched {
     pub access: BTreeSet<AccessChange>,
     pub leases: BTreeSet<LeaseKey>,
+    /// Users with a new refusal of their tokens.
+    pub users: BTreeSet<UserKey>,
 }
 
 /// A change that can end sessions. A new key ends none.
@@ -69,7 +72,7 @@ pub struct Touched {
 pub enum AccessChange {
     /// The key with this id was revoked, or deleted with its namespace.
     KeyRevoked(Box<str>),
-    /// A namespace or one of its fields was created, changed or deleted.
+    /// A namespace or its topic rules were created, changed or deleted.
     Namespaces,
 }
 

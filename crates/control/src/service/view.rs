@@ -71,11 +71,9 @@ impl ControlHandle {
 
     /// What the authenticator needs of the state. See `ClusterAccess` for the arguments.
     pub fn access(&self, closed: bool, overridden: usize) -> ClusterAccess {
-        let now_s = self.shared.clock.unix_ms() / 1_000;
         self.read(|state| ClusterAccess {
             keys: Arc::new(self.clone()),
             quotas: quotas(state),
-            refused: state.refused_tokens(now_s),
             revision: state.revision(),
             closed,
             overridden,

@@ -69,7 +69,7 @@ impl Service<http::Request<Body>> for CallService {
                 Some(kind) => this.answer(kind, request).await,
                 None if path == GREET_PATH => this.greet(request),
                 None => Err(Status::unimplemented(
-                    "unknown method: this service has only Greet, Call, History and Status",
+                    "unknown method: this service has only Greet, Call, History, Status and Removal",
                 )),
             };
             Ok(answered.unwrap_or_else(Status::into_http))

@@ -48,6 +48,8 @@ pub enum Task {
     ControlAccess,
     /// Keeps the node closed while it may lack topic rules.
     ControlRules,
+    /// Ends the clients of removed users.
+    ControlRemovals,
     /// Reads the keys that token issuers publish.
     IssuerKeys,
     /// Sends a request to a handler, publishes the messages of an answer, or closes unused
@@ -135,6 +137,7 @@ impl Task {
             | Self::ControlReports
             | Self::ControlAccess
             | Self::ControlRules
+            | Self::ControlRemovals
             | Self::IssuerKeys
             | Self::HandlerLeaves
             | Self::Probe
@@ -196,6 +199,7 @@ impl Task {
             Self::ControlReports => "control-reports",
             Self::ControlAccess => "control-access",
             Self::ControlRules => "control-rules",
+            Self::ControlRemovals => "control-removals",
             Self::IssuerKeys => "issuer-keys",
             Self::HandlerCalls => "handler-calls",
             Self::HandlerLeaves => "handler-leaves",

@@ -102,7 +102,12 @@ fn all() -> Vec<DetectedProblem> {
             inputs.web_certificate = Some(not_after);
         })
     };
-    let missing_rules = MissingRules { why: "no copy", hint: "wait", allows_readiness: false };
+    let missing_rules = MissingRules {
+        why: "no copy",
+        hint: "wait",
+        allows_readiness: false,
+        refuses_users: false,
+    };
     let all = [
         found(|inputs| inputs.fatal = Some("front-grpc ended".to_owned())),
         found(|inputs| inputs.isolated = Some("no member hears it".to_owned())),

@@ -66,7 +66,7 @@ impl RefusalReason {
             "key_expired" | "token_expired" => Self::Expired,
             "unauthenticated" | "token_key_pending" => Self::Credential,
             "other_namespace" | "other_user" => Self::Namespace,
-            "forbidden" => Self::Right,
+            "forbidden" | "removed" => Self::Right,
             "topic_off" | "handler_only" | "no_handler" | "event_not_allowed" => Self::Rule,
             "handler_refused" => Self::Handler,
             "handler_down" | "handler_no_answer" | "busy" => Self::HandlerDown,

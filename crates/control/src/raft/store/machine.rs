@@ -25,6 +25,7 @@ use super::error::StoreIoError;
 use super::log::any;
 use super::recent::{ChangeCursor, Recent};
 use super::records::{self, LogEntry};
+use crate::model::refused_tokens::UserKey;
 use crate::model::{AccessChange, Answers, ControlState, LeaseKey};
 
 /// The state after the last applied entry.
@@ -57,9 +58,10 @@ struct Shared {
     has_joined: AtomicBool,
     applied_state: RwLock<AppliedState>,
     changes: Mutex<ChangeSet>,
-    /// Both change only while `applied_state` is locked for writing.
+    /// These change only while `applied_state` is locked for writing.
     recent_access: Mutex<Recent<AccessChange>>,
     recent_leases: Mutex<Recent<LeaseKey>>,
+    recent_users: Mutex<Recent<UserKey>>,
     /// Index of the last applied entry. Wakes tasks that wait for an index.
     index: watch::Sender<u64>,
     changed: Changed,
@@ -130,6 +132,11 @@ impl StateReader {
         self.shared.recent_leases.lock().since(cursor, concerns)
     }
 
+    /// See `ControlHandle::removed_since`.
+    pub fn removed_since(&self, cursor: &mut ChangeCursor) -> Option<BTreeSet<UserKey>> {
+        self.shared.recent_users.lock().since(cursor, |_| true)
+    }
+
     /// See `ControlHandle::access_since`.
     pub fn access_since(&self, cursor: &mut ChangeCursor) -> Option<BTreeSet<AccessChange>> {
         let applied_state = self.shared.applied_state.read();
@@ -173,6 +180,7 @@ impl Machine {
             changes: Mutex::new(ChangeSet { all: true, ..ChangeSet::default() }),
             recent_access: Mutex::default(),
             recent_leases: Mutex::default(),
+            recent_users: Mutex::default(),
             index,
             changed,
         });
@@ -225,6 +233,7 @@ impl Shared {
                     let applied = Arc::make_mut(&mut applied_state.state).apply(&batch);
                     recent_access.note(&applied.touched.access);
                     recent_leases.note(&applied.touched.leases);
+                    self.recent_users.lock().note(&applied.touched.users);
                     if !changes.all {
                         changes.leases.extend(applied.touched.leases);
                         changes.limit_size();
@@ -249,6 +258,7 @@ impl Shared {
         *self.changes.lock() = ChangeSet { all: true, ..ChangeSet::default() };
         *self.recent_access.lock() = Recent::default();
         *self.recent_leases.lock() = Recent::default();
+        *self.recent_users.lock() = Recent::default();
         self.index.send_replace(index(applied_state.applied));
         self.changed.send_replace(());
     }

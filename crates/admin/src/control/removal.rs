@@ -1,0 +1,72 @@
+//! Removes a user from one topic or from all. The broker does the work.
+
+use tonic::{Code, Request, Response, Status};
+use waxwing_base::types::Namespace;
+use waxwing_broker::{AuthContext, RemoveError, RemoveFailure, RemoveRequest};
+use waxwing_grpc::convert::{status, status_of};
+use waxwing_grpc::{GrpcDeps, RequestContext};
+use waxwing_proto::v1::{
+    DisconnectUserRequest, DisconnectUserResponse, RemoveUserRequest, RemoveUserResponse,
+};
+
+use super::access::unknown_namespace;
+use super::{ControlService, author};
+
+pub(super) async fn remove_user(
+    ControlService { deps, .. }: &ControlService,
+    request: Request<RemoveUserRequest>,
+) -> Result<Response<RemoveUserResponse>, Status> {
+    let (context, by) = (RequestContext::of(&request)?.clone(), author(&request));
+    let unconfirmed = remove(deps, context.auth(), &by, context.namespace(), request.into_inner());
+    Ok(Response::new(RemoveUserResponse { unconfirmed: unconfirmed.await? }))
+}
+
+pub(super) async fn disconnect_user(
+    ControlService { deps, .. }: &ControlService,
+    request: Request<DisconnectUserRequest>,
+) -> Result<Response<DisconnectUserResponse>, Status> {
+    let (auth, by) = (RequestContext::require_admin(&request)?.auth().clone(), author(&request));
+    let DisconnectUserRequest { namespace, user, refuse_for } = request.into_inner();
+    let namespace = match &*namespace {
+        "" => Namespace::default(),
+        name => Namespace::parse(name)
+            .map_err(|bad| status(Code::InvalidArgument, "bad_namespace", bad.to_string()))?,
+    };
+    let request = RemoveUserRequest { user, topic: None, refuse_for };
+    let unconfirmed = remove(deps, &auth, &by, &namespace, request).await?;
+    Ok(Response::new(DisconnectUserResponse { unconfirmed }))
+}
+
+async fn remove(
+    deps: &GrpcDeps,
+    auth: &AuthContext,
+    by: &str,
+    namespace: &Namespace,
+    RemoveUserRequest { user, topic, refuse_for }: RemoveUserRequest,
+) -> Result<Vec<String>, Status> {
+    // An operator can name any namespace, so a typing error would remove no user.
+    if auth.may_admin().is_ok() && !exists(deps, namespace) {
+        return Err(unknown_namespace(namespace.as_str()));
+    }
+    let refuse_for = waxwing_grpc::duration(refuse_for).map_err(|error| status_of(&error))?;
+    let request = RemoveRequest { namespace, user: &user, topic: topic.as_deref(), refuse_for, by };
+    deps.broker.remove_user(auth, request).await.map_err(|error| match error {
+        RemoveError::Broker(error) => status_of(&error),
+        RemoveError::Failed { kind, code, message, hint } => {
+            let kind = match kind {
+                RemoveFailure::Invalid => Code::InvalidArgument,
+                RemoveFailure::Precondition => Code::FailedPrecondition,
+                RemoveFailure::Limit => Code::ResourceExhausted,
+                RemoveFailure::Unavailable => Code::Unavailable,
+                RemoveFailure::Unknown => Code::Aborted,
+            };
+            status(kind, code, if hint.is_empty() { message } else { format!("{message}; {hint}") })
+        }
+    })
+}
+
+fn exists(deps: &GrpcDeps, namespace: &Namespace) -> bool {
+    let policy = deps.broker.authenticator().policy();
+    policy.is_some_and(|policy| policy.quotas().of(namespace).is_some())
+        || deps.control.read(|state| state.is_namespace(namespace.as_str()))
+}

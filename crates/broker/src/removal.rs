@@ -1,0 +1,178 @@
+//! Removes a user from one topic or from all, on all nodes.
+//!
+//! 1. The Raft group stores the removal. A node that has applied it gives the user's earlier tokens
+//!    no right there (`auth::removed`), and ends the clients that have such a right.
+//! 2. Each node confirms that it has done both.
+//!
+//! Invariant: a node confirms a removal only after it has closed the mailboxes of these clients.
+
+mod error;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::{BoxFuture, join_all};
+use waxwing_base::types::{Incarnation, Namespace, NodeName};
+use waxwing_control::model::refused_tokens::Removal;
+use waxwing_control::service::ControlHandle;
+use waxwing_link::{CallHandler, LinksHandle};
+use waxwing_membership::MemberState;
+use waxwing_runtime::supervise::Task;
+
+use crate::auth::removed;
+use crate::{AuthContext, Broker, BrokerError, BrokerInner};
+pub use error::{RemoveError, RemoveFailure};
+
+/// For namespaces without an app. Tokens rarely live longer.
+const REFUSE_FOR_DEFAULT: Duration = Duration::from_secs(30 * 86_400);
+const REFUSE_FOR_MAX: Duration = Duration::from_secs(10 * 365 * 86_400);
+const USER_LEN_MAX: usize = 1_024;
+/// How long a removal waits for a node. This includes an election.
+const CONFIRM_MAX: Duration = Duration::from_secs(3);
+/// The reply of a node that confirms.
+const CONFIRMED: &[u8] = b"true";
+
+#[derive(Debug, Clone, Copy)]
+pub struct RemoveRequest<'a> {
+    pub namespace: &'a Namespace,
+    pub user: &'a str,
+    /// `None` for all topics.
+    pub topic: Option<&'a str>,
+    pub refuse_for: Option<Duration>,
+    /// The caller, for the audit log.
+    pub by: &'a str,
+}
+
+/// The parts of the node that a removal needs.
+pub(crate) struct RemovalDeps {
+    control: ControlHandle,
+    links: LinksHandle,
+}
+
+impl Broker {
+    /// Applies the removals that the cluster stores. Call this before the fronts start.
+    pub fn start_removals(&self, control: ControlHandle, links: LinksHandle) {
+        let (shared, weak) = (&self.shared, Arc::downgrade(&self.shared));
+        shared.authenticator.refuse_removed(control.clone());
+        links.answer_removal_calls(Arc::new(ConfirmHandler(weak.clone())));
+        let _ = shared.removals.set(RemovalDeps { control: control.clone(), links });
+        let shutdown = shared.supervisor.shutdown().clone();
+        let _ = shared.supervisor.spawn_restarting(Task::ControlRemovals, move || {
+            removed::follow(weak.clone(), control.clone(), shutdown.clone())
+        });
+    }
+
+    /// Removes a user. Returns the nodes that have not confirmed, by name.
+    pub async fn remove_user(
+        &self,
+        auth: &AuthContext,
+        request: RemoveRequest<'_>,
+    ) -> Result<Vec<String>, RemoveError> {
+        let shared = &self.shared;
+        auth.may_remove(request.namespace, request.topic)?;
+        self.recheck_auth(auth)?;
+        let removal = self.removal(auth, request)?;
+        let RemovalDeps { control, links } = shared.removals.get().ok_or(BrokerError::Draining)?;
+        // Operators rely on `waxwing disconnect` during an upgrade, too. The list for earlier
+        // versions is too slow for each logout.
+        control.store_removal(request.by, &removal, auth.may_admin().is_ok()).await?;
+
+        // A name has two entries while the group replaces a member.
+        let mut members = BTreeMap::<String, bool>::new();
+        for member in control.members() {
+            *members.entry(member.name).or_default() |=
+                member.state.is_some_and(|state| state != MemberState::Down);
+        }
+        let mut calls = Vec::new();
+        for (name, is_up) in &members {
+            calls.push(shared.request_confirmation(links, name, *is_up, &removal));
+        }
+        let confirmed = join_all(calls).await;
+
+        // `iat` has whole seconds. From here on, new tokens are later than the removal.
+        let left_ms = (removal.before_s * 1_000).saturating_sub(shared.clock.unix_ms());
+        tokio::time::sleep(Duration::from_millis(left_ms.min(1_000))).await;
+        let unconfirmed = members.into_keys().zip(confirmed).filter(|(_, confirmed)| !confirmed);
+        Ok(unconfirmed.map(|(name, _)| name).collect())
+    }
+
+    fn removal(
+        &self,
+        auth: &AuthContext,
+        RemoveRequest { namespace, user, topic, refuse_for, .. }: RemoveRequest<'_>,
+    ) -> Result<Removal, RemoveError> {
+        if user.is_empty() || user.len() > USER_LEN_MAX {
+            let why = format!("a user has 1 to {USER_LEN_MAX} bytes: the claim sub of the tokens");
+            return Err(RemoveError::bad_user(why));
+        }
+        if refuse_for.is_some_and(|time| time.is_zero()) {
+            return Err(RemoveError::bad_user("refuse_for must be more than 0".to_owned()));
+        }
+        if let Some(topic) = topic {
+            self.shared.topic(namespace, topic, &auth.limits(&self.shared.limits))?;
+        }
+        let lifetime = || self.authenticator().policy()?.token_lifetime(namespace);
+        let refuse_for = refuse_for.or_else(lifetime).unwrap_or(REFUSE_FOR_DEFAULT);
+        // A token of this second may be older than this request.
+        let before_s = self.shared.clock.unix_ms() / 1_000 + 1;
+        Ok(Removal {
+            namespace: namespace.to_string(),
+            user: user.to_owned(),
+            topic: topic.map(str::to_owned),
+            before_s,
+            until_s: before_s + refuse_for.min(REFUSE_FOR_MAX).as_secs().max(1),
+        })
+    }
+}
+
+impl BrokerInner {
+    async fn request_confirmation(
+        &self,
+        links: &LinksHandle,
+        node: &str,
+        is_up: bool,
+        removal: &Removal,
+    ) -> bool {
+        if node == self.node.as_str() {
+            return self.confirm(removal).await;
+        }
+        let (true, Ok(node)) = (is_up, NodeName::parse(node)) else { return false };
+        let call =
+            links.call_removal(&node, serde_json::to_vec(removal).unwrap_or_default().into());
+        matches!(tokio::time::timeout(CONFIRM_MAX, call).await, Ok(Ok(reply)) if reply == CONFIRMED)
+    }
+
+    /// Waits until this node has the removal, and ends the user's clients. Returns `false` if the
+    /// removal does not arrive in time.
+    async fn confirm(&self, removal: &Removal) -> bool {
+        let Some(RemovalDeps { control, .. }) = self.removals.get() else { return false };
+        let mut changes = control.changes();
+        let arrived = async {
+            while !control.read(|state| state.has_removal(removal, self.clock.unix_ms() / 1_000)) {
+                changes.changed().await.ok()?;
+            }
+            Some(())
+        };
+        let has_arrived = matches!(tokio::time::timeout(CONFIRM_MAX, arrived).await, Ok(Some(())));
+        if has_arrived {
+            self.end_removed(Some((&removal.namespace, &removal.user)));
+        }
+        has_arrived
+    }
+}
+
+/// Answers other nodes. The reference is weak, because the broker holds the links.
+struct ConfirmHandler(Weak<BrokerInner>);
+
+impl CallHandler for ConfirmHandler {
+    fn answer(&self, _: NodeName, _: Incarnation, payload: Bytes) -> BoxFuture<'_, Bytes> {
+        Box::pin(async move {
+            match (self.0.upgrade(), serde_json::from_slice::<Removal>(&payload)) {
+                (Some(shared), Ok(removal)) if shared.confirm(&removal).await => CONFIRMED.into(),
+                _ => Bytes::from_static(b"false"),
+            }
+        })
+    }
+}
