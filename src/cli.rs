@@ -4,6 +4,7 @@
 //! SIGINT and SIGTERM.
 
 mod admin;
+mod app;
 mod attach;
 pub mod bench;
 mod certs;
@@ -86,6 +87,8 @@ pub enum Command {
     Start(Box<start::StartArgs>),
     /// Run a cluster on this machine, to try things and to cause failures.
     Dev(dev::DevArgs),
+    /// Print what a backend needs to connect, such as WAXWING_APP.
+    App(Box<app::AppArgs>),
     /// Check a configuration without starting a node.
     CheckConfig(Box<settings::CheckArgs>),
     /// Check the settings, then make a node on this machine read them again.
@@ -195,6 +198,7 @@ pub async fn run(cli: Cli) -> ExitCode {
         Command::Init(args) => init::run(&args, globals),
         Command::Start(args) => start::run(*args).await,
         Command::Dev(args) => dev::run(&args).await,
+        Command::App(args) => app::run(&args, globals),
         Command::CheckConfig(args) => settings::check(*args, globals),
         Command::Reload(args) => reload::run(*args, globals),
         Command::Config(args) => settings::run(args, globals),

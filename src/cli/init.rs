@@ -1,9 +1,11 @@
-//! `waxwing init`: writes the application's file and `.env`.
+//! `waxwing init`: writes the application's file and `.env`, or the files for production.
 //!
 //! Invariant: no file is overwritten and no line is changed, so a second run adds only what is
 //! missing.
 
 mod files;
+mod platforms;
+mod production;
 
 use std::cell::Cell;
 use std::os::unix::fs::MetadataExt as _;
@@ -26,18 +28,31 @@ use files::{PRIVATE, PUBLIC, append, create, fill, ignore, new_secret};
 const APP_URL: (&str, &str) = ("APP_URL", "http://localhost:8000");
 
 #[derive(Debug, clap::Args)]
-#[command(after_help = "It overwrites nothing. A second run adds only what is missing.")]
+#[command(after_help = "It overwrites nothing. A second run adds only what is missing.\n\n\
+    Examples:\n  waxwing init\n  \
+    waxwing init --for compose --domain live.example.com --set APP_URL=https://example.com\n  \
+    waxwing init --for systemd --hosts a,b,c --domain live.example.com\n  \
+    waxwing init --for kubernetes --domain live.example.com --image registry.example.com/waxwing")]
 pub struct InitArgs {
     /// Name of the app in a new waxwing.app.toml. Default: from the name of this folder.
     #[arg(long, value_parser = app_name)]
     name: Option<String>,
+    #[command(flatten)]
+    production: production::ProductionArgs,
 }
 
 pub(super) fn run(args: &InitArgs, globals: &Globals) -> anyhow::Result<()> {
     let app_file = Path::new(apps::FILE);
-    write_development(args, app_file, globals)?;
+    let plan = args.production.plan()?;
+    // On a server, `.env` can hold the values of production.
+    if plan.is_none() || !app_file.exists() {
+        write_development(args, app_file, globals)?;
+    }
+    if let Some(plan) = plan {
+        return production::write(&args.production, &plan, globals);
+    }
     let next = "\nNext: `waxwing dev` starts three nodes with these rules. Your backend finds them with\n\
-                WAXWING_APP of .env.";
+                WAXWING_APP of .env. For production, see `waxwing init --help`.";
     print_notice(globals, next);
     Ok(())
 }

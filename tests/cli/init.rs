@@ -1,13 +1,20 @@
-//! `waxwing init`.
+//! `waxwing init` and `waxwing app`. scripts/deploy-test.sh runs the generated files.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use cluster_tests::cli::{Output, output, waxwing};
 use waxwing_base::app::AppVariable;
 use waxwing_base::dotenv;
 use waxwing_rights::derive::ClusterSecret;
+
+const COMPOSE: &str = "init --for compose --domain live.example.com";
+const APP_FILE: &str = "waxwing.app.toml";
+const SECRET: &str = "waxwing-deploy/cluster.secret";
+const VARIABLES: &str = "waxwing-deploy/variables.env";
+const NEW: &str = "0123456789abcdef0123456789abcdef\n";
 
 /// The folder of an application.
 struct Folder {
@@ -21,6 +28,13 @@ impl Folder {
         let path = parent.path().join(name);
         fs::create_dir(&path).unwrap();
         Self { path, _parent: parent }
+    }
+
+    fn deployed() -> Self {
+        let folder = Self::named("shop");
+        folder.ok(&format!("{COMPOSE} --set APP_URL=https://example.com"));
+        folder.ok("app prepare");
+        folder
     }
 
     fn run(&self, line: &str) -> Output {
@@ -43,6 +57,17 @@ impl Folder {
     fn mode(&self, name: &str) -> u32 {
         fs::metadata(self.path.join(name)).unwrap().mode() & 0o777
     }
+
+    fn variable(&self, line: &str) -> AppVariable {
+        AppVariable::parse(&self.ok(line).stdout).unwrap()
+    }
+}
+
+fn contents(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let Ok(entries) = fs::read_dir(path) else {
+        return [(path.to_owned(), fs::read(path).unwrap())].into();
+    };
+    entries.flat_map(|entry| contents(&entry.unwrap().path())).collect()
 }
 
 fn cluster(secret: &str) -> ClusterSecret {
@@ -65,8 +90,7 @@ fn init_writes_an_app_and_its_private_variable() {
         assert_eq!(app.secret, cluster(get("WAXWING_DEV_SECRET")).app_secret(name, 1));
         assert_eq!(get("APP_URL"), "http://localhost:8000");
         assert_eq!((folder.mode(".env"), folder.read(".gitignore")), (0o600, ".env\n".to_owned()));
-        folder.ok("init");
-        assert_eq!(folder.read(".env"), env);
+        assert_eq!(folder.ok("app show -o json").json()["key"], app.key());
     }
 }
 
@@ -83,5 +107,140 @@ fn init_keeps_the_lines_of_env() {
         assert!(fs::read(folder.path.join(".env")).unwrap().starts_with(&before));
         assert_eq!(dotenv::get(&folder.read(".env"), "APP_URL"), Some("mine"));
         assert_eq!(folder.read(".gitignore"), "target\n.env\n");
+        folder.ok("app show");
     }
+}
+
+#[test]
+fn second_run_changes_nothing() {
+    for line in [
+        "init",
+        COMPOSE,
+        "init --for systemd --hosts a,10.0.0.2,fd00::3 --domain https://Live.example.com/",
+        "init --for kubernetes --domain live.example.com --image example.com/waxwing:1",
+    ] {
+        let folder = Folder::named("shop");
+        folder.write("Dockerfile", "");
+        folder.ok(line);
+        let before = contents(&folder.path);
+        folder.ok(line);
+        assert_eq!(contents(&folder.path), before, "{line}");
+        for (path, bytes) in before {
+            assert!(!String::from_utf8(bytes).unwrap().contains("{{"), "{}", path.display());
+        }
+        if line != "init" {
+            assert_eq!(folder.read(".dockerignore"), "waxwing-deploy\n");
+            assert!(
+                folder.read("waxwing-deploy/.gitignore").starts_with("cluster.secret\napplied\n")
+            );
+            assert_eq!(folder.variable("app env").pages, ["https://live.example.com"]);
+        }
+    }
+}
+
+#[test]
+fn wrong_flags_write_nothing() {
+    let folder = Folder::named("shop");
+    for (flags, expected) in [
+        ("--name Shop", "such as shop"),
+        ("--for compose", "--domain"),
+        ("--domain a.example.com", "--for"),
+        ("--for compose --domain a.example.com{", "such as live.example.com"),
+        ("--for compose --domain a.example.com:8443", "without port"),
+        ("--for compose --domain 10.0.0.1", "must be a name"),
+        ("--for compose --domain bücher.example", "Punycode"),
+        ("--for compose --domain a.example --hosts a,b,c", "one machine"),
+        ("--for compose --domain a.example --image a\"b", "must look like"),
+        ("--for compose --domain a.example --set A=$B", "'$'"),
+        ("--for compose --domain a.example --dir ../up", "beside"),
+        ("--for systemd --domain a.example --hosts a,b,A", "three different"),
+        ("--for systemd --domain a.example --hosts a,b,c;d", "a name or an IP address"),
+        ("--for systemd --domain a.example --hosts=a,b,-v", "a name or an IP address"),
+        ("--for kubernetes --domain a.example --hosts a", "leave out --hosts"),
+    ] {
+        folder.run(&format!("init {flags}")).expect_error(64, expected);
+    }
+    assert!(contents(&folder.path).is_empty());
+}
+
+#[test]
+fn existing_deployment_gets_no_new_secret() {
+    let folder = Folder::deployed();
+    assert_eq!(folder.mode(SECRET), 0o600);
+    folder.run("init --for compose --domain b.example").expect_error(1, "other options");
+    fs::remove_file(folder.path.join(SECRET)).unwrap();
+    folder.run(COMPOSE).expect_error(0, "Copy the secret of this cluster");
+    folder.run("app env").expect_error(1, "cluster.secret is missing");
+}
+
+#[test]
+fn variables_of_production_are_required_and_plain() {
+    let folder = Folder::named("shop");
+    folder.run(COMPOSE).expect_error(0, "Set APP_URL in waxwing-deploy/variables.env");
+    folder.run("app prepare").expect_error(1, "has no value for APP_URL");
+    folder.write(VARIABLES, "\u{feff}export APP_URL=\"https://example.com\" # shop\r\n");
+    folder.ok("app prepare");
+    assert_eq!(
+        folder.read("waxwing-deploy/applied/variables.env"),
+        "APP_URL=https://example.com\n"
+    );
+}
+
+#[test]
+fn faulty_app_file_does_not_reach_the_nodes() {
+    let folder = Folder::deployed();
+    let before = contents(&folder.path.join("waxwing-deploy"));
+    folder.write(APP_FILE, folder.read(APP_FILE).replace("pattern", "patern"));
+    folder.run("app prepare").expect_error(64, "waxwing.app.toml:9");
+    assert_eq!(contents(&folder.path.join("waxwing-deploy")), before);
+}
+
+#[test]
+fn cluster_secret_changes_only_in_safe_steps() {
+    let folder = Folder::deployed();
+    let old = folder.read(SECRET);
+    for secrets in [NEW.to_owned(), format!("{NEW}{old}")] {
+        folder.write(SECRET, secrets);
+        folder.run("app prepare").expect_error(1, "would split");
+    }
+    folder.write(SECRET, format!("{old}{NEW}"));
+    folder.run("app env").expect_error(0, "lack the latest changes");
+    folder.ok("app prepare");
+    folder.run("app env").expect_error(0, "from the second line");
+    let app = folder.variable("app env");
+    assert_eq!((app.authorities.len(), app.secret), (2, cluster(NEW).app_secret("shop", 1)));
+    assert_eq!(waxwing_base::pem::ders(&folder.ok("app show --ca").stdout), Ok(app.authorities));
+    for secrets in [format!("{NEW}{old}"), NEW.to_owned()] {
+        folder.write(SECRET, secrets);
+        folder.ok("app prepare");
+    }
+}
+
+#[test]
+fn reverted_file_revives_no_secret() {
+    let folder = Folder::deployed();
+    let with = |line: &str| folder.write(APP_FILE, format!("[[app]]\nname = \"shop\"\n{line}"));
+    for line in ["secrets = [1, 2]", "secrets = [1]", "secrets = [1, 2]", "secrets = [2]"] {
+        with(line);
+        folder.ok("app prepare");
+    }
+    with("");
+    folder.run("app prepare").expect_error(1, "would be valid again");
+}
+
+#[test]
+fn env_takes_flags_and_one_of_several_apps() {
+    let folder = Folder::deployed();
+    folder.write(APP_FILE, "[[app]]\nname = \"a\"\n[[app]]\nname = \"b\"\nnamespaces = [\"b\"]");
+    folder.run("app env").expect_error(64, "name one of the apps: a, b");
+    folder.run("app env c").expect_error(64, "name one of the apps: a, b");
+    let recorded = folder.variable("app env b --grpc x:1,y:2");
+    assert_eq!((recorded.grpc.join(" "), recorded.http.len()), ("x:1 y:2".to_owned(), 3));
+
+    fs::rename(folder.path.join("waxwing-deploy"), folder.path.join("other")).unwrap();
+    folder.run("app env b").expect_error(1, "--grpc is not given");
+    let flags =
+        "--grpc x:1 --http x:2 --pages https://x --cluster-secret-file other/cluster.secret";
+    assert_eq!(folder.variable(&format!("app env b {flags}")).secret, recorded.secret);
+    assert_eq!(folder.ok("app show b --dir other -o json").json()["key"], recorded.key());
 }

@@ -11,6 +11,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 pub(super) const PRIVATE: u32 = 0o600;
 pub(super) const PUBLIC: u32 = 0o644;
+pub(super) const SCRIPT: u32 = 0o755;
 
 /// Replaces each `{{name}}` of a template. The caller has checked that the values need no escape.
 pub(super) fn fill(template: &str, values: &[(&str, &str)]) -> String {

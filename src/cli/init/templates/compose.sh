@@ -1,0 +1,14 @@
+mkdir -p data/a data/b data/c
+cat >.env <<END
+NODE_USER=$(id -u):$(id -g)
+PROXY_FILES=$(cat applied/proxy/* | cksum | tr ' ' -)
+END
+
+# A new node is not ready without the others, so all start together.
+docker compose up --detach --no-recreate a b c
+for node in a b c; do
+    docker compose up --detach --no-deps --wait ${restart:+--force-recreate} $node
+    docker compose exec -T $node /waxwing reload --pid 1
+    docker compose exec -T $node /waxwing wait --members 3 --converged --timeout 60s
+done
+docker compose up --detach caddy
