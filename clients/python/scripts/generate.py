@@ -71,9 +71,9 @@ def keep_used(file: FileDescriptorProto) -> None:
     file.ClearField("service")
     file.ClearField("options")
     if file.name == "waxwing/v1/control.proto":
-        leases = [message for message in file.message_type if "Lease" in message.name]
+        used = [it for it in file.message_type if "Lease" in it.name or "RemoveUser" in it.name]
         del file.message_type[:]
-        file.message_type.extend(leases)
+        file.message_type.extend(used)
 
 
 def pieces(data: bytes) -> list[bytes]:

@@ -8,7 +8,7 @@ const METHODS = {
   Session: ['Open'],
   PubSub: ['History'],
   Presence: ['List'],
-  Control: ['AcquireLease', 'RenewLease', 'ReleaseLease'],
+  Control: ['AcquireLease', 'RenewLease', 'ReleaseLease', 'RemoveUser'],
 };
 const PACKAGE = 'waxwing.v1';
 const SCALARS = { string: 'string', bytes: 'Buffer', bool: 'boolean' }; // all others are numbers

@@ -11,8 +11,8 @@ export const PAGE = inPackage('../../docs/reference/typescript.md');
 const HEAD = `# TypeScript package
 
 These are the items of the package \`waxwing-client\`. [Clients](../clients.md#nodejs),
-[Express and Next.js](../recipes/node.md) and the [client for pages](../browser-client.md) show their
-use. \`clients/typescript/scripts/reference.mjs\` generates this page from the source.
+[Express and Next.js](../recipes/node.md) and the [client for pages](../browser-client.md) show
+their use. \`clients/typescript/scripts/reference.mjs\` generates this page from the source.
 `;
 
 /** Returns the page, with a table for each entry of `exports` in package.json. */

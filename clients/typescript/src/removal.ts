@@ -3,7 +3,7 @@ import { WaxwingError } from './errors.js';
 import { checkNames } from './input.js';
 
 export interface RemoveOptions {
-  /** Seconds that the user's earlier tokens are refused. Default: as long as a token of the app can be valid. */
+  /** Seconds that the user's earlier tokens are refused, which must cover their lifetime. Default: `token_lifetime`. */
   refuseFor?: number;
 }
 

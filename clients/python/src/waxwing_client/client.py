@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping
 from typing import Literal
 
@@ -141,6 +142,15 @@ class Client(AsyncResource):
             if not page.next_page:
                 return [to_person(key, entries[key].values()) for key in sorted(entries)]
             request.page = page.next_page
+
+    async def remove(
+        self, user: Identifier, topic: str | None = None, *, refuse_for: float | None = None
+    ) -> list[str]:
+        """Remove a user, as `Http.remove` does."""
+        request = pb.RemoveUserRequest(user=identifier("user", user), topic=topic)
+        if refuse_for is not None:
+            request.refuse_for.FromSeconds(math.ceil(refuse_for))
+        return list((await self._calls.remove(request)).unconfirmed)
 
     def track(
         self, topic: str, key: Identifier, meta: object = None, *, id: Identifier = ""

@@ -259,7 +259,7 @@ class Http:
         """Remove a user from a topic, or from all topics, and refuse the user's earlier tokens.
 
         Return the nodes that have not confirmed it. Call it again if there are any. The refusal
-        lasts `refuse_for` seconds; by default, as long as a token of the app can be valid.
+        lasts `refuse_for` seconds, which must cover these tokens. Default: `token_lifetime`.
         """
         row = {"user": identifier("user", user)}
         if topic is not None:

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { WaxwingError } from '../errors.js';
 import { checkNames, wellFormed, wellFormedHeaders } from '../input.js';
 import { encode, type Data, type Message, type Person, type PersonEvent, type Published } from '../model.js';
+import { removal, type RemoveOptions } from '../removal.js';
 import { Lease, type LeaseOptions } from './lease.js';
 import { Nodes } from './nodes.js';
 import { Room } from './room.js';
@@ -11,7 +12,7 @@ import { Session } from './session.js';
 import { readSettings, type ConnectOptions, type Settings } from './settings.js';
 import { Subscriber } from './subscriber.js';
 import { Subscription } from './subscription.js';
-import { within } from './time.js';
+import { toDuration, within } from './time.js';
 import { Tracked } from './tracked.js';
 import { unwatchTopic, watchTopic } from './watch.js';
 
@@ -106,6 +107,13 @@ export class Client {
       if (!answer.nextPage) return groupByKey(entries);
       page = answer.nextPage;
     }
+  }
+
+  /** Removes a user, as `Http.remove` does. */
+  async remove(user: string, topic?: string, options: RemoveOptions = {}): Promise<string[]> {
+    const { seconds, ...names } = removal(user, topic, options);
+    const request = { ...names, refuseFor: seconds === undefined ? null : toDuration(seconds) };
+    return (await this.nodes.call('removeUser', request, this.settings.timeout * 1000)).unconfirmed;
   }
 
   /** Lists `key` as present, until `end` or `close`. It is the name of a person, such as a user id. */

@@ -19,7 +19,7 @@ Confirm: {"values":{"CONFIRM_NONE":0,"CONFIRM_NODE":1,"CONFIRM_CLUSTER":2}},
 PublishRequest: {"fields":{"topic":{"type":"string","id":1},"payload":{"type":"bytes","id":2},"text":{"type":"string","id":3},"event":{"type":"string","id":4},"headers":{"keyType":"string","type":"string","id":5},"confirm":{"type":"Confirm","id":6},"excludeSelf":{"type":"bool","id":7},"onlyNode":{"type":"string","id":8},"trace":{"type":"bool","id":9}}},
 PublishResponse: {"fields":{"id":{"type":"string","id":1},"members":{"type":"uint32","id":2},"subscriptions":{"type":"uint64","id":3},"unknown":{"type":"uint32","id":4},"trace":{"rule":"repeated","type":"MemberTrace","id":5},"copies":{"type":"uint32","id":6}}},
 MemberTrace: {"fields":{"node":{"type":"string","id":1},"subscriptions":{"type":"uint64","id":2},"took":{"type":"google.protobuf.Duration","id":3},"interested":{"type":"bool","id":4}}},
-Batch: {"fields":{"topic":{"type":"string","id":1},"origin":{"type":"string","id":2},"messages":{"rule":"repeated","type":"Message","id":3}}},
+Batch: {"fields":{"topic":{"type":"string","id":1},"origin":{"type":"string","id":2},"messages":{"rule":"repeated","type":"Message","id":3}},"reserved":[[4,4]]},
 Message: {"fields":{"id":{"type":"string","id":1},"seq":{"type":"uint64","id":2},"time":{"type":"google.protobuf.Timestamp","id":3},"event":{"type":"string","id":4},"headers":{"keyType":"string","type":"string","id":5},"payload":{"type":"bytes","id":6}}},
 Mark: {"fields":{"topic":{"type":"string","id":1},"position":{"type":"string","id":2}}},
 Gap: {"oneofs":{"_missing":{"oneof":["missing"]}},"fields":{"topics":{"rule":"repeated","type":"string","id":1},"origin":{"type":"string","id":2},"missing":{"type":"uint64","id":3,"options":{"proto3_optional":true}},"reason":{"type":"Reason","id":4},"certain":{"type":"bool","id":5}},"nested":{"Reason":{"values":{"REASON_UNSPECIFIED":0,"SLOW_SUBSCRIBER":1,"LINK":2,"MEMBER_LOST":3,"RECONNECTED":4}}}},
@@ -36,7 +36,7 @@ HistoryResponse: {"fields":{"batches":{"rule":"repeated","type":"Batch","id":1},
 Presence: {"methods":{"List":{"requestType":"ListRequest","responseType":"ListResponse"}}},
 ListRequest: {"fields":{"topic":{"type":"string","id":1},"key":{"type":"string","id":2},"limit":{"type":"uint32","id":3},"page":{"type":"string","id":4}}},
 ListResponse: {"fields":{"entries":{"rule":"repeated","type":"PresenceEntry","id":1},"count":{"type":"CountResponse","id":2},"nextPage":{"type":"string","id":3},"version":{"type":"string","id":4}}},
-Control: {"methods":{"AcquireLease":{"requestType":"AcquireLeaseRequest","responseType":"AcquireLeaseResponse"},"RenewLease":{"requestType":"RenewLeaseRequest","responseType":"RenewLeaseResponse"},"ReleaseLease":{"requestType":"ReleaseLeaseRequest","responseType":"ReleaseLeaseResponse"}}},
+Control: {"methods":{"AcquireLease":{"requestType":"AcquireLeaseRequest","responseType":"AcquireLeaseResponse"},"RenewLease":{"requestType":"RenewLeaseRequest","responseType":"RenewLeaseResponse"},"ReleaseLease":{"requestType":"ReleaseLeaseRequest","responseType":"ReleaseLeaseResponse"},"RemoveUser":{"requestType":"RemoveUserRequest","responseType":"RemoveUserResponse"}}},
 AcquireLeaseRequest: {"fields":{"name":{"type":"string","id":1},"ttl":{"type":"google.protobuf.Duration","id":2},"session":{"type":"bytes","id":3},"owner":{"type":"bytes","id":4},"note":{"type":"string","id":5},"wait":{"type":"google.protobuf.Duration","id":6}}},
 AcquireLeaseResponse: {"fields":{"granted":{"type":"bool","id":1},"token":{"type":"uint64","id":2},"owner":{"type":"bytes","id":3},"held":{"type":"LeaseInfo","id":4}}},
 RenewLeaseRequest: {"fields":{"name":{"type":"string","id":1},"session":{"type":"bytes","id":2},"owner":{"type":"bytes","id":3},"token":{"type":"uint64","id":4},"ttl":{"type":"google.protobuf.Duration","id":5}}},
@@ -44,6 +44,8 @@ RenewLeaseResponse: {"fields":{"token":{"type":"uint64","id":1}}},
 ReleaseLeaseRequest: {"fields":{"name":{"type":"string","id":1},"session":{"type":"bytes","id":2},"owner":{"type":"bytes","id":3},"token":{"type":"uint64","id":4}}},
 ReleaseLeaseResponse: {"fields":{}},
 LeaseInfo: {"fields":{"namespace":{"type":"string","id":1},"name":{"type":"string","id":2},"token":{"type":"uint64","id":3},"ttl":{"type":"google.protobuf.Duration","id":4},"note":{"type":"string","id":5},"since":{"type":"google.protobuf.Timestamp","id":6},"sessionId":{"type":"string","id":7},"node":{"type":"string","id":8},"state":{"type":"string","id":9}}},
+RemoveUserRequest: {"oneofs":{"_topic":{"oneof":["topic"]}},"fields":{"user":{"type":"string","id":1},"topic":{"type":"string","id":2,"options":{"proto3_optional":true}},"refuseFor":{"type":"google.protobuf.Duration","id":3}}},
+RemoveUserResponse: {"fields":{"unconfirmed":{"rule":"repeated","type":"string","id":1}}},
 };
 export const definitions = { nested: { google, waxwing: { nested: { v1: { nested: v1 } } } } };
 
@@ -322,6 +324,16 @@ export interface LeaseInfo {
   sessionId: string;
   node: string;
   state: string;
+}
+
+export interface RemoveUserRequest {
+  user: string;
+  topic?: string;
+  refuseFor: Duration | null;
+}
+
+export interface RemoveUserResponse {
+  unconfirmed: string[];
 }
 
 export interface Duration {

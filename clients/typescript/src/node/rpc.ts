@@ -26,6 +26,7 @@ const methods = {
   acquireLease: services('Control')['AcquireLease']!,
   renewLease: services('Control')['RenewLease']!,
   releaseLease: services('Control')['ReleaseLease']!,
+  removeUser: services('Control')['RemoveUser']!,
 };
 
 /** Requests and answers of the calls without a session. */
@@ -35,6 +36,7 @@ export interface Calls {
   acquireLease: [proto.AcquireLeaseRequest, proto.AcquireLeaseResponse];
   renewLease: [proto.RenewLeaseRequest, proto.RenewLeaseResponse];
   releaseLease: [proto.ReleaseLeaseRequest, proto.ReleaseLeaseResponse];
+  removeUser: [proto.RemoveUserRequest, proto.RemoveUserResponse];
 }
 
 export function encodeFrame(frame: DeepPartial<proto.ClientFrame>): Buffer {

@@ -96,3 +96,15 @@ class LeaseInfo(_message.Message):
     node: str
     state: str
     def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., token: _Optional[int] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., note: _Optional[str] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., session_id: _Optional[str] = ..., node: _Optional[str] = ..., state: _Optional[str] = ...) -> None: ...
+
+class RemoveUserRequest(_message.Message):
+    __slots__ = ("user", "topic", "refuse_for")
+    user: str
+    topic: str
+    refuse_for: _duration_pb2.Duration
+    def __init__(self, user: _Optional[str] = ..., topic: _Optional[str] = ..., refuse_for: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+
+class RemoveUserResponse(_message.Message):
+    __slots__ = ("unconfirmed",)
+    unconfirmed: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, unconfirmed: _Optional[_Iterable[str]] = ...) -> None: ...

@@ -31,7 +31,7 @@ _FINAL = (
     StatusCode.OUT_OF_RANGE,
     StatusCode.UNIMPLEMENTED,
 )
-_FINAL_CODES = ("not_held", "control_full", "frame_too_large")
+_FINAL_CODES = ("not_held", "control_full", "frame_too_large", "old_members", "too_many_removals")
 
 Answer = TypeVar("Answer", bound=Message)
 
@@ -50,6 +50,9 @@ class Calls:
 
     async def history(self, request: pb.HistoryRequest) -> pb.HistoryResponse:
         return await self._repeat("PubSub/History", request, pb.HistoryResponse)
+
+    async def remove(self, request: pb.RemoveUserRequest) -> pb.RemoveUserResponse:
+        return await self._repeat("Control/RemoveUser", request, pb.RemoveUserResponse)
 
     async def _repeat(self, method: str, request: Message, answer: type[Answer]) -> Answer:
         """Call until a node answers, or the client's timeout is over."""

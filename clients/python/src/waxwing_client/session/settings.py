@@ -54,13 +54,12 @@ def read_settings(
     timeout: float = 20.0,
 ) -> Settings:
     """Fill in what is missing from the environment. Raise SettingError for a wrong value."""
-    environment = os.environ
     # The command line uses the second names.
-    nodes = environment.get("WAXWING_NODES") or environment.get("WAXWING_NODE")
+    nodes = os.environ.get("WAXWING_NODES") or os.environ.get("WAXWING_NODE")
     given = tuple(map(check_address, addresses or (nodes.split(",") if nodes else ())))
-    ca = ca or environment.get("WAXWING_CA") or environment.get("WAXWING_TLS_CA")
-    cert = cert or environment.get("WAXWING_CLIENT_CERT")
-    cert_key = cert_key or environment.get("WAXWING_CLIENT_KEY")
+    ca = ca or os.environ.get("WAXWING_CA") or os.environ.get("WAXWING_TLS_CA")
+    cert = cert or os.environ.get("WAXWING_CLIENT_CERT")
+    cert_key = cert_key or os.environ.get("WAXWING_CLIENT_KEY")
     files = {"ca": ca, "cert": cert, "cert_key": cert_key}
     if any(files.values()):
         tls_context(ca, cert, cert_key)  # gRPC does not report a wrong file.

@@ -46,6 +46,12 @@ class FakeClient(AsyncResource):
     async def who(self, topic: str) -> list[Person]:
         return self._memory.people(topic)
 
+    async def remove(
+        self, user: Identifier, topic: str | None = None, *, refuse_for: float | None = None
+    ) -> list[str]:
+        self._memory.remove(identifier("user", user), topic)
+        return []
+
     def track(
         self, topic: str, key: Identifier, meta: object = None, *, id: Identifier = ""
     ) -> FakeTracked:
