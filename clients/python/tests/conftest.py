@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import os
 import socket
 import subprocess
 import time
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -15,7 +17,10 @@ import pytest
 from waxwing_client.http import Http
 from waxwing_client.testing import Cluster
 
-PROGRAM = Path(__file__).resolve().parents[3] / "target" / "debug" / "waxwing"
+REPOSITORY = Path(__file__).resolve().parents[3]
+#: Values of `WAXWING_APP`, and the cluster secret that they come from.
+VECTORS = json.loads((REPOSITORY / "testdata" / "app-variable.json").read_text())
+PROGRAM = REPOSITORY / "target" / "debug" / "waxwing"
 os.environ.setdefault("WAXWING_BIN", str(PROGRAM))
 APP_SECRET = "a secret of the tests, with more than 32 characters"
 
@@ -32,6 +37,16 @@ class Secured:
     #: Allows only topics that begin with `room:`.
     room_key: str
     access_file: Path
+
+
+@dataclass(frozen=True)
+class AppNode:
+    """A node with an application's file and the derived authority."""
+
+    #: What `waxwing app env` prints.
+    variable: str
+    pages: str
+    http_port: int
 
 
 def waxwing(*arguments: str | Path, stdin: str = "") -> str:
@@ -99,6 +114,32 @@ def secured(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Secured]:
             yield Secured(grpc, f"https://{http}", folder / "ca.pem", key, room_key, access)
         finally:
             node.terminate()
+
+
+@contextmanager
+def app_node(folder: Path, content: str) -> Iterator[AppNode]:
+    """Run a node as in production, with this application's file."""
+    file, secret = folder / "waxwing.app.toml", folder / "cluster.secret"
+    file.write_text(content)
+    secret.touch(0o600)
+    secret.write_text(VECTORS["cluster"]["secret"])
+    ports = {front: free_port() for front in ("grpc", "peer", "http", "web")}
+    grpc, _, http, web = (f"127.0.0.1:{port}" for port in ports.values())
+    addresses = [f"--grpc={grpc}", f"--http={http}", f"--pages=http://{web}"]
+    variable = waxwing(
+        "app", "env", "--cluster-secret-file", secret, "--app-file", file, *addresses
+    )
+    command = [os.environ["WAXWING_BIN"], "start", "--name", "a", "--tls-derive"]
+    command += [f"--app-file={file}", f"--secret-file={secret}"]
+    command += [f"--listen-{front}=127.0.0.1:{port}" for front, port in ports.items()]
+    with (folder / "node.log").open("w") as log, subprocess.Popen(command, stderr=log) as node:
+        try:
+            client = Http(app=variable)
+            wait_for(lambda: accepts(client) or node.poll() is not None, "the node is ready")
+            assert node.poll() is None, (folder / "node.log").read_text()
+            yield AppNode(variable, f"http://{web}", ports["http"])
+        finally:
+            node.kill()
 
 
 def create_key(access: Path, pattern: str) -> str:

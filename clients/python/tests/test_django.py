@@ -10,6 +10,7 @@ from base64 import urlsafe_b64decode
 from collections.abc import Iterator
 from typing import Any
 
+import django
 import pytest
 from conftest import Secured, free_port, waxwing
 from django.core.exceptions import ImproperlyConfigured, SynchronousOnlyOperation
@@ -19,6 +20,7 @@ from django.template import RequestContext, Template
 from django.test import AsyncClient, Client, override_settings
 from django_project.settings import HANDLER_SECRET
 from test_handlers import JOIN, sign
+from test_http_failures import node_error, response, server
 from test_tokens import inspect
 
 from waxwing_client.django import client, page_token, publish, use
@@ -95,6 +97,32 @@ def test_handler_view_answers_signed_calls(path: str) -> None:
     assert post("whsec_b3RoZXI=").status_code == 401
     with override_settings(WAXWING={}), pytest.raises(ImproperlyConfigured, match="HANDLER_SECRET"):
         post(HANDLER_SECRET)
+
+
+@pytest.mark.skipif(django.VERSION < (5, 1), reason="Django 5.1 has this middleware")
+@pytest.mark.parametrize("path", ["/waxwing", "/waxwing-async", "/routes"])
+def test_handler_view_needs_no_login(path: str) -> None:
+    body = json.dumps([JOIN, JOIN | {"type": "event", "event": "wave"}]).encode()
+    middleware = [
+        "django.contrib.sessions.middleware.SessionMiddleware",
+        "django.contrib.auth.middleware.AuthenticationMiddleware",
+        "django.contrib.auth.middleware.LoginRequiredMiddleware",
+    ]
+    engine = "django.contrib.sessions.backends.signed_cookies"
+    with override_settings(MIDDLEWARE=middleware, SESSION_ENGINE=engine, ALLOWED_HOSTS=["*"]):
+        assert Client().get("/page").status_code == 302
+        response = Client().post(path, body, "application/json", headers=sign(body, HANDLER_SECRET))
+    assert [it["response"] for it in response.json()] == [{"user": "ann"}] * 2
+
+
+def test_publish_is_repeated_while_nodes_restart() -> None:
+    draining = node_error(503, "draining")
+    with (
+        server(draining, draining, response(200, '{"id":"1"}')) as (node, requests),
+        override_settings(WAXWING={"NODES": node}),
+    ):
+        publish("room:1", "hello")
+    assert len(requests) == 3
 
 
 def test_page_has_a_token_of_its_user() -> None:

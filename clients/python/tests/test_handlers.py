@@ -14,6 +14,7 @@ from waxwing_client.errors import WaxwingError
 from waxwing_client.handlers import (
     Answer,
     Call,
+    Routes,
     accept,
     close,
     publish,
@@ -139,3 +140,42 @@ def test_list_of_calls_gets_list_of_answers() -> None:
     assert ask(LEAVE) == {}
     assert ask([LEAVE]) == [{}]
     assert ask([{**JOIN, "returns": False}, JOIN, LEAVE]) == [refused, accepted, {}]
+
+
+@pytest.mark.parametrize(
+    ("type", "topic", "event", "reason"),
+    [
+        ("join", "chat:secret", "", "first"),
+        ("join", "chat:1", "", None),
+        ("join", "other", "", "no_route"),
+        ("event", "chat:1", "move", "move"),
+        ("event", "chat:1", "wave", "no_route"),
+        ("event", "game:1", "wave", "any"),
+        ("leave", "chat:1", "", "left"),
+        ("leave", "other", "", None),
+    ],
+)
+def test_call_takes_the_first_matching_route(
+    type: str, topic: str, event: str, reason: str | None
+) -> None:
+    routes = Routes()
+    routes.join("chat:secret")(lambda _: refuse("first"))
+    routes.join("chat:*")(lambda _: None)
+    routes.event("chat:*", "move")(lambda _: refuse("move"))
+    routes.event("game:?", "*")(lambda _: refuse("any"))
+    routes.leave("chat:*")(lambda _: refuse("left"))
+    body = json.dumps(JOIN | {"type": type, "topic": topic, "event": event}).encode()
+    status, answer = respond(routes, SECRET, sign(body), body)
+    assert (status, json.loads(answer).get("response", {}).get("reason")) == (200, reason)
+
+
+def test_mistakes_in_routes_accept_no_join() -> None:
+    routes: Any = Routes()
+    with pytest.raises(TypeError, match="room:"):
+        routes.join(print)  # a decorator without its pattern
+    routes.join("*")(lambda call: call.user == "bob")
+    body = json.dumps(JOIN).encode()
+    with pytest.raises(TypeError, match="returns a bool"):
+        respond(routes, SECRET, sign(body), body)
+    with pytest.raises(WaxwingError, match="WAXWING_APP: it is not set"):
+        respond(routes, None, sign(body), body)

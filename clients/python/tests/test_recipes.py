@@ -17,14 +17,13 @@ from urllib.parse import urlencode
 from urllib.request import HTTPCookieProcessor, OpenerDirector, Request, build_opener, urlopen
 
 import pytest
-from conftest import free_port, wait_for
+from conftest import REPOSITORY, VECTORS, app_node, free_port, wait_for
+from test_handlers import JOIN, sign
 
 from waxwing_client import token
 from waxwing_client.http import Http
 from waxwing_client.testing import Cluster
 from waxwing_client.testing.nodes import ISSUER, SECRET
-
-REPOSITORY = Path(__file__).resolve().parents[3]
 
 
 def with_ports(text: str, cluster: Cluster) -> str:
@@ -75,62 +74,73 @@ def csrf(cookies: CookieJar) -> str:
     return next(cookie.value or "" for cookie in cookies if cookie.name == "csrftoken")
 
 
-def test_first_app_serves_client_and_token(cluster: Cluster, tmp_path: Path) -> None:
-    """The tests of the client for browsers run the page itself."""
-    shutil.copytree(REPOSITORY / "examples" / "first-app", tmp_path, dirs_exist_ok=True)
-    (tmp_path / "node_modules").mkdir()
-    (tmp_path / "node_modules" / "client.mjs").touch()
-    with django(tmp_path) as address:
-        page, _ = browser()
-        assert b"Who is here" in page.open(address).read()
-        module = page.open(f"{address}/modules/client.mjs")
-        assert module.headers.get_content_type().endswith("/javascript")
-        signed = page.open(f"{address}/waxwing-token").read().decode()
-    url = with_ports("http://127.0.0.1:7404/v1/topics/room:1/presence", cluster)
-    with urlopen(Request(url, headers={"authorization": f"Bearer {signed}"}), timeout=30) as people:
-        assert json.load(people)["topic"] == "room:1"
-
-
 def blocks(page: str, language: str) -> list[str]:
-    """Return the code blocks of a page."""
-    text = (REPOSITORY / "docs" / "recipes" / page).read_text()
+    """Return the code blocks of a page of the manual."""
+    text = (REPOSITORY / "docs" / page).read_text()
     return re.findall(rf"^```{language}\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
 
 
-def test_django_recipe_publishes_to_a_page(cluster: Cluster, tmp_path: Path) -> None:
-    settings, views, urls, _, handler, _, _, unit_test = blocks("django.md", "python")
-    [template] = blocks("django.md", "html")
-    assert run("-m", "django", "startproject", "site_", ".", cwd=tmp_path).wait(60) == 0
+@pytest.fixture
+def project(tmp_path: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
+    """Return a folder whose `.env` leads to a node with the file of `waxwing init`."""
+    command = [os.environ["WAXWING_BIN"], "init", "--name", "shop"]
+    subprocess.run(command, cwd=tmp_path, check=True, capture_output=True)
+    file = (tmp_path / "waxwing.app.toml").read_text().replace("${APP_URL}", "http://localhost:1")
+    with app_node(tmp_path_factory.mktemp("node"), file) as node:
+        (tmp_path / ".env").write_text(node.variable)
+        yield tmp_path
+
+
+def test_programs_of_the_manual_publish(project: Path) -> None:
+    over_http, over_grpc, _ = blocks("clients.md", "python")
+    log = (project / "log").read_text
+    assert run("-c", over_http, cwd=project).wait(60) == 0, log()
+    with run("-u", "-c", over_grpc, cwd=project) as program:
+        try:
+            wait_for(lambda: "\nhello\n" in log(), "the program receives its message")
+        finally:
+            program.kill()
+
+
+def test_django_recipe_publishes_to_a_page(project: Path) -> None:
+    settings, views, urls, handler, unit_test = blocks("recipes/django.md", "python")
+    [template] = blocks("recipes/django.md", "html")
+    assert run("-m", "django", "startproject", "site_", ".", cwd=project).wait(60) == 0
     for name, text in {
         "chat/__init__.py": "",
         "chat/views.py": views,
-        "chat/tests.py": f"from django.test import TestCase\n{unit_test}",
+        "chat/tests.py": unit_test,
         "chat/templates/chat/room.html": template,
+        "site_/settings.py": settings,
+        "site_/urls.py": f"{urls}\n{handler}",
     }.items():
-        path = tmp_path / name
+        path = project / name
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_text(with_ports(text, cluster))
-    with (tmp_path / "site_" / "settings.py").open("a") as file:
-        file.write(f"\n{with_ports(settings, cluster)}")
-    with (tmp_path / "site_" / "urls.py").open("a") as file:
-        file.write(f"{urls}\n{handler}")
+        with path.open("a") as file:
+            file.write(f"\n{text}")
     for command in ("migrate", "test"):
-        log = (tmp_path / "log").read_text
-        assert run("manage.py", command, cwd=tmp_path).wait(60) == 0, log()
+        log = (project / "log").read_text
+        assert run("manage.py", command, cwd=project).wait(60) == 0, log()
 
-    with django(tmp_path) as address:
+    with django(project) as address:
         page, cookies = browser()
         html = page.open(f"{address}/room/1/").read().decode()
-        [signed] = re.findall(r'access_token: "(.*)"', html)
-        [stream] = re.findall(r"EventSource\(`(.*)\?", html)
+        [signed] = re.findall(r'token: "(.*)"', html)
+        [pages] = re.findall(r'from "(.*)/v1/waxwing.js"', html)
         query = urlencode({"topic": "room:1", "access_token": signed})
-        with urlopen(f"{stream}?{query}", timeout=30) as events:
+        with urlopen(f"{pages}/v1/events?{query}", timeout=30) as events:
             form = {"text": "hello", "csrfmiddlewaretoken": csrf(cookies)}
             assert page.open(f"{address}/room/1/say", urlencode(form).encode()).status == 204
             lines = iter(events)
-            assert next(line for line in lines if line.startswith(b"event")) == b"event: chat\n"
-            data = json.loads(next(lines).removeprefix(b"data: "))
-            assert data == {"user": "guest", "text": "hello"}
+            assert next(line for line in lines if line.startswith(b"event")) == b"event: said\n"
+            data = next(line for line in lines if line.startswith(b"data: "))
+            assert json.loads(data[6:]) == {"user": "guest", "text": "hello"}
+
+        calls: list[dict[str, object]] = [{}, {"user": None}, {"type": "event", "event": "wave"}]
+        body = json.dumps([JOIN | {"topic": "room:1"} | call for call in calls]).encode()
+        headers = sign(body, VECTORS["means"]["handler_secret"])
+        with urlopen(Request(f"{address}/waxwing", body, headers), timeout=30) as answer:
+            assert [it["status"] for it in json.load(answer)] == ["ok", "error", "ok"]
 
 
 @pytest.mark.skipif(not shutil.which("go"), reason="install Go")

@@ -158,3 +158,16 @@ def test_node_can_be_killed_right_after_its_start() -> None:
         cluster.kill(1)
         cluster.restart(1)
         assert Http(*cluster.http).publish("room:1", "hello").id
+
+
+def test_fake_separates_tenants_and_notes_removals() -> None:
+    fake = Fake()
+    fake.publish("room:1", "hello", namespace="tenant-7")
+    fake.present("room:1", "ann", namespace="tenant-7")
+    assert (fake.messages, fake.who("room:1")) == ([], [])
+    assert fake.messages_of("tenant-7")[0].text == "hello"
+    assert fake.count("room:1", namespace="tenant-7") == 1
+    assert asyncio.run(fake.connect(namespace="tenant-7").remove("ann")) == []
+    assert fake.remove("bob", "room:1") == []
+    assert (fake.removed("tenant-7"), fake.removed()) == ([("ann", None)], [("bob", "room:1")])
+    assert fake.count("room:1", namespace="tenant-7") == 0

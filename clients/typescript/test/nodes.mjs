@@ -1,6 +1,6 @@
 // The clusters of the tests: real nodes on loopback, open or with TLS and keys.
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,6 +13,9 @@ export { until } from '../../../scripts/nodes.mjs';
 /** The program to test: `WAXWING_BIN`, or the one that cargo has built. */
 const program =
   process.env.WAXWING_BIN ?? fileURLToPath(new URL('../../../target/debug/waxwing', import.meta.url));
+
+/** Values of `WAXWING_APP`, and the cluster secret that they come from. */
+export const VECTORS = JSON.parse(readFileSync(new URL('../../../testdata/app-variable.json', import.meta.url), 'utf8'));
 
 /** Returns an address that no program listens on. */
 export async function unusedAddress() {
@@ -67,6 +70,35 @@ export async function startCluster({
     certKey: file('app.key'),
     stop,
   };
+}
+
+/** Starts nodes as in production, with this application's file. `variable` is what `waxwing app env` prints. */
+export async function startApp(content, { nodes: count = 1 } = {}) {
+  const folder = mkdtempSync(join(tmpdir(), 'waxwing-client-'));
+  writeFileSync(join(folder, 'waxwing.app.toml'), content);
+  writeFileSync(join(folder, 'cluster.secret'), VECTORS.cluster.secret, { mode: 0o600 });
+  const names = ['a', 'b', 'c'].slice(0, count);
+  const flagsOf = () => ['--app-file=waxwing.app.toml', '--secret-file=cluster.secret', '--tls-derive'];
+  const access = ['--cluster-secret-file=cluster.secret'];
+  const ports = await freePorts(count * PORTS_PER_NODE);
+  const nodes = await startNodes({ program, folder, ports, names, flagsOf, access });
+  const all = (front, scheme = '') => nodes.map((node) => scheme + node[front]);
+  const addresses = [`--grpc=${all('grpc')}`, `--http=${all('http')}`, `--pages=${all('web', 'http://')}`];
+  const variable = await run(program, ['app', 'env', ...access, ...addresses], folder);
+  const stop = async () => {
+    await Promise.all(nodes.map((node) => node.kill()));
+    rmSync(folder, { recursive: true });
+  };
+  return { nodes, variable, grpc: all('grpc'), http: all('http', 'https://'), stop };
+}
+
+/** Returns the application's file that `waxwing init` writes, for pages at this address. */
+export async function initialFile(url) {
+  const folder = mkdtempSync(join(tmpdir(), 'waxwing-client-'));
+  await run(program, ['init', '--name', 'shop'], folder);
+  const content = readFileSync(join(folder, 'waxwing.app.toml'), 'utf8');
+  rmSync(folder, { recursive: true });
+  return content.replaceAll('${APP_URL}', url);
 }
 
 /** Creates certificates and a key. Returns the flags for the command line. */

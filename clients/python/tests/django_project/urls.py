@@ -9,7 +9,7 @@ from django.template import engines
 from django.urls import path
 
 from waxwing_client.django import apublish, handler, publish
-from waxwing_client.handlers import Answer, Call
+from waxwing_client.handlers import Answer, Call, Routes, accept
 
 
 def save(request: HttpRequest) -> HttpResponse:
@@ -55,11 +55,22 @@ async def answer_async(call: Call) -> Answer:
     return answer(call)
 
 
+routes = Routes()
+routes.join("chat:*")(answer)
+
+
+@routes.event("chat:*", "wave")
+async def wave(call: Call) -> Answer:
+    """Answer in an asynchronous route."""
+    return accept(user=call.user)
+
+
 urlpatterns = [
     path("save", save),
     path("save-async", save_async),
     path("wrong", wrong),
     path("page", page),
     path("waxwing", handler(answer)),
+    path("routes", handler(routes)),
     path("waxwing-async", answer_async),
 ]

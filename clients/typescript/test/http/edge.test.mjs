@@ -5,9 +5,9 @@ import { after, before, test } from 'node:test';
 import { runInNewContext } from 'node:vm';
 import { build } from 'esbuild';
 import * as forNode from 'waxwing-client';
-import { startCluster } from '../nodes.mjs';
+import { startCluster, VECTORS } from '../nodes.mjs';
 
-const WEB = 'AbortController Response TextDecoder TextEncoder URLSearchParams atob btoa clearTimeout fetch setTimeout';
+const WEB = 'AbortController Response TextDecoder TextEncoder URL URLSearchParams atob btoa clearTimeout fetch setTimeout';
 
 async function load(condition) {
   const { outputFiles } = await build({
@@ -53,6 +53,14 @@ test('edge function signs the same tokens', () => {
   }
   assert.throws(() => edge.token({ ...options, secret: pemOf('x25519') }), /no Ed25519 key/);
   assert.throws(() => edge.token({ ...options, secret: '-----BEGIN' }), /can't be read/);
+});
+
+test('edge function signs for an app, and cannot check its authority', async () => {
+  const [app, options] = [VECTORS.value, { user: 'ann', claims: { iat: 1, exp: 2 } }];
+  assert.equal(edge.http({ app }).token(options), forNode.http({ app }).token(options));
+  const pinned = edge.http('https://127.0.0.1:1', { app });
+  await assert.rejects(pinned.publish('room:1', ''), /can't check the authority of WAXWING_APP/);
+  assert.ok((await edge.http(cluster.http[0], { app, key: 'own' }).publish('room:1', '')).id);
 });
 
 test('edge function answers signed calls only', async () => {

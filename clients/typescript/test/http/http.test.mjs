@@ -142,6 +142,35 @@ test('draining and missing nodes are skipped', async (t) => {
   await assert.rejects(http(draining).publish('http:next', 'x'), { code: 'draining' });
 });
 
+test('publish is repeated for a limited time', async (t) => {
+  let [requests, refusals] = [0, 2];
+  const restarting = await serve(t, (_, response) => {
+    requests += 1;
+    if (requests > refusals) response.end('{"id":"1"}');
+    else response.writeHead(503).end(JSON.stringify({ error: { code: 'draining', message: 'drains' } }));
+  });
+  const waxwing = http(restarting);
+  assert.deepEqual([(await waxwing.publish('http:again', 'x')).id, requests], ['1', 3]);
+  // An outage delays only the first publish.
+  for (const isFirst of [true, false]) {
+    [requests, refusals] = [0, Infinity];
+    await assert.rejects(waxwing.publish('http:again', 'x'), { code: 'draining' });
+    assert.equal(requests > 1, isFirst);
+  }
+});
+
+test('publish is repeated after a refused connection', async (t) => {
+  const address = await unusedAddress();
+  const server = createServer((_, response) => response.end('{"id":"1"}'));
+  t.after(() => server.close().closeAllConnections());
+  const startAfterFailure = (error) => {
+    if (!server.listening) server.listen(address.split(':')[1], '127.0.0.1');
+    throw error;
+  };
+  const waxwing = http(`http://${address}`, { fetch: (...args) => fetch(...args).catch(startAfterFailure) });
+  assert.equal((await waxwing.publish('http:again', 'x')).id, '1');
+});
+
 test('silent port is reported within 5 s', async (t) => {
   const silent = await serve(t, () => {});
   const start = Date.now();

@@ -2,34 +2,34 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { http } from 'waxwing-client';
 import { launch, skip as noBrowser } from '../browser/chromium.mjs';
-import { startCluster, unusedAddress, until } from '../nodes.mjs';
+import { initialFile, startApp, unusedAddress, until } from '../nodes.mjs';
 
 const PACKAGE = fileURLToPath(new URL('../../', import.meta.url));
 const PAGE = new URL('../../../../docs/recipes/node.md', import.meta.url);
 
 let cluster, folder, address;
 before(async () => {
-  cluster = await startCluster({ nodes: 2 });
   address = await unusedAddress();
+  // The page says to turn the handler on.
+  const file = await initialFile(`http://${address}`);
+  cluster = await startApp(file.replace(/^# (?=handler =|join =)/gm, ''));
   folder = mkdtempSync(join(tmpdir(), 'waxwing-recipe-'));
+  writeFileSync(join(folder, '.env'), cluster.variable);
   // The folder has what `npm install` would bring.
   mkdirSync(join(folder, 'node_modules'));
   symlinkSync(PACKAGE, join(folder, 'node_modules/waxwing-client'));
-  for (const name of ['express', 'phoenix'])
-    symlinkSync(join(PACKAGE, 'node_modules', name), join(folder, 'node_modules', name));
-  const ports = { 7402: cluster.http[0], 7412: cluster.http[1], 7404: cluster.web[0], 8000: address };
-  for (const [, name, code] of readFileSync(PAGE, 'utf8').matchAll(
-    /ave (?:this|it) as `([^`]+)`[^`]*```\w+\n(.*?)^```$/gms,
-  )) {
-    const program = code.replace(/\b(7402|7412|7404|8000)\b/g, (port) => ports[port].split(':').at(-1));
+  symlinkSync(join(PACKAGE, 'node_modules/express'), join(folder, 'node_modules/express'));
+  const blocks = /(?:Save this as|Add this to) `([^`]+)`[^`]*```\w+\n(.*?)^```$/gms;
+  for (const [, name, code] of readFileSync(PAGE, 'utf8').matchAll(blocks)) {
     mkdirSync(dirname(join(folder, name)), { recursive: true });
-    writeFileSync(join(folder, name), program);
+    appendFileSync(join(folder, name), code.replace(/\b8000\b/g, address.split(':')[1]));
   }
 });
 after(async () => {
@@ -52,7 +52,7 @@ test('Express application shows messages and people', { skip: noBrowser, timeout
     return window;
   };
   const [ann, bob] = [await open(), await open()];
-  const people = async () => (await (await fetch(`http://${address}/people`)).json()).sort();
+  const people = async () => (await http({ app: cluster.variable }).who('room:1')).map(({ key }) => key).sort();
   await until('both are online', async () => (await people()).length === 2);
   for (const window of [ann, bob]) {
     await until('the page lists both', async () => {
@@ -63,16 +63,24 @@ test('Express application shows messages and people', { skip: noBrowser, timeout
   await ann.locator('input').fill('hello');
   await ann.locator('button').click();
   for (const window of [ann, bob]) await window.locator('li', { hasText: /^guest-\d+: hello$/ }).waitFor();
+  const waved = await ann.evaluate(async () => {
+    const { connect } = await import('/waxwing.js');
+    const room = connect({ token: () => fetch('/waxwing-token'), tab: 'another tab of this test' }).join('room:1');
+    return new Promise((resolve, reject) => {
+      room.on('waved', ({ user }) => resolve(user));
+      room.send('wave', {}).catch(reject);
+    });
+  });
+  assert.match(waved, /^guest-/);
   assert.equal((await fetch(`http://${address}/waxwing-token`)).status, 401);
 });
 
 test('Express application continues without nodes', async (t) => {
   const [nodes, own] = [await unusedAddress(), await unusedAddress()];
-  const program = readFileSync(join(folder, 'server.mjs'), 'utf8')
-    .replace(/http\('http.*\)/, `http('http://${nodes}')`)
-    .replaceAll(address.split(':')[1], own.split(':')[1]);
+  const program = readFileSync(join(folder, 'server.mjs'), 'utf8').replaceAll(address.split(':')[1], own.split(':')[1]);
   writeFileSync(join(folder, 'alone.mjs'), program);
-  const server = spawn(process.execPath, ['alone.mjs'], { cwd: folder });
+  const env = { ...process.env, WAXWING_APP: cluster.variable.replace(/http=[^,]+/, `http=${nodes}`) };
+  const server = spawn(process.execPath, ['alone.mjs'], { cwd: folder, env });
   t.after(() => server.kill());
   const errors = once(server.stderr, 'data');
   await once(server.stdout, 'data');
@@ -80,12 +88,11 @@ test('Express application continues without nodes', async (t) => {
   const said = await fetch(`http://${own}/say`, { method: 'POST', headers, body: '{"text":"hello"}' });
   assert.equal(said.status, 204);
   assert.match(`${await errors}`, /^no Waxwing node answers/);
-  const people = await fetch(`http://${own}/people`);
-  assert.deepEqual([people.status, await people.text()], [503, 'Service Unavailable']);
 });
 
-test('routes of Next.js create tokens and publish', async () => {
-  // Next.js resolves these two imports.
+test('route of Next.js creates a token', async () => {
+  process.env.WAXWING_APP = cluster.variable;
+  // Next.js resolves this import.
   mkdirSync(join(folder, 'node_modules/next'));
   writeFileSync(
     join(folder, 'node_modules/next/headers.js'),
@@ -96,17 +103,8 @@ test('routes of Next.js create tokens and publish', async () => {
     '{ "exports": { "./headers": "./headers.js" } }',
   );
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
-  const load = async (name) => {
-    const file = join(folder, name);
-    writeFileSync(file, readFileSync(file, 'utf8').replace(/'\.\.\/waxwing'/, "'../waxwing.js'"));
-    return import(pathToFileURL(file));
-  };
-  const { GET } = await load('app/waxwing-token/route.js');
-  const [, payload] = (await (await GET()).text()).split('.');
-  assert.equal(JSON.parse(Buffer.from(payload, 'base64url')).sub, 'ann');
-  const { POST } = await load('app/say/route.js');
-  const response = await POST(
-    new Request('http://127.0.0.1/say', { method: 'POST', body: '{"text":"hello"}' }),
-  );
-  assert.equal(response.status, 204);
+  const { GET } = await import(pathToFileURL(join(folder, 'app/waxwing-token/route.js')));
+  const headers = { authorization: `Bearer ${await (await GET()).text()}` };
+  assert.equal((await fetch(`${http().pagesUrl}/v1/topics/room:2/presence`, { headers })).status, 403);
+  assert.equal(JSON.parse(Buffer.from(headers.authorization.split('.')[1], 'base64url')).sub, 'ann');
 });

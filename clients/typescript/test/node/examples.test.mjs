@@ -62,8 +62,8 @@ test('room shows who comes and goes', async (t) => {
 
 test('Ctrl-C in the program of the documentation ends the presence at once', async (t) => {
   const page = readFileSync(new URL('../../../../docs/clients.md', import.meta.url), 'utf8');
-  const [, program] = page.match(/^Save this as `app.mjs`:\n\n```js\n(.*?)^```$/ms);
-  const here = program.replace('127.0.0.1:7400', cluster.grpc[0]).replace('127.0.0.1:7410', cluster.grpc[1]);
+  const [, program] = page.match(/Save this as `app.mjs`:\n\n```js\n(.*?)^```$/ms);
+  const here = program.replace('connect()', `connect('${cluster.grpc[0]}')`);
   const bob = start(t, 'room', 'bob', 'room:1', cluster.grpc[1]);
   assert.equal(await bob.next(), '+ bob');
   const alice = run(t, '--input-type=module', '-e', here);
