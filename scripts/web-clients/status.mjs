@@ -4,7 +4,10 @@
 //
 //   CHROMIUM=/usr/bin/chromium scripts/web-clients/status.mjs
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Socket } from "phoenix";
@@ -12,7 +15,7 @@ import { chromium } from "playwright-core";
 import WebSocket from "ws";
 import { sign } from "../../examples/web/token.mjs";
 import { Tests } from "./check.mjs";
-import { until } from "../nodes.mjs";
+import { PORTS_PER_NODE, freePorts, until } from "../nodes.mjs";
 import { DEV_TOKEN, KEYS, startMock } from "./status-mock.mjs";
 
 const DESKTOP = { viewport: { width: 1280, height: 900 } };
@@ -38,7 +41,10 @@ export async function testStatus(tests, cluster, executablePath, folder) {
   const mock = await startMock();
   try {
     await testPage(tests, mock, open);
-    if (cluster) await testNodes(tests, cluster, open, folder);
+    if (cluster) {
+      await testNodes(tests, cluster, open, folder);
+      for (const hasFile of [false, true]) await testDev(tests, cluster.nodes[0].program, open, folder, hasFile);
+    }
     await tests.run("status page: no errors, and nothing was blocked", async () => assert.deepEqual(faults, []));
   } finally {
     await browser.close();
@@ -279,6 +285,52 @@ async function testNodes(tests, cluster, open, folder) {
     socket.conn.resume();
   });
   sockets.forEach(socket => socket.disconnect());
+}
+
+// With the application's file, the nodes require keys.
+export async function testDev(tests, program, open, folder, hasFile) {
+  const cwd = mkdtempSync(join(folder, "app-"));
+  const rule = '{ pattern = "history:*", history = "100 5m", client_events = ["chat"] }';
+  if (hasFile) writeFileSync(join(cwd, "waxwing.app.toml"), `[[app]]\nname = "shop"\nrule = [${rule}]\n`);
+  const dev = spawn(program, ["dev", "--nodes", "2", "--base-port", await freePorts(3 * PORTS_PER_NODE)], { cwd });
+  const ended = once(dev, "exit");
+  let output = "";
+  for (const stream of [dev.stdout, dev.stderr]) stream.on("data", text => { output += text; });
+  const printed = async pattern => (await until(() => `dev prints ${pattern}\n${output}`, () => pattern.exec(output), 60))[1];
+  let socket, page;
+  await tests.run(`status page of dev ${hasFile ? "with" : "without"} a file: topics, people, payloads and an event`, async () => {
+    socket = new Socket(await printed(/ socket +(ws\S+)\s/), { transport: WebSocket });
+    socket.connect();
+    const channel = socket.channel("history:1", { access_token: await printed(/ token +(ey\S+)\s/) });
+    const received = [];
+    channel.on("hello", payload => received.push(payload.text));
+    const confirm = push => new Promise((resolve, reject) => push.receive("ok", resolve).receive("error", it => reject(JSON.stringify(it))));
+    await confirm(channel.join());
+    await confirm(channel.push("chat", { text: "before" }));
+
+    page = await open(await printed(/status page: +(http\S+#dev=\S+)\s/));
+    await page.locator("#nodes td", { hasText: "ready" }).nth(1).waitFor();
+    await page.locator("#people a", { hasText: "in history:1" }).waitFor();
+    await page.locator("#topic-list a", { hasText: "history:1" }).click();
+    await page.locator("#messages li", { hasText: /history.*"before"/ }).waitFor();
+    channel.push("chat", { text: "<b>after</b>" });
+    await page.locator("#messages pre", { hasText: "<b>after</b>" }).waitFor();
+    await page.locator("#event").fill("hello");
+    await page.locator("#payload").fill('{"text": "from the page"}');
+    await page.keyboard.press("Enter");
+    await page.locator("#messages pre", { hasText: "from the page" }).waitFor();
+    await until("the client has the event", () => received.includes("from the page"));
+    await page.screenshot({ path: join(folder, `status-dev${hasFile ? "-file" : ""}.png`), fullPage: true });
+
+    const other = await open(page.url());
+    await (hasFile ? headline(other, "needs a key") : other.locator("#figures").waitFor());
+    assert.ok(await other.locator("#developer").isHidden());
+    await other.context().close();
+  }, 90);
+  await page?.context().close();
+  socket?.disconnect();
+  dev.kill();
+  await ended;
 }
 
 if (resolve(process.argv[1] ?? "") === fileURLToPath(import.meta.url)) {
