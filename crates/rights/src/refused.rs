@@ -23,7 +23,7 @@ impl Grant {
     /// This grant without any right to these topics. `None` if it has lost them already.
     pub fn without(&self, removed: &Removed) -> Result<Option<Self>, AuthError> {
         let Removed::From(topics) = removed else {
-            let why = "is before the time at which this user was disconnected; sign in again";
+            let why = "is before the time at which a backend or an operator disconnected this user; sign in again";
             return Err(bad_claim("iat", why));
         };
         let mut new = topics.iter().filter(|it| !self.rules.is_removed(it.as_bytes())).peekable();
