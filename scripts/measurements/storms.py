@@ -1,18 +1,22 @@
 """The delay that the web pages of namespace A cause for the messages of namespace B.
 
-In the control run, the same pages use a separate cluster. So the processors are as busy, and only
-the shared nodes explain a difference. A run fails if B receives no message for 2 s.
+Both are tenants of one app. In the control run, the same pages use a separate cluster. So the
+processors are as busy, and only the shared nodes explain a difference. A run fails if B receives no
+message for 2 s.
 """
 
 from __future__ import annotations
 
+import base64
+import hmac
 import json
+import secrets
 import time
 from pathlib import Path
 from statistics import median
 from typing import NamedTuple
 
-from nodes import Node, run, temporary_nodes
+from nodes import Node, temporary_nodes
 
 from measurements.pages import pages, start_for_pages, web
 from measurements.redis_clients import connect, encode, read_replies
@@ -32,7 +36,7 @@ class Storm(NamedTuple):
     what: str
     #: The request that each busy page repeats.
     request: str
-    #: Lines of the access file, for the namespace and for its rooms.
+    #: Lines of the application's file, for the app and for its rooms.
     rate: str = ""
     rule: str = ""
     #: Busy pages in a room.
@@ -56,6 +60,20 @@ STORMS = {
 }
 
 
+def derived_keys(cluster_secret: str, app: str) -> tuple[str, str]:
+    """The admin key and the key of an app, as docs/operations.md derives them."""
+
+    def expand(key: bytes, label: str) -> bytes:
+        return hmac.digest(key, f"{label}\x01".encode(), "sha256")
+
+    def key(name: str, secret: bytes) -> str:
+        return f"wx_{name}_{base64.urlsafe_b64encode(secret).decode().rstrip('=')}"
+
+    root = hmac.digest(b"waxwing v1", cluster_secret.encode(), "sha256")
+    of_app = expand(expand(root, f"app {app} 1"), "key")
+    return key("cluster-admin", expand(root, "admin")), key(f"app-{app}", of_app)
+
+
 def fill_history(node: Node, key: str, rooms: int) -> None:
     """Publishes the messages that returning pages request."""
     payload = json.dumps({"n": "." * 119})
@@ -72,23 +90,18 @@ def measure(
     rooms = max(1, storm.times * count // (storm.members + storm.listeners))
     with temporary_nodes(4) as nodes:
         shared, separate = nodes[:2], nodes[2:]
-        access = nodes[0].folder / "access.toml"
-
-        def create_key(*flags: str) -> str:
-            return run(program, "-q", "key", "create", "--file", access, *flags).strip()
-
-        rights = ("--publish=*", "--subscribe=*", "--presence=*")
-        key_a, key_b = (create_key("-n", namespace, *rights) for namespace in "ab")
-        admin = create_key("--admin")
-        rule = f'[[namespace.rule]]\npattern = "room:*"\nclient_events = ["m"]\n{storm.rule}'
-        entries = f'[[namespace]]\nname = "*"\n[[namespace]]\nname = "a"\n{storm.rate}{rule}'
-        access.write_text(f"{access.read_text()}\n{entries}")
+        apps, secret = (nodes[0].folder / name for name in ("waxwing.app.toml", "cluster.secret"))
+        rule = f'[[app.rule]]\npattern = "room:*"\nclient_events = ["m"]\n{storm.rule}'
+        apps.write_text(f'[[app]]\nname = "storm"\nnamespaces = ["a", "b"]\n{storm.rate}{rule}')
+        secret.touch(0o600)
+        secret.write_text(secrets.token_urlsafe(32))
+        admin, key = derived_keys(secret.read_text(), "storm")
         for node in nodes:
             node.key = admin
         for cluster in (shared, separate):
-            start_for_pages(program, cluster, "--access-file", access)
+            start_for_pages(program, cluster, "--app-file", apps, "--secret-file", secret)
             if storm.request == "resumes":
-                fill_history(cluster[0], key_a, rooms)
+                fill_history(cluster[0], key, rooms)
 
         def latency_ms(where: str, busy: list[Node]) -> tuple[float, float]:
             """The median and the p99 of B, while the pages use the nodes `busy`."""
@@ -96,11 +109,11 @@ def measure(
             load += f" --listeners {storm.listeners} --listeners-node {web(busy[1])}"
             load += f" --missed {KEPT}"
             quiet, across = (shared, "--across") if storm.listeners else (shared[:1], "")
-            with pages(load, key_a) as running:
+            with pages(load, key) as running:
                 running.expect("ready")
                 time.sleep(WARMUP_S)
                 arguments = f"latency --rate 200 --subscribers 1 --duration {seconds:g}s {across}"
-                figures = bench_figures(quiet, arguments, key_b)
+                figures = bench_figures(quiet, f"{arguments} --namespace b", key)
                 rates = json.loads(running.finish())
             p50, p99 = figures["p50_us"] / 1000, figures["p99_us"] / 1000
             work = ", ".join(f"{rate:,.0f} {what}/s" for what, rate in rates.items())

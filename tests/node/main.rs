@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a failure ends the test")]
 
+mod apps;
 mod backend;
 mod balancer;
 mod client_leases;
