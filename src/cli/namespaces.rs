@@ -222,7 +222,7 @@ async fn warn_about_default(
     {
         let text = format!(
             "warning: with this first namespace, nodes refuse the tokens of all unlisted namespaces, and new keys for them; \
-             to keep `{default}`, run: waxwing namespace create {default}"
+             apps keep their namespaces; to keep `{default}`, run: waxwing namespace create {default}"
         );
         print_notice(globals, &text);
     }

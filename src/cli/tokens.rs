@@ -6,15 +6,18 @@
 
 use std::io::Read as _;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use serde_json::{Map, Value};
+use waxwing_base::app::AppVariable;
 use waxwing_config::secrets::{read_access, read_private};
 use waxwing_config::text::decode;
 use waxwing_node::with_published_keys;
 use waxwing_rights::token::{Audience, Claims, Signer, TOKEN_LEN_MAX, inspect};
+use waxwing_rights::{AccessPolicy, AuthError, Grant};
 use waxwing_runtime::supervise::Clock;
 
 use super::failure::Usage;
@@ -129,6 +132,20 @@ fn mint(args: MintArgs, globals: &Globals) -> anyhow::Result<()> {
     Ok(line(&signer.mint(&claims, &args.kid).map_err(anyhow::Error::msg)?)?)
 }
 
+/// Checks a token with the app's secret. The variable lacks the app's namespaces, so all pass.
+fn check_signature(
+    app: &AppVariable,
+    token: &str,
+) -> anyhow::Result<Result<Arc<Grant>, AuthError>> {
+    let entry = format!(
+        "[[issuer]]\nname = \"{}\"\nalgorithm = \"HS256\"\nsecret_file = \"secret\"\naudience = \"waxwing\"\nnamespaces = [\"*\"]",
+        app.name
+    );
+    let access = AccessPolicy::parse(&entry, &|_, _| Ok(app.secret.token_secret()));
+    let access = access.map_err(|_| anyhow::anyhow!("WAXWING_APP can't verify tokens"))?;
+    Ok(access.authenticate(token.as_bytes(), now_s()))
+}
+
 async fn show(args: &InspectArgs, globals: &Globals) -> anyhow::Result<()> {
     let mut bytes = Vec::new();
     match &args.token {
@@ -147,8 +164,9 @@ async fn show(args: &InspectArgs, globals: &Globals) -> anyhow::Result<()> {
             "this is not a token: a token has three parts of base64url, with dots between them"
         );
     };
+    let app = implied::app().ok().flatten().filter(|app| claims["iss"] == app.name.as_str());
     let verdict = match &args.file {
-        None => None,
+        None => app.as_ref().map(|app| check_signature(app, text)).transpose()?,
         Some(path) => {
             let access = read_access(path).map_err(anyhow::Error::msg)?;
             let access = access.map_err(|faults| {
@@ -177,7 +195,13 @@ async fn show(args: &InspectArgs, globals: &Globals) -> anyhow::Result<()> {
     }
     match verdict {
         None => {
-            print_notice(globals, "the token was not verified; add --file access.toml to verify it")
+            let what = "the token was not verified; add --file access.toml, or set WAXWING_APP to the app that has signed it";
+            print_notice(globals, what);
+        }
+        Some(Ok(_)) if args.file.is_none() => {
+            let what =
+                "valid for WAXWING_APP; nodes also check the app's namespaces and token_lifetime";
+            print_notice(globals, what);
         }
         Some(Ok(grant)) => print_notice(globals, &format!("valid: namespace {}", grant.namespace)),
         // This command has just read the keys, so a later attempt would not help.

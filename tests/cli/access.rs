@@ -169,3 +169,19 @@ fn tokens_are_signed_and_inspected() {
     let start = run(&["check-config", "--access-file", &access]);
     assert!(start.code == 64 && start.stderr.contains("can be read by others"), "{}", start.stderr);
 }
+
+#[test]
+fn token_of_an_app_is_verified_with_its_variable() {
+    let [own, other] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let run_in = |dir: &tempfile::TempDir, args: &[&str]| output(waxwing(args).current_dir(dir));
+    for dir in [&own, &other] {
+        run_in(dir, &["init", "--name", "shop"]).expect_code(0);
+    }
+    let token = run_in(&own, &["token", "create", "--subscribe", "room:*"]).expect_code(0).stdout;
+    let file = own.path().join("token.jwt");
+    std::fs::write(&file, token).unwrap();
+    let inspect = ["token", "inspect", file.to_str().unwrap()];
+    assert!(run_in(&own, &inspect).expect_code(0).stderr.contains("valid for WAXWING_APP"));
+    let refused = run_in(&other, &inspect);
+    assert!(refused.code == 1 && refused.stderr.contains("signature"), "{}", refused.stderr);
+}
