@@ -175,7 +175,7 @@ fn token_of_an_app_is_verified_with_its_variable() {
     let [own, other] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let run_in = |dir: &tempfile::TempDir, args: &[&str]| output(waxwing(args).current_dir(dir));
     for dir in [&own, &other] {
-        run_in(dir, &["init", "--name", "shop"]).expect_code(0);
+        let _ = run_in(dir, &["init", "--name", "shop"]).expect_code(0);
     }
     let token = run_in(&own, &["token", "create", "--subscribe", "room:*"]).expect_code(0).stdout;
     let file = own.path().join("token.jwt");

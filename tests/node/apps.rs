@@ -112,7 +112,7 @@ async fn app_opens_no_other_app_or_admin_call() {
     let admin = secret().admin_key();
     for args in [&["members"][..], &["key", "list"], &["namespace", "create", "tenant-9"]] {
         node.run(&shop, args).expect_error(1, "this key may not");
-        node.run(&admin, args).expect_code(0);
+        let _ = node.run(&admin, args).expect_code(0);
     }
     let rule = ["namespace", "rule", "tenant-9", "room:*", "--join", "off"];
     node.run(&admin, &rule).expect_error(1, "application's file");
