@@ -151,7 +151,6 @@ def test_list_of_calls_gets_list_of_answers() -> None:
         ("event", "chat:1", "move", "move"),
         ("event", "chat:1", "wave", "no_route"),
         ("event", "game:1", "wave", "any"),
-        ("leave", "chat:1", "", "left"),
         ("leave", "other", "", None),
     ],
 )
@@ -163,10 +162,18 @@ def test_call_takes_the_first_matching_route(
     routes.join("chat:*")(lambda _: None)
     routes.event("chat:*", "move")(lambda _: refuse("move"))
     routes.event("game:?", "*")(lambda _: refuse("any"))
-    routes.leave("chat:*")(lambda _: refuse("left"))
     body = json.dumps(JOIN | {"type": type, "topic": topic, "event": event}).encode()
     status, answer = respond(routes, SECRET, sign(body), body)
     assert (status, json.loads(answer).get("response", {}).get("reason")) == (200, reason)
+
+
+def test_result_of_leave_route_is_ignored() -> None:
+    routes: Any = Routes()
+    visits = {"chat:1": object()}
+    routes.leave("chat:*")(lambda call: visits.pop(call.topic))
+    body = json.dumps(JOIN | {"type": "leave", "topic": "chat:1"}).encode()
+    assert respond(routes, SECRET, sign(body), body) == (200, b"{}")
+    assert not visits
 
 
 def test_mistakes_in_routes_accept_no_join() -> None:

@@ -91,8 +91,7 @@ class Routes:
         """Return the answer to a call. It is awaitable if its function is asynchronous."""
         for type, pattern, event, function in self._routes:
             if type == call.type and event in ("*", call.event) and matches(pattern, call.topic):
-                # Nodes read no answer to a leave.
-                return function(call) if type == "leave" else _checked(function(call))
+                return _checked(call, function(call))
         if call.type == "leave":
             return None
         return refuse("no_route", f"the handler has no route for this {call.type}")
@@ -108,14 +107,17 @@ class Routes:
         return add
 
 
-def _checked(answer: object) -> object:
+def _checked(call: Call, answer: object) -> object:
     """Raise an error for an answer such as False, which would accept the call."""
 
     async def later(pending: Awaitable[object]) -> object:
-        return _checked(await pending)
+        return _checked(call, await pending)
 
     if isawaitable(answer):
         return later(answer)
+    # Nodes read no answer to a leave, and JSON may not hold the result of a short function.
+    if call.type == "leave":
+        return None
     if answer is None or isinstance(answer, Mapping):
         return answer
     raise TypeError(f"a route returns a {type(answer).__name__}; return accept() or refuse(...)")
