@@ -89,6 +89,10 @@ fn init_writes_an_app_and_its_private_variable() {
         assert_eq!(app.name, name);
         assert_eq!(app.secret, cluster(get("WAXWING_DEV_SECRET")).app_secret(name, 1));
         assert_eq!(get("APP_URL"), "http://localhost:8000");
+        let mut check = waxwing(&["check-config", "--app-file", APP_FILE]);
+        check.env("WAXWING_CLUSTER_SECRET", NEW.trim()).env("APP_URL", get("APP_URL"));
+        let checked = output(check.current_dir(&folder.path)).expect_code(0);
+        assert!(!checked.stderr.contains("the history"), "{checked:?}");
         assert_eq!((folder.mode(".env"), folder.read(".gitignore")), (0o600, ".env\n".to_owned()));
         assert_eq!(folder.ok("app show -o json").json()["key"], app.key());
     }

@@ -4,7 +4,7 @@
 //! production with `apply.sh`, and not when an editor saves it.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -155,7 +155,10 @@ impl Deployment {
 
         let read =
             |path: PathBuf| fs::read(&path).with_context(|| format!("read {}", path.display()));
-        let ca: String = super::authorities(&secrets)?.iter().map(DerivedAuthority::pem).collect();
+        // Sorted, so that swapped secrets cause no reload of Caddy.
+        let ca: BTreeSet<_> =
+            super::authorities(&secrets)?.iter().map(DerivedAuthority::pem).collect();
+        let ca = String::from_iter(ca);
         let applied = self.file(APPLIED);
         for (path, bytes, mode) in [
             (self.applied(apps::FILE), read(self.app_file())?, 0o644),

@@ -1,5 +1,6 @@
 mkdir -p data/a data/b data/c
 cat >.env <<END
+COMPOSE_PROJECT_NAME=$(echo 'waxwing-{{domain}}' | tr . -)
 NODE_USER=$(id -u):$(id -g)
 PROXY_FILES=$(cat applied/proxy/* | cksum | tr ' ' -)
 END
@@ -8,7 +9,7 @@ END
 docker compose up --detach --no-recreate a b c
 for node in a b c; do
     docker compose up --detach --no-deps --wait ${restart:+--force-recreate} $node
-    docker compose exec -T $node /waxwing reload --pid 1
-    docker compose exec -T $node /waxwing wait --members 3 --converged --timeout 60s
+    docker compose exec -T $node /waxwing reload --quiet --pid 1
+    docker compose exec -T $node /waxwing wait --quiet --members 3 --converged --timeout 60s
 done
 docker compose up --detach caddy

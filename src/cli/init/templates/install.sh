@@ -23,17 +23,23 @@ version() {
     cat "$(command -v waxwing)" $etc/waxwing.toml $etc/variables.env waxwing.service | cksum
 }
 converged() {
-    waxwing wait --cluster-secret-file $etc/cluster.secret --members 3 --converged --timeout 60s ||
+    waxwing wait --quiet --cluster-secret-file $etc/cluster.secret --members 3 --converged --timeout 60s ||
         fail "the three nodes form no cluster" \
-            "read journalctl -u waxwing, and open port 7401 (TCP and UDP) between the hosts"
+            "see journalctl -u waxwing, and check port 7401 (TCP and UDP); to change a failed node, stop it first"
 }
 
 case $2 in
 files)
     command -v waxwing >/dev/null ||
         fail "waxwing is not installed" "install the Debian package, or copy the program to /usr/local/bin"
-    if grep -qs '^\[cluster\]' $etc/waxwing.toml && [ ! -e $etc/cluster.secret ]; then
-        fail "$etc/waxwing.toml belongs to another cluster" "stop that node, and move $etc and /var/lib/waxwing away"
+    if [ ! -e $etc/cluster.secret ] &&
+        { grep -qs '^\[cluster\]' $etc/waxwing.toml || systemctl is-active --quiet waxwing; }; then
+        fail "this host has another node" "stop that node, and move $etc and /var/lib/waxwing away"
+    fi
+    # Nodes that share no secret would form two clusters.
+    if systemctl is-active --quiet waxwing &&
+        ! tr -d '\r' <applied/nodes/cluster.secret | grep -v '^ *\(#\|$\)' | grep -qFf - $etc/cluster.secret; then
+        fail "the running node has another cluster secret" "copy $etc/cluster.secret from there, or stop all nodes"
     fi
     # Only Caddy's host may name the address of a client.
     proxies=$(getent ahosts '{{proxy}}' | cut -d ' ' -f 1 | LC_ALL=C sort -u | paste -s -d , -)
