@@ -129,6 +129,9 @@ const DEBIAN: &[Need] = &[
     optional("ruby -r active_support/all -e ''", "ruby-activesupport"),
     // For the container image.
     optional("command -v buildah && command -v umoci && command -v runc", "buildah umoci runc"),
+    // For the files of `waxwing init --for`. The second package brings no Docker engine.
+    optional("command -v caddy", "caddy"),
+    optional("docker compose version || command -v docker-compose", "docker-compose"),
     optional("command -v ip", "iproute2"),
     optional("command -v chromium", "chromium"),
     optional("command -v promtool", "prometheus"),
@@ -138,7 +141,7 @@ const DEBIAN: &[Need] = &[
 /// The scripts that have type annotations and follow the rules of the Python client.
 const TYPED_SCRIPTS: &str = "scripts/nodes.py scripts/bench.py scripts/measurements \
     scripts/cluster_checks.py scripts/deploy_nodes.py scripts/released_clients.py \
-    scripts/web-clients/python_clients.py";
+    scripts/deploy_generated.py scripts/web-clients/python_clients.py";
 
 pub(super) fn node() -> PathBuf {
     target("debug/waxwing")
