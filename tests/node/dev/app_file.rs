@@ -44,6 +44,7 @@ async fn fresh_clone_runs_with_keys() {
         (http, "", "", 401),
         (http, &key, "waxwing-namespace: other\r\n", 403),
         (http, &demo, "waxwing-namespace: default\r\n", 403),
+        (http, &key, "Origin: https://shop.example\r\n", 403),
         (pages, &token, "Origin: http://localhost:8000\r\n", 200),
         (pages, &public, "", 401),
         (pages, &token, "Origin: https://shop.example\r\n", 403),
@@ -56,7 +57,7 @@ async fn fresh_clone_runs_with_keys() {
         assert_eq!(status, expected, "row {row}: {response}");
     }
     assert_eq!(exchange(pages, "GET /demo/token?user=ann", "", "").await.0, 403);
-    for (address, path) in [(pages, "/"), (pages, "/demo/nodes"), (dev.at(14), "/")] {
+    for (address, path) in [(http, "/"), (pages, "/"), (pages, "/demo/nodes"), (dev.at(14), "/")] {
         let request =
             format!("GET {path} HTTP/1.1\r\nHost: shop.example\r\nConnection: close\r\n\r\n");
         let response = cluster_tests::http::closed_after(address, request.as_bytes()).await;

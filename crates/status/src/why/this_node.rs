@@ -89,9 +89,7 @@ impl StatusHandle {
         let called = self.topic_handler(namespace, name);
         let handler = called.url.to_string();
         let rule = deps.broker.authenticator().join_rule(namespace, name);
-        // A development node has no rules for clients without keys.
-        let join =
-            rule.map_or(if handler.is_empty() { "token" } else { "handler" }, |it| it.as_str());
+        let join = rule.unwrap_or_default().as_str();
         let FollowedMessages { left, messages, more } = self.followed(&topic);
         Some(TopicFacts {
             node: deps.node.name.to_string(),
@@ -134,17 +132,11 @@ impl StatusHandle {
     /// The topic's handler. Its address is empty if the topic has none.
     fn topic_handler(&self, namespace: &Namespace, topic: &str) -> HandlerReport {
         let deps = &self.shared.deps;
-        let called = deps.handlers.report().handlers;
-        let mut called = called.into_iter().filter(|handler| handler.namespace == *namespace);
-        let authenticator = deps.broker.authenticator();
-        match authenticator.topic_handler(namespace, topic) {
-            Some(handler) => {
-                let called = called.find(|one| *one.url == *handler.url()).unwrap_or_default();
-                HandlerReport { url: handler.url().into(), ..called }
-            }
-            None if authenticator.requires_auth() => HandlerReport::default(),
-            // The only handler of a development node decides about all topics.
-            None => called.next().unwrap_or_default(),
-        }
+        let Some(handler) = deps.broker.authenticator().topic_handler(namespace, topic) else {
+            return HandlerReport::default();
+        };
+        let mut called = deps.handlers.report().handlers.into_iter();
+        let called = called.find(|one| one.namespace == *namespace && *one.url == *handler.url());
+        HandlerReport { url: handler.url().into(), ..called.unwrap_or_default() }
     }
 }
