@@ -148,7 +148,7 @@ impl SourceArgs {
         };
 
         if secrets.len() > 1 {
-            let text = "note: there are two cluster secrets. This has both authorities, and the app's secret \
+            let text = "note: there are two cluster secrets. The value has both authorities, and the app's secret \
                         from the second line.\nThat line must be the new secret, so don't use this output if you have swapped the lines.";
             print_notice(globals, text);
         }

@@ -46,7 +46,11 @@ pub(super) async fn run(args: &DisconnectArgs, globals: &Globals) -> anyhow::Res
     let control = Control::connect(globals).await?.with_min_timeout(ANSWER_WITHIN);
     let request = v1::RemoveUserRequest { user: user.clone(), topic: topic.clone(), refuse_for };
     let mut request = Request::new(request);
-    request.metadata_mut().insert("waxwing-namespace", namespace.parse()?);
+    // A derived key has the default namespace of its app.
+    let is_named = globals.namespace.is_some() || !globals.has_derived_key();
+    if is_named {
+        request.metadata_mut().insert("waxwing-namespace", namespace.parse()?);
+    }
     let call = async {
         match control.client().remove_user(request).await {
             Err(status) if status.code() == Code::Unimplemented && topic.is_some() => {
@@ -66,7 +70,12 @@ pub(super) async fn run(args: &DisconnectArgs, globals: &Globals) -> anyhow::Res
         output::json(&json!({ "unconfirmed": unconfirmed }))?;
     }
     let from = topic.as_ref().map(|topic| format!(" from {topic}")).unwrap_or_default();
-    print_notice(globals, &format!("disconnected {user}{from} in the namespace {namespace}"));
+    let place = if is_named {
+        format!("the namespace {namespace}")
+    } else {
+        "the app's default namespace".to_owned()
+    };
+    print_notice(globals, &format!("disconnected {user}{from} in {place}"));
     if !unconfirmed.is_empty() {
         let nodes = unconfirmed.join(", ");
         let text = format!(

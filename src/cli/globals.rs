@@ -129,6 +129,11 @@ impl Globals {
         self.key_file.is_some() || std::env::var_os("WAXWING_KEY").is_some()
     }
 
+    /// Whether the command uses the key of an app, or the derived admin key.
+    pub(super) fn has_derived_key(&self) -> bool {
+        !self.has_own_key() && self.key().is_ok_and(|key| key.is_some())
+    }
+
     /// The TLS settings, or `None` without an authority.
     pub fn tls(&self) -> anyhow::Result<Option<ClientTls>> {
         let read = |text: Result<String, String>| text.map_err(anyhow::Error::msg);

@@ -58,29 +58,29 @@ pub(super) fn run(args: &InitArgs, globals: &Globals) -> anyhow::Result<()> {
 }
 
 fn write_development(args: &InitArgs, app_file: &Path, globals: &Globals) -> anyhow::Result<()> {
-    let say = |text: &str| print_notice(globals, text);
+    let notice = |text: &str| print_notice(globals, text);
     let folder = std::env::current_dir().context("find the current folder")?;
     let of_folder = || name_from(&folder.file_name().unwrap_or_default().to_string_lossy());
     let name = args.name.clone().unwrap_or_else(of_folder);
     let text = fill(include_str!("init/templates/waxwing.app.toml"), &[("name", &name)]);
     if create(app_file, &text, PUBLIC)? {
-        say(&format!("created {} with the app {name}", apps::FILE));
+        notice(&format!("created {} with the app {name}", apps::FILE));
     } else {
-        say(&format!("kept {}", apps::FILE));
+        notice(&format!("kept {}", apps::FILE));
     }
     let added = complete_env(app_file)?;
     if added.is_empty() {
-        say("kept .env");
+        notice("kept .env");
         return Ok(());
     }
-    say(&format!("added to .env, which .gitignore lists: {}", added.join(", ")));
+    notice(&format!("added to .env, which .gitignore lists: {}", added.join(", ")));
     if std::fs::metadata(dotenv::FILE).is_ok_and(|file| file.mode() & 0o077 != 0) {
-        say("warning: other users of this machine can read .env; run: chmod 600 .env");
+        notice("warning: other users of this machine can read .env; run: chmod 600 .env");
     }
     let mut git = Command::new("git");
     git.args(["ls-files", "--error-unmatch", dotenv::FILE]).stdin(Stdio::null());
     if git.output().is_ok_and(|output| output.status.success()) {
-        say(
+        notice(
             "warning: git tracks .env, so a commit would contain its secrets; run: git rm --cached .env",
         );
     }

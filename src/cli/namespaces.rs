@@ -218,11 +218,14 @@ async fn warn_about_default(
     globals: &Globals,
 ) -> anyhow::Result<()> {
     let default = Namespace::default();
-    if !covers(name.as_bytes(), default.as_str().as_bytes()) && read_all(control).await?.is_empty()
+    // The namespaces of apps are listed in their file.
+    if !globals.has_derived_key()
+        && !covers(name.as_bytes(), default.as_str().as_bytes())
+        && read_all(control).await?.is_empty()
     {
         let text = format!(
             "warning: with this first namespace, nodes refuse the tokens of all unlisted namespaces, and new keys for them; \
-             apps keep their namespaces; to keep `{default}`, run: waxwing namespace create {default}"
+             to keep `{default}`, run: waxwing namespace create {default}"
         );
         print_notice(globals, &text);
     }

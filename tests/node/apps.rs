@@ -9,6 +9,7 @@ use cluster_tests::ports::reserve_tcp;
 use cluster_tests::process::Process;
 use cluster_tests::wait::{eventually, until};
 use tempfile::TempDir;
+use waxwing_base::app::AppVariable;
 use waxwing_rights::derive::ClusterSecret;
 
 const SECRET: &str = "canary-of-a-cluster-secret-that-is-long";
@@ -142,6 +143,29 @@ async fn saved_file_applies_unless_it_has_a_mistake() {
         .await;
     assert_eq!(node.publish(&key("blog", 1), "blog").await, 401);
     assert!(node.allows_origin("https://blog.example.com").await);
+}
+
+#[tokio::test]
+async fn disconnect_uses_the_default_namespace_of_the_app() {
+    let node = AppNode::start(b"[[app]]\nname = \"blog\"\nnamespaces = [\"blog\"]\n").await;
+    let app = AppVariable {
+        name: "blog".to_owned(),
+        grpc: vec![node.grpc.to_string()],
+        http: vec![node.http.to_string()],
+        pages: vec![format!("http://{}", node.web)],
+        authorities: Vec::new(),
+        secret: secret().app_secret("blog", 1),
+    };
+    let dotenv = format!("WAXWING_APP={}\n", app.expose());
+    for (user, more) in [("ann", String::new()), ("bob", format!("WAXWING_DEV_SECRET={SECRET}"))] {
+        std::fs::write(node.dir.path().join(".env"), format!("{dotenv}{more}")).unwrap();
+        let run = |args: &[&str]| cli::output(cli::waxwing(args).current_dir(&node.dir));
+        let token = run(&["token", "create", "--subject", user, "--subscribe", "*"]).stdout;
+        let read = async || node.call(token.trim(), "blog", "GET /v1/topics/a/history", "").await.0;
+        assert_ne!(read().await, 401);
+        until("the Raft group stores it", async || run(&["disconnect", user]).code == 0).await;
+        assert_eq!(read().await, 401, "{user}");
+    }
 }
 
 #[test]

@@ -47,7 +47,7 @@ struct Inner {
     /// from `None`.
     access: Option<RwLock<Arc<AccessPolicy>>>,
     missing_rules: RwLock<Option<MissingRules>>,
-    /// Has the removed users.
+    /// The local Raft state, which lists the removed users.
     control: OnceLock<ControlHandle>,
     usages: NamespaceUsages,
     clock: Clock,

@@ -229,7 +229,7 @@ impl BrokerError {
             ) => "see: waxwing token inspect",
             Self::Auth(_) => "see: waxwing key list",
             Self::OtherNamespace => {
-                "leave the namespace out: the key decides it; with WAXWING_APP, add it to namespaces in the application's file"
+                "name a namespace of this key, or none; for an app, add the namespace to waxwing.app.toml"
             }
             Self::OtherUser => "connect again with the new token",
             Self::Removed => "only a token that was issued after the removal opens the topic",

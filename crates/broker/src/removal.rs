@@ -19,6 +19,7 @@ use waxwing_control::model::refused_tokens::Removal;
 use waxwing_control::service::ControlHandle;
 use waxwing_link::{CallHandler, LinksHandle};
 use waxwing_membership::MemberState;
+use waxwing_rights::AccessPolicy;
 use waxwing_runtime::supervise::Task;
 
 use crate::auth::removed;
@@ -75,9 +76,12 @@ impl Broker {
         self.recheck_auth(auth)?;
         let removal = self.removal(auth, request)?;
         let RemovalDeps { control, links } = shared.removals.get().ok_or(BrokerError::Draining)?;
-        // Operators rely on `waxwing disconnect` during an upgrade, too. The list for earlier
-        // versions is too slow for each logout.
-        control.store_removal(request.by, &removal, auth.may_admin().is_ok()).await?;
+        let policy = self.authenticator().policy();
+        let app = policy.as_ref().and_then(|policy| policy.app_of(&removal.namespace));
+        let is_own = |name: &str| name == removal.namespace || app.is_some_and(|app| app.has(name));
+        // Only an operator's removal also goes to the list of earlier versions, because writing
+        // that list is slow.
+        control.store_removal(request.by, &removal, &is_own, auth.may_admin().is_ok()).await?;
 
         // A name has two entries while the group replaces a member.
         let mut members = BTreeMap::<String, bool>::new();
@@ -104,7 +108,9 @@ impl Broker {
         RemoveRequest { namespace, user, topic, refuse_for, .. }: RemoveRequest<'_>,
     ) -> Result<Removal, RemoveError> {
         if user.is_empty() || user.len() > USER_LEN_MAX {
-            let why = format!("a user has 1 to {USER_LEN_MAX} bytes: the claim sub of the tokens");
+            let why = format!(
+                "user must have 1 to {USER_LEN_MAX} bytes; send the claim sub of the tokens"
+            );
             return Err(RemoveError::bad_user(why));
         }
         if refuse_for.is_some_and(|time| time.is_zero()) {
@@ -113,8 +119,8 @@ impl Broker {
         if let Some(topic) = topic {
             self.shared.topic(namespace, topic, &auth.limits(&self.shared.limits))?;
         }
-        let lifetime = || self.authenticator().policy()?.token_lifetime(namespace);
-        let refuse_for = refuse_for.or_else(lifetime).unwrap_or(REFUSE_FOR_DEFAULT);
+        let policy = self.authenticator().policy();
+        let refuse_for = refuse_for.unwrap_or_else(|| default_time(policy.as_deref(), namespace));
         // A token of this second may be older than this request.
         let before_s = self.shared.clock.unix_ms() / 1_000 + 1;
         Ok(Removal {
@@ -124,6 +130,16 @@ impl Broker {
             before_s,
             until_s: before_s + refuse_for.min(REFUSE_FOR_MAX).as_secs().max(1),
         })
+    }
+}
+
+/// How long the tokens of a namespace can be valid, as far as the node knows.
+fn default_time(policy: Option<&AccessPolicy>, namespace: &Namespace) -> Duration {
+    match policy.and_then(|it| Some((it.token_lifetime(namespace)?, it.has_file_issuer(namespace))))
+    {
+        Some((of_app, false)) => of_app,
+        Some((of_app, true)) => of_app.max(REFUSE_FOR_DEFAULT),
+        None => REFUSE_FOR_DEFAULT,
     }
 }
 
@@ -174,5 +190,25 @@ impl CallHandler for ConfirmHandler {
                 _ => Bytes::from_static(b"false"),
             }
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use waxwing_rights::apps::Apps;
+    use waxwing_rights::derive::ClusterSecret;
+
+    use super::{AccessPolicy, Namespace, default_time};
+
+    #[test]
+    fn refusal_outlasts_the_tokens_of_every_issuer() {
+        let login = "[[issuer]]\nname = \"login\"\nalgorithm = \"HS256\"\nsecret_file = \"s\"\naudience = \"a\"\nnamespaces = [\"t-1\"]";
+        let access = AccessPolicy::parse(login, &|_, _| Ok("s".repeat(32))).unwrap();
+        let apps = Apps::parse("[[app]]\nname = \"shop\"\nnamespaces = [\"t-*\"]", None).unwrap();
+        let policy = access.with_apps(&apps, &[ClusterSecret::new(&[b's'; 32]).unwrap()]).unwrap();
+        for (namespace, days) in [("t-2", 1), ("t-1", 30), ("other", 30)] {
+            let time = default_time(Some(&policy), &Namespace::parse(namespace).unwrap());
+            assert_eq!(time.as_secs(), days * 86_400, "{namespace}");
+        }
     }
 }

@@ -149,7 +149,7 @@ pub struct ClusterConfig {
 }
 
 impl ClusterConfig {
-    /// The secrets, if they are fit to derive keys from.
+    /// The cluster secrets. Returns an error if one is short or public.
     pub fn deriving_secrets(&self) -> Result<Vec<ClusterSecret>, String> {
         ClusterSecret::all(self.secrets.iter().map(Secret::expose))
     }

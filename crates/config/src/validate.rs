@@ -205,7 +205,7 @@ fn protected(config: &Config, check: &mut Check<'_>) {
     let has_tls = config.tls.derive || config.tls.cert.is_some();
     for (name, address) in listeners(config).iter().filter(|(name, _)| *name != "peer") {
         let is_web = *name == "web";
-        // Browsers have a certificate of their own, and show none.
+        // The port for browsers has its own certificate. Browsers send no client certificate.
         let has_tls = if is_web {
             config.web.cert.is_some() || config.web.node_cert || !config.web.proxies.is_empty()
         } else {

@@ -39,7 +39,7 @@ struct Messages {
     messages: Vec<Box<RawValue>>,
 }
 
-/// The developer who has sent this request, if one has.
+/// `None` unless a local request has the token of `waxwing dev`.
 pub(super) fn identify(status: &StatusHandle, headers: &HeaderMap) -> Option<Developer> {
     status.developer(headers.get(TOKEN_HEADER)?.as_bytes()).filter(|_| is_local_request(headers))
 }

@@ -55,7 +55,7 @@ pub struct App {
     pub numbers: Vec<u64>,
     /// The longest time for which a token may be valid.
     pub token_lifetime: Duration,
-    /// For each namespace. Its handlers still lack their secrets.
+    /// The quota of each namespace. `with_apps` adds the secrets of its handlers.
     pub(super) quota: Quota,
 }
 

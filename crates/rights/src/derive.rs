@@ -1,7 +1,7 @@
 //! Derives the other secrets of a cluster from its cluster secret, with HKDF-SHA256 and one label
 //! for each use.
 //!
-//! Invariant: the salt and the labels never change, because backends store what they give.
+//! Invariant: the salt and the labels never change, because backends store the derived secrets.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -78,6 +78,10 @@ impl Issuers {
         self.0.values().flat_map(BTreeMap::values).flatten()
     }
 
+    pub(super) fn has_file_issuer(&self, namespace: &str) -> bool {
+        self.all().any(|issuer| issuer.app.is_none() && issuer.may_name(namespace))
+    }
+
     pub(super) fn len(&self) -> usize {
         self.all().count()
     }

@@ -1,4 +1,4 @@
-//! What remains of the tokens of a user whom a backend or an operator has removed.
+//! Takes topics from the grant of a removed user.
 
 use super::auth_error::{AuthError, bad_claim};
 use super::{Grant, Principal};

@@ -54,7 +54,7 @@ impl WebInner {
         })
     }
 
-    /// Whether keys alone keep strangers out. A development node also keeps foreign pages out.
+    /// Whether the node requires keys and is no development node.
     fn is_protected(&self) -> bool {
         self.deps.broker.authenticator().requires_auth() && !self.deps.config.development
     }

@@ -118,7 +118,7 @@ impl AppFile {
         Ok(())
     }
 
-    /// Says what is in force, and what the developer has to change.
+    /// Messages about the applied file, and about a `WAXWING_APP` that does not fit.
     pub(super) fn describe(&self, plan: &Plan) -> Vec<String> {
         let apps = self.apps.iter().map(|app| match app.rules() {
             1 => format!("{} with 1 rule", app.name),

@@ -109,11 +109,11 @@ pub(super) fn write(args: &ProductionArgs, plan: &Plan, globals: &Globals) -> an
     add(VARIABLES, "# The values that the variables of waxwing.app.toml have here.\n", PUBLIC)?;
     add(RECORD, &plan.record(options).text()?, PUBLIC)?;
 
-    let say = |text: &str| print_notice(globals, text);
+    let notice = |text: &str| print_notice(globals, text);
     if created.is_empty() {
-        say(&format!("kept all files in {folder}"));
+        notice(&format!("kept all files in {folder}"));
     } else {
-        say(&format!("created in {folder}: {}", created.join(", ")));
+        notice(&format!("created in {folder}: {}", created.join(", ")));
     }
     let mut steps = complete_variables(&deployment, &args.set, globals)?;
     steps.push(if deployment.file(SECRET).exists() {
@@ -125,8 +125,8 @@ pub(super) fn write(args: &ProductionArgs, plan: &Plan, globals: &Globals) -> an
     steps.push(format!("Start the nodes: {folder}/apply.sh"));
     let dir = args.dir.as_ref().map(|_| format!(" --dir {folder}")).unwrap_or_default();
     steps.push(format!("Give your backend the output of: waxwing app env{dir}"));
-    say("\nNext:");
-    steps.iter().zip(1..).for_each(|(step, number)| say(&format!("{number}. {step}")));
+    notice("\nNext:");
+    steps.iter().zip(1..).for_each(|(step, number)| notice(&format!("{number}. {step}")));
     Ok(())
 }
 

@@ -45,7 +45,7 @@ impl Authenticator {
 }
 
 impl super::Inner {
-    /// What remains of a grant. `None` if it loses nothing.
+    /// The grant without the removed topics. `None` if it is unchanged.
     pub(super) fn remaining(&self, grant: &Grant) -> Result<Option<Grant>, AuthError> {
         let (Some(user), Some(control)) = (grant.subject(), self.control.get()) else {
             return Ok(None);

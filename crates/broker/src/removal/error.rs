@@ -71,7 +71,7 @@ impl From<RemovalError> for RemoveError {
                 "the user is not removed; try again or use another node; see: waxwing control status",
             ),
             List(ListError::Unreadable(_)) | Group(Refused(_)) => {
-                (Precondition, "unlawful", "see: waxwing control status")
+                (Precondition, "invalid_state", "see: waxwing control status")
             }
         };
         Self::Failed { kind, code, message: error.to_string(), hint }

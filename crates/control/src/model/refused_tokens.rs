@@ -33,7 +33,7 @@ const LISTS_NAME: &str = "waxwing*removals";
 pub(super) const LISTS_TEMPLATE: &str = "waxwing*removals*";
 /// All lists together take at most half of `STATE_BYTES_MAX`.
 const LIST_LEN_MAX: usize = 16 << 10;
-/// The part of a list that one namespace may take, so that it leaves room for others.
+/// The part of a list that one app, or one other namespace, may take, so that it leaves room for others.
 const SHARE_LEN_MAX: usize = 12 << 10;
 
 /// A request to refuse tokens. Members also send it to each other, as JSON.
@@ -252,12 +252,18 @@ impl ControlState {
         !self.index.refusals.0.is_empty()
     }
 
-    /// The changes that store a removal. They belong into one log entry.
-    pub fn changes_for(&self, removal: &Removal, now_s: u64) -> Result<Vec<Change>, ListError> {
+    /// The changes that store a removal. They belong into one log entry. `is_own` selects the
+    /// namespaces that share their room with that of the removal.
+    pub fn changes_for(
+        &self,
+        removal: &Removal,
+        is_own: &dyn Fn(&str) -> bool,
+        now_s: u64,
+    ) -> Result<Vec<Change>, ListError> {
         let field = removal.field();
         let mut list = List::parse(self.field(LISTS_NAME, field))?;
         list.add(removal.stored(), now_s);
-        let own = list.known().filter(|it| it.namespace.as_ref() == Some(&removal.namespace));
+        let own = list.known().filter(|it| it.namespace.as_deref().is_some_and(is_own));
         let value = encode(&list.0);
         if value.len() > LIST_LEN_MAX || encode(&own.collect::<Vec<_>>()).len() > SHARE_LEN_MAX {
             return Err(ListError::Full);

@@ -22,6 +22,8 @@ pub(super) struct DerivedKey {
     hashes: Vec<KeyHash>,
     /// `None` for the admin key.
     app: Option<Arc<App>>,
+    /// For requests that name no namespace.
+    default: Option<Namespace>,
 }
 
 impl DerivedKey {
@@ -37,11 +39,10 @@ impl DerivedKey {
     ) -> Result<Arc<Grant>, AuthError> {
         let hash = self.hashes.iter().find(|hash| hash.matches(credential));
         let by = hash.ok_or(AuthError::Unknown)?.bytes();
-        let namespace = match (requested, &self.app) {
-            (Some(namespace), _) if self.opens(namespace) => namespace.clone(),
-            (Some(_), _) => return Err(AuthError::OtherApp),
-            (None, Some(app)) => app.default_namespace.clone().ok_or(AuthError::NoNamespace)?,
-            (None, None) => Namespace::default(),
+        let namespace = match requested {
+            Some(namespace) if self.opens(namespace) => namespace.clone(),
+            Some(_) => return Err(AuthError::OtherApp),
+            None => self.default.clone().ok_or(AuthError::NoNamespace)?,
         };
         let mut rules = Rules::all_topics();
         if self.app.is_none() {
@@ -63,14 +64,17 @@ impl AccessPolicy {
         let file = Arc::make_mut(&mut self.file);
         let hash = |key: String| KeyHash::of(key.as_bytes());
         let hashes = secrets.iter().map(|secret| hash(secret.admin_key())).collect();
-        file.derived.insert(ADMIN_ID.into(), DerivedKey { hashes, app: None });
+        let of_first_app = apps.iter().next().and_then(|app| app.default_namespace.clone());
+        let default = Some(of_first_app.unwrap_or_default());
+        file.derived.insert(ADMIN_ID.into(), DerivedKey { hashes, app: None, default });
         for app in apps.iter() {
             let numbered = |secret| app.numbers.iter().map(move |number| (secret, *number));
             let own: Vec<AppSecret> = (secrets.iter().flat_map(numbered))
                 .map(|(secret, number)| secret.app_secret(&app.name, number))
                 .collect();
             let hashes = own.iter().map(|secret| hash(secret.key(&app.name))).collect();
-            let key = DerivedKey { hashes, app: Some(app.clone()) };
+            let default = app.default_namespace.clone();
+            let key = DerivedKey { hashes, app: Some(app.clone()), default };
             file.derived.insert(key_id(&app.name).into(), key);
             file.issuers.add_app(app, &own)?;
             let keys: Vec<_> = own.iter().map(AppSecret::handler_key).collect();
@@ -98,6 +102,11 @@ impl AccessPolicy {
     /// The longest time for which the app of this namespace may issue a token.
     pub fn token_lifetime(&self, namespace: &Namespace) -> Option<Duration> {
         self.app_of(namespace.as_str()).map(|app| app.token_lifetime)
+    }
+
+    /// Whether an issuer of the access file may name this namespace. Its tokens have no limit.
+    pub fn has_file_issuer(&self, namespace: &Namespace) -> bool {
+        self.file.issuers.has_file_issuer(namespace.as_str())
     }
 
     /// The origins of all apps.

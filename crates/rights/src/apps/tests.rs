@@ -80,6 +80,7 @@ fn key_opens_only_the_namespaces_of_its_app() {
         (&blog, None, Err(AuthError::NoNamespace)),
         (&forged, None, Err(AuthError::Unknown)),
         (&secret("a").admin_key(), Some("blog-1"), Ok("blog-1")),
+        (&secret("a").admin_key(), None, Ok("shop")),
         (&secret("b").admin_key(), None, Err(AuthError::Unknown)),
     ] {
         let opened = open(&policy, key, named).map(|grant| grant.namespace.clone());

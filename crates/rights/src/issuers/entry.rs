@@ -38,7 +38,7 @@ pub(super) struct Issuer {
     info: Vec<String>,
     /// Digest of the complete entry. Any change of the entry revokes its grants.
     digest: [u8; 32],
-    app: Option<Arc<App>>,
+    pub(super) app: Option<Arc<App>>,
 }
 
 #[derive(Clone)]

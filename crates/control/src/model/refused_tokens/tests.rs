@@ -37,7 +37,7 @@ fn removal(namespace: &str, user: &str, topic: Option<&str>) -> Removal {
 }
 
 fn remove(state: &mut ControlState, removal: &Removal, now_s: u64) -> Touched {
-    let changes = state.changes_for(removal, now_s).unwrap();
+    let changes = state.changes_for(removal, &|name| name == removal.namespace, now_s).unwrap();
     apply(state, changes)
 }
 
@@ -85,15 +85,23 @@ fn later_removal_shortens_no_refusal() {
 fn full_list_has_room_after_its_entries_expire() {
     let new = Removal { until_s: 200, ..removal("acme", "ann", None) };
     // Each entry has about 1,080 bytes.
-    for (of, entries, has_room) in
-        [("acme", 11, true), ("acme", 12, false), ("shop", 12, true), ("shop", 16, false)]
-    {
+    for (of, entries, has_room) in [
+        ("acme", 11, true),
+        ("acme", 12, false),
+        ("acme-2", 12, false),
+        ("shop", 12, true),
+        ("shop", 16, false),
+    ] {
         let user = |n| format!("{n:1024}");
         let list: Vec<_> = (0..entries).map(|n| removal(of, &user(n), None).stored()).collect();
         let mut state = state_with(&[]);
         apply(&mut state, set(LISTS_NAME, new.field(), encode(&list)));
         let expected = if has_room { Ok(()) } else { Err(ListError::Full) };
-        assert_eq!(state.changes_for(&new, 99).map(drop), expected, "{entries} of {of}");
+        assert_eq!(
+            state.changes_for(&new, &|name| name.starts_with("acme"), 99).map(drop),
+            expected,
+            "{entries} of {of}"
+        );
         remove(&mut state, &new, 100);
         assert_eq!(state.index.refusals.0.values().flatten().count(), 1);
     }
