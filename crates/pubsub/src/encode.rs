@@ -17,8 +17,8 @@ use super::{Gap, GapReason, Messages, Origin};
 /// Largest size of an encoded message without its payload and fields, in bytes.
 pub(super) const MESSAGE_OVERHEAD: usize = 2 + ID_LEN + 11 + 14 + 6 + 6;
 
-/// The field of `waxwing.v1.Batch` with `Messages::sender`. Links and history keep the gRPC form as
-/// it is, also on older nodes. Clients skip the field, and can't write it.
+/// The field of `waxwing.v1.Batch` with `Messages::sender`. Older nodes forward it, but drop it when
+/// they cut a batch. Clients skip the field, and can't write it.
 pub(super) const SENDER_FIELD: u32 = 4;
 
 const FRAME_EVENTS: u8 = 0x0A;

@@ -183,6 +183,15 @@ fn silent_node_is_named_in_the_answer() {
 }
 
 #[test]
+fn removed_user_is_no_fault_of_the_token() {
+    let mut facts = healthy();
+    about_topic(&mut facts);
+    refused(&mut facts, "join", "removed").allowed = vec!["room:*".to_owned()];
+    let text = "42 was removed from `room:7`, so earlier tokens can't join it.";
+    assert_eq!(find(&facts)[0].text, text);
+}
+
+#[test]
 fn topic_without_subscribers_shows_who_was_refused() {
     let mut facts = healthy();
     about_topic(&mut facts);

@@ -68,7 +68,11 @@ def _prepare(
 
 def _send(topic: str, data: bytes, event: str, confirm: Confirm, namespace: str | None) -> None:
     try:
-        client().publish(topic, data, event=event, confirm=confirm, namespace=namespace)
+        if namespace is None:
+            # The `publish` of a subclass may lack the parameter.
+            client().publish(topic, data, event=event, confirm=confirm)
+        else:
+            client().publish(topic, data, event=event, confirm=confirm, namespace=namespace)
     except WaxwingError as error:
         outcome = "may be lost" if error.code == "outcome_unknown" else "was not published"
         log.error("a message to %.200r %s: %s", topic, outcome, error)

@@ -15,6 +15,15 @@ const EARLIER_MAX: usize = 3;
 
 /// The key or token does not allow the topic.
 pub(super) fn right(facts: &Facts) -> Option<Cause> {
+    let refused = facts.refusal(JOIN, &["right"]).filter(|row| row.code == "removed");
+    let refused = refused.map(|row| (facts.name(&row.who), quoted(&row.topic)));
+    let is_removed = facts.access().is_some_and(|access| access.code == "removed");
+    if let Some((client, topic)) =
+        refused.or_else(|| is_removed.then(|| (facts.client(), facts.topic())))
+    {
+        let text = format!("{client} was removed from {topic}, so earlier tokens can't join it.");
+        return Some(Cause::error("right", text, "Issue a new token if the user may return."));
+    }
     let (text, what, topic) = if let Some(row) = facts.refusal(JOIN, &["right"]) {
         let (what, topic) = (row.who.credential(), quoted(&row.topic));
         let why = allowed(what, &row.allowed, &row.topic);
