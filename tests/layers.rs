@@ -20,6 +20,7 @@ const SERVICES: &[&str] = &[
     "admin/src/control.rs",
     "admin/src/control/access.rs",
     "admin/src/control/fields.rs",
+    "admin/src/control/removal.rs",
     "admin/src/control/group.rs",
     "admin/src/control/leases.rs",
     "admin/src/lib.rs",

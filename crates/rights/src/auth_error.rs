@@ -21,7 +21,7 @@ pub enum AuthError {
     )]
     Malformed,
     #[error(
-        "invalid token: iss {0} is neither an app nor an issuer in the access file; compare every character"
+        "invalid token: iss {0} is not an issuer in the access file, nor an app; compare every character"
     )]
     UnknownIssuer(Box<str>),
     /// The issuer is known, and the key that signed the token is not among its usable keys.
