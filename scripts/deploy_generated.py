@@ -108,7 +108,9 @@ def wait_for_caddy(data: Path, app: str) -> HTTPResponse:
     def stream() -> HTTPResponse | None:
         with suppress(OSError):
             events = open_events(data, token_of(app))
-            return events if events.status == 200 else None
+            # A starting node refuses with the status 200, so that an `EventSource` tries again.
+            if events.status == 200 and b"event: close\n" not in itertools.islice(events, 2):
+                return events
         return None
 
     return wait_until("an event stream opens through Caddy", 60, stream)
@@ -186,8 +188,9 @@ def check_containers(program: Path, folder: Path, platform: str) -> None:
             {inside} health --ready; {inside} reload --pid {pids[0]}"""
         subprocess.run(["sh", "-ec", checks], env=ENVIRONMENT | containers[0].settings, check=True)
         Http(app=app).publish("room:1", "hello")
-        if b"data: hello\n" not in events:
-            raise Failed("the page receives no message")
+        lines = list(itertools.takewhile(lambda line: line != b"data: hello\n", events))
+        if events.isclosed():
+            raise Failed(f"the page receives no message, but {lines}")
         if platform == "compose":
             shell(f"kill -9 {' '.join(map(str, pids))}")
             token = token_of(app)
