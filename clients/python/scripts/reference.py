@@ -26,6 +26,7 @@ SECTIONS = {
     "waxwing_client.http": "http.py",
     "waxwing_client.handlers": "handlers.py",
     "waxwing_client.django": "django/__init__.py",
+    "waxwing_client.django.testing": "django/testing.py",
     "Template tags": "django/templatetags/waxwing.py",
     "waxwing_client": "__init__.py",
     "waxwing_client.testing": "testing/__init__.py",
@@ -36,6 +37,8 @@ UNLISTED = {
     "http.py": [("model.py", "History")],
     "__init__.py": [("subscription.py", "EventStream")],
 }
+
+_IMPLICIT = ("self", "cls", "context")
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 Item = Function | ast.ClassDef
@@ -93,9 +96,9 @@ def _rows(item: Item, source: list[str]) -> Iterator[tuple[str, str]]:
         comment = [line[3:] for line in takewhile(lambda line: line.startswith("#: "), above)]
         if name[0] != "_" and comment:
             text += f"\n- `{name}`: {' '.join(reversed(comment))}"
-        if field in item.body:
+        if field in item.body and item.name not in ("Live", "FormData"):
             fields[name] = field
-    if item.name in ("Http", "Cluster"):  # Applications create no other class with arguments.
+    if item.name in ("Http", "Cluster", "LivePage", "Refused"):  # Applications create these.
         yield f"{item.name}({_arguments(methods['__init__'])})", text
     else:
         bases = [ast.unparse(it).partition("[")[0] for it in item.bases]
@@ -118,7 +121,8 @@ def _signature(name: str, function: Function) -> str:
 def _arguments(function: Function) -> str:
     """Return the arguments with their defaults. Editors show the types."""
     arguments = copy.deepcopy(function.args)
-    arguments.args = [it for it in arguments.args if it.arg not in ("self", "context")]
+    arguments.args = [it for it in arguments.args if it.arg not in _IMPLICIT]
+    arguments.posonlyargs = [it for it in arguments.posonlyargs if it.arg not in _IMPLICIT]
     for argument in ast.walk(arguments):
         if isinstance(argument, ast.arg):
             argument.annotation = None

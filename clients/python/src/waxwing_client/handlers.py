@@ -60,6 +60,8 @@ class Call:
     payload: Any = None
     #: In a join: whether the client has not left since its last join, for example after a reload.
     returns: bool = False
+    #: In a call for a live part: all its members. Its `type` begins with `live_`.
+    live: dict[str, Any] | None = None
 
 
 _Decide = TypeVar("_Decide", bound=Callable[[Call], Answer | Awaitable[Answer]])
@@ -242,4 +244,6 @@ def _call(row: dict[str, Any]) -> Call:
     payload = base64.b64decode(row["data"]) if "data" in row else row.get("payload")
     names = ("type", "id", "topic", "namespace", "client", "time", "epoch", "user", "info", "event")
     values = {name: row[name] for name in names if name in row}
+    if row.get("type") in ("live_render", "live_event", "live_url"):
+        values = {"topic": "", "client": "", **values, "live": row}
     return Call(**values, payload=payload, returns=row.get("returns", False))

@@ -71,6 +71,7 @@ urlpatterns = [
     path("wrong", wrong),
     path("page", page),
     path("waxwing", handler(answer)),
+    path("parts", handler()),
     path("routes", handler(routes)),
     path("waxwing-async", answer_async),
 ]

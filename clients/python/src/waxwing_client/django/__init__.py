@@ -5,8 +5,23 @@ With the variable `WAXWING_APP`, a project needs no setting. For the template ta
 """
 
 from .client import client, use
+from .form import FormData
 from .handler import handler
+from .page import render_live
+from .part import Live, Refused, event
 from .publish import apublish, publish
 from .token import page_token
 
-__all__ = ["apublish", "client", "handler", "page_token", "publish", "use"]
+__all__ = [
+    "FormData",
+    "Live",
+    "Refused",
+    "apublish",
+    "client",
+    "event",
+    "handler",
+    "page_token",
+    "publish",
+    "render_live",
+    "use",
+]

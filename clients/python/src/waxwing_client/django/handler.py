@@ -1,30 +1,38 @@
-"""A view for handler calls."""
+"""A view for handler calls, also for those of live parts."""
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Awaitable, Callable
 from functools import wraps
 from inspect import isawaitable, iscoroutinefunction
 from typing import Any, cast
 
-from asgiref.sync import async_to_sync
+from asgiref.sync import async_to_sync, sync_to_async
 from django.core.exceptions import ImproperlyConfigured
+from django.core.signals import got_request_exception
 from django.http import HttpRequest, HttpResponse
 
 from ..errors import SettingError, WaxwingError
-from ..handlers import Answer, Call, Request, read
+from ..handlers import Answer, Call, Request, Routes, read
+from ._calls import answer as answer_live
 from .client import setting
 
 View = Callable[[HttpRequest], Any]
 
 
-def handler(function: Callable[[Call], Answer] | Callable[[Call], Awaitable[Answer]]) -> View:
-    """Make a view of `Routes`, or of one function that answers all calls.
+def handler(
+    function: Callable[[Call], Answer] | Callable[[Call], Awaitable[Answer]] | None = None,
+) -> View:
+    """Make the view that answers the nodes. It serves all live parts.
 
         urlpatterns = [path("waxwing", handler(routes))]
 
+    `Routes`, or one function, answers the other calls. For live parts alone, use `handler()`.
+
     The view checks the signature of the nodes, so it needs no login and no CSRF token.
     """
+    function = Routes() if function is None else function
     if iscoroutinefunction(function):
 
         @wraps(function)
@@ -32,7 +40,12 @@ def handler(function: Callable[[Call], Answer] | Callable[[Call], Awaitable[Answ
             request = _read(http_request)
             if isinstance(request, HttpResponse):
                 return request
-            return _respond(request, [await function(call) for call in request.calls])
+            live = sync_to_async(_live)
+            answers = [
+                await (live(it.live, request, http_request) if it.live else function(it))
+                for it in request.calls
+            ]
+            return _respond(request, answers)
 
         return _exempt(asynchronous)
 
@@ -41,9 +54,25 @@ def handler(function: Callable[[Call], Answer] | Callable[[Call], Awaitable[Answ
         request = _read(http_request)
         if isinstance(request, HttpResponse):
             return request
-        return _respond(request, [_finish(function(call)) for call in request.calls])
+        answers = [
+            _live(it.live, request, http_request) if it.live else _finish(function(it))
+            for it in request.calls
+        ]
+        return _respond(request, answers)
 
     return _exempt(synchronous)
+
+
+def _live(call: dict[str, Any], request: Request, http_request: HttpRequest) -> Answer:
+    try:
+        return answer_live(call)
+    except Exception:
+        if len(request.calls) == 1:
+            raise
+        # The other calls come from other pages. An answer without HTML fails only this one.
+        got_request_exception.send(sender=None, request=http_request)
+        logging.getLogger("django.request").exception("the live part %s failed", call["name"])
+        return {}
 
 
 def _exempt(view: Any) -> View:

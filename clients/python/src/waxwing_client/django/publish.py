@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from functools import partial
 
 from asgiref.sync import sync_to_async
@@ -17,12 +19,13 @@ from ..model import encode
 from .client import client
 
 log = logging.getLogger("waxwing_client")
+_namespace: ContextVar[str | None] = ContextVar("namespace", default=None)
 
 
 @async_unsafe("publish() waits for a node. Use: await apublish(...)")
 def publish(
     topic: str,
-    data: object,
+    data: object = b"",
     *,
     event: str = "",
     using: str | None = None,
@@ -32,6 +35,9 @@ def publish(
     """Publish text, bytes or JSON when the current transaction is committed.
 
     After a rollback, nothing is published. Without a transaction, this publishes at once.
+
+    Live parts with this topic render again, and need no `data`. In an event of a part, the default
+    `namespace` is that of the part.
 
     It tries again as `Http.publish` does. After that, the log `waxwing_client` has the reason, and
     your view continues, because its data is saved. Use `client().publish` to receive errors.
@@ -48,7 +54,7 @@ def publish(
 
 async def apublish(
     topic: str,
-    data: object,
+    data: object = b"",
     *,
     event: str = "",
     confirm: Confirm = "node",
@@ -58,11 +64,21 @@ async def apublish(
     await sync_to_async(_prepare(topic, data, event, confirm, namespace), thread_sensitive=False)()
 
 
+@contextmanager
+def publishing_to(namespace: str | None) -> Iterator[None]:
+    """Set the namespace for publishes that name none."""
+    before = _namespace.set(namespace)
+    try:
+        yield
+    finally:
+        _namespace.reset(before)
+
+
 def _prepare(
     topic: str, data: object, event: str, confirm: Confirm, namespace: str | None
 ) -> Callable[[], None]:
     """Return the function that sends. A mistake in an argument raises its error before a commit."""
-    tenant = None if namespace is None else check_tenant(namespace)
+    tenant = _namespace.get() if namespace is None else check_tenant(namespace)
     return partial(_send, topic, encode(data), event, confirm, tenant)
 
 

@@ -22,10 +22,14 @@ def page_token(
     The token names the user who is logged in. `options` are those of `waxwing_client.token`, for
     example `namespace="tenant-7"`.
     """
-    user = getattr(request, "user", None)
-    name = user.get_username() if user is not None and user.is_authenticated else None
     rights = [literal(it) for topic in topics for it in _each(topic)] + _each(patterns)
-    return client().token(name, **{"subscribe": rights, "presence": rights, **options})
+    return client().token(user_of(request), **{"subscribe": rights, "presence": rights, **options})
+
+
+def user_of(request: HttpRequest) -> str | None:
+    """Return the name of the user who is logged in."""
+    user = getattr(request, "user", None)
+    return user.get_username() if user is not None and user.is_authenticated else None
 
 
 def _each(texts: str | Iterable[str]) -> list[str]:

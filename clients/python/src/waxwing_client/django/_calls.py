@@ -1,0 +1,203 @@
+"""Answers the calls for live parts.
+
+Every render has a new object, made from the JSON of args and state. So the first HTML, the HTML
+after an event and later renders see the same values, and a shared part's render sees no user.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from enum import Enum
+from inspect import Parameter, iscoroutinefunction, signature
+from typing import Any, get_type_hints
+
+from asgiref.sync import async_to_sync
+from django.conf import settings
+from django.core.exceptions import PermissionDenied
+from django.db import connections, transaction
+from django.http import Http404, QueryDict
+from django.utils import timezone, translation
+
+from .._json import dumps, loads
+from ._convert import convert, takes_list
+from .client import setting
+from .form import FormData
+from .part import Live, Refused, annotations_of, find, is_event, is_reserved
+from .publish import publishing_to
+
+Json = dict[str, Any]
+
+#: Args that hold the language and the time zone of the view, if they are not the defaults.
+LANGUAGE, ZONE = "_language", "_zone"
+
+
+def answer(call: Json) -> Json:
+    """Return the answer to a call, which may be a refusal."""
+    try:
+        cls = find(call["name"])
+        if cls is None:
+            raise Refused("unknown_part", "no class has this name; define it in live.py of an app")
+        try:
+            read_args(cls, call["args"])
+        except ValueError as error:  # The page is from before a deployment, and reloads.
+            raise Refused("unknown_part", str(error)) from None
+        with ExitStack() as stack:
+            # The view's transaction would keep the writes of an event that fails.
+            for it in connections.all() if call["type"] != "live_render" else ():
+                if it.settings_dict["ATOMIC_REQUESTS"]:
+                    stack.enter_context(transaction.atomic(it.alias))
+            return run(cls, call)
+    except Refused as error:
+        response = {"reason": error.code, "message": str(error)}
+    # As in Django's error pages, users don't see the texts of these exceptions.
+    except PermissionDenied:
+        response = {"reason": "forbidden", "message": "you may not do this"}
+    except Http404:
+        response = {"reason": "not_found", "message": "it does not exist"}
+    return {"status": "error", "response": response}
+
+
+def run(cls: type[Live], call: Json) -> Json:
+    """Run the event or `on_url` if the call has one, and render."""
+    result: Json = {}
+    with _surroundings(call):
+        if call["type"] != "live_render":
+            result = _change(create(cls, call), call)
+        if "redirect" in result:
+            return result
+        call = call | {"state": result.get("state", call["state"])}
+        part = create(cls, call | {"user": None, "info": None} if cls.shared else call)
+        for value in vars(part).values():
+            if isinstance(value, FormData):
+                value._hides_errors = True
+        result |= {"html": str(part.render()), "topics": list(part.get_topics())}
+        if (title := part.get_title()) is not None:
+            result["title"] = str(title)
+        if "redirect" in part._answer:
+            result["redirect"] = part._answer["redirect"]
+            del result["html"]
+        return result
+
+
+def create(cls: type[Live], call: Json) -> Live:
+    """Return a part that shares no value with the call, the class or another part."""
+    values = read_args(cls, plain(call["args"]))
+    state = plain(call["state"])
+    for name, kind in state_of(cls).items():
+        try:
+            values[name] = convert(state[name], kind)
+        except (KeyError, ValueError):  # A deployment has added the name, or changed its type.
+            values[name] = convert(dump_state(cls, {name: getattr(cls, name)})[name], kind)
+    part = cls(values)
+    part.user, part.info = call.get("user"), call.get("info")
+    part.namespace = call.get("namespace") or setting().get("NAMESPACE") or "default"
+    part.people, part.people_count = call.get("people", []), call.get("people_count", 0)
+    return part
+
+
+def state_of(cls: type[Live]) -> dict[str, Any]:
+    """Return the names of the state, with their types."""
+    return {name: kind for name, kind in annotations_of(cls).items() if hasattr(cls, name)}
+
+
+def read_args(cls: type[Live], args: Json) -> Json:
+    """Return the args with their types. Raise ValueError if the class can't have them."""
+    kinds, values = annotations_of(cls), {}
+    for name in args.keys() - {LANGUAGE, ZONE}:
+        if name[0] == "_" or is_reserved(name) or hasattr(cls, name):
+            raise ValueError(f"{cls._name} uses the name {name}; give the argument another name")
+        try:
+            values[name] = convert(args[name], kinds.get(name, Any))
+        except ValueError as error:
+            raise ValueError(f"the argument {name} of {cls._name} is wrong: {error}") from None
+    if missing := kinds.keys() - state_of(cls).keys() - values.keys():
+        raise ValueError(f"{cls._name} lacks {', '.join(sorted(missing))}; pass it to the tag")
+    return values
+
+
+def dump_state(cls: type[Live], values: Mapping[str, Any]) -> Json:
+    """Return values of the state as JSON. Raise TypeError if one would not be read again."""
+    kinds, state = annotations_of(cls), {}
+    for name, value in values.items():
+        try:
+            state[name] = plain(convert(plain(value), kinds[name]))
+        except (ValueError, TypeError) as error:
+            raise TypeError(f"the state {cls._name}.{name} can't be stored: {error}") from None
+    return state
+
+
+def plain(value: Any) -> Any:
+    """Return the value as it is after JSON."""
+    if isinstance(value, FormData):
+        return value._dump()
+    if isinstance(value, Enum):
+        return plain(value.value)
+    if isinstance(value, Mapping):
+        return {str(plain(name)): plain(it) for name, it in value.items()}
+    if isinstance(value, (list, tuple)):
+        return [plain(it) for it in value]
+    return value if type(value) in (str, int, bool) else loads(dumps(value))
+
+
+@contextmanager
+def _surroundings(call: Json) -> Iterator[None]:
+    with (
+        translation.override(call["args"].get(LANGUAGE, settings.LANGUAGE_CODE)),
+        timezone.override(call["args"].get(ZONE)),
+        publishing_to(call.get("namespace")),
+    ):
+        yield
+
+
+def _change(part: Live, call: Json) -> Json:
+    """Run the event or `on_url`. Return the answer without its HTML."""
+    cls, result = type(part), part._answer
+    if call["type"] == "live_url":
+        _visit(part, FormData._of(call["query"]))
+    else:
+        if not is_event(cls, call["event"]):
+            hint = "define a method with @event"
+            raise Refused("unknown_event", f"{cls._name} has no {call['event']!r:.80}; {hint}")
+        form = None
+        if "form" in call:
+            form = FormData._of(call["form"], call.get("unused", ()), call.get("target"))
+        payload = call.get("payload")
+        values = payload if isinstance(payload, dict) else {}
+        response = _invoke(getattr(part, call["event"]), values, form=form, payload=payload)
+        if isinstance(response, Mapping):
+            result["response"] = dict(response)
+        elif response is not None:
+            hint = "return a dict or nothing; to load another page, call self.redirect"
+            raise TypeError(f"{call['event']} returns a {type(response).__name__}; {hint}")
+        if "url" in result:
+            _visit(part, QueryDict(result["url"][1:]))
+    state = dump_state(cls, {name: getattr(part, name) for name in state_of(cls)})
+    return result if dumps(state) == dumps(call["state"]) else result | {"state": state}
+
+
+def _visit(part: Live, query: QueryDict) -> None:
+    _invoke(part.on_url, query, query=query)
+
+
+def _invoke(method: Callable[..., Any], values: Mapping[str, Any], **special: Any) -> Any:
+    """Call a method with the values that it names. No value can replace one of `special`."""
+    kinds, arguments = get_type_hints(method), {}
+    for name, it in signature(method).parameters.items():
+        if it.kind in (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD):
+            continue
+        is_required = it.default is Parameter.empty
+        kind = kinds.get(name, Any if is_required or it.default is None else type(it.default))
+        if name in special and (name != "form" or special[name] is not None):
+            arguments[name] = special[name]
+        elif name in values and name not in special:
+            value = values[name]
+            if isinstance(values, QueryDict) and takes_list(kind):
+                value = values.getlist(name)
+            try:
+                arguments[name] = convert(value, kind)
+            except ValueError as error:
+                raise Refused("bad_argument", f"{name}: {error}") from None
+        elif is_required:
+            raise Refused("bad_argument", f"{name} is missing")
+    return (async_to_sync(method) if iscoroutinefunction(method) else method)(**arguments)

@@ -1,0 +1,100 @@
+"""Converts JSON and the texts of pages to the types of annotations."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from datetime import date, datetime, time
+from decimal import Decimal
+from enum import Enum
+from types import NoneType, UnionType
+from typing import Any, Literal, Union, get_args, get_origin, is_typeddict
+from uuid import UUID
+
+from .form import FormData
+
+_BOOLEANS = {"true": True, "on": True, "1": True, "false": False, "off": False, "0": False}
+
+
+def convert(value: Any, kind: Any) -> Any:
+    """Return the value as this type. Raise ValueError if it is none, and TypeError for the type."""
+    origin, parameters = get_origin(kind) or kind, get_args(kind)
+    if kind in (Any, object):
+        return value
+    if origin in (Union, UnionType):
+        return _one_of(value, parameters)
+    if origin is Literal or (isinstance(origin, type) and issubclass(origin, Enum)):
+        for choice in parameters or kind:
+            plain = choice.value if isinstance(choice, Enum) else choice
+            with suppress(ValueError):
+                if convert(value, type(plain)) == plain:
+                    return choice
+    elif origin in (list, Sequence):
+        if isinstance(value, list):
+            return [convert(it, parameters[0] if parameters else Any) for it in value]
+    elif origin in (dict, Mapping) or is_typeddict(kind):
+        if isinstance(value, dict):
+            key, item = parameters or (str, Any)
+            return {convert(name, key): convert(it, item) for name, it in value.items()}
+    elif kind is FormData:
+        return FormData._load(value)
+    elif kind not in _READERS:
+        raise TypeError(f"a live part can't read the type {kind}; use {_TYPES}")
+    elif type(value) is kind and kind is not float:
+        return value
+    elif isinstance(value, str) or (type(value) in (int, float) and kind in (int, float, Decimal)):
+        with suppress(ValueError, LookupError, ArithmeticError):
+            return _READERS[kind](str(value))
+    raise ValueError(f"{value!r:.40} is no {kind.__name__ if origin is kind else kind}")
+
+
+def takes_list(kind: Any) -> bool:
+    """Whether the type is a list, or an optional one."""
+    kinds = get_args(kind) if get_origin(kind) in (Union, UnionType) else [kind]
+    return any((get_origin(it) or it) in (list, Sequence) for it in kinds)
+
+
+def _one_of(value: Any, kinds: tuple[Any, ...]) -> Any:
+    if type(value) in kinds and type(value) in (str, int, bool):
+        return value
+    if value in (None, "") and NoneType in kinds:
+        return None
+    for kind in kinds:
+        with suppress(ValueError):
+            return convert(value, kind)
+    names = " or ".join(getattr(it, "__name__", str(it)) for it in kinds if it is not NoneType)
+    raise ValueError(f"{value!r:.40} is no {names}")
+
+
+def _integer(text: str) -> int:
+    """Read a number that databases can hold."""
+    if not re.fullmatch(r"[+-]?[0-9]+", text.strip()) or abs(int(text)) >= 1 << 63:
+        raise ValueError
+    return int(text)
+
+
+def _finite(number: Any) -> Any:
+    if not math.isfinite(number):
+        raise ValueError
+    return number
+
+
+def _moment(text: str) -> str:
+    return text.replace("Z", "+00:00")  # for Python 3.10
+
+
+_READERS: dict[Any, Callable[[str], Any]] = {
+    str: str,
+    int: _integer,
+    float: lambda text: _finite(float(text)),
+    bool: lambda text: _BOOLEANS[text.lower()],
+    Decimal: lambda text: _finite(Decimal(text)),
+    UUID: UUID,
+    date: date.fromisoformat,
+    time: lambda text: time.fromisoformat(_moment(text)),
+    datetime: lambda text: datetime.fromisoformat(_moment(text)),
+    NoneType: {"": None}.__getitem__,
+}
+_TYPES = ", ".join(it.__name__ for it in _READERS) + ", an Enum, a Literal, a list or a dict"

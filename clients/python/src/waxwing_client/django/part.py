@@ -1,0 +1,194 @@
+"""The class of a live part, and the registry in which calls find it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from functools import cache
+from typing import Any, ClassVar, TypeVar, get_origin, get_type_hints
+
+from django.core.exceptions import ImproperlyConfigured
+from django.shortcuts import resolve_url
+from django.template.loader import render_to_string
+from django.utils.http import urlencode
+from django.utils.module_loading import autodiscover_modules
+
+from ..errors import WaxwingError
+
+_Method = TypeVar("_Method", bound=Callable[..., Any])
+
+_SETTINGS = {"template", "topics", "track", "shared", "page_title"}
+#: The classes with each name, by their paths.
+_classes: dict[str, dict[str, type[Live]]] = {}
+
+
+class Refused(WaxwingError):
+    """Raise it to refuse an event: `Refused("sold_out", "No ticket is left")`.
+
+    The state stays, and the page receives the event `waxwing:error` with the reason. In a render,
+    it ends the part. `PermissionDenied` has the reason `forbidden`, and `Http404` has `not_found`.
+    """
+
+    def __init__(self, reason: str, message: str = "") -> None:
+        super().__init__(message or reason, code=reason)
+
+
+def event(method: _Method) -> _Method:
+    """Let pages call a method of a `Live`, as in `phx-click="add"`.
+
+    Parameters receive the `phx-value-*` of their names, converted to their annotations. A missing
+    or wrong value is refused with the reason `bad_argument`. The parameter `form` receives a
+    `FormData`, and `payload` all that the page has sent. A returned dict is the reply to a hook.
+    """
+    vars(method).update(is_live_event=True, alters_data=True)  # Templates can't call it.
+    return method
+
+
+class Live:
+    """A part of a page that answers events, and renders again when its topics have a message.
+
+        class Counter(Live):
+            template = "counter.html"
+            count: int = 0
+
+            @event
+            def add(self, by: int = 1) -> None:
+                self.count += by
+
+    Define parts in `live.py` of an installed app, where each worker finds them. A part has the
+    name of its class, or that of `class Counter(Live, name="shop-counter")`.
+
+    Annotated names with a default are the state. The other arguments of `{% live %}` are the args,
+    which never change; annotate one without a default to keep its type, as in `order: UUID`. Users
+    can read both. Each event and each render has a new object, so other attributes don't last.
+    """
+
+    #: The template. Its context has the args, the state and the part as `page`, but no request.
+    template: ClassVar[str] = ""
+    #: A message on one of them renders the part again. `"team:{team}"` uses args and state.
+    topics: ClassVar[Sequence[str]] = ()
+    #: The topic that lists the user as online, such as `"team:{team}"`.
+    track: ClassVar[str | None] = None
+    #: Whether viewers with equal args and state share one render, which has no `user` or `info`.
+    shared: ClassVar[bool] = False
+    #: The title of the browser's tab, such as `"{count} new"`.
+    page_title: ClassVar[str | None] = None
+
+    #: The name of the user who is logged in.
+    user: str | None = None
+    #: What others see of the user: the `info` of the tag.
+    info: Any = None
+    #: The tenant. In the first HTML, it is `"default"` if neither the tag nor the setting has one.
+    namespace: str = "default"
+    #: With `track`: the first 100 who are online, with `key` and `info`. The first HTML has none.
+    people: Sequence[Mapping[str, Any]] = ()
+    #: With `track`: how many people are online.
+    people_count: int = 0
+
+    _name: ClassVar[str]
+    _kinds: ClassVar[dict[str, Any]]
+
+    def __init_subclass__(cls, name: str | None = None, **options: Any) -> None:
+        super().__init_subclass__(**options)
+        cls._name = name or cls.__name__
+        if not re.fullmatch(r"[A-Za-z0-9_-]{1,64}", cls._name):
+            hint = f'use up to 64 of A-Z, a-z, 0-9, _ and -: class {cls.__name__}(Live, name="...")'
+            raise ImproperlyConfigured(f"a live part can't have the name {cls._name!r}; {hint}")
+        _classes.setdefault(cls._name, {})[f"{cls.__module__}.{cls.__qualname__}"] = cls
+
+    def __init__(self, values: Mapping[str, Any]) -> None:
+        vars(self).update(values)
+        self._values = list(values)
+        self._answer: dict[str, Any] = {}
+
+    def on_url(self, *values: Any, **named: Any) -> None:
+        """Define it to set the state from the query: `def on_url(self, sort: str = "date")`.
+
+        It runs before the first HTML, and for the first part of a page after a patch link or the
+        back button. Parameters are as in events, and `query` receives the complete `QueryDict`.
+        """
+
+    def get_topics(self) -> Sequence[str]:
+        """Return the topics, at most 32. Override it if `topics` can't express them."""
+        topics = [self.topics] if isinstance(self.topics, str) else self.topics
+        return [self._format(it) for it in topics]
+
+    def get_title(self) -> str | None:
+        """Return the title. Override it if `page_title` can't express it."""
+        return None if self.page_title is None else self._format(self.page_title)
+
+    def render(self) -> str:
+        """Return the HTML. Override it to use no template, or to raise `PermissionDenied`."""
+        if not self.template:
+            raise ImproperlyConfigured(f'{self._name} has no template; set template = "NAME.html"')
+        return render_to_string(self.template, {**self._context(), "page": self})
+
+    def push(self, event: str, payload: Mapping[str, Any] | None = None) -> None:
+        """In an event: send an event to `handleEvent` of this page's hooks."""
+        effect = {"type": "push", "event": event, "payload": payload or {}}
+        self._answer.setdefault("effects", []).append(effect)
+
+    def patch(self, **query: Any) -> None:
+        """In an event: replace the query of the page's address. `on_url` runs after the event."""
+        text = urlencode({name: it for name, it in query.items() if it is not None}, doseq=True)
+        self._answer["url"] = text and f"?{text}"
+
+    def redirect(self, to: Any, *args: Any, **kwargs: Any) -> None:
+        """Load another page. The arguments are those of Django's `redirect`."""
+        url = to if str(to).startswith("?") else resolve_url(to, *args, **kwargs)
+        if not url.startswith(("/", "?", "http://", "https://")):
+            raise ValueError(f"can't redirect to {url!r:.80}; begin with /, ?, http:// or https://")
+        self._answer["redirect"] = url
+
+    def _context(self) -> dict[str, Any]:
+        return {name: getattr(self, name) for name in self._values}
+
+    def _format(self, text: str) -> str:
+        try:
+            return str(text).format_map(self._context())
+        except KeyError as name:
+            hint = "pass it to {% live %}, or add it to the state"
+            raise ImproperlyConfigured(f"{self._name} has no {name} for {text!r}; {hint}") from None
+
+
+def is_reserved(name: str) -> bool:
+    """Whether neither args, state nor events can have this name."""
+    return name == "page" or hasattr(Live, name)
+
+
+def annotations_of(cls: type[Live]) -> dict[str, Any]:
+    """Return the types of the state and of the annotated args."""
+    if "_kinds" in vars(cls):
+        return cls._kinds
+    own = [it for it in cls.__mro__ if it is not Live]
+    names = {name for it in own for name in getattr(it, "__annotations__", ())} - _SETTINGS
+    kinds = {
+        name: kind
+        for name, kind in get_type_hints(cls).items()
+        if name in names and name[0] != "_" and ClassVar not in (kind, get_origin(kind))
+    }
+    for name in [*kinds, *(it for it in dir(Live) if is_event(cls, it))]:
+        if is_reserved(name):
+            raise ImproperlyConfigured(f"Live uses the name {name}; rename it in {cls.__name__}")
+    cls._kinds = kinds
+    return kinds
+
+
+def is_event(cls: type[Live], name: str) -> bool:
+    """Whether pages may call this method."""
+    return getattr(getattr(cls, name, None), "is_live_event", False) is True
+
+
+def find(name: str) -> type[Live] | None:
+    """Return the class with this name."""
+    _discover()
+    found = _classes.get(name, {})
+    if len(found) > 1:
+        hint = 'give one its own name: class ...(Live, name="...")'
+        raise ImproperlyConfigured(f"{' and '.join(found)} have the same name; {hint}")
+    return next(iter(found.values()), None)
+
+
+@cache
+def _discover() -> None:
+    autodiscover_modules("live")
