@@ -13,6 +13,13 @@ export type { History, Http, HttpOptions, HttpPublishOptions, NewMessage, Tenant
 export { Routes } from './http/routes.js';
 export { literal, token } from './http/token.js';
 export type { TokenOptions } from './http/token.js';
+export { html, rawHtml } from './live/html.js';
+export type { Html } from './live/html.js';
+export { live, liveHandler, liveScript } from './live/live.js';
+export type { LiveHandler, LivePart } from './live/live.js';
+export type { LiveAnswer, LiveContext, LiveDefinition, LiveEvent } from './live/model.js';
+export type { LiveFields, LiveOptions, LivePerson, LiveRender, LiveUser } from './live/model.js';
+export type { TestPage } from './live/testing.js';
 export { Message } from './model.js';
 export type { Data, Gap, Json, Person, PersonEvent, Presence, Published } from './model.js';
 export type { Client, JoinOptions, PublishOptions, SubscribeOptions } from './node/client.js';

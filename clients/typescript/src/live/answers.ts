@@ -1,0 +1,157 @@
+// Answers the calls for one part. The first HTML, the nodes and tests all use this code, so a
+// shared part renders without a user in each of them.
+import { WaxwingError } from '../errors.js';
+import { refuse, type Effect } from '../http/calls.js';
+import { toJson, wellFormed } from '../input.js';
+import type { Json } from '../model.js';
+import { isHtml } from './html.js';
+import type { LiveAnswer, LiveCall, LiveContext, LiveDefinition, LiveFields } from './model.js';
+
+export type Values = Record<string, Json>;
+export type Definition = LiveDefinition<Values, Values>;
+type Context = LiveContext<Values, Values>;
+
+const TOPICS_MAX = 32;
+
+/** Runs the event or `url` of a call, and renders the result. */
+export async function answerCall(part: Definition, call: LiveCall): Promise<LiveAnswer> {
+  const { name, namespace, user, info, people = [], people_count: peopleCount = 0 } = call;
+  const state = completeState(part, call.state ?? {});
+  // Each function gets its own args, so an event can't leave a user in them for `render`.
+  const contextOf = (state: Values): Context => {
+    return { args: copy(call.args ?? {}), state, namespace, people, peopleCount };
+  };
+  const answer: LiveAnswer = {};
+  const context = { ...contextOf(state), user, info };
+
+  if (call.type === 'live_event') {
+    const refusal = await runEvent(part, call, context, answer);
+    if (refusal) return refusal;
+    if (answer.redirect !== undefined) return answer;
+  }
+  const query = call.type === 'live_url' ? (call.query ?? '') : answer.url;
+  if (query !== undefined) {
+    const result = await part.url?.({ ...context, query: toParams(query) });
+    if (isRefusal(result)) return refusalOf(result);
+  }
+  checkStateNames(name, part, state);
+  const next = completeState(part, state);
+  if (call.type !== 'live_render' && toJson(next) !== toJson(call.state ?? {})) answer.state = next;
+
+  const view = { ...contextOf(copy(next)), ...(part.shared ? {} : { user, info }) };
+  const rendered = await part.render({ ...view, redirect: (to) => redirect(answer, to) });
+  if (isRefusal(rendered)) return refusalOf(rendered);
+  if (answer.redirect !== undefined) return answer;
+  if (typeof rendered !== 'string' && !isHtml(rendered)) {
+    const text = `render of the part '${name}' has returned no HTML`;
+    throw new WaxwingError('invalid', text, 'return html`…`, or a text from a template engine');
+  }
+  answer.html = wellFormed(rendered.toString());
+  const title = typeof part.title === 'function' ? await part.title(view) : part.title;
+  if (title !== undefined) answer.title = wellFormed(title);
+  // Always, because a deployment can change the list.
+  answer.topics = topicsOf(name, part, view.args, next);
+  return answer;
+}
+
+/** Adds what the event does to `answer`, or returns a refusal. */
+async function runEvent(part: Definition, call: LiveCall, context: Context, answer: LiveAnswer) {
+  const run = Object.entries(part.events ?? {}).find(([name]) => name === call.event)?.[1];
+  if (!run) return refuse('unknown_event', `the part '${call.name}' does not list this event`);
+  const add = (effect: Effect) => void (answer.effects ??= []).push(effect);
+  const { payload = {}, form = '', unused = [], target } = call;
+  const result = await run({
+    ...context,
+    payload: isObject(payload) ? payload : { value: payload },
+    form: toParams(form),
+    unused,
+    target,
+    publish: (topic, event = 'changed', payload = {}) => {
+      add({ type: 'publish', topic: checkTopic(call.name, topic), event, payload });
+    },
+    push: (event, payload = {}) => add({ type: 'push', event, payload }),
+    reply: (response) => {
+      if (!isObject(response)) throw new WaxwingError('invalid', 'reply needs an object');
+      answer.response = response;
+    },
+    patch: (query) => void (answer.url = `?${toParams(query).toString()}`.replace(/^\?$/, '')),
+    redirect: (to) => redirect(answer, to),
+  });
+  // Other results are ignored: `({ state, payload }) => (state.a = payload)` returns a user's JSON.
+  return isRefusal(result) ? refusalOf(result) : undefined;
+}
+
+function redirect(answer: LiveAnswer, to: string): void {
+  if (!/^([/?]|https?:\/\/)/.test(to)) {
+    const hint = 'begin it with /, ?, http:// or https://';
+    throw new WaxwingError('invalid', `can't redirect to ${JSON.stringify(to)}`, hint);
+  }
+  answer.redirect = to;
+}
+
+/** The names of the definition in their order, because only equal JSON shares a render. */
+export function completeState(part: Definition, state: object): Values {
+  const defaults = copy(part.state ?? {});
+  const known = Object.entries(copy(state)).filter(([name]) => Object.hasOwn(defaults, name));
+  return { ...defaults, ...Object.fromEntries(known) };
+}
+
+export function checkStateNames(name: string, part: Definition, state: object): void {
+  const unknown = Object.keys(state).find((it) => !Object.hasOwn(part.state ?? {}, it));
+  if (unknown === undefined) return;
+  const text = `the state of the part '${name}' has no name '${unknown}'`;
+  throw new WaxwingError('invalid', text, 'add it to `state` in live(), with a default');
+}
+
+function topicsOf(name: string, { topics = [] }: Definition, args: Values, state: Values) {
+  const list: unknown = typeof topics === 'function' ? topics(args, state) : topics;
+  const isValid = Array.isArray(list) && list.length <= TOPICS_MAX;
+  if (isValid) return list.map((it) => checkTopic(name, it));
+  const text = `topics of the part '${name}' must be a list of at most ${TOPICS_MAX} texts`;
+  throw new WaxwingError('invalid', text);
+}
+
+export function checkTopic(name: string, topic: unknown): string {
+  if (typeof topic === 'string' && topic) return topic;
+  const text = `a topic of the part '${name}' is empty or no text`;
+  throw new WaxwingError('invalid', text, "write a text such as 'team:7'");
+}
+
+/** A value as it returns from a node, so that the first HTML and later renders are the same. */
+export function copy<Result = Values>(value: object): Result {
+  const repair = (_: string, it: unknown) => (typeof it === 'string' ? wellFormed(it) : it);
+  return JSON.parse(toJson(value), repair) as Result;
+}
+
+/** Leaves out nested objects, which some parsers of queries create. */
+export function toParams(fields: LiveFields): URLSearchParams {
+  if (typeof fields === 'string' || fields instanceof URLSearchParams) {
+    return new URLSearchParams(fields);
+  }
+  const params = new URLSearchParams();
+  for (const [name, values] of Object.entries(fields)) {
+    for (const value of [values].flat()) {
+      if (/^(string|number|boolean)$/.test(typeof value)) params.append(name, String(value));
+    }
+  }
+  return params;
+}
+
+export function isObject(value: unknown): value is Values {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+function isRefusal(result: unknown): result is LiveAnswer {
+  return isObject(result) && result.status === 'error' && isObject(result.response);
+}
+
+function refusalOf({ response }: LiveAnswer): LiveAnswer {
+  return { status: 'error', response };
+}
+
+/** Turns a refusal into an error with its reason as the code, where no node receives it. */
+export function accepted(name: string, answer: LiveAnswer): LiveAnswer {
+  if (answer.status !== 'error') return answer;
+  const { reason = 'refused', message } = answer.response as Record<string, string | undefined>;
+  throw new WaxwingError(reason, `the part '${name}' has refused: ${reason}`, message);
+}

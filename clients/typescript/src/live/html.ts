@@ -1,0 +1,74 @@
+// HTML from template literals. A value becomes markup only if it has the brand, which JSON from a
+// user can't have.
+import { WaxwingError } from '../errors.js';
+
+/** A registered symbol, because a program can load both builds of the package. */
+const BRAND = Symbol.for('waxwing.html');
+
+/** Markup that `html` inserts as it is. `String(page)` returns its text. */
+export class Html {
+  readonly [BRAND] = true;
+
+  /** @internal */
+  constructor(private readonly text: string) {}
+
+  toString(): string {
+    return this.text;
+  }
+
+  /**
+   * Express would send the object as JSON.
+   * @internal
+   */
+  toJSON(): never {
+    const hint = 'convert it to text, as in res.send(String(page))';
+    throw new WaxwingError('invalid', 'the result of html`…` is no JSON value', hint);
+  }
+}
+
+/**
+ * Returns HTML in which each value is escaped, unless it is `Html`. Lists are joined. `null`,
+ * `undefined` and `false` insert nothing. Put quotes around attributes. Escaping does not make a
+ * value safe in a script, in a style, or as a complete URL.
+ *
+ *     html`<ul>${names.map((name) => html`<li>${name}</li>`)}</ul>`
+ */
+export function html(strings: TemplateStringsArray, ...values: unknown[]): Html {
+  if (!Array.isArray(strings?.raw)) {
+    const hint = 'write html`<p>${text}</p>`, or rawHtml(text) for markup that you trust';
+    throw new WaxwingError('invalid', 'html is a tag for template literals', hint);
+  }
+  const pieces = strings.map((text, at) => (text ?? strings.raw[at]) + toMarkup(values[at]));
+  return new Html(pieces.join(''));
+}
+
+/** Marks a text as HTML without escaping it. Never pass text from a user. */
+export function rawHtml(text: string): Html {
+  return new Html(String(text));
+}
+
+export function isHtml(value: unknown): value is Html {
+  return typeof value === 'object' && value !== null && BRAND in value;
+}
+
+const ENTITIES: Record<string, string> = {
+  '&': '&amp;',
+  '<': '&lt;',
+  '>': '&gt;',
+  '"': '&quot;',
+  "'": '&#39;',
+};
+
+function toMarkup(value: unknown): string {
+  if (value === null || value === undefined || value === false) return '';
+  if (isHtml(value)) return value.toString();
+  if (typeof value === 'object' && Symbol.iterator in value) {
+    return Array.from(value as Iterable<unknown>, toMarkup).join('');
+  }
+  if (typeof value === 'function' || value instanceof Promise) {
+    const text = `html has received a ${typeof value === 'function' ? 'function' : 'promise'}`;
+    throw new WaxwingError('invalid', text, 'insert its result, as in ${await part(user, args)}');
+  }
+  // eslint-disable-next-line @typescript-eslint/no-base-to-string -- as a template literal does
+  return String(value).replace(/[&<>"']/g, (letter) => ENTITIES[letter]!);
+}

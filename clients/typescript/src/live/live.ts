@@ -1,0 +1,215 @@
+// Parts of live pages: their first HTML with its token, and the handler that nodes call.
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { findApp, SET_APP, toBase64Url, type App, type AppOptions } from '../app.js';
+import { WaxwingError } from '../errors.js';
+import { refuse, type Decide } from '../http/calls.js';
+import { expressHandler, handler } from '../http/handler.js';
+import { Routes } from '../http/routes.js';
+import { token } from '../http/token.js';
+import { checkNames, TOKEN_LENGTH_MAX, toJson } from '../input.js';
+import { encode, type Json } from '../model.js';
+import { runtime } from '../runtime.js';
+import { accepted, answerCall, checkStateNames, checkTopic, completeState } from './answers.js';
+import { copy, isObject, type Definition, type Values } from './answers.js';
+import { html, rawHtml, type Html } from './html.js';
+import type { LiveCall, LiveDefinition, LiveOptions, LiveUser } from './model.js';
+import { TestPage } from './testing.js';
+
+/**
+ * A part of a live page. `await part(user, args, options)` returns its first `Html`, with a token
+ * for this user. So check in the view that the user may see the part.
+ */
+export interface LivePart<State, Args> {
+  (user?: LiveUser, args?: Args, options?: LiveOptions<State>): Promise<Html>;
+  /** Opens the part for a test. It needs no nodes and no `WAXWING_APP`. */
+  test(user?: LiveUser, args?: Args, options?: LiveOptions<State>): Promise<TestPage<State>>;
+  /** @internal */
+  readonly definition: Definition;
+}
+
+/** A route for Express and `node:http`, and for frameworks with the Fetch API. */
+export interface LiveHandler {
+  (request: IncomingMessage, response: ServerResponse, next?: Next): void;
+  (request: Request): Promise<Response>;
+}
+
+type AnyPart = Pick<LivePart<never, never>, 'definition'>;
+type Next = (error: unknown) => void;
+
+const MEMBERS = ['state', 'events', 'url', 'render', 'title', 'topics', 'track', 'shared'];
+
+/**
+ * Defines a part of a live page. Pass it to `liveHandler`, and call it in a view.
+ *
+ *     const counter = live('counter', {
+ *       state: { count: 0 },
+ *       events: { add: ({ state }) => { state.count += 1; } },
+ *       render: ({ state }) => html`<button phx-click="add">${state.count}</button>`,
+ *     });
+ */
+export function live<State extends object, Args extends object = Record<string, string | number>>(
+  name: string,
+  options: LiveDefinition<State, Args>,
+): LivePart<State, Args> {
+  const definition = checkDefinition(name, options as unknown as Definition);
+  const part = async (user?: LiveUser, args?: Args, options: LiveOptions<State> = {}) => {
+    const app = requireApp(options);
+    const { call, answer } = await begin(name, definition, user, args, options);
+    const hash = runtime.hmacSha256(encode(name), encode(toJson(sortKeys(call.args))));
+    const id = `${name}-${toBase64Url(hash).slice(0, 16)}`;
+    const { track, shared, url } = definition;
+    const topic = typeof track === 'function' ? checkTopic(name, track(copy(call.args))) : track;
+    const claim = { name, args: call.args, state: call.state, topics: answer.topics, track: topic };
+    const signed = sign(app, id, call, copy({ ...claim, shared }), options.expires);
+    const content = rawHtml(answer.html ?? '');
+    // Only the main part follows the address.
+    const main = url && ' data-phx-main';
+    return html`<div id="${id}" data-phx-session="${signed}"${main}>${content}</div>`;
+  };
+  const test = async (user?: LiveUser, args?: Args, options: LiveOptions<State> = {}) => {
+    const { call, answer } = await begin(name, definition, user, args, options);
+    return new TestPage<State>(definition, call, answer);
+  };
+  return Object.assign(Object.defineProperty(part, 'name', { value: name }), { test, definition });
+}
+
+/** Returns the tag that loads the script of live pages from the nodes. Put it into your layout. */
+export function liveScript(options: AppOptions = {}): Html {
+  return html`<script defer src="${requireApp(options).pages[0]}/v1/live.js"></script>`;
+}
+
+/**
+ * Returns the route that nodes call. It takes parts, optionally `Routes` for the other calls, and
+ * optionally `{ app }`. It checks the signature of the bytes, so put it before `express.json()`.
+ *
+ *     app.post('/waxwing', liveHandler(counter, dashboard, routes));
+ *     export const POST = liveHandler(counter);
+ */
+export function liveHandler(
+  ...parts: (AnyPart | Routes | Decide | AppOptions)[]
+): LiveHandler {
+  const definitions = new Map<string, Definition>();
+  let others: Routes | Decide | undefined;
+  let options: AppOptions = {};
+  for (const item of parts) {
+    if (typeof item === 'function' && 'definition' in item) {
+      if (definitions.has(item.name)) {
+        throw new WaxwingError('invalid', `two parts have the name '${item.name}'`, 'rename one');
+      }
+      definitions.set(item.name, item.definition as Definition);
+    } else if (!others && (typeof item === 'function' || (isObject(item) && 'decide' in item))) {
+      others = item as Routes | Decide;
+    } else if (isObject(item) && Object.keys(item).every((name) => name === 'app')) {
+      options = item;
+    } else {
+      const text = 'liveHandler takes results of live(), and at most one Routes';
+      throw new WaxwingError('invalid', text, 'write liveHandler(counter, board, routes)');
+    }
+  }
+  const routes = others ?? new Routes();
+  const decide: Decide = (call) => {
+    if (!call.type.startsWith('live_')) {
+      return typeof routes === 'function' ? routes(call) : routes.decide(call);
+    }
+    const liveCall = call as unknown as LiveCall;
+    const definition = definitions.get(liveCall.name);
+    if (definition) return answerCall(definition, liveCall);
+    return refuse('unknown_part', `pass the part '${liveCall.name}' to liveHandler`);
+  };
+  // The secret is read at the first request, because a build of Next.js imports routes without it.
+  const route = (request: IncomingMessage | Request, response?: ServerResponse, next?: Next) => {
+    if (typeof response?.writeHead !== 'function') {
+      return handler(decide, options)(request as Request);
+    }
+    next ??= (error) => {
+      console.error('waxwing: the handler has failed:', error);
+      response.writeHead(500).end();
+    };
+    try {
+      expressHandler(decide, options)(request as IncomingMessage, response, next);
+    } catch (error) {
+      next(error);
+    }
+  };
+  return route as LiveHandler;
+}
+
+function checkDefinition(name: string, definition: Definition): Definition {
+  const fail = (text: string, hint: string) => {
+    throw new WaxwingError('invalid', `the part '${String(name)}' ${text}`, hint);
+  };
+  if (typeof name !== 'string' || !/^[\w-]{1,64}$/.test(name)) {
+    fail('has an invalid name', 'use 1 to 64 of A-Z, a-z, 0-9, _ and -');
+  }
+  if (typeof definition?.render !== 'function') fail('has no render', 'add render: () => html`…`');
+  const { state = {}, events = {}, shared = false } = definition;
+  for (const member of Object.keys(definition)) {
+    if (MEMBERS.includes(member)) continue;
+    fail(`has the unknown member '${member}'`, `use ${MEMBERS.join(', ')}`);
+  }
+  if (typeof shared !== 'boolean') fail('has an invalid `shared`', 'write true or false');
+  if (!isObject(state)) fail('has no object as its state', 'write state: { count: 0 }');
+  for (const [member, value] of Object.entries(state)) {
+    const isJson = member in copy(state) && !(value instanceof Set || value instanceof Map);
+    if (!isJson) fail(`has no JSON in state.${member}`, 'use null, a list or a plain object');
+  }
+  for (const [event, run] of Object.entries(events)) {
+    if (typeof run !== 'function') fail(`has an invalid events.${event}`, 'write a function');
+  }
+  return definition;
+}
+
+/** Computes the first state and HTML, as if the page had followed a patch link. */
+async function begin(
+  name: string,
+  definition: Definition,
+  user: LiveUser,
+  args: object = {},
+  { namespace, info, state = {}, query }: LiveOptions<object>,
+) {
+  const fail = (text: string, hint: string) => {
+    throw new WaxwingError('invalid', `the part '${name}' ${text}`, hint);
+  };
+  const sub = user === undefined || user === null ? undefined : String(user);
+  if (sub !== undefined && !(typeof user === 'string' ? user : Number.isSafeInteger(user))) {
+    fail("needs the user's id as its first argument", 'pass a text, an integer or undefined');
+  }
+  checkNames(sub ?? '');
+  if (!isObject(args)) fail('needs an object as its args', 'write part(user, { team: 7 })');
+  if (definition.url && query === undefined) {
+    fail('has `url`, and needs the query', 'write part(user, args, { query: req.query })');
+  }
+  checkStateNames(name, definition, state);
+  const first = { name, namespace, user: sub, info, args, state: completeState(definition, state) };
+  const call = copy<FirstCall>(first);
+  const answer = accepted(name, await answerCall(definition, { ...call, type: 'live_url', query }));
+  return { call: { ...call, state: answer.state ?? call.state }, answer };
+}
+
+type FirstCall = Omit<LiveCall, 'type'> & { args: Values; state: Values };
+
+function sign(app: App, id: string, call: FirstCall, claim: Values, expires?: number): string {
+  const { user, info, namespace, name } = call;
+  const issuer = { issuer: app.name, secret: app.tokenSecret };
+  const rights = { subscribe: `lv:${id}`, claims: { live: claim } };
+  try {
+    return token({ ...issuer, ...rights, user, info, namespace, expires });
+  } catch (error) {
+    if (!String(error).includes('the token has')) throw error;
+    const text = `the token of the part '${name}' has more than ${TOKEN_LENGTH_MAX} bytes`;
+    throw new WaxwingError('invalid', text, 'keep ids in args and state, and load data in render');
+  }
+}
+
+function requireApp({ app }: AppOptions): App {
+  const found = findApp(app);
+  if (found) return found;
+  throw new WaxwingError('invalid', 'live pages need WAXWING_APP, which is not set', SET_APP);
+}
+
+function sortKeys(value: Json): Json {
+  if (Array.isArray(value)) return value.map(sortKeys);
+  if (!isObject(value)) return value;
+  const names = Object.keys(value).sort();
+  return Object.fromEntries(names.map((name) => [name, sortKeys(value[name]!)]));
+}

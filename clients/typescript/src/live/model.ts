@@ -1,0 +1,125 @@
+// The types of live pages: what an application writes, and the calls and answers of the nodes.
+import type { AppOptions } from '../app.js';
+import type { Answer } from '../http/calls.js';
+import type { Json } from '../model.js';
+import type { Html } from './html.js';
+
+/** The id of a user, or nothing for a visitor who is not logged in. */
+export type LiveUser = string | number | null | undefined;
+
+/** A query, or the fields of a form: `req.query`, `url.searchParams` or `'?a=1'`. */
+export type LiveFields = string | URLSearchParams | Record<string, unknown>;
+
+/** A user who is online. */
+export interface LivePerson {
+  key: string;
+  info?: Json;
+}
+
+/** What each function of a part receives. */
+export interface LiveContext<State, Args> {
+  /** The values that the view has fixed. Users can read them. */
+  args: Args;
+  /** Users can read it, and can return to an earlier one. Only events and `url` change it. */
+  state: State;
+  /** The tenant. The first HTML has it only if the view names it. */
+  namespace?: string;
+  /** `render` and `title` of a shared part receive neither `user` nor `info`. */
+  user?: string;
+  info?: Json;
+  /** The first 100 users in the topic of `track`. The list is empty for the first HTML. */
+  people: LivePerson[];
+  peopleCount: number;
+}
+
+/** What `render` receives. */
+export interface LiveRender<State, Args> extends LiveContext<State, Args> {
+  /** Makes the browser load an address. The first HTML is then empty. */
+  redirect: (to: string) => void;
+}
+
+/** What the function of an event receives. The page can send any values, so check them. */
+export interface LiveEvent<State, Args> extends LiveRender<State, Args> {
+  /** The attributes `phx-value-*`, or the object of a hook. A hook's other JSON is in `value`. */
+  payload: Record<string, Json | undefined>;
+  /** The fields of the form. It is empty for other events. */
+  form: URLSearchParams;
+  /** The names of the fields that the user has not touched. */
+  unused: string[];
+  /** The name of the field that has changed. A submit has none. */
+  target?: string;
+  /** `publish(topic)` renders all parts of the tenant again that have this topic. */
+  publish: (topic: string, event?: string, payload?: Json) => void;
+  /** `push(event, payload)` calls `handleEvent` of the hooks in this page. */
+  push: (event: string, payload?: Json) => void;
+  /** `reply(object)` answers the hook that has sent the event. */
+  reply: (response: Record<string, Json>) => void;
+  /** `patch(query)` replaces the query of the page's address, and calls `url` with it. */
+  patch: (query: LiveFields) => void;
+}
+
+/** The definition of a part. `render`, `url` and events can return `refuse(reason)`. */
+export interface LiveDefinition<State, Args> {
+  /** All names of the state, with their defaults. The values must be JSON. */
+  state?: State;
+  /** The only functions that pages can call. They change `state` in place. */
+  events?: Record<string, (event: LiveEvent<State, Args>) => unknown>;
+  /** Sets the state from `query`: for the first HTML, after a patch link, and after going back. */
+  url?: (context: LiveContext<State, Args> & { query: URLSearchParams }) => unknown;
+  /** Returns `Html`, or the text from a template engine that escapes. */
+  render: (context: LiveRender<State, Args>) => Rendered | Promise<Rendered>;
+  /** The title of the page. */
+  title?: string | ((context: LiveContext<State, Args>) => string | Promise<string>);
+  /** A list, or `(args, state) => list`. A message in one of these topics renders the part. */
+  topics?: readonly string[] | ((args: Args, state: State) => readonly string[]);
+  /** A topic, or `(args) => topic`, in which the user is listed as online. */
+  track?: string | ((args: Args) => string);
+  /** Renders without a user, and once for all viewers with equal args and state. */
+  shared?: boolean;
+}
+
+type Rendered = Html | string | Answer | void;
+
+/** What a view passes to a part, besides the user and the args. */
+export interface LiveOptions<State> extends AppOptions {
+  /** The tenant. */
+  namespace?: string;
+  /** What others see of the user in `people`, such as a name. */
+  info?: Json;
+  /** Replaces defaults of the state. */
+  state?: Partial<State>;
+  /** The query of the request. A part with `url` requires it. */
+  query?: LiveFields;
+  /** Seconds until the token expires. Default: 3600. */
+  expires?: number;
+}
+
+/** What a part answers to a node. */
+export interface LiveAnswer extends Answer {
+  html?: string;
+  state?: Record<string, Json>;
+  topics?: string[];
+  title?: string;
+  /** The new query. */
+  url?: string;
+  redirect?: string;
+}
+
+/** A call of a node, as docs/live-pages.md describes it. */
+export interface LiveCall {
+  type: 'live_render' | 'live_event' | 'live_url';
+  name: string;
+  args?: object;
+  state?: object;
+  namespace?: string;
+  user?: string;
+  info?: Json;
+  people?: LivePerson[];
+  people_count?: number;
+  event?: string;
+  payload?: Json;
+  form?: LiveFields;
+  unused?: string[];
+  target?: string;
+  query?: LiveFields;
+}
