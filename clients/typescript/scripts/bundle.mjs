@@ -1,38 +1,70 @@
-// Builds the file that nodes serve as /v1/waxwing.js: the client for browsers with the packages that
-// it contains, and their licences. The file is committed, so that cargo needs no Node.js.
-import { readFileSync, writeFileSync } from 'node:fs';
+// Builds the files that nodes serve as /v1/waxwing.js and /v1/live.js, each with the packages that
+// it contains, and their licences. The files are committed, so that cargo needs no Node.js.
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 export const FILE = join(ROOT, '../../crates/web/src/waxwing.js');
+export const LIVE_FILE = join(ROOT, '../../crates/web/src/live.js');
+
+/** The published file of LiveView contains a fork of morphdom, but not its licence. */
+const INSIDE = { phoenix_live_view: ['morphdom'] };
 
 /** @returns {Promise<string>} */
-export async function bundle() {
-  const { outputFiles, metafile } = await build({
-    absWorkingDir: ROOT,
+export const bundle = () =>
+  bundleOf('The client of Waxwing for browsers', {
     entryPoints: ['src/browser/index.ts'],
-    bundle: true,
     format: 'esm',
-    target: 'es2020',
     define: { WAXWING_FILE_URL: 'import.meta.url' },
     // Names stay, so stack traces can be read, and a change of the sources changes few lines.
     minifyWhitespace: true,
     minifySyntax: true,
+  });
+
+/** @returns {Promise<string>} */
+export const bundleLive = () =>
+  bundleOf('The script of Waxwing for live pages', {
+    entryPoints: ['live-script/index.ts'],
+    format: 'iife',
+    minify: true,
+  });
+
+async function bundleOf(title, options) {
+  const { outputFiles, metafile } = await build({
+    absWorkingDir: ROOT,
+    bundle: true,
+    target: 'es2020',
     lineLimit: 200,
     preserveSymlinks: true,
     metafile: true,
     write: false,
+    ...options,
   });
-  const packages = new Set(Object.keys(metafile.inputs).flatMap((path) => /^node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []));
-  const notices = [...packages].sort().map((folder) => {
-    const { name, version } = JSON.parse(readFileSync(join(ROOT, folder, 'package.json'), 'utf8'));
-    return `It contains ${name} ${version}:\n\n${readFileSync(join(ROOT, folder, 'LICENSE.md'), 'utf8').trim()}`;
-  });
-  const own = `The client of Waxwing for browsers, built with \`npm run bundle\` in clients/typescript.
+  const packageOf = (path) => /^node_modules\/((@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? [];
+  const packages = new Set(Object.keys(metafile.inputs).flatMap(packageOf));
+  const notices = [...packages].sort().flatMap((name) => [
+    `It contains ${name} ${JSON.parse(read(name, /^package\.json$/)).version}:`,
+    read(name, /^LICENSE/),
+    ...(INSIDE[name] ?? []).flatMap((it) => [`${name} contains ${it}:`, read(it, /^LICENSE/)]),
+  ]);
+  const own = `${title}, built with \`npm run bundle\` in clients/typescript.
 Licensed under the Apache License, Version 2.0: https://www.apache.org/licenses/LICENSE-2.0`;
   return `/*!\n${[own, ...notices].join('\n\n')}\n*/\n${outputFiles[0].text}`;
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) writeFileSync(FILE, await bundle());
+/** Reads the file of a package whose name matches. */
+function read(name, pattern) {
+  const folder = join(ROOT, 'node_modules', name);
+  const file = readdirSync(folder).find((it) => pattern.test(it));
+  return readFileSync(join(folder, file), 'utf8').trim();
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  writeFileSync(FILE, await bundle());
+  const live = await bundleLive();
+  writeFileSync(LIVE_FILE, live);
+  writeFileSync(`${LIVE_FILE}.gz`, gzipSync(live, { level: 9 }));
+}

@@ -14,7 +14,7 @@ use super::events::Reader;
 use super::listener::Peer;
 use super::refusal::Refusal;
 use super::route::Route;
-use super::{WebInner, broadcast, client_file, demo, events, origin, poll, topics, websocket};
+use super::{WebInner, broadcast, demo, events, origin, poll, topics, websocket};
 
 /// Longest path and query of a request.
 const URI_LEN_MAX: usize = 8 << 10;
@@ -25,13 +25,13 @@ pub(super) async fn respond(
     request: Request,
 ) -> Response {
     let route = Route::of(request.uri().path());
-    let is_client_file = route == Some(Route::ClientFile);
+    let is_client_file = matches!(route, Some(Route::ClientFile(_)));
     let mut response = match route {
         // Load balancers check nodes under any host name. The responses contain nothing to protect.
         Some(Route::Healthz | Route::Readyz) => {
             serve(shared, peer, request).await.unwrap_or_else(Refusal::into_response)
         }
-        Some(Route::ClientFile) => {
+        Some(Route::ClientFile(_)) => {
             match shared.take_request(shared.address_of(peer, request.headers())) {
                 Ok(()) => serve(shared, peer, request).await,
                 Err(refusal) => Err(refusal),
@@ -104,7 +104,7 @@ async fn serve(
     match Route::of(uri.path()).ok_or(Refusal::not_found())? {
         Route::Healthz => Ok("ok\n".into_response()),
         Route::Readyz => ready(shared),
-        Route::ClientFile => Ok(client_file::respond(request.method(), request.headers())),
+        Route::ClientFile(file) => Ok(file.respond(request.method(), request.headers())),
         Route::Topics(path) => topics::respond(shared, peer, request, path).await,
         Route::LongPoll => poll::respond(shared, peer, request).await,
         Route::Events => events::respond(shared, peer, request).await,

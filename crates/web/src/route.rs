@@ -4,6 +4,8 @@
 //! Invariant: only the paths of this table exist on the port. A prefix never leads to a path of the
 //! operators' port.
 
+use super::client_file::ClientFile;
+
 /// What a path is for. Texts are still percent-encoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Route<'a> {
@@ -22,8 +24,8 @@ pub(super) enum Route<'a> {
         topic: &'a str,
         event: &'a str,
     },
-    /// The client for browsers as one file.
-    ClientFile,
+    /// A script for pages.
+    ClientFile(ClientFile),
     Healthz,
     Readyz,
     /// The demo page and its files, on a development node only.
@@ -55,7 +57,10 @@ impl<'a> Route<'a> {
             return Some(Self::Events);
         }
         if path.ends_with("/v1/waxwing.js") {
-            return Some(Self::ClientFile);
+            return Some(Self::ClientFile(ClientFile::Client));
+        }
+        if path.ends_with("/v1/live.js") {
+            return Some(Self::ClientFile(ClientFile::Live));
         }
         if path.ends_with(HISTORY) {
             return Some(Self::Topics(HISTORY));
@@ -79,7 +84,7 @@ impl<'a> Route<'a> {
 
 #[cfg(test)]
 mod tests {
-    use super::Route;
+    use super::{ClientFile, Route};
 
     #[test]
     fn prefix_is_free_and_other_paths_are_unknown() {
@@ -100,7 +105,8 @@ mod tests {
             ),
             ("/api/broadcast/game/9/events/cur", None),
             ("/api/broadcasts", None),
-            ("/live/v1/waxwing.js", Some(Route::ClientFile)),
+            ("/live/v1/waxwing.js", Some(Route::ClientFile(ClientFile::Client))),
+            ("/app/v1/live.js", Some(Route::ClientFile(ClientFile::Live))),
             ("/healthz", Some(Route::Healthz)),
             ("/", Some(Route::Demo(""))),
             ("/status", None),

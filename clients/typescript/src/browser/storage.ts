@@ -35,8 +35,8 @@ export function memoryStorage(): AppStorage {
 let clients = 0;
 
 /** The secret that identifies a client after a reload. In a new page, it is a random one. */
-export async function storedTab(storage: AppStorage): Promise<string> {
-  const key = `waxwing:tab:${clients}`;
+export async function storedTab(storage: AppStorage, name = 'tab'): Promise<string> {
+  const key = `waxwing:${name}:${clients}`;
   clients += 1;
   try {
     const tab = (await within(STORAGE_MS, storage.getItem(key))) || randomText();

@@ -3,10 +3,12 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, get } from 'node:http';
 import { createServer as createSocketServer } from 'node:net';
+import { buffer } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
-import { bundle, FILE } from '../../scripts/bundle.mjs';
+import { gunzipSync } from 'node:zlib';
+import { bundle, bundleLive, FILE, LIVE_FILE } from '../../scripts/bundle.mjs';
 import { startCluster, until, unusedAddress } from '../nodes.mjs';
 import { launch, skip } from './chromium.mjs';
 import { publish, tokenOf } from './pages.mjs';
@@ -66,6 +68,35 @@ test('every page may read and cache the file', async () => {
     assert.deepEqual([next.status, headersOf(next)], [status, headersOf(first)], known);
   }
   assert.equal((await ask(cluster.web[0], { method: 'POST' })).status, 405);
+});
+
+test('committed live script is built from the sources', async () => {
+  const built = await bundleLive();
+  for (const file of [readFileSync(LIVE_FILE), gunzipSync(readFileSync(`${LIVE_FILE}.gz`))]) {
+    assert.ok(`${file}` === built, 'the file is stale; run `npm run bundle` in clients/typescript');
+  }
+  const [notices] = built.split('*/');
+  assert.match(notices, /Apache License[^]*phoenix \d[^]*phoenix_live_view \d[^]*morphdom:/);
+  assert.equal(notices.match(/Permission is hereby granted/g).length, 3);
+});
+
+test('live script is compressed if the browser accepts it', async () => {
+  async function ask(headers) {
+    const request = get(`http://${cluster.web[0]}/app/v1/live.js`, { headers });
+    const [response] = await once(request, 'response');
+    return { status: response.statusCode, ...response.headers, body: await buffer(response) };
+  }
+  for (const [accepted, encoding] of [
+    ['gzip, deflate, br', 'gzip'], ['br;q=1, GZIP ; q=0.5', 'gzip'],
+    ['gzip;q=0'], ['gzip;q=x'], ['br'], [''],
+  ]) {
+    const first = await ask({ 'accept-encoding': accepted });
+    assert.deepEqual([first['content-encoding'], first.vary], [encoding, 'accept-encoding']);
+    const body = encoding ? gunzipSync(first.body) : first.body;
+    assert.ok(body.equals(readFileSync(LIVE_FILE)), 'the program has another file; build it again');
+    const next = await ask({ 'accept-encoding': accepted, 'if-none-match': first.etag });
+    assert.deepEqual([next.status, next.etag, next.vary], [304, first.etag, first.vary]);
+  }
 });
 
 test('client connects to where its file came from', { skip }, async () => {

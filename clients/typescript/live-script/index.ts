@@ -1,0 +1,72 @@
+// The script that nodes serve as /v1/live.js. It connects the live parts of a page with LiveView.
+//
+// `window.waxwing` has the options of LiveView's `LiveSocket`, such as `hooks`, and optionally
+// `url`, the nodes' address for pages. `window.liveSocket` is the `LiveSocket`.
+import { LiveSocket, type LiveSocketOptions } from 'phoenix_live_view';
+import { memoryStorage, pageStorage, storedTab } from '../src/browser/storage.js';
+import { report } from './report.js';
+import { PageSocket } from './socket.js';
+
+declare global {
+  interface Window {
+    waxwing?: LiveSocketOptions & { url?: string };
+    liveSocket?: LiveSocket;
+  }
+}
+
+class PageLiveSocket extends LiveSocket {
+  /**
+   * LiveView reloads after a close with the code 1000, and if a connection ends during a patch
+   * link. That would lose the state, and the page too if the backend is away. Parts join again.
+   */
+  override reloadWithJitter(): void {}
+}
+
+const script = document.currentScript ?? document.querySelector('script[src*="/v1/live.js"]');
+
+async function start(): Promise<void> {
+  // A page may include the script twice.
+  if (window.liveSocket) return;
+  const { url = addressOfScript(), ...options } = window.waxwing ?? {};
+  if (!url) {
+    const hint = "load it from a node, or set window.waxwing.url to the nodes' address for pages";
+    return report(`the script can't tell where the nodes are; ${hint}`);
+  }
+  checkParts();
+  const address = new URL(`${url.replace(/\/$/, '')}/v1/live`, location.href).href;
+  const live = new PageLiveSocket(address.replace(/^http/, 'ws'), PageSocket, options);
+  window.liveSocket = live;
+  // /v1/waxwing.js on the same page has another connection, and needs another secret.
+  (live.socket as PageSocket).tab = await storedTab(pageStorage() ?? memoryStorage(), 'live-tab');
+  live.connect();
+}
+
+function addressOfScript(): string | undefined {
+  const source = script instanceof HTMLScriptElement ? script.src : '';
+  return /^(https?:\/\/[^?#]+)\/v1\/live\.js(?:[?#]|$)/.exec(source)?.[1];
+}
+
+/** Makes exactly one part the main part, which follows the address. */
+function checkParts(): void {
+  const parts = [...document.querySelectorAll('[data-phx-session]')];
+  const main = parts.find((part) => part.hasAttribute('data-phx-main')) ?? parts[0];
+  const ids = new Set<string>();
+  for (const part of parts) {
+    part.toggleAttribute('data-phx-main', part === main);
+    if (ids.has(part.id)) {
+      report(`the page has ${part.id} twice, and only the first is live; give them different args`);
+    }
+    ids.add(part.id);
+  }
+}
+
+// Later scripts of the page can still set `window.waxwing`, also deferred ones and modules.
+if (document.readyState === 'complete') {
+  void start();
+} else {
+  const once = new Promise((resolve) => {
+    document.addEventListener('DOMContentLoaded', resolve);
+    window.addEventListener('load', resolve);
+  });
+  void once.then(start);
+}

@@ -1,0 +1,249 @@
+// One live part. It stands between its channel and LiveView: it expands deltas, keeps the seal, and
+// turns each failure into another join.
+//
+// Invariant: LiveView sees no timeout and no refusal. It would reload the page, leave a button
+// disabled, or give up a part that is not the main one.
+import { expand, type Delta } from './delta.js';
+import type { Renewal, TokenHolder } from './renewal.js';
+import { report, reportFailure, type Failure } from './report.js';
+
+/** The members of a push of phoenix.js that a part uses. Most are missing in its types. */
+interface Push {
+  readonly ref: string;
+  readonly event: string;
+  payload(): { event?: string };
+  receive(status: string, callback: (response: never) => void): Push;
+  trigger(status: string, response: object): void;
+  cancelTimeout(): void;
+}
+
+/** The same for a channel. */
+export interface PartChannel {
+  readonly state: 'closed' | 'errored' | 'joined' | 'joining' | 'leaving';
+  readonly socket: { isConnected(): boolean };
+  /** Pushes that are sent after the next join. */
+  readonly pushBuffer: Push[];
+  /** Receives every event before the listeners, and returns the payload for them. */
+  onMessage: (event: string | null, payload: never, ref?: string) => unknown;
+  push: (event: string, payload: object, timeout?: number) => Push;
+  trigger(event: string, payload: object): void;
+  joinRef(): string;
+  rejoin(): void;
+  onClose(callback: () => void): void;
+}
+
+interface Diff {
+  0?: string;
+  delta?: Delta;
+  seal?: string;
+  /** The title. */
+  t?: string;
+  /** Events for the page. */
+  e?: [string, Failure][];
+}
+
+interface Reply {
+  status: string;
+  response?: Failure & { rendered?: Diff; diff?: Diff; redirect?: object };
+}
+
+/** What LiveView wants to send in a join. */
+interface Join {
+  session?: string;
+  url?: string;
+  redirect?: string;
+}
+
+const ERROR_EVENT = 'waxwing:error';
+/** A reply that no listener of phoenix.js receives. */
+const IGNORED: Reply = { status: 'ignored' };
+const NEEDS_TOKEN = ['token_expired', 'removed'];
+/** Refusals that the state can't have caused. */
+const NOT_FOR_STATE = ['unauthenticated', 'live_off'];
+
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
+
+export class Part implements TokenHolder {
+  readonly channel: PartChannel;
+  token: string;
+  isStateRefused = false;
+  private html: Uint8Array = new Uint8Array();
+  private seal: string | undefined;
+  /** The token that the node has received last. */
+  private sentToken = '';
+  /** A new token that no node has accepted yet. */
+  private untriedToken: string | undefined;
+  /** Whether LiveView has created this part for a link to another page. */
+  private isLink = false;
+  /** Events and addresses without a reply. */
+  private readonly waiting = new Set<Push>();
+  /** The reasons of failed joins since the last good one. Each is reported once. */
+  private readonly reported = new Set<string>();
+
+  constructor(
+    readonly id: string,
+    join: () => Join,
+    open: (payload: () => object) => PartChannel,
+    private readonly renewal: Renewal,
+  ) {
+    this.token = document.getElementById(id)?.dataset.phxSession ?? '';
+    const channel = (this.channel = open(() => this.joinPayload(join())));
+    const push = channel.push.bind(channel);
+    channel.push = (...args) => this.observe(push(...args));
+    channel.onMessage = (event, payload, ref) => {
+      if (channel.state === 'leaving' || channel.state === 'closed') return payload;
+      if (event === 'diff') return channel.state === 'joined' ? this.complete(payload) : {};
+      if (event === 'phx_reply') return this.onReply(payload, ref);
+      if (event === 'phx_error') this.onError(payload ?? {});
+      const isTimeout = event?.startsWith('chan_reply_') && (payload as Reply).status === 'timeout';
+      return isTimeout ? this.onTimeout(event) : payload;
+    };
+    channel.onClose(() => renewal.remove(this));
+    renewal.add(this);
+  }
+
+  get isLive(): boolean {
+    return this.channel.state === 'joined' && this.sentToken === this.token;
+  }
+
+  setToken(token: string): void {
+    this.token = this.untriedToken = token;
+    document.getElementById(this.id)?.setAttribute('data-phx-session', token);
+    const { channel } = this;
+    if (channel.state === 'joined') this.sendToken();
+    if (channel.state === 'errored' && channel.socket.isConnected()) channel.rejoin();
+  }
+
+  private sendToken(): void {
+    this.sentToken = this.token;
+    this.channel
+      .push('access_token', { access_token: this.token })
+      .receive('ok', () => this.onAccepted())
+      // A join accepts more than this event, and reports its own refusal.
+      .receive('error', () => this.joinAgain());
+  }
+
+  private onAccepted(): void {
+    this.untriedToken = undefined;
+    this.renewal.onAccepted();
+  }
+
+  private joinPayload(join: Join): object {
+    this.sentToken = this.token;
+    this.isLink = Boolean(join.redirect);
+    const { token: session, seal } = this;
+    // After a new query from the backend, LiveView's `url` can be relative.
+    const url = join.url && location.href;
+    return { ...join, url, session, seal, delta: 1, version: window.liveSocket?.version() };
+  }
+
+  private observe(push: Push): Push {
+    if (push.event === 'access_token') return push;
+    this.waiting.add(push);
+    return push.receive('ok', () => this.waiting.delete(push));
+  }
+
+  private onReply(reply: Reply, ref?: string): Reply {
+    const { status, response = {} } = reply;
+    if (this.channel.state === 'joining' && ref === this.channel.joinRef()) {
+      if (status === 'ok') return this.onJoined(reply);
+      // LiveView loads the address, so that its view checks the user.
+      return response.redirect || this.isLink ? reply : this.onRefused(response);
+    }
+    const push = [...this.waiting].find((it) => it.ref === ref);
+    if (push && status !== 'ok') return { status: 'ok', response: this.failure(push, response) };
+    if (response.diff) this.complete(response.diff);
+    return reply;
+  }
+
+  private onJoined(reply: Reply): Reply {
+    this.html = new Uint8Array();
+    const rendered = this.complete(reply.response?.rendered ?? {});
+    // LiveView would name the page "undefined".
+    if (!document.querySelector('title')) rendered.t ??= '';
+    this.reported.clear();
+    this.isStateRefused = false;
+    // The channel has the state `joined` when this has returned.
+    queueMicrotask(() => {
+      if (this.sentToken === this.token) this.onAccepted();
+      else this.sendToken();
+    });
+    return reply;
+  }
+
+  /** A new token may help. Otherwise the page's address shows whether the part is gone. */
+  private onRefused(failure: Failure): Reply {
+    this.reportJoin(failure);
+    this.isStateRefused = this.seal !== undefined && !NOT_FOR_STATE.includes(failure.reason ?? '');
+    this.renewal.soon();
+    this.joinAgain();
+    return IGNORED;
+  }
+
+  private onTimeout(event: string | null): Reply {
+    // A push of an earlier join has ended with that join.
+    const refs = [this.channel.joinRef(), ...[...this.waiting].map(({ ref }) => ref)];
+    if (refs.some((ref) => event === `chan_reply_${ref}`)) this.joinAgain();
+    return IGNORED;
+  }
+
+  /** The join has failed or ended. phoenix.js repeats it. */
+  private onError(failure: Failure & { source?: string }): void {
+    const needsToken = NEEDS_TOKEN.includes(failure.reason ?? '');
+    if (needsToken && this.sentToken === this.token) this.renewal.soon();
+    // An old token is no problem if a new one helps.
+    const isUsual = needsToken && this.sentToken !== this.untriedToken;
+    if (this.channel.state === 'joining' && !failure.source && !isUsual) this.reportJoin(failure);
+    for (const push of [...this.waiting]) {
+      if (push.event === 'live_patch') {
+        // An address does no harm twice, and LiveView shows no change until it has the reply.
+        push.cancelTimeout();
+        if (!this.channel.pushBuffer.includes(push)) this.channel.pushBuffer.push(push);
+      } else {
+        push.trigger('ok', this.failure(push, { reason: 'connection_lost' }));
+      }
+    }
+  }
+
+  private joinAgain(): void {
+    const { channel } = this;
+    if (channel.state !== 'joined' && channel.state !== 'joining') return;
+    channel.trigger('phx_error', { source: 'script' });
+  }
+
+  private reportJoin(failure: Failure): void {
+    const reason = failure.reason ?? '';
+    if (!this.reported.has(reason)) reportFailure(`${this.id} can't join yet`, failure);
+    this.reported.add(reason);
+  }
+
+  /** The response that a node gives to a failed event. */
+  private failure(push: Push, { reason, message }: Failure): { diff: Diff } {
+    const { event } = push.payload();
+    return { diff: this.complete({ e: [[ERROR_EVENT, { reason, message, event }]] }) };
+  }
+
+  /** Turns a diff of the node into one for LiveView. */
+  private complete(diff: Diff): Diff {
+    const { delta, seal } = diff;
+    delete diff.delta;
+    delete diff.seal;
+    this.seal = seal ?? this.seal;
+    for (const [name, failure] of diff.e ?? []) {
+      if (name !== ERROR_EVENT) continue;
+      const what = failure.event ? `the event "${failure.event}"` : 'the new address';
+      reportFailure(`${what} of ${this.id} has failed`, failure);
+    }
+    if (diff[0] !== undefined) this.html = new TextEncoder().encode(diff[0]);
+    if (!delta) return diff;
+    const html = expand(this.html, delta);
+    if (html) {
+      diff[0] = decoder.decode((this.html = html));
+    } else {
+      report(`a change of ${this.id} does not fit its HTML, so the part joins again`);
+      // LiveView receives the rest of this diff first.
+      queueMicrotask(() => this.joinAgain());
+    }
+    return diff;
+  }
+}

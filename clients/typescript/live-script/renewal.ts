@@ -1,0 +1,128 @@
+// Gets new tokens for all parts with one request: it loads the page's first address again, with
+// cookies. So the view that has rendered the parts decides whether the user keeps them.
+//
+// Invariant: the page reloads only after the backend has answered, so it never becomes the
+// browser's error page.
+import { claimsOf } from '../src/browser/claims.js';
+import { report } from './report.js';
+
+export interface TokenHolder {
+  readonly id: string;
+  readonly token: string;
+  /** Whether the part is joined with its token. */
+  readonly isLive: boolean;
+  /** Whether the backend has refused to render the part with its present state. */
+  readonly isStateRefused: boolean;
+  setToken(token: string): void;
+}
+
+/** The pause between two requests. It doubles until all parts are live. */
+const PAUSE_MS = 1000;
+const PAUSE_MS_MAX = 30_000;
+const REQUEST_MS = 20_000;
+/** The life of a token without `iat`, and the longest one that counts. */
+const LIFE_S = 3600;
+/** A page that has just been reloaded stays for this time. */
+const RELOAD_MS = 10_000;
+/** Statuses below 500 that say nothing about the user's rights. */
+const TRY_LATER = [408, 425, 429];
+
+/** All times are those of `performance.now()`, so the device's clock does not matter. */
+export class Renewal {
+  private readonly address = location.href;
+  private readonly parts = new Set<TokenHolder>();
+  private timer: number | undefined;
+  private dueAt = Infinity;
+  private lastAt = -Infinity;
+  /** Requests since all parts were live. */
+  private requests = 0;
+  private isBusy = false;
+  private isFailing = false;
+
+  constructor() {
+    document.addEventListener('visibilitychange', () => {
+      if (document.visibilityState === 'visible') this.soon();
+    });
+  }
+
+  add(part: TokenHolder): void {
+    this.parts.add(part);
+    this.plan(part.token);
+  }
+
+  remove(part: TokenHolder): void {
+    this.parts.delete(part);
+  }
+
+  /** Renews the tokens when the pause after the last request has ended. */
+  soon(): void {
+    if (this.isBusy) return;
+    const pause = Math.min(PAUSE_MS * 2 ** Math.max(this.requests - 1, 0), PAUSE_MS_MAX);
+    this.renewAt(this.lastAt + pause * (1 + Math.random() / 4));
+  }
+
+  /** A node has accepted the token of a part. */
+  onAccepted(): void {
+    if (!this.isFailing && [...this.parts].every((part) => part.isLive)) this.requests = 0;
+  }
+
+  private plan(token: string): void {
+    const { iat = NaN, exp = NaN } = claimsOf(token);
+    const life = exp > iat ? Math.min(exp - iat, 24 * LIFE_S) : LIFE_S;
+    this.renewAt(performance.now() + Math.max(life * (600 + 200 * Math.random()), PAUSE_MS));
+  }
+
+  private renewAt(time: number): void {
+    if (time >= this.dueAt) return;
+    this.dueAt = time;
+    clearTimeout(this.timer);
+    this.timer = setTimeout(() => void this.renew(), Math.max(time - performance.now(), 0));
+  }
+
+  private async renew(): Promise<void> {
+    this.dueAt = Infinity;
+    if (this.parts.size === 0 || this.isBusy) return;
+    this.isBusy = true;
+    const page = await this.load().catch((error: Error) => {
+      if (this.isFailing) return;
+      report(`no new tokens from ${this.address}, still trying: ${error.message}`);
+    });
+    this.isBusy = false;
+    this.isFailing = !page;
+    this.lastAt = performance.now();
+    this.requests += 1;
+    if (!page) return this.soon();
+    for (const part of this.parts) {
+      const token = page.getElementById(part.id)?.dataset.phxSession;
+      if (!token || claimsOf(token).sub !== claimsOf(part.token).sub || part.isStateRefused) {
+        return this.reload(part);
+      }
+      part.setToken(token);
+      this.plan(token);
+    }
+  }
+
+  /** A redirect, as to a login, gives an empty page. */
+  private async load(): Promise<Document> {
+    const response = await fetch(this.address, {
+      headers: { accept: 'text/html' },
+      redirect: 'manual',
+      cache: 'no-store',
+      signal: AbortSignal.timeout(REQUEST_MS),
+    });
+    const { status } = response;
+    if (status >= 500 || TRY_LATER.includes(status)) throw new Error(`the status is ${status}`);
+    return new DOMParser().parseFromString(await response.text(), 'text/html');
+  }
+
+  private reload(part: TokenHolder): void {
+    const [load] = performance.getEntriesByType('navigation') as PerformanceNavigationTiming[];
+    if (load?.type === 'reload' && performance.now() < RELOAD_MS) {
+      return this.renewAt(RELOAD_MS + PAUSE_MS);
+    }
+    console.info(`waxwing: the page reloads, because its user no longer gets ${part.id}`);
+    // Otherwise the browser would repeat a POST that has led to this page.
+    history.replaceState(history.state, '', location.href);
+    location.reload();
+  }
+}

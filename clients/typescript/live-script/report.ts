@@ -1,0 +1,33 @@
+// Messages for the developer, in the browser's console.
+
+/** Why a join or an event has failed. A backend can choose any reason. */
+export interface Failure {
+  reason?: string;
+  message?: string;
+  event?: string;
+}
+
+/** The next step for each reason. */
+const HINTS = new Map([
+  ['busy', 'too many calls wait for the backend; try again'],
+  ['connection_lost', 'the backend may have received it; the part joins again'],
+  ['handler_down', 'check that the backend runs at the address of `handler` in waxwing.app.toml'],
+  ['handler_no_answer', "look for an exception in the backend's log, or run `waxwing handler`"],
+  ['live_off', 'waxwing.app.toml needs a rule with pattern = "lv:*" and join = "live"'],
+  ['other_user', 'all parts of a page need the same user and namespace'],
+  ['state_too_large', 'keep large data in your database, and only its key in the state'],
+  ['token_expired', "the page has no valid token; check the backend's clock, and its caches"],
+  ['too_many_events', 'slow the events down with phx-debounce or phx-throttle'],
+  ['unauthenticated', 'check that WAXWING_APP of the backend belongs to these nodes'],
+  ['unknown_event', 'add an event of this name to the part'],
+  ['unknown_part', 'check that the handler knows a part of this name'],
+]);
+
+export function report(text: string): void {
+  console.error(`waxwing: ${text}`);
+}
+
+export function reportFailure(what: string, { reason = 'refused', message }: Failure): void {
+  const details = [message, HINTS.get(reason)].filter(Boolean).join('; ');
+  report(`${what} (${reason})${details && `: ${details}`}`);
+}
