@@ -1,0 +1,57 @@
+"""Waxwing needs no setting here, because it reads the variable WAXWING_APP."""
+
+import os
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from dotenv import load_dotenv
+
+BASE_DIR = Path(__file__).resolve().parent.parent
+load_dotenv(BASE_DIR / ".env")
+
+APP_URL = urlsplit(os.environ["APP_URL"])
+SECRET_KEY = os.environ["SECRET_KEY"]
+DEBUG = APP_URL.hostname in ("localhost", "127.0.0.1")
+ALLOWED_HOSTS = ["localhost", "127.0.0.1"] if DEBUG else [APP_URL.hostname]
+CSRF_TRUSTED_ORIGINS = [f"{APP_URL.scheme}://{APP_URL.netloc}"]
+SESSION_COOKIE_SECURE = CSRF_COOKIE_SECURE = APP_URL.scheme == "https"
+
+INSTALLED_APPS = [
+    "django.contrib.auth",
+    "django.contrib.contenttypes",
+    "django.contrib.sessions",
+    "django.contrib.staticfiles",
+    "waxwing_client.django",
+    "teams",
+]
+MIDDLEWARE = [
+    "django.middleware.security.SecurityMiddleware",
+    "django.contrib.sessions.middleware.SessionMiddleware",
+    "django.middleware.common.CommonMiddleware",
+    "django.middleware.csrf.CsrfViewMiddleware",
+    "django.contrib.auth.middleware.AuthenticationMiddleware",
+    "django.contrib.auth.middleware.LoginRequiredMiddleware",
+    "django.middleware.clickjacking.XFrameOptionsMiddleware",
+]
+TEMPLATES = [
+    {
+        "BACKEND": "django.template.backends.django.DjangoTemplates",
+        "APP_DIRS": True,
+        "OPTIONS": {"context_processors": ["django.contrib.auth.context_processors.auth"]},
+    }
+]
+DATABASES = {
+    "default": {
+        "ENGINE": "django.db.backends.sqlite3",
+        "NAME": BASE_DIR / "db.sqlite3",
+        "OPTIONS": {"transaction_mode": "IMMEDIATE", "init_command": "PRAGMA journal_mode=WAL"},
+    }
+}
+AUTH_PASSWORD_VALIDATORS = [
+    {"NAME": "django.contrib.auth.password_validation.MinimumLengthValidator"},
+    {"NAME": "django.contrib.auth.password_validation.CommonPasswordValidator"},
+]
+DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
+LOGIN_URL, LOGIN_REDIRECT_URL = "login", "home"
+ROOT_URLCONF, WSGI_APPLICATION = "config.urls", "config.wsgi.application"
+STATIC_URL, STATIC_ROOT = "static/", BASE_DIR / "static"

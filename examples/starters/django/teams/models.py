@@ -1,0 +1,32 @@
+from uuid import uuid4
+
+from django.conf import settings
+from django.db import models
+from django.urls import reverse
+
+
+class Team(models.Model):
+    name = models.CharField(max_length=60)
+    members = models.ManyToManyField(settings.AUTH_USER_MODEL, related_name="teams")
+    invitation = models.UUIDField(default=uuid4, unique=True)
+
+    def get_absolute_url(self) -> str:
+        return reverse("team", args=[self.pk])
+
+    @property
+    def namespace(self) -> str:
+        """The tenant in Waxwing. It has its own topics, and its own list of who is online."""
+        return f"team-{self.pk}"
+
+
+class Stage(models.IntegerChoices):
+    TO_DO = 0, "To do"
+    DOING = 1
+    DONE = 2
+
+
+class Card(models.Model):
+    team = models.ForeignKey(Team, models.CASCADE)
+    author = models.ForeignKey(settings.AUTH_USER_MODEL, models.CASCADE)
+    title = models.CharField(max_length=80)
+    stage = models.IntegerField(choices=Stage, default=Stage.TO_DO)

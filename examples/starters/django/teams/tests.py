@@ -1,0 +1,68 @@
+"""These tests need no nodes: `Fake` replaces the client, and `LivePage` the browser."""
+
+from contextlib import ExitStack
+
+from django.contrib.auth.models import User
+from django.test import TestCase
+from waxwing_client.django import Refused, use
+from waxwing_client.django.testing import LivePage
+from waxwing_client.testing import Fake
+
+from .models import Card, Stage, Team
+
+
+class TeamTests(TestCase):
+    def setUp(self) -> None:
+        self.addCleanup((stack := ExitStack()).close)
+        self.waxwing = stack.enter_context(use(Fake()))
+        self.ann = User.objects.create_user("ann")
+        self.client.force_login(self.ann)
+        self.url = self.client.post("/", {"team": "Birds"}).url
+        self.team = Team.objects.get()
+        self.form = LivePage.of(self.client.get(self.url), "NewCard")
+        self.board = LivePage.of(self.client.get(self.url), "Board")
+
+    def test_new_user_joins_by_invitation(self) -> None:
+        self.client.logout()
+        invitation = f"/join/{self.team.invitation}"
+        self.assertRedirects(self.client.get(invitation), f"/login?next={invitation}")
+        bob = {"username": "bob", "password": "seven green kettles"}
+        self.assertContains(self.client.post("/signup", bob | {"username": "Ann"}), "is taken")
+        self.assertRedirects(self.client.post(f"/signup?next={invitation}", bob), invitation)
+        self.assertEqual(self.client.get(self.url).status_code, 404)
+        self.assertRedirects(self.client.post(invitation), self.url)
+
+    def test_form_checks_the_title(self) -> None:
+        self.assertNotIn("Write a title", self.form.change("check", {"title": ""}, ["title"]))
+        self.assertIn("at most 80", self.form.change("check", {"title": "x" * 81}))
+        self.assertIn("Write a title", self.form.submit("add", {"title": " "}))
+        self.assertFalse(Card.objects.exists())
+
+    def test_board_shows_cards_and_people_as_text(self) -> None:
+        self.assertIn('value=""', self.form.submit("add", {"title": "<b>Seeds"}))
+        [message] = self.waxwing.messages_of(self.team.namespace)
+        self.assertIn(message.topic, self.board.answer["topics"])
+        self.board.people = [{"key": "<i>bob"}]
+        self.assertRegex(self.board.render(), r"(?s)&lt;i&gt;bob.*&lt;b&gt;Seeds")
+
+    def test_events_change_only_cards_of_the_team(self) -> None:
+        other = Team.objects.create(name="Cats")
+        own, foreign = (Card.objects.create(team=it, author=self.ann) for it in (self.team, other))
+        for card in (own, foreign):
+            self.board.send("move", card=card.pk, stage="2")
+        self.assertEqual([it.stage for it in Card.objects.all()], [Stage.DONE, Stage.TO_DO])
+        for card in (own, foreign):
+            self.board.send("delete", card=card.pk)
+        self.assertEqual(list(Card.objects.all()), [foreign])
+
+    def test_former_member_is_removed_and_cannot_write(self) -> None:
+        self.client.post(f"{self.url}/leave")
+        self.assertEqual(self.waxwing.removed(self.team.namespace), [("ann", None)])
+        self.assertRaises(Refused, self.form.submit, "add", {"title": "Late"})
+        self.assertRaises(Refused, self.board.send, "move", card=1, stage=1)
+        self.assertRaises(Refused, self.board.send, "delete", card=1)
+
+    def test_logout_removes_the_user(self) -> None:
+        self.client.post("/logout")
+        self.assertEqual(self.waxwing.removed(self.team.namespace), [("ann", None)])
+        self.assertEqual(self.client.get(self.url).status_code, 302)

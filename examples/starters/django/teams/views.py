@@ -1,0 +1,84 @@
+import logging
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from uuid import UUID
+
+from django.contrib import auth
+from django.contrib.auth.decorators import login_not_required
+from django.contrib.auth.models import User
+from django.contrib.auth.views import LoginView
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import get_object_or_404, redirect, render
+from django.urls import reverse
+from django.views.decorators.cache import never_cache
+from django.views.decorators.http import require_POST
+from waxwing_client import WaxwingError
+from waxwing_client.django import client
+
+from .forms import SignupForm, TeamForm
+from .models import Team
+
+log = logging.getLogger(__name__)
+
+
+class SignupView(LoginView):
+    template_name = "teams/account.html"
+
+    def get_form(self) -> SignupForm:
+        return SignupForm(self.request.POST or None)
+
+    def form_valid(self, form: SignupForm) -> HttpResponse:
+        auth.login(self.request, User.objects.create_user(**form.cleaned_data))
+        return redirect(self.get_success_url())
+
+
+@require_POST
+@login_not_required
+def logout(request: HttpRequest) -> HttpResponse:
+    user = request.user.get_username()
+    teams = list(Team.objects.filter(members__username=user))
+    auth.logout(request)
+    with ThreadPoolExecutor() as pool:  # Each removal takes up to a second.
+        list(pool.map(partial(end_live_parts, user), teams))
+    return redirect("login")
+
+
+def home(request: HttpRequest) -> HttpResponse:
+    form = TeamForm(request.POST or None)
+    if form.is_valid():
+        return redirect(request.user.teams.create(name=form.cleaned_data["team"]))
+    teams = request.user.teams.order_by("name")
+    return render(request, "teams/home.html", {"form": form, "teams": teams})
+
+
+@never_cache
+def team(request: HttpRequest, id: int) -> HttpResponse:
+    """Decide who sees a board. An open page also gets its next token from this view."""
+    team = get_object_or_404(request.user.teams, id=id)
+    invitation = request.build_absolute_uri(reverse("join", args=[team.invitation]))
+    return render(request, "teams/team.html", {"team": team, "invitation": invitation})
+
+
+def join(request: HttpRequest, invitation: UUID) -> HttpResponse:
+    team = get_object_or_404(Team, invitation=invitation)
+    if request.method == "POST":
+        team.members.add(request.user)
+        return redirect(team)
+    return render(request, "teams/join.html", {"team": team})
+
+
+@require_POST
+def leave(request: HttpRequest, id: int) -> HttpResponse:
+    team = get_object_or_404(request.user.teams, id=id)
+    team.members.remove(request.user)
+    end_live_parts(request.user.get_username(), team)
+    return redirect("home")
+
+
+def end_live_parts(user: str, team: Team) -> None:
+    """Let the nodes refuse the user's tokens. Call it after the view has stopped to issue them."""
+    try:
+        if nodes := client().remove(user, namespace=team.namespace):
+            log.warning("%s have not confirmed that %s has left %s", nodes, user, team.namespace)
+    except WaxwingError as error:
+        log.error("open pages of %s can read %s for up to an hour: %s", user, team.namespace, error)
