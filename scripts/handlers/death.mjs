@@ -12,10 +12,17 @@ export async function testDeath(tests, { cluster, url }) {
   const [killed, ...others] = cluster.nodes;
   const addresses = [killed, ...others].map(node => node.web);
   const clients = Array.from({ length: 200 }, (_, at) => new Client(addresses, `member${at}`, `room:${at % 20}`));
+  const witnesses = others.map(node => new Client([node.web], `member-on-${node.name}`, "room:witnesses"));
   const backend = await Backend.start(url);
   try {
     await tests.run("a killed node causes one leave for each client that does not return", async () => {
-      await joinAll(clients);
+      await joinAll([...clients, ...witnesses]);
+      // A link sends the records of the joins before a later message, so the others then have them.
+      const publish = `http://${killed.http}/v1/topics/room:witnesses/publish?confirm=cluster`;
+      await until("the other nodes confirm a message", async () => {
+        const answer = await (await fetch(publish, { method: "POST", body: "{}" })).json();
+        return answer.subscriptions === witnesses.length && answer.unknown === 0;
+      });
       const [returning, gone] = [clients.slice(100), clients.slice(0, 100)];
       const start = performance.now();
       gone.forEach(client => { client.isGone = true; });
@@ -43,7 +50,7 @@ export async function testDeath(tests, { cluster, url }) {
       assert.deepEqual(again.filter(it => !it.returns), [], "clients count as new");
     }, 90);
   } finally {
-    clients.forEach(client => client.vanish());
+    [...clients, ...witnesses].forEach(client => client.vanish());
     await backend.end();
     await killed.end("SIGKILL");
     await cluster.restart(killed);

@@ -118,6 +118,8 @@ def test_watch_continues_on_another_node(own_cluster: Cluster) -> None:
     http.present("room:1", "alice", ttl=600)
     lists = http.watch("room:1")
     assert [person.key for person in next(lists)] == ["alice"]
+    others = [Http(address) for address in own_cluster.http[1:]]
+    wait_for(lambda: all(it.count("room:1") for it in others), "the other nodes list alice")
     own_cluster.kill(1)
     assert [person.key for person in next(lists)] == ["alice"]
     http.present("room:1", "bob", ttl=600)

@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator
+from functools import partial
 
 import pytest
 from conftest import waxwing
 from scenario import new_topic, scenario, take, until
 
 from waxwing_client import Client, Gap, Message, NoNodeError, Room, Subscription, connect
+from waxwing_client.http import Http
 from waxwing_client.session import session
 from waxwing_client.testing import Cluster
 
@@ -171,7 +173,10 @@ async def test_client_leaves_frozen_node_within_seconds(cluster: Cluster) -> Non
 async def test_killed_node_causes_no_leave(own_cluster: Cluster) -> None:
     topic = new_topic()
     async with connect(own_cluster.grpc[0]) as client, connect(own_cluster.grpc[1]) as other:
-        async with client.track(topic, "alice", "here"), other.join(topic) as room:
+        await client.track(topic, "alice", "here")
+        for address in own_cluster.http[1:]:
+            await until(partial(Http(address).count, topic), "the other nodes list alice")
+        async with other.join(topic) as room:
             assert [person.key for person in room.people] == ["alice"]
             await asyncio.to_thread(own_cluster.kill, 1)
             await until(lambda: client.node not in ("", "a"), "alice's client is connected again")

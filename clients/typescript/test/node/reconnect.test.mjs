@@ -93,8 +93,10 @@ test('killed node loses no message with history', { timeout: 60_000 }, async (t)
   await until('messages arrive', () => keptResult.numbers.length > 10);
   const watcher = await connectTo([2]);
   await subscriber.client.track('reconnect:killed', 'alice');
+  for (const { client } of [publisher, watcher])
+    await until('the other nodes list alice', async () => (await client.who('reconnect:killed')).length === 1);
   const room = await watcher.client.join('reconnect:killed');
-  await until('alice is there', () => room.people.length === 1);
+  assert.equal(room.people.length, 1);
   await cluster.nodes[1].kill();
   t.after(() => cluster.nodes[1].start());
   await until('the client reports a possible loss', () => plainResult.gaps.length > 0);
