@@ -43,6 +43,7 @@ pub use error::{BadKey, BrokerError, SessionNotHere};
 pub use lease_sessions::LeaseSessionGuard;
 pub use lease_sessions::reports::report;
 pub use removal::{RemoveError, RemoveFailure, RemoveRequest};
+pub use requests::changes::TopicChanges;
 pub use requests::client_events::ClientEvent;
 pub use requests::history::HistoryDeletion;
 pub use requests::name_steps::NameSteps;

@@ -1,6 +1,7 @@
 //! What clients request. The broker checks rights and limits, and passes each request to the router
 //! or the replicator.
 
+pub(crate) mod changes;
 pub(crate) mod client_events;
 pub(crate) mod history;
 pub(crate) mod name_steps;

@@ -174,6 +174,26 @@ limits! {
         at_limit "the next calls wait.",
         setting count(1..=10_000);
 
+    live_state: usize = 16 << 10, unit "bytes per part",
+        about "Size of the state of a live part, as JSON.",
+        at_limit "the event fails with `state_too_large`, and changes nothing in the page.",
+        setting size(KIB..=24 * KIB);
+
+    live_bytes: usize = 256 << 20, unit "bytes",
+        about "HTML that a node keeps to compute the deltas of live parts. Parts with a shared render count once.",
+        at_limit "further parts receive their complete HTML at each render.",
+        setting size(KIB..=GIB);
+
+    live_pause: Duration = Duration::from_millis(100), unit "ms",
+        about "Time between two renders of a live part after messages. Each KiB of its HTML adds 2 ms.",
+        at_limit "the next render covers all messages that have arrived.",
+        setting time(Duration::from_millis(10)..=Duration::from_secs(5));
+
+    live_renders: usize = 4, unit "renders per name",
+        about "Renders after messages that a node requests at the same time, for the parts with one name in one namespace.",
+        at_limit "the next ones wait. Events and joins don't.",
+        setting count(1..=10_000);
+
     frame: usize = 4 << 20, unit "bytes",
         about "Size of one message from a gRPC client or a browser.",
         at_limit "the stream ends with RESOURCE_EXHAUSTED, and a WebSocket with the code 1009.",

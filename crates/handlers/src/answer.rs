@@ -85,23 +85,33 @@ fn with_null<'de, D: Deserializer<'de>>(from: D) -> Result<Option<&'de RawValue>
     <&RawValue>::deserialize(from).map(Some)
 }
 
-/// Reads the answers to a request. A list of calls needs a list of answers with the same length, or
-/// one empty answer. An error completes the sentence "the answer …", and contains no value of the
+/// Reads the answers to a request. An error completes the sentence "the answer …", and contains no value of the
 /// answer.
 pub(super) fn parse(body: &[u8], calls: &[Call], is_list: bool) -> Result<Vec<Answer>, String> {
-    let empty: &RawValue = serde_json::from_str(EMPTY).expect("an empty object is JSON");
-    let value = if body.trim_ascii().is_empty() { empty } else { json(without_marks(body))? };
+    let values = split_answers(body, calls.len(), is_list)?;
+    let read =
+        |(call, value): (&Call, _)| Answer::read(if call.needs_body { value } else { empty() });
+    calls.iter().zip(values).map(read).collect()
+}
+
+/// One JSON value for each call. A list of calls needs a list of answers with the same length, or
+/// one empty answer.
+pub fn split_answers(body: &[u8], calls: usize, is_list: bool) -> Result<Vec<&RawValue>, String> {
+    let value = if body.trim_ascii().is_empty() { empty() } else { json(without_marks(body))? };
     let values: Vec<&RawValue> = if !is_list || is_empty_object(value) {
-        vec![value; calls.len()]
+        vec![value; calls]
     } else {
         serde_json::from_str(value.get())
             .map_err(|_| "must be a list, because the handler's rule allows several calls")?
     };
-    if values.len() != calls.len() {
-        return Err(format!("must be a list of {}, and has {}", calls.len(), values.len()));
+    if values.len() != calls {
+        return Err(format!("must be a list of {calls}, and has {}", values.len()));
     }
-    let read = |(call, value): (&Call, _)| answer(if call.needs_body { value } else { empty });
-    calls.iter().zip(values).map(read).collect()
+    Ok(values)
+}
+
+fn empty() -> &'static RawValue {
+    serde_json::from_str(EMPTY).expect("an empty object is JSON")
 }
 
 /// Skips byte order marks. PHP sends one for each file that was saved with it.
@@ -166,6 +176,11 @@ fn answer(value: &RawValue) -> Result<Answer, String> {
 }
 
 impl Answer {
+    /// An error completes the sentence "the answer …".
+    pub fn read(value: &RawValue) -> Result<Self, String> {
+        answer(value)
+    }
+
     fn add(&mut self, effect: &RawValue) -> Result<(), &'static str> {
         let RawEffect { r#type, event, topic, payload } = object(effect)?;
         let text = payload.map_or(EMPTY, RawValue::get);

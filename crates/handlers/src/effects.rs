@@ -18,7 +18,7 @@ use super::protocol::ChannelCalls;
 
 /// The messages of an answer, with the client and the topic of the call.
 #[derive(Debug)]
-pub(super) struct Publisher {
+pub struct Publisher {
     pub(super) broker: Broker,
     pub(super) supervisor: Supervisor,
     pub(super) auth: AuthContext,
@@ -44,6 +44,11 @@ impl Publisher {
                 () = shutdown.cancelled() => {}
             }
         });
+    }
+
+    /// Publishes these messages in the caller's task. Each must name its topic.
+    pub async fn send(self, messages: Vec<PublishEffect>) -> Result<(), BrokerError> {
+        Self { messages, ..self }.publish().await
     }
 
     /// Publishes the messages in their order, and waits for the confirmation of those that history

@@ -30,15 +30,15 @@ use std::sync::Arc;
 
 use serde_json::value::RawValue;
 
-pub use answer::{Answer, ClientEffect};
+pub use answer::{Answer, ClientEffect, PublishEffect, split_answers};
 pub use call::{Channel, Participant};
-pub use effects::PublishOnDrop;
+pub use effects::{PublishOnDrop, Publisher};
 pub use protocol::HandlerError;
 pub use sample::{Sample, SampleResult};
 pub use stays::{LastLeaves, Stay};
 
 use call::Purpose;
-use effects::{JoinMessages, Publisher};
+use effects::JoinMessages;
 use protocol::ChannelCalls;
 use stays::{StayEnd, Stays, StaysDeps};
 use waxwing_base::types::{SessionId, Time};
@@ -155,7 +155,7 @@ impl Handlers {
         let (stay, returns) = self.0.stays.begin(participant);
         let purpose = Purpose::Join { payload, returns };
         let answered = self.call(handler, participant, Some(stay.epoch()), purpose, None);
-        let publisher = self.publisher(auth, participant);
+        let publisher = self.publisher(auth, participant.channel.topic.clone());
         async move {
             let GuardedAnswer { answer, guard } = match answered.await {
                 Ok(answered) => answered,
@@ -196,10 +196,15 @@ impl Handlers {
         } else {
             Purpose::Event { event, payload }
         };
-        let answers_reserved = is_reserved(event);
-        let publisher = Some(Publisher { answers_reserved, ..self.publisher(auth, participant) });
+        let topic = participant.channel.topic.clone();
+        let publisher = Some(Publisher { topic, ..self.publisher_for(auth, event) });
         let answered = self.call(handler, participant, epoch, purpose, publisher);
         async move { answered.await.map(|answered| answered.answer) }
+    }
+
+    /// The publisher for the answer to an event. The event counts as an open call while it exists.
+    pub fn publisher_for(&self, auth: &AuthContext, event: &str) -> Publisher {
+        Publisher { answers_reserved: is_reserved(event), ..self.publisher(auth, Arc::default()) }
     }
 
     pub fn report(&self) -> HandlersReport {
@@ -236,12 +241,12 @@ impl Handlers {
     }
 
     /// A publisher without messages.
-    fn publisher(&self, auth: &AuthContext, participant: &Participant) -> Publisher {
+    fn publisher(&self, auth: &AuthContext, topic: Arc<str>) -> Publisher {
         Publisher {
             broker: self.0.deps.broker.clone(),
             supervisor: self.0.deps.supervisor.clone(),
             auth: auth.clone(),
-            topic: participant.channel.topic.clone(),
+            topic,
             messages: Vec::new(),
             answers_reserved: false,
             _counted: self.0.open_calls.clone(),

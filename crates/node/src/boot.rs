@@ -18,6 +18,7 @@ use waxwing_grpc::{GrpcDeps, GrpcFront};
 use waxwing_handlers::{Handlers, HandlersDeps};
 use waxwing_http::{HttpDeps, HttpFront, TopicRoutes};
 use waxwing_link::{LinkConfig, LinkLimits, Links};
+use waxwing_live::{LiveDeps, LivePages};
 use waxwing_membership::{Addresses, IncarnationStore, Membership, MembershipConfig};
 use waxwing_replicator::{Replicator, ReplicatorConfig, SHARDS_SETTING};
 use waxwing_resp::{RespDeps, RespFront};
@@ -134,13 +135,22 @@ pub(super) async fn start(
     let access = AccessUpdater::new(&config, broker.clone(), control.handle(), clock)?;
     let web_authenticator = broker.authenticator().for_pages();
     broker.start_removals(control.handle(), links.handle());
+    let transport = || Arc::new(HttpTransport::new(config.security.handler_networks.clone()));
     let handlers = Handlers::start(HandlersDeps {
-        transport: Arc::new(HttpTransport::new(config.security.handler_networks.clone())),
+        transport: transport(),
         authenticator: web_authenticator.clone(),
         broker: broker.clone(),
         router: router.clone(),
         replicator: replicator.clone(),
         membership: membership.clone(),
+        limits: limits.clone(),
+        supervisor: supervisor.clone(),
+        clock,
+    });
+    let live = LivePages::new(LiveDeps {
+        transport: transport(),
+        broker: broker.clone(),
+        handlers: handlers.clone(),
         limits: limits.clone(),
         supervisor: supervisor.clone(),
         clock,
@@ -176,6 +186,7 @@ pub(super) async fn start(
         router: router.clone(),
         broker: broker.clone(),
         handlers,
+        live,
         control: control.handle(),
         access: Arc::new(access),
     });
@@ -297,6 +308,7 @@ fn start_web(
         }),
         authenticator,
         handlers: parts.handlers.clone(),
+        live: parts.live.clone(),
     });
     let shutdown = parts.supervisor.shutdown().clone();
     parts.supervisor.spawn(Task::FrontWeb, front.run(listener, shutdown));

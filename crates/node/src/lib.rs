@@ -35,6 +35,7 @@ use waxwing_config::limits::LimitsHandle;
 use waxwing_control::service::ControlHandle;
 use waxwing_handlers::Handlers;
 use waxwing_link::LinksHandle;
+use waxwing_live::LivePages;
 use waxwing_membership::{Addresses, MembershipHandle};
 use waxwing_replicator::ReplicatorHandle;
 use waxwing_router::RouterHandle;
@@ -106,6 +107,7 @@ struct Parts {
     router: RouterHandle,
     broker: Broker,
     handlers: Handlers,
+    live: LivePages,
     control: ControlHandle,
     access: Arc<AccessUpdater>,
 }

@@ -66,6 +66,8 @@ pub struct Grant {
     pub issued_s: Option<u64>,
     /// The user's data in the token, such as a name and a picture, as JSON. Keys have none.
     pub info: Option<Box<str>>,
+    /// Whether the issuer may grant the parts of live pages.
+    pub grants_parts: bool,
     /// Digest of the entry that granted the rights.
     pub(super) by: [u8; 32],
 }
@@ -92,6 +94,24 @@ impl Grant {
             info: self.info.clone(),
             ..*self
         }
+    }
+
+    /// The same grant with another expiry.
+    #[must_use]
+    pub fn ending(&self, ends_s: Option<u64>) -> Self {
+        Self { rules: self.rules.clone(), ends_s, ..self.for_backend() }
+    }
+
+    /// What a key grants. `by` is the digest of its entry.
+    fn of_key(
+        id: &str,
+        namespace: Namespace,
+        rules: Rules,
+        ends_s: Option<u64>,
+        by: [u8; 32],
+    ) -> Self {
+        let (principal, issued_s, info) = (Principal::Key(id.into()), None, None);
+        Self { principal, namespace, rules, ends_s, issued_s, info, grants_parts: false, by }
     }
 }
 
@@ -130,9 +150,7 @@ impl AccessPolicy {
         for (row, hash, rules) in keys {
             let KeyRow { id, namespace, ends_s, .. } = row;
             let namespace = Namespace::parse(&namespace).unwrap_or_default();
-            let principal = Principal::Key(id.as_str().into());
-            let (issued_s, info, by) = (None, None, hash.bytes());
-            let grant = Grant { principal, namespace, rules, ends_s, issued_s, info, by };
+            let grant = Grant::of_key(&id, namespace, rules, ends_s, hash.bytes());
             file.keys.insert(id.into(), KeyEntry { hash, grant: Arc::new(grant) });
         }
         Ok(Self { file: Arc::new(file), quotas, ..Self::default() })
@@ -312,9 +330,7 @@ impl AccessPolicy {
         // this version doesn't know.
         let rules = rights.rules().map_err(|_| AuthError::Unknown)?;
         let namespace = Namespace::parse(&namespace).map_err(|_| AuthError::Unknown)?;
-        let principal = Principal::Key(id.into());
-        let (issued_s, info, by) = (None, None, version.digest());
-        Ok(Arc::new(Grant { principal, namespace, rules, ends_s, issued_s, info, by }))
+        Ok(Arc::new(Grant::of_key(id, namespace, rules, ends_s, version.digest())))
     }
 
     /// Revision of the cluster's state that this policy has. `None` without cluster data.

@@ -68,7 +68,8 @@ const TYPES: [(&str, IsValid, &str); 4] = [
 
 /// Whether nodes give this claim a meaning.
 pub(super) fn is_known(name: &str) -> bool {
-    let others = ["iss", "aud", "iat", "info"].into_iter().chain(TYPES.map(|(name, ..)| name));
+    let others =
+        ["iss", "aud", "iat", "info", "live"].into_iter().chain(TYPES.map(|(name, ..)| name));
     others.chain(PERMISSIONS).chain(RawRights::DENIALS).any(|known| known == name)
 }
 

@@ -37,7 +37,7 @@ const DEMO_RULES: &str = r#"rule = [
 fn issuer_entry(name: &str, namespaces: &str) -> String {
     format!(
         "[[issuer]]\nname = {name:?}\nalgorithm = \"HS256\"\nsecret_file = {SECRET_FILE:?}\n\
-         audience = {AUDIENCE:?}\nnamespaces = [{namespaces:?}]\n"
+         audience = {AUDIENCE:?}\nnamespaces = [{namespaces:?}]\nlive = true\n"
     )
 }
 

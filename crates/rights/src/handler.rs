@@ -148,6 +148,25 @@ impl Handler {
         let signatures: Vec<String> = self.keys.iter().map(|key| signature(key)).collect();
         signatures.join(" ")
     }
+
+    /// One signature of these texts for each secret. Each purpose has keys of its own, so none of
+    /// these signatures is that of a call.
+    pub fn sign_for(
+        &self,
+        purpose: &str,
+        texts: &[&str],
+    ) -> impl Iterator<Item = impl AsRef<[u8]>> {
+        self.keys.iter().map(move |key| {
+            let key = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), purpose.as_bytes());
+            let mut context =
+                hmac::Context::with_key(&hmac::Key::new(hmac::HMAC_SHA256, key.as_ref()));
+            for text in texts {
+                context.update(&(text.len() as u64).to_be_bytes());
+                context.update(text.as_bytes());
+            }
+            context.sign()
+        })
+    }
 }
 
 /// Checks the URL of a handler. When a node connects, it also checks the IP address.

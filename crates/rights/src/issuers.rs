@@ -184,6 +184,7 @@ impl Issuers {
             ends_s: Some(ends_s),
             issued_s: token.seconds("iat"),
             info: issuer.info(&token),
+            grants_parts: issuer.grants_parts,
             by: issuer.digest(key),
         }))
     }

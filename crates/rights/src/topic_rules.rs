@@ -36,6 +36,9 @@ pub enum JoinRule {
     /// The topic's handler decides, too. Nodes call it only for clients of Phoenix Channels. Other
     /// clients need the right `serve`.
     Handler,
+    /// The topic is the channel of a live part, which the topic's handler renders. No client may
+    /// subscribe to it.
+    Live,
     /// No client may subscribe to the topic or see its presence.
     Off,
 }
@@ -45,13 +48,16 @@ impl JoinRule {
         match self {
             Self::Token => "token",
             Self::Handler => "handler",
+            Self::Live => "live",
             Self::Off => "off",
         }
     }
 
     /// The rule with this name.
     pub fn parse(name: &str) -> Option<Self> {
-        [Self::Token, Self::Handler, Self::Off].into_iter().find(|rule| rule.as_str() == name)
+        [Self::Token, Self::Handler, Self::Live, Self::Off]
+            .into_iter()
+            .find(|rule| rule.as_str() == name)
     }
 }
 
@@ -292,10 +298,14 @@ impl TopicRules {
         self.of(topic).find_map(|raw| raw.client_presence_keys).unwrap_or(false)
     }
 
-    /// Who may subscribe to the pattern. The strictest topic that it can match decides.
+    /// Who may subscribe to the pattern. The strictest topic that it can match decides. The HTML of
+    /// parts is no message, so their channels don't count.
     pub fn join_pattern(&self, glob: &[u8]) -> JoinRule {
         let met = self.raw().filter(|raw| intersects(raw.pattern.as_bytes(), glob));
-        met.filter_map(|raw| raw.join).max().unwrap_or_default()
+        met.filter_map(|raw| raw.join)
+            .filter(|join| *join != JoinRule::Live)
+            .max()
+            .unwrap_or_default()
     }
 
     /// The patterns with `join = handler` that can match the same topics as `glob`.

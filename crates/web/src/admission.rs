@@ -22,6 +22,8 @@ const AGENT_LEN_MAX: usize = 128;
 /// With this parameter, messages have their id, time and sender. Applications choose names for
 /// parameters of their own, so this one has a prefix.
 const DETAILS_PARAMETER: &str = "waxwing_details";
+/// The socket of live pages. Clients add `/websocket` or `/longpoll`.
+const LIVE_SOCKET: &str = "/v1/live";
 
 /// Admits a client with channels.
 pub(super) fn admit(
@@ -40,7 +42,9 @@ pub(super) fn admit(
     }?;
     let tab = Tab::of(parameter(query.unwrap_or_default(), TAB_PARAMETER).as_deref());
     let wants_details = parameter(query.unwrap_or_default(), DETAILS_PARAMETER).is_some();
-    Ok((ClientStart { identity, credential, channels, tab, label, wants_details }, permit))
+    let is_live =
+        parts.uri.path().rsplit_once('/').is_some_and(|(it, _)| it.ends_with(LIVE_SOCKET));
+    Ok((ClientStart { identity, credential, channels, tab, label, wants_details, is_live }, permit))
 }
 
 impl WebInner {

@@ -7,6 +7,7 @@
 //! - `token_wait` keeps the first joins of a Supabase client until its token arrives.
 //! - `pushes` publishes events, tracks presences and renews tokens.
 //! - `handlers` passes joins and events to the handlers of topics.
+//! - `parts` has the channels of a live page, in place of all these.
 //! - `reports` reports refused events that have no reply.
 //! - `departure` finishes the calls to handlers when the node drains.
 //!
@@ -20,6 +21,7 @@
 mod departure;
 mod handlers;
 mod joins;
+mod parts;
 mod pushes;
 mod reports;
 mod token_wait;
@@ -38,6 +40,7 @@ use serde_json::value::RawValue;
 use waxwing_base::types::Time;
 use waxwing_broker::{Attachment, DisconnectReason, EventReceiver, RequestKind};
 use waxwing_handlers::Stay;
+use waxwing_live::PartEnd;
 use waxwing_pubsub::WebForm;
 
 use super::WebInner;
@@ -51,6 +54,7 @@ use super::session::{ClientLabel, Tab};
 use departure::Departure;
 use handlers::{AnsweredEvent, DecidedJoin};
 use joins::{OpenedSession, Subscribed, WaitingJoin};
+use parts::{FinishedEvent, Parts};
 use pushes::Published;
 use reports::Unreported;
 
@@ -74,6 +78,7 @@ pub(super) struct ClientStart {
     pub(super) tab: Tab,
     pub(super) label: ClientLabel,
     pub(super) wants_details: bool,
+    pub(super) is_live: bool,
 }
 
 /// What follows from the end of a session.
@@ -105,6 +110,8 @@ pub(super) struct Client {
     presence_keys: HashMap<Box<str>, String>,
     /// The client's stay in each topic whose handler has accepted it.
     stays: HashMap<Box<str>, Stay>,
+    /// Present if the client is a live page.
+    parts: Option<Box<Parts>>,
     departure: Departure,
     /// Present only while something runs.
     work: Option<Box<Work>>,
@@ -162,6 +169,8 @@ enum Done {
     Published(Vec<ReplyTo>, Published),
     MayPublish,
     Answered(Box<AnsweredEvent>),
+    PartEnded(u32, Box<PartEnd>),
+    PartEvent(Box<FinishedEvent>),
     HasRoom,
     MayReport,
     /// The client has had the time to receive its last `phx_error`.
@@ -172,7 +181,8 @@ enum Done {
 
 impl Client {
     pub(super) fn new(shared: Arc<WebInner>, start: ClientStart) -> Self {
-        let ClientStart { identity, credential, channels, tab, label, wants_details } = start;
+        let ClientStart { identity, credential, channels, tab, label, wants_details, is_live } =
+            start;
         let rates = Rates::new(&shared.deps.limits.get(), shared.deps.clock.now());
         Self {
             shared,
@@ -188,6 +198,7 @@ impl Client {
             output: VecDeque::new(),
             presence_keys: HashMap::new(),
             stays: HashMap::new(),
+            parts: is_live.then(Box::default),
             departure: Departure::ByBroker,
             work: None,
             has_news: false,
@@ -204,8 +215,12 @@ impl Client {
         if self.is_leaving() && &*message.event == "phx_join" {
             return;
         }
-        self.handle(message);
-        self.handle_held();
+        let message =
+            if self.parts.is_some() { self.receive_for_part(message) } else { Some(message) };
+        if let Some(message) = message {
+            self.handle(message);
+            self.handle_held();
+        }
     }
 
     /// Ready when `take_output` or `take_receiver` may have something new, or `may_receive` has
@@ -359,6 +374,8 @@ impl Client {
             Done::Published(replies, published) => self.published(&replies, published),
             Done::MayPublish => self.work().is_publishing = false,
             Done::Answered(answered) => self.answered(*answered),
+            Done::PartEnded(number, end) => self.part_ended(number, &end),
+            Done::PartEvent(finished) => self.part_event_finished(&finished),
             Done::HasRoom => self.work().is_full = false,
             Done::MayReport => self.next_reports(),
             Done::LastEventsRead { session_number } => {
@@ -368,6 +385,7 @@ impl Client {
             }
         }
         self.start_joins();
+        self.start_parts();
         self.handle_held();
         self.publish_next();
     }
@@ -385,6 +403,8 @@ impl Client {
         }
         let lost = self.channels.lost(reason);
         self.send(lost);
+        self.send(self.part_errors(reason).into());
+        self.lose_parts();
         self.handle_held();
         session
     }

@@ -52,6 +52,7 @@ use waxwing_broker::{AuthContext, Authenticator, Broker};
 use waxwing_config::WebConfig;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_handlers::Handlers;
+use waxwing_live::LivePages;
 use waxwing_router::RouterHandle;
 use waxwing_runtime::supervise::descriptors::Descriptors;
 use waxwing_runtime::supervise::{Clock, LogLimit, Shutdown, Supervisor};
@@ -94,6 +95,7 @@ pub struct WebDeps {
     /// The node's authenticator, or one that accepts development tokens.
     pub authenticator: Authenticator,
     pub handlers: Handlers,
+    pub live: LivePages,
 }
 
 impl fmt::Debug for WebDeps {

@@ -96,6 +96,8 @@ enum JoinArg {
     Token,
     /// Of these, browsers that the handler accepts, and keys with the right serve.
     Handler,
+    /// No client; the topics are the channels of live pages, which the handler renders.
+    Live,
     /// No client.
     Off,
 }
@@ -143,6 +145,7 @@ impl RuleArgs {
         let join = self.join.map(|join| match join {
             JoinArg::Token => JoinRule::Token,
             JoinArg::Handler => JoinRule::Handler,
+            JoinArg::Live => JoinRule::Live,
             JoinArg::Off => JoinRule::Off,
         });
         Ok(v1::TopicRule {

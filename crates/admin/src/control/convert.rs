@@ -127,7 +127,7 @@ pub fn raw_topic_rule(rule: v1::TopicRule) -> RawTopicRule {
 pub(super) fn requested_rule(rule: Option<v1::TopicRule>) -> Result<RawTopicRule, Status> {
     let rule = rule.unwrap_or_default();
     if rule.join.as_deref().is_some_and(|join| JoinRule::parse(join).is_none()) {
-        let why = "join must be token, handler or off";
+        let why = "join must be token, handler, live or off";
         return Err(status(Code::InvalidArgument, "bad_rule", why));
     }
     if let Some(Err(why)) = rule.history.as_deref().map(Keep::parse) {

@@ -223,7 +223,7 @@ impl AuthContext {
             JoinRule::Handler => {
                 self.check(Action::Serve(topic.name())).map_err(|_| BrokerError::HandlerOnly)
             }
-            JoinRule::Off => Err(BrokerError::TopicOff),
+            JoinRule::Live | JoinRule::Off => Err(BrokerError::TopicOff),
         }
     }
 
@@ -233,7 +233,7 @@ impl AuthContext {
         let Some(rules) = self.rules() else { return Ok(()) };
         let serves = |glob: &[u8]| self.check(Action::ServePattern(glob)).is_ok();
         match rules.join_pattern(glob) {
-            JoinRule::Token => Ok(()),
+            JoinRule::Token | JoinRule::Live => Ok(()),
             JoinRule::Handler if serves(glob) || rules.handler_patterns(glob).all(serves) => Ok(()),
             JoinRule::Handler => Err(BrokerError::HandlerOnly),
             JoinRule::Off => Err(BrokerError::TopicOff),
@@ -266,6 +266,39 @@ impl AuthContext {
             EventRoute::Handler(handler) => Some(handler.clone()),
             EventRoute::Topic | EventRoute::Refused => None,
         }
+    }
+
+    /// The handler that renders the part in this channel. `None` without `join = live`.
+    pub fn live_handler(&self, channel: &str) -> Option<Arc<Handler>> {
+        let rules = self.rules().filter(|it| it.join(channel.as_bytes()) == JoinRule::Live)?;
+        rules.handler(channel.as_bytes()).cloned()
+    }
+
+    /// Whether the client has a token whose claim `live` counts.
+    pub fn grants_parts(&self) -> bool {
+        self.grant.as_ref().is_some_and(|grant| grant.grants_parts)
+    }
+
+    pub fn may_open_part(&self, channel: &str) -> Result<(), BrokerError> {
+        self.check(Action::Subscribe(channel.as_bytes()))
+    }
+
+    /// Whether the user was removed from the topic before the client authenticated.
+    pub fn is_removed_from(&self, topic: &str) -> bool {
+        let subscribe = Action::Subscribe(topic.as_bytes());
+        self.grant.as_ref().is_some_and(|grant| grant.rules.reaches_removed(subscribe))
+    }
+
+    /// One context for several tokens of a page: the oldest one that names the user, if any does,
+    /// with the earliest expiry. A removal that concerns any of them concerns the oldest.
+    pub fn oldest<'a>(all: impl Iterator<Item = &'a Self> + Clone) -> Option<Self> {
+        let age = |it: &&Self| (it.subject().is_none(), it.grant.as_ref().map(|it| it.issued_s));
+        let oldest = all.clone().min_by_key(age)?;
+        let ends_s = all.filter_map(|it| it.grant.as_ref()?.ends_s).min();
+        let grant = oldest.grant.as_ref().map(|grant| {
+            if grant.ends_s == ends_s { grant.clone() } else { Arc::new(grant.ending(ends_s)) }
+        });
+        Some(Self { grant, ..oldest.clone() })
     }
 
     /// Whether a rule lets the client choose the key of its presence in a channel of this topic.

@@ -74,7 +74,12 @@ impl Attachment {
 
     /// Tracks the client for a handler. The client itself may lack the right to do this.
     pub fn track_for_backend(&self, request: TrackRequest) -> TrackResult {
-        let answers = self.track_with(&self.info.auth.for_backend(), Verb::Track, vec![request]);
+        self.track_as(&self.info.auth, request)
+    }
+
+    /// Like `track_for_backend`, with the `info` of another token of this client.
+    pub fn track_as(&self, auth: &AuthContext, request: TrackRequest) -> TrackResult {
+        let answers = self.track_with(&auth.for_backend(), Verb::Track, vec![request]);
         answers.into_iter().next().unwrap_or(Err(BrokerError::NotTracked))
     }
 

@@ -70,6 +70,11 @@ impl Attachment {
         &self.state.mailbox
     }
 
+    /// The mailbox, for another task that sends to the client.
+    pub fn shared_mailbox(&self) -> Arc<Mailbox> {
+        self.state.mailbox.clone()
+    }
+
     /// Ends both sides. The first reason stays.
     pub fn end(&self, reason: DisconnectReason) {
         self.state.end(reason);

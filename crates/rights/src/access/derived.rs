@@ -9,7 +9,7 @@ use waxwing_base::app::{AppSecret, key_id};
 use waxwing_base::origin::AllowedOrigin;
 use waxwing_base::types::Namespace;
 
-use super::{AccessPolicy, AuthError, Grant, Principal};
+use super::{AccessPolicy, AuthError, Grant};
 use crate::apps::{App, Apps};
 use crate::derive::{ADMIN_ID, ClusterSecret};
 use crate::key::{self, KeyHash};
@@ -48,8 +48,7 @@ impl DerivedKey {
         if self.app.is_none() {
             rules.allow(Right::Admin, b"*");
         }
-        let (principal, ends_s, issued_s, info) = (Principal::Key(id.into()), None, None, None);
-        Ok(Arc::new(Grant { principal, namespace, rules, ends_s, issued_s, info, by }))
+        Ok(Arc::new(Grant::of_key(id, namespace, rules, None, by)))
     }
 
     pub(super) fn still_grants(&self, grant: &Grant) -> bool {

@@ -36,6 +36,8 @@ pub(super) struct Issuer {
     pub(super) rights: RawRights,
     /// Paths of the claims that other users see.
     info: Vec<String>,
+    /// Whether the claim `live` of its tokens counts.
+    pub(super) grants_parts: bool,
     /// Digest of the complete entry. Any change of the entry revokes its grants.
     digest: [u8; 32],
     pub(super) app: Option<Arc<App>>,
@@ -101,6 +103,8 @@ pub(crate) struct RawIssuer {
     presence: Vec<String>,
     #[serde(default)]
     lease: Vec<String>,
+    #[serde(default)]
+    live: bool,
 }
 
 const KEY_SOURCES: &str = "set algorithm to \"HS256\" with secret_file, or to \"EdDSA\" with public_key_file; or set only jwks_url or jwks_file";
@@ -187,6 +191,7 @@ impl Issuer {
             namespaces: raw.namespaces.clone(),
             rights,
             info: raw.info.clone(),
+            grants_parts: raw.live,
             digest: digest.finalize().into(),
             app: None,
         })
@@ -205,6 +210,7 @@ impl Issuer {
             namespaces: app.namespaces.clone(),
             rights: RawRights::default(),
             info: Vec::new(),
+            grants_parts: true,
             digest,
             app: Some(app.clone()),
         }

@@ -55,6 +55,8 @@ pub enum Task {
     /// Sends a request to a handler, publishes the messages of an answer, or closes unused
     /// connections.
     HandlerCalls,
+    /// Serves the live parts of one namespace.
+    LivePages,
     /// Sends handlers a `leave` for each client that has left.
     HandlerLeaves,
     /// Collects the state of all nodes while an operator looks at it.
@@ -163,6 +165,7 @@ impl Task {
             | Self::Checkpoint
             | Self::EndedClient
             | Self::HandlerCalls
+            | Self::LivePages
             | Self::Overview
             | Self::TopicFollower
             | Self::Session(_)
@@ -202,6 +205,7 @@ impl Task {
             Self::ControlRemovals => "control-removals",
             Self::IssuerKeys => "issuer-keys",
             Self::HandlerCalls => "handler-calls",
+            Self::LivePages => "live-pages",
             Self::HandlerLeaves => "handler-leaves",
             Self::Overview => "overview",
             Self::TopicFollower => "topic-follower",

@@ -105,6 +105,7 @@ impl Client {
         }
         self.departure = Departure::Announced;
         self.send(self.channels.errors(BrokerError::Draining.code()));
+        self.send(self.part_errors(BrokerError::Draining.code()).into());
         let session_number = self.session_number;
         self.run(async move {
             tokio::time::sleep(ACCEPT_TIME).await;

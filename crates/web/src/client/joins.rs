@@ -134,7 +134,7 @@ impl Client {
         Ok(())
     }
 
-    fn open_session(&mut self) -> Result<(), Refusal> {
+    pub(super) fn open_session(&mut self) -> Result<(), Refusal> {
         let auth = self.authenticate()?;
         let (shared, form) = (self.shared.clone(), self.channels.form());
         let (mut tab, label) = (self.tab.clone(), self.label.clone());
@@ -173,7 +173,7 @@ impl Client {
                 if let Some(WaitingJoin { join, since, .. }) = self.work().joins.pop_front() {
                     self.refuse(&join, since, &refusal);
                 }
-                return;
+                return self.refuse_parts(&refusal);
             }
         };
         (self.tab, self.receiver) = (tab, Some(receiver));

@@ -217,7 +217,7 @@ impl Client {
     }
 
     /// Charges the client's rate of events.
-    fn take_event(&mut self) -> Result<(), Refusal> {
+    pub(super) fn take_event(&mut self) -> Result<(), Refusal> {
         let (limits, now) = (self.shared.deps.limits.get(), self.shared.deps.clock.now());
         if self.rates.take_event(&limits, now) {
             return Ok(());

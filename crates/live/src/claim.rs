@@ -1,0 +1,150 @@
+//! The claim `live` of a token, which describes one part.
+//!
+//! Invariant: a claim counts only for the channel that its token may subscribe to, and only if the
+//! issuer may grant parts.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use waxwing_broker::{AuthContext, BrokerError};
+
+use super::PartError;
+use super::schedule::PartId;
+use super::view::{TOPICS_MAX, View, Viewer, object_text};
+
+const NAME_LEN_MAX: usize = 255;
+const SHAPE: &str = "its claim live must be an object with name, and optionally with the objects \
+                     args and state, a list of up to 32 topics, track and shared";
+
+/// A part as its backend has granted it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Claim {
+    /// As if the part were shared.
+    view: View,
+    is_shared: bool,
+}
+
+#[derive(Deserialize)]
+struct Claims<'a> {
+    #[serde(borrow)]
+    live: Option<RawClaim<'a>>,
+}
+
+#[derive(Deserialize)]
+struct RawClaim<'a> {
+    name: String,
+    #[serde(borrow)]
+    args: Option<&'a RawValue>,
+    #[serde(borrow)]
+    state: Option<&'a RawValue>,
+    topics: Option<Vec<String>>,
+    track: Option<String>,
+    shared: Option<bool>,
+}
+
+impl Claim {
+    /// Reads the claim of a token. `auth` must be the result of its authentication.
+    pub fn of(auth: &AuthContext, token: &str, channel: &str) -> Result<Self, PartError> {
+        if auth.live_handler(channel).is_none() {
+            return Err(PartError::Off);
+        }
+        if !auth.grants_parts() {
+            let why = "only the tokens of an app, or of an issuer with live = true, grant parts";
+            return Err(PartError::Token(why));
+        }
+        let claims = token.trim().split('.').nth(1).unwrap_or_default();
+        let claims = URL_SAFE_NO_PAD.decode(claims.trim_end_matches('=')).unwrap_or_default();
+        let claim = Self::parse(&claims, channel).map_err(PartError::Token)?;
+        auth.may_open_part(channel).map_err(|error| match error {
+            BrokerError::Removed => error.into(),
+            _ => PartError::Token("its claim subscribe must list lv: and the id of the element"),
+        })?;
+        check_not_removed(auth, &claim.view)?;
+        Ok(claim)
+    }
+
+    pub(crate) fn parse(claims: &[u8], channel: &str) -> Result<Self, &'static str> {
+        let Claims { live } = serde_json::from_slice(claims).map_err(|_| SHAPE)?;
+        let RawClaim { name, args, state, topics, track, shared } =
+            live.ok_or("it has no claim live")?;
+        let topics = topics.unwrap_or_default();
+        if !(1..=NAME_LEN_MAX).contains(&name.len()) || topics.len() > TOPICS_MAX {
+            return Err(SHAPE);
+        }
+        let [args, state] = [args, state].map(|it| it.map_or(Some("{}"), object_text).ok_or(SHAPE));
+        let args: BTreeMap<String, &RawValue> = serde_json::from_str(args?).map_err(|_| SHAPE)?;
+        let view = View {
+            channel: channel.into(),
+            name: name.into(),
+            args: serde_json::to_string(&args).map_err(|_| SHAPE)?.into(),
+            state: state?.into(),
+            topics: Vec::new(),
+            track: track.map(Into::into),
+            viewer: Viewer::All,
+        };
+        Ok(Self { view: view.with_topics(&topics), is_shared: shared.unwrap_or_default() })
+    }
+
+    /// The topic in which the user is online.
+    pub fn track(&self) -> Option<&Arc<str>> {
+        self.view.track.as_ref()
+    }
+
+    /// Whether a token with the other claim continues this part.
+    pub fn is_same_part(&self, other: &Self) -> bool {
+        (&self.view.name, &self.view.args) == (&other.view.name, &other.view.args)
+    }
+
+    pub(crate) fn into_view(self, auth: &AuthContext, part: PartId) -> View {
+        let info = auth.info().map(Into::into);
+        let viewer = match auth.subject() {
+            _ if self.is_shared => Viewer::All,
+            Some(name) => Viewer::User { name: name.into(), info },
+            None => Viewer::Guest { part, info },
+        };
+        View { viewer, ..self.view }
+    }
+}
+
+/// Refuses a user who was removed from one of the view's topics.
+pub(crate) fn check_not_removed(auth: &AuthContext, view: &View) -> Result<(), PartError> {
+    if view.topics.iter().any(|topic| auth.is_removed_from(topic)) {
+        return Err(BrokerError::Removed.into());
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Claim, SHAPE};
+
+    fn parse(live: &str) -> Result<Claim, &'static str> {
+        Claim::parse(format!(r#"{{"sub":"ann","live":{live}}}"#).as_bytes(), "lv:a")
+    }
+
+    #[test]
+    fn order_of_args_and_topics_has_no_meaning() {
+        let one = parse(r#"{"name":"A","args":{"b":1,"a":2},"topics":["y","x"],"track":"x"}"#);
+        let other = parse(r#"{"track":"x","args":{"a": 2, "b": 1},"topics":["y"],"name":"A"}"#);
+        assert_eq!(one, other);
+        assert_eq!(&*one.unwrap().view.args, r#"{"a":2,"b":1}"#);
+    }
+
+    #[test]
+    fn empty_lists_of_php_are_objects() {
+        assert_eq!(parse(r#"{"name":"A","args":[],"state":[]}"#), parse(r#"{"name":"A"}"#));
+    }
+
+    #[test]
+    fn invalid_claims_are_refused() {
+        let topics = format!(r#"{{"name":"A","topics":{:?}}}"#, ["t"; 33]);
+        for live in ["true", "{}", r#"{"name":""}"#, r#"{"name":"A","state":[1]}"#, &topics] {
+            assert_eq!(parse(live), Err(SHAPE), "{live}");
+        }
+        assert_eq!(parse("null"), Err("it has no claim live"));
+    }
+}

@@ -1,0 +1,213 @@
+//! Live pages: HTML that a backend renders, and that changes with events and messages. A *part* is
+//! one live element of a page. The node keeps its state and its last HTML, and the backend keeps
+//! nothing.
+//!
+//! - `claim` reads a part from its token, and `seal` protects the state that a page keeps.
+//! - `event` reads what pages send, and `frames` writes what they receive, with a `delta`.
+//! - `call` and `answer` are the JSON that nodes and backends exchange.
+//! - `schedule` decides which calls are made, and which parts show their results.
+//! - `site` is the task that does all this for the parts of one namespace.
+//!
+//! Invariants:
+//!
+//! - A namespace without parts has no task and no subscription.
+//! - A part receives only HTML from a call that names its user, or that names no user at all.
+
+mod answer;
+mod call;
+mod claim;
+mod delta;
+mod error;
+mod event;
+mod frames;
+mod schedule;
+mod seal;
+mod site;
+mod view;
+
+use std::collections::HashMap;
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+use tokio::sync::{mpsc, oneshot};
+use waxwing_base::types::{Namespace, SessionId};
+use waxwing_broker::{AuthContext, Broker};
+use waxwing_config::limits::LimitsHandle;
+use waxwing_handlers::Handlers;
+use waxwing_runtime::supervise::{Clock, Supervisor, Task};
+use waxwing_webhook::{BackendDeps, Backends, HandlerReport, Transport};
+
+pub use claim::Claim;
+pub use error::PartError;
+pub use event::PageEvent;
+pub use frames::{Page, failure_response};
+
+use call::LiveCalls;
+use schedule::PartId;
+use site::{Input, NewPart, Site, WaitingEvent};
+
+#[derive(Debug, Clone)]
+pub struct LiveDeps {
+    pub transport: Arc<dyn Transport>,
+    pub broker: Broker,
+    /// Publishes the messages in answers.
+    pub handlers: Handlers,
+    pub limits: LimitsHandle,
+    pub supervisor: Supervisor,
+    pub clock: Clock,
+}
+
+/// The live pages of a node. Cheap to clone.
+#[derive(Clone)]
+pub struct LivePages(Arc<Shared>);
+
+struct Shared {
+    deps: LiveDeps,
+    backends: Backends<LiveCalls>,
+    /// The rates of connections limit what these queues receive.
+    sites: Mutex<HashMap<Namespace, mpsc::UnboundedSender<Input>>>,
+    last_part: AtomicU64,
+    parts: AtomicU64,
+    groups: AtomicU64,
+    html_bytes: Arc<AtomicU64>,
+}
+
+/// The join of a part.
+#[derive(Debug)]
+pub struct Join {
+    /// What the part's token grants.
+    pub auth: AuthContext,
+    pub claim: Claim,
+    pub page: Page,
+    /// The reference of the join, as JSON.
+    pub reference: Box<str>,
+    pub seal: Option<String>,
+    /// The page's version of LiveView. The reply repeats it.
+    pub version: Option<String>,
+}
+
+/// A part of a page. Dropping this value ends the part.
+#[derive(Debug)]
+pub struct Part {
+    id: PartId,
+    site: mpsc::UnboundedSender<Input>,
+}
+
+/// Why the node has ended a part.
+#[derive(Debug)]
+pub struct PartEnd {
+    pub error: PartError,
+    /// Whether the join has its reply.
+    pub has_joined: bool,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct LiveReport {
+    pub handlers: Vec<HandlerReport>,
+    pub parts: u64,
+    /// Number of different renders that the parts need.
+    pub groups: u64,
+    pub html_bytes: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PartReport {
+    /// `lv:` and the part's id.
+    pub channel: String,
+    pub name: String,
+    pub topics: Vec<String>,
+    /// The code of the error if the last render has failed.
+    pub failure: Option<&'static str>,
+}
+
+impl fmt::Debug for LivePages {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LivePages").field("parts", &self.0.parts).finish_non_exhaustive()
+    }
+}
+
+impl LivePages {
+    pub fn new(deps: LiveDeps) -> Self {
+        let backends = Backends::new(BackendDeps {
+            transport: deps.transport.clone(),
+            limits: deps.limits.clone(),
+            supervisor: deps.supervisor.clone(),
+            clock: deps.clock,
+        });
+        Self(Arc::new(Shared {
+            deps,
+            backends,
+            sites: Mutex::default(),
+            last_part: AtomicU64::new(0),
+            parts: AtomicU64::new(0),
+            groups: AtomicU64::new(0),
+            html_bytes: Arc::default(),
+        }))
+    }
+
+    /// Adds a part. Its page receives the reply to the join after the first render. The future
+    /// completes when the part has ended, and the caller reports that to the page.
+    pub fn join(&self, join: Join) -> (Part, impl Future<Output = PartEnd> + Send + use<>) {
+        let id = PartId(self.0.last_part.fetch_add(1, Ordering::Relaxed));
+        let namespace = join.auth.namespace().clone();
+        let (end, ended) = oneshot::channel();
+        let mut sites = self.0.sites.lock();
+        let running = sites.get(&namespace).filter(|site| !site.is_closed()).cloned();
+        let site = running.unwrap_or_else(|| {
+            let (site, inbox) = mpsc::unbounded_channel();
+            let run = Box::pin(Site::new(self.0.clone(), namespace.clone()).run(inbox));
+            self.0.deps.supervisor.spawn_in(&namespace, Task::LivePages, run);
+            sites.insert(namespace, site.clone());
+            site
+        });
+        // A site ends only under this lock, or with the node.
+        let _ = site.send(Input::Join(Box::new(NewPart { id, join, end })));
+        drop(sites);
+        let lost = PartEnd { error: PartError::Lost, has_joined: true };
+        (Part { id, site }, async { ended.await.unwrap_or(lost) })
+    }
+
+    pub fn report(&self) -> LiveReport {
+        let Shared { backends, parts, groups, html_bytes, .. } = &*self.0;
+        let [parts, groups, html_bytes] =
+            [parts, groups, html_bytes].map(|count| count.load(Ordering::Relaxed));
+        LiveReport { handlers: backends.report(), parts, groups, html_bytes }
+    }
+
+    /// The parts of a session. Visits all parts of the namespace.
+    pub fn parts_of(
+        &self,
+        namespace: &Namespace,
+        session: SessionId,
+    ) -> impl Future<Output = Vec<PartReport>> + Send + use<> {
+        let (reply, replied) = oneshot::channel();
+        if let Some(site) = self.0.sites.lock().get(namespace) {
+            let _ = site.send(Input::Report(session, reply));
+        }
+        async { replied.await.unwrap_or_default() }
+    }
+}
+
+impl Part {
+    /// Passes an event to the backend, after the earlier ones. `auth` belongs to the part's newest
+    /// token. After an error, the caller sends the reply: see [`failure_response`].
+    pub fn send(
+        &self,
+        auth: AuthContext,
+        event: PageEvent,
+        reference: Option<Box<str>>,
+    ) -> impl Future<Output = Result<(), PartError>> + Send + use<> {
+        let (done, result) = oneshot::channel();
+        let waiting = WaitingEvent { auth, event, reference, done };
+        let _ = self.site.send(Input::Event(self.id, Box::new(waiting)));
+        async { result.await.unwrap_or(Err(PartError::Lost)) }
+    }
+}
+
+impl Drop for Part {
+    fn drop(&mut self) {
+        let _ = self.site.send(Input::Leave(self.id));
+    }
+}

@@ -1,0 +1,321 @@
+//! The task for the parts of one namespace. It carries out the steps of the schedule: it subscribes
+//! to topics, calls the backend, and puts frames into the mailboxes of pages.
+//!
+//! - `renders` calls the backend for a group, and `events` for one part.
+//!
+//! Invariant: only this task sends HTML to a part. So each delta starts from the HTML that the page
+//! has received last.
+
+mod events;
+mod renders;
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{self, AbortHandle, Abortable, BoxStream, FuturesUnordered, SelectAll};
+use tokio::sync::{mpsc, oneshot};
+use waxwing_base::types::{Namespace, SessionId, Time};
+use waxwing_broker::AuthContext;
+use waxwing_handlers::HandlerError;
+use waxwing_replicator::Query;
+use waxwing_webhook::Call;
+
+pub(crate) use events::WaitingEvent;
+
+use super::call::Subject;
+use super::frames::{Html, Page};
+use super::schedule::{PartId, Schedule, ScheduleLimits, Step};
+use super::seal::Sealer;
+use super::view::View;
+use super::{Join, PartEnd, PartError, PartReport, Shared};
+use events::{AnsweredEvent, QueuedEvent};
+use renders::AnsweredRender;
+
+/// LiveView gives a join up after 10 s.
+const JOIN_TIME_MAX: Duration = Duration::from_secs(8);
+
+#[derive(Debug)]
+pub(crate) enum Input {
+    Join(Box<NewPart>),
+    Event(PartId, Box<WaitingEvent>),
+    Leave(PartId),
+    Report(SessionId, oneshot::Sender<Vec<PartReport>>),
+}
+
+#[derive(Debug)]
+pub(crate) struct NewPart {
+    pub(crate) id: PartId,
+    pub(crate) join: Join,
+    pub(crate) end: oneshot::Sender<PartEnd>,
+}
+
+pub(crate) struct Site {
+    shared: Arc<Shared>,
+    namespace: Namespace,
+    schedule: Schedule<QueuedEvent>,
+    parts: HashMap<PartId, OpenPart>,
+    /// The latest time for the reply to each join, the earliest first.
+    joins: VecDeque<(Time, PartId)>,
+    subscriptions: HashMap<Arc<str>, AbortHandle>,
+    /// The name of a topic after each of its changes.
+    changes: SelectAll<Abortable<BoxStream<'static, Arc<str>>>>,
+    running: FuturesUnordered<BoxFuture<'static, Done>>,
+    /// What this site has added to the node's numbers of parts and groups.
+    counted: [u64; 2],
+}
+
+struct OpenPart {
+    auth: AuthContext,
+    page: Page,
+    /// `None` before the first render, and if the node has no room for it.
+    html: Option<Arc<Html>>,
+    /// Present until the join has its reply.
+    join: Option<Box<OpenJoin>>,
+    /// Why the last render has failed.
+    failure: Option<Box<HandlerError>>,
+    /// The page does not read.
+    is_paused: bool,
+    end: oneshot::Sender<PartEnd>,
+}
+
+struct OpenJoin {
+    reference: Box<str>,
+    version: Option<String>,
+}
+
+enum Done {
+    Render(Box<AnsweredRender>),
+    Event(Box<AnsweredEvent>),
+    HasRoom(PartId),
+}
+
+impl Site {
+    pub(crate) fn new(shared: Arc<Shared>, namespace: Namespace) -> Self {
+        Self {
+            schedule: Schedule::new(schedule_limits(&shared)),
+            shared,
+            namespace,
+            parts: HashMap::new(),
+            joins: VecDeque::new(),
+            subscriptions: HashMap::new(),
+            changes: SelectAll::new(),
+            running: FuturesUnordered::new(),
+            counted: [0; 2],
+        }
+    }
+
+    /// Runs until the namespace has no parts and no calls.
+    pub(crate) async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<Input>) {
+        let (clock, shutdown) =
+            (self.shared.deps.clock, self.shared.deps.supervisor.shutdown().clone());
+        while !self.try_end(&inbox) {
+            let due =
+                self.schedule.next_timer().into_iter().chain(self.joins.front().map(|it| it.0));
+            let wait = due.min().map(|at| at.since(clock.now()));
+            tokio::select! {
+                Some(input) = inbox.recv() => self.receive(input),
+                Some(topic) = self.changes.next() => self.schedule.changed(&topic, clock.now()),
+                Some(done) = self.running.next() => self.finish(done).await,
+                () = tokio::time::sleep(wait.unwrap_or_default()), if wait.is_some() => {
+                    self.run_timers(clock.now());
+                }
+                () = shutdown.cancelled() => return,
+            }
+            self.take_steps().await;
+            self.count([self.parts.len(), self.schedule.groups()]);
+            share_turn().await;
+        }
+    }
+
+    fn try_end(&self, inbox: &mpsc::UnboundedReceiver<Input>) -> bool {
+        if !self.parts.is_empty() || !self.running.is_empty() {
+            return false;
+        }
+        let mut sites = self.shared.sites.lock();
+        inbox.is_empty() && sites.remove(&self.namespace).is_some()
+    }
+
+    fn receive(&mut self, input: Input) {
+        match input {
+            Input::Join(new) => self.join(*new),
+            Input::Event(id, event) => self.queue_event(id, *event),
+            Input::Leave(id) => self.end(id, PartError::Lost),
+            Input::Report(session, reply) => _ = reply.send(self.report(session)),
+        }
+    }
+
+    async fn finish(&mut self, done: Done) {
+        match done {
+            Done::Render(answered) => self.finish_render(*answered).await,
+            Done::Event(answered) => self.finish_event(*answered),
+            Done::HasRoom(id) => {
+                self.parts.entry(id).and_modify(|part| part.is_paused = false);
+                self.schedule.set_paused(id, false);
+            }
+        }
+    }
+
+    fn run_timers(&mut self, now: Time) {
+        self.schedule.limits = schedule_limits(&self.shared);
+        self.schedule.run_timers(now);
+        while let Some((_, id)) = self.joins.pop_front_if(|(at, _)| *at <= now) {
+            if let Some(part) = self.parts.get_mut(&id).filter(|part| part.join.is_some()) {
+                let failure = part.failure.take().map_or(HandlerError::Busy, |it| *it);
+                self.end(id, failure.into());
+            }
+        }
+    }
+
+    async fn take_steps(&mut self) {
+        while let Some(step) = self.schedule.next_step() {
+            match step {
+                Step::Render(render) => self.begin_render(render),
+                Step::Event { part, view, event } => self.begin_event(part, view, event),
+                Step::Forget(topic) => self.unsubscribe_unused(&[topic]),
+            }
+            share_turn().await;
+        }
+    }
+
+    fn join(&mut self, NewPart { id, join, end }: NewPart) {
+        let Join { auth, claim, page, reference, seal, version } = join;
+        let mut view = claim.into_view(&auth, id);
+        let sealed =
+            with_sealer(&auth, &view, |sealer| sealer.open(seal.as_deref()?).map(Arc::from));
+        view.state = sealed.flatten().unwrap_or(view.state);
+        if let Err(error) = self.subscribe(&auth, &view) {
+            let _ = end.send(PartEnd { error, has_joined: false });
+            return;
+        }
+        let join = Some(Box::new(OpenJoin { reference, version }));
+        let part = OpenPart { auth, page, html: None, join, failure: None, is_paused: false, end };
+        self.parts.insert(id, part);
+        self.joins.push_back((self.shared.deps.clock.now() + JOIN_TIME_MAX, id));
+        self.schedule.join(id, view);
+    }
+
+    fn end(&mut self, id: PartId, error: PartError) {
+        self.schedule.leave(id);
+        if let Some(part) = self.parts.remove(&id) {
+            let _ = part.end.send(PartEnd { error, has_joined: part.join.is_none() });
+        }
+    }
+
+    /// Subscribes to all topics of the view, or to none. The schedule must receive the view next.
+    fn subscribe(&mut self, auth: &AuthContext, view: &View) -> Result<(), PartError> {
+        for topic in &view.topics {
+            if self.subscriptions.contains_key(topic) {
+                continue;
+            }
+            let changes = self.shared.deps.broker.changes(auth, topic);
+            let changes = changes.inspect_err(|_| self.unsubscribe_unused(&view.topics))?;
+            let names = stream::unfold((changes, topic.clone()), async |(mut changes, topic)| {
+                changes.next().await;
+                Some((topic.clone(), (changes, topic)))
+            });
+            let (names, subscription) = stream::abortable(names.boxed());
+            self.changes.push(names);
+            self.subscriptions.insert(topic.clone(), subscription);
+        }
+        Ok(())
+    }
+
+    fn unsubscribe_unused(&mut self, topics: &[Arc<str>]) {
+        for topic in topics.iter().filter(|topic| !self.schedule.has_topic(topic)) {
+            self.subscriptions.remove(topic).inspect(AbortHandle::abort);
+        }
+    }
+
+    /// Makes a call about this view, with the people who are online.
+    fn call(
+        &self,
+        auth: &AuthContext,
+        view: &View,
+        make: impl FnOnce(Subject<'_>) -> Call,
+    ) -> Call {
+        let (deps, backend) = (&self.shared.deps, auth.for_backend());
+        let list = |topic: &Arc<str>| deps.broker.presence_list(&backend, topic, &Query::default());
+        let presences = view.track.as_ref().and_then(|topic| list(topic).ok());
+        let (namespace, at_ms) = (self.namespace.as_str(), deps.clock.unix_ms());
+        make(Subject { namespace, view, presences: presences.as_ref(), at_ms })
+    }
+
+    fn html(&self, text: String, title: Option<String>) -> Arc<Html> {
+        let max = self.shared.deps.limits.get().live_bytes;
+        Arc::new(Html::new(text, title, &self.shared.html_bytes, max))
+    }
+
+    /// Sends a frame, and returns whether the page has room for more. If not, pass the part to
+    /// `pause`.
+    fn send(&self, id: PartId, frame: Bytes) -> bool {
+        self.parts.get(&id).is_none_or(|part| part.page.mailbox.push_event(frame))
+    }
+
+    /// Lets a part skip versions until its page reads again.
+    fn pause(&mut self, id: PartId) {
+        let Some(part) = self.parts.get_mut(&id).filter(|part| !part.is_paused) else { return };
+        part.is_paused = true;
+        let mailbox = part.page.mailbox.clone();
+        self.running.push(Box::pin(async move {
+            mailbox.room().await;
+            Done::HasRoom(id)
+        }));
+        self.schedule.set_paused(id, true);
+    }
+
+    fn report(&self, session: SessionId) -> Vec<PartReport> {
+        let own = self.parts.iter().filter(|(_, part)| part.page.mailbox.session() == session);
+        let reports = own.filter_map(|(id, part)| {
+            let view = self.schedule.view(*id)?;
+            Some(PartReport {
+                channel: view.channel.to_string(),
+                name: view.name.to_string(),
+                topics: view.topics.iter().map(ToString::to_string).collect(),
+                failure: part.failure.as_ref().map(|failure| failure.code()),
+            })
+        });
+        reports.collect()
+    }
+
+    fn count(&mut self, counts: [usize; 2]) {
+        let totals = [&self.shared.parts, &self.shared.groups];
+        for ((total, counted), count) in totals.into_iter().zip(&mut self.counted).zip(counts) {
+            let before = std::mem::replace(counted, count as u64);
+            total.fetch_add(counted.wrapping_sub(before), Ordering::Relaxed);
+        }
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        self.count([0; 2]);
+    }
+}
+
+fn schedule_limits(shared: &Shared) -> ScheduleLimits {
+    let limits = shared.deps.limits.get();
+    ScheduleLimits { pause: limits.live_pause, renders: limits.live_renders }
+}
+
+/// `None` if the part has no handler any more.
+fn with_sealer<T>(
+    auth: &AuthContext,
+    view: &View,
+    work: impl FnOnce(Sealer<'_>) -> T,
+) -> Option<T> {
+    let handler = &auth.live_handler(&view.channel)?;
+    let (namespace, user) = (auth.namespace().as_str(), auth.subject());
+    Some(work(Sealer { handler, namespace, user, name: &view.name, args: &view.args }))
+}
+
+/// Lets other tasks run when this one has used its turn.
+async fn share_turn() {
+    if waxwing_scheduler::is_turn_over() {
+        waxwing_scheduler::yield_now().await;
+    }
+}

@@ -1,0 +1,176 @@
+//! Passes the events of a part to the backend, and sends the replies.
+//!
+//! Invariants:
+//!
+//! - An event is sent again only if the backend has certainly not received it.
+//! - An event has its reply or its error within `REPLY_WITHIN`, if the page reads.
+//! - The messages in an answer are published before the next event begins, even if the page has
+//!   gone.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
+use waxwing_base::types::Time;
+use waxwing_broker::AuthContext;
+use waxwing_handlers::HandlerError;
+use waxwing_webhook::Call;
+
+use super::{Done, Site, with_sealer};
+use crate::answer::Rendered;
+use crate::call::Caller;
+use crate::claim::check_not_removed;
+use crate::frames::error_event;
+use crate::schedule::PartId;
+use crate::view::View;
+use crate::{PageEvent, PartError, Shared};
+
+/// How long an event waits for earlier ones, and for a backend that restarts.
+const WAIT_MAX: Duration = Duration::from_secs(8);
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// Pages are promised 15 s.
+const REPLY_WITHIN: Duration = Duration::from_secs(14);
+
+#[derive(Debug)]
+pub(crate) struct WaitingEvent {
+    pub(crate) auth: AuthContext,
+    pub(crate) event: PageEvent,
+    pub(crate) reference: Option<Box<str>>,
+    pub(crate) done: oneshot::Sender<Result<(), PartError>>,
+}
+
+#[derive(Debug)]
+pub(super) struct QueuedEvent {
+    waiting: WaitingEvent,
+    arrived: Time,
+}
+
+pub(super) struct AnsweredEvent {
+    id: PartId,
+    view: Arc<View>,
+    waiting: WaitingEvent,
+    result: Result<Rendered, PartError>,
+}
+
+impl Site {
+    pub(super) fn queue_event(&mut self, id: PartId, waiting: WaitingEvent) {
+        let new = QueuedEvent { waiting, arrived: self.shared.deps.clock.now() };
+        let last = self.schedule.last_event(id);
+        if let Some(last) = last.filter(|last| new.waiting.event.replaces(&last.waiting.event)) {
+            let replaced = std::mem::replace(last, new).waiting;
+            return self.reply(id, replaced, "{}");
+        }
+        if let Err(refused) = self.schedule.event(id, new) {
+            let is_open = self.parts.contains_key(&id);
+            let error = if is_open { PartError::TooManyEvents } else { PartError::Lost };
+            let _ = refused.waiting.done.send(Err(error));
+        }
+    }
+
+    pub(super) fn begin_event(&mut self, id: PartId, view: Arc<View>, queued: QueuedEvent) {
+        let QueuedEvent { waiting, arrived } = queued;
+        let call = self.call(&waiting.auth, &view, |it| it.event(&waiting.auth, &waiting.event));
+        let shared = self.shared.clone();
+        let left = (arrived + REPLY_WITHIN).since(shared.deps.clock.now());
+        self.running.push(Box::pin(async move {
+            let answered = carry_out(&shared, id, &view, &waiting, call, arrived + WAIT_MAX);
+            let result =
+                timeout(left, answered).await.unwrap_or(Err(HandlerError::NoAnswer.into()));
+            Done::Event(Box::new(AnsweredEvent { id, view, waiting, result }))
+        }));
+    }
+
+    pub(super) fn finish_event(&mut self, answered: AnsweredEvent) {
+        let AnsweredEvent { id, view, waiting, result } = answered;
+        match result.and_then(|answer| self.apply(id, &view, &waiting.auth, answer)) {
+            Ok((view, response)) => {
+                self.reply(id, waiting, &response);
+                self.schedule.event_done(id, Some(view));
+            }
+            Err(error) => {
+                let _ = waiting.done.send(Err(error));
+                self.schedule.event_done(id, None);
+            }
+        }
+    }
+
+    /// Returns the part's new view, and the response for its page. An error changes nothing.
+    fn apply(
+        &mut self,
+        id: PartId,
+        old: &View,
+        auth: &AuthContext,
+        mut answer: Rendered,
+    ) -> Result<(View, String), PartError> {
+        if !self.parts.contains_key(&id) {
+            return Err(PartError::Lost);
+        }
+        let mut view = answer.topics.as_ref().map_or_else(|| old.clone(), |it| old.with_topics(it));
+        view.state = answer.state.take().map_or(view.state, Arc::from);
+        check_not_removed(auth, &view)?;
+        let seal = || with_sealer(auth, &view, |it| it.seal(&view.state)).ok_or(PartError::Off);
+        let seal = (view.state != old.state).then(seal).transpose()?;
+        self.subscribe(auth, &view)?;
+        let html = answer.html.take().map(|text| self.html(text, answer.title.take()));
+        let part = self.parts.get_mut(&id).ok_or(PartError::Lost)?;
+        let diff =
+            html.as_ref().map(|html| html.diff(part.html.as_deref(), part.page.wants_deltas));
+        let diff = diff.unwrap_or_default();
+        // Unchanged HTML stays shared with the other parts of the group.
+        if !diff.is_empty() {
+            part.html = html.filter(|html| html.is_kept());
+        }
+        part.failure = None;
+        Ok((view, part.page.event_response(diff, seal, &answer)))
+    }
+
+    fn reply(&mut self, id: PartId, waiting: WaitingEvent, response: &str) {
+        let (Some(part), Some(view)) = (self.parts.get(&id), self.schedule.view(id)) else {
+            return;
+        };
+        if !self.send(id, part.page.reply(&view.channel, waiting.reference.as_deref(), response)) {
+            self.pause(id);
+        }
+        let _ = waiting.done.send(Ok(()));
+    }
+}
+
+/// Calls the backend, not after `last_start`, and publishes the messages of its answer.
+async fn carry_out(
+    shared: &Shared,
+    id: PartId,
+    view: &View,
+    WaitingEvent { auth, event, done, .. }: &WaitingEvent,
+    call: Call,
+    last_start: Time,
+) -> Result<Rendered, PartError> {
+    let publisher = shared.deps.handlers.publisher_for(auth, event.name().unwrap_or_default());
+    let mut failure = HandlerError::Busy;
+    let mut answer = loop {
+        if shared.deps.clock.now() > last_start {
+            return Err(failure.into());
+        }
+        // The user may have been removed while the event waited.
+        shared.deps.broker.recheck_auth(auth)?;
+        let handler = auth.live_handler(&view.channel).ok_or(PartError::Off)?;
+        let backend = shared.backends.of(auth.namespace(), handler.url());
+        match backend.call(&handler, Caller::Part(id), call.clone(), None).await {
+            Ok(answered) => break answered.answer?,
+            Err(error) if error.was_sent() || done.is_closed() => return Err(error.into()),
+            Err(error) => failure = error,
+        }
+        sleep(RETRY_PAUSE).await;
+    };
+    let (len, max) =
+        (answer.state.as_deref().map_or(0, str::len), shared.deps.limits.get().live_state);
+    if len > max {
+        return Err(PartError::StateTooLarge { len, max });
+    }
+    // The backend has stored its changes, so the rest of the answer still counts.
+    if let Err(error) = publisher.send(std::mem::take(&mut answer.messages)).await {
+        let (name, payload) = error_event(event.name(), &error.into());
+        answer.pushes.push((name.into(), payload.to_string().into()));
+    }
+    Ok(answer)
+}

@@ -1,0 +1,165 @@
+//! Renders a group, and sends the result to its parts.
+//!
+//! Invariant: parts that show the same HTML receive the same bytes, which are computed once.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde_json::json;
+use waxwing_base::types::Time;
+use waxwing_handlers::HandlerError;
+
+use super::{Done, OpenJoin, Site, share_turn};
+use crate::PartError;
+use crate::answer::Rendered;
+use crate::call::Caller;
+use crate::claim::check_not_removed;
+use crate::frames::{Html, join_response, object};
+use crate::schedule::{PartId, Render};
+use crate::view::View;
+
+/// A group rests this much longer for each KiB of its HTML, because browsers compare all of it.
+const REST_PER_KIB: Duration = Duration::from_millis(2);
+
+pub(super) struct AnsweredRender {
+    render: Render,
+    began: Time,
+    result: Result<Rendered, PartError>,
+}
+
+/// The frames for one new HTML, by what the pages have and want.
+#[derive(Default)]
+struct Encoded {
+    /// By the wish for deltas.
+    joins: HashMap<bool, String>,
+    /// By the address of the old HTML, the wish for deltas, and the form. The value keeps the
+    /// address in use. A frame is empty if nothing has changed.
+    diffs: HashMap<(usize, bool, usize), (Option<Arc<Html>>, Bytes)>,
+}
+
+impl Site {
+    pub(super) fn begin_render(&mut self, render: Render) {
+        let auth = self.parts.get(&render.part).map(|part| &part.auth);
+        let answered = auth.ok_or(HandlerError::Busy.into()).and_then(|auth| {
+            let handler = auth.live_handler(&render.view.channel).ok_or(PartError::Off)?;
+            let call = self.call(auth, &render.view, |subject| subject.render());
+            let backend = self.shared.backends.of(&self.namespace, handler.url());
+            Ok::<_, PartError>(backend.call(&handler, Caller::Group(render.group), call, None))
+        });
+        let began = self.shared.deps.clock.now();
+        self.running.push(Box::pin(async move {
+            let result = async { answered?.await?.answer }.await;
+            Done::Render(Box::new(AnsweredRender { render, began, result }))
+        }));
+    }
+
+    pub(super) async fn finish_render(&mut self, answered: AnsweredRender) {
+        let AnsweredRender { render, began, result } = answered;
+        let (audience, now) = (self.schedule.audience(&render), self.shared.deps.clock.now());
+        let checked = result.and_then(|answer| {
+            let view = answer.topics.as_ref().map(|topics| render.view.with_topics(topics));
+            let view = view.filter(|view| view.topics != render.view.topics);
+            if let Some(view) = &view {
+                self.admit(&audience, view)?;
+            }
+            Ok((answer, view))
+        });
+        let (Rendered { html, title, redirect, .. }, view) = match checked {
+            Ok(checked) => checked,
+            Err(error) => {
+                audience.into_iter().for_each(|id| self.fail(id, &error));
+                return self.schedule.render_failed(&render, now);
+            }
+        };
+        let html = html.filter(|_| redirect.is_none()).map(|text| self.html(text, title));
+        let (mut encoded, channel) = (Encoded::default(), &render.view.channel);
+        let mut full = Vec::new();
+        for id in audience {
+            let frame = match (&html, &redirect) {
+                (Some(html), _) => self.show(id, channel, html, &mut encoded),
+                (None, to) => self.redirect(id, channel, to.as_deref().unwrap_or_default()),
+            };
+            if frame.is_some_and(|frame| !self.send(id, frame)) {
+                full.push(id);
+            }
+            share_turn().await;
+        }
+        let kib = html.map_or(0, |html| html.len() >> 10) as u32;
+        let rest = (self.schedule.limits.pause + REST_PER_KIB * kib).max(now.since(began));
+        let topics = view.as_ref().map(|view| view.topics.clone());
+        self.schedule.rendered(&render, view, now + rest);
+        // The audience may have left.
+        self.unsubscribe_unused(&topics.unwrap_or_default());
+        full.into_iter().for_each(|id| self.pause(id));
+    }
+
+    /// Subscribes to the topics of a new view, and ends the parts whose users may not have them.
+    fn admit(&mut self, audience: &[PartId], view: &View) -> Result<(), PartError> {
+        let mut any_auth = None;
+        for id in audience {
+            let Some(part) = self.parts.get(id) else { continue };
+            match check_not_removed(&part.auth, view) {
+                Ok(()) => any_auth = any_auth.or_else(|| Some(part.auth.clone())),
+                Err(error) => self.end(*id, error),
+            }
+        }
+        any_auth.map_or(Ok(()), |auth| self.subscribe(&auth, view))
+    }
+
+    /// A part keeps its HTML while the backend fails. A join waits only for a backend that has not
+    /// received the call.
+    fn fail(&mut self, id: PartId, error: &PartError) {
+        let Some(part) = self.parts.get_mut(&id) else { return };
+        match error {
+            PartError::Handler(failure) if part.join.is_none() || !failure.was_sent() => {
+                part.failure = Some(Box::new(failure.clone()));
+            }
+            _ => self.end(id, error.clone()),
+        }
+    }
+
+    fn redirect(&mut self, id: PartId, channel: &str, to: &str) -> Option<Bytes> {
+        let part = self.parts.get(&id)?;
+        if part.join.is_some() {
+            self.end(id, PartError::Redirect(to.to_owned()));
+            return None;
+        }
+        Some(part.page.broadcast(channel, "redirect", &json!({ "to": to }).to_string()))
+    }
+
+    /// The frame after which the part shows this HTML. `None` if it does so already.
+    fn show(
+        &mut self,
+        id: PartId,
+        channel: &str,
+        html: &Arc<Html>,
+        encoded: &mut Encoded,
+    ) -> Option<Bytes> {
+        let part = self.parts.get_mut(&id)?;
+        let old = std::mem::replace(&mut part.html, html.is_kept().then(|| html.clone()));
+        part.failure = None;
+        let (page, wants_deltas) = (&part.page, part.page.wants_deltas);
+        if let Some(OpenJoin { reference, version }) = part.join.take().as_deref() {
+            let first = || html.diff(None, wants_deltas).join(",");
+            let diff = encoded.joins.entry(wants_deltas).or_insert_with(first);
+            return Some(page.reply(
+                channel,
+                Some(reference),
+                &join_response(diff, version.as_deref()),
+            ));
+        }
+        let key = (
+            old.as_ref().map_or(0, |old| Arc::as_ptr(old).addr()),
+            wants_deltas,
+            page.form.index(),
+        );
+        let (_, frame) = encoded.diffs.entry(key).or_insert_with(|| {
+            let diff = html.diff(old.as_deref(), wants_deltas);
+            let frame = (!diff.is_empty()).then(|| page.broadcast(channel, "diff", &object(&diff)));
+            (old, frame.unwrap_or_default())
+        });
+        Some(frame.clone()).filter(|frame| !frame.is_empty())
+    }
+}

@@ -1,0 +1,432 @@
+//! The parts of a live page. A connection to `/v1/live` has only such channels.
+//!
+//! Each part has its own token. `waxwing_live` sends the HTML, and this module the refusals. Some
+//! refusals that suit other channels harm LiveView:
+//!
+//! | Case | Answer | Otherwise, the page |
+//! | --- | --- | --- |
+//! | an event fails | `ok`, with an error event | leaves the button disabled |
+//! | a join can work later | `phx_error` | reloads, and loses its state |
+//! | a token is invalid | `error`, but not `unauthorized` | reloads without a pause |
+//!
+//! Invariant: the session has the oldest token of all parts, and their earliest expiry. So whatever
+//! ends a token ends the session. The parts then join again, and each token is checked.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use waxwing_base::types::Time;
+use waxwing_broker::{AuthContext, BrokerError, RequestKind};
+use waxwing_live::{Claim, Join, Page, PageEvent, Part, PartEnd, PartError, failure_response};
+
+use super::{Client, Done};
+use crate::identity::{Credential, Identity};
+use crate::phoenix::{ChannelName, ClientMessage, ClientPayload, Status, error, reply};
+use crate::presence::own_presence;
+use crate::refusal::Refusal;
+
+#[derive(Debug, Default)]
+pub(super) struct Parts {
+    channels: Vec<PartChannel>,
+    last_number: u32,
+}
+
+#[derive(Debug)]
+struct PartChannel {
+    join: JoinName,
+    number: u32,
+    auth: AuthContext,
+    claim: Claim,
+    /// The path of the page's address.
+    path: Box<str>,
+    stage: Stage,
+}
+
+/// What the answer to a join needs.
+#[derive(Debug, Clone)]
+struct JoinName {
+    topic: Box<str>,
+    join_ref: Box<str>,
+    reference: Box<str>,
+    since: Time,
+}
+
+#[derive(Debug)]
+enum Stage {
+    /// The join waits for the session.
+    Waiting(Box<JoinPayload>),
+    Open(Part),
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct JoinPayload {
+    session: Option<String>,
+    url: Option<String>,
+    /// The page has followed a link to another part.
+    redirect: Option<String>,
+    seal: Option<String>,
+    version: Option<String>,
+    delta: Option<u8>,
+}
+
+/// An event that has its reply, or has failed.
+#[derive(Debug)]
+pub(super) struct FinishedEvent {
+    /// Without its payload.
+    message: ClientMessage,
+    name: Option<String>,
+    result: Result<(), PartError>,
+}
+
+/// Joins.
+impl Client {
+    /// Returns the message if it concerns no part, like a heartbeat.
+    pub(super) fn receive_for_part(&mut self, message: ClientMessage) -> Option<ClientMessage> {
+        let found = self.parts().iter().position(|channel| channel.join.topic == message.topic);
+        let is_own = |at: &usize| {
+            message.join_ref.as_ref().is_none_or(|it| *it == self.parts()[*at].join.join_ref)
+        };
+        match (&*message.event, found.filter(is_own)) {
+            ("phx_join", _) => self.join_part(&message),
+            ("phx_leave", at) => {
+                at.map(|at| self.parts_mut().remove(at));
+                self.answer(&message, Status::Ok, &json!({}));
+                self.hide_untracked();
+            }
+            ("heartbeat", None) => return Some(message),
+            ("access_token", at) => {
+                match at.ok_or(PartError::Lost).and_then(|at| self.renew_part(at, &message)) {
+                    Ok(()) => self.answer(&message, Status::Ok, &json!({})),
+                    Err(error) => self.answer(&message, Status::Error, &refusal_response(&error)),
+                }
+            }
+            (_, at) => self.send_to_part(at, message),
+        }
+        self.start_parts();
+        self.wait_for_room();
+        None
+    }
+
+    fn join_part(&mut self, message: &ClientMessage) {
+        let join_ref = message.join_ref.as_ref().or(message.reference.as_ref());
+        let join_ref = join_ref.cloned().unwrap_or_else(|| "null".into());
+        let reference = message.reference.clone().unwrap_or_else(|| join_ref.clone());
+        let since = self.shared.deps.clock.now();
+        let join = JoinName { topic: message.topic.clone(), join_ref, reference, since };
+        self.parts_mut().retain(|channel| channel.join.topic != join.topic);
+        let payload: JoinPayload = serde_json::from_slice(json_of(message)).unwrap_or_default();
+        if payload.redirect.is_some() {
+            // The browser loads the address, so that its view checks the user.
+            return self.answer(message, Status::Error, &json!({ "reason": "unauthorized" }));
+        }
+        let limits = self.shared.deps.limits.get();
+        if self.rates.take_join(&limits, since).is_err() {
+            let text = "this page joins too many parts in a short time";
+            return self
+                .refuse_for_now(&join, &Refusal::limit("web_joins", "too_many_joins", text));
+        }
+        if self.parts().len() >= limits.web_channels {
+            let text = "this page has too many parts";
+            return self
+                .refuse_for_now(&join, &Refusal::limit("web_channels", "too_many_channels", text));
+        }
+        let token = payload.session.as_deref().unwrap_or_default();
+        let (auth, claim) = match self.check_part_token(token, &join.topic) {
+            Ok(checked) => checked,
+            Err(error) => return self.refuse_part(&join, &error, false),
+        };
+        let path = address(payload.url.as_deref().unwrap_or_default()).0.into();
+        let parts = self.parts.get_or_insert_default();
+        parts.last_number = parts.last_number.wrapping_add(1);
+        let (number, stage) = (parts.last_number, Stage::Waiting(Box::new(payload)));
+        parts.channels.reserve_exact(1);
+        parts.channels.push(PartChannel { join, number, auth, claim, path, stage });
+    }
+
+    /// Checks the token of a part, and records its refusal.
+    fn check_part_token(
+        &self,
+        token: &str,
+        topic: &str,
+    ) -> Result<(AuthContext, Claim), PartError> {
+        let credential = Credential::new(token.as_bytes());
+        let credential = credential.ok_or(PartError::Token("data-phx-session is empty"))?;
+        let auth = self.shared.authenticate(Some(&credential)).map_err(|error| match error {
+            // The page can get a newer token.
+            BrokerError::Auth(why) if why.is_removal() => BrokerError::Removed,
+            other => other,
+        })?;
+        let fits = |other: &PartChannel| {
+            let users = other.auth.subject().zip(auth.subject());
+            other.auth.namespace() == auth.namespace() && users.is_none_or(|(a, b)| a == b)
+        };
+        let claim = Claim::of(&auth, token, topic).and_then(|claim| {
+            self.parts().iter().all(fits).then_some(claim).ok_or(PartError::OtherUser)
+        });
+        let claim = claim.inspect_err(|error| {
+            self.shared.note_refusal(&auth, &self.label, &noted(RequestKind::Join, topic, error));
+        })?;
+        Ok((auth, claim))
+    }
+
+    /// Opens the session if a part waits for it, and then opens these parts.
+    pub(super) fn start_parts(&mut self) {
+        let is_waiting = |channel: &PartChannel| matches!(channel.stage, Stage::Waiting(_));
+        while !self.work.as_ref().is_some_and(|work| work.is_opening)
+            && let Some(at) = self.parts().iter().position(is_waiting)
+        {
+            let number = self.parts()[at].number;
+            if let Err(refusal) = self.start_part(number)
+                && let Some(channel) = self.take_part(number)
+            {
+                self.refuse_for_now(&channel.join, &refusal);
+            }
+        }
+    }
+
+    fn start_part(&mut self, number: u32) -> Result<(), Refusal> {
+        self.use_oldest_token()?;
+        // The session may have ended with all parts.
+        let Some(at) = self.parts().iter().position(|it| it.number == number) else {
+            return Ok(());
+        };
+        if self.session.is_none() {
+            return self.open_session();
+        }
+        self.may_call()?;
+        let PartChannel { auth, claim, .. } = &self.parts()[at];
+        let (auth, claim) = (auth.clone(), claim.clone());
+        if let Some(topic) = claim.track() {
+            self.track_part(&auth, topic);
+        }
+        let form = self.form();
+        let (Some(session), Some(parts)) = (&self.session, &mut self.parts) else { return Ok(()) };
+        let PartChannel { join, path, stage, .. } = &mut parts.channels[at];
+        let Stage::Waiting(payload) = stage else { return Ok(()) };
+        let JoinPayload { seal, version, delta, .. } = std::mem::take(&mut **payload);
+        let (mailbox, join_ref) = (session.shared_mailbox(), join.join_ref.clone());
+        let page =
+            Page { mailbox, form, join_ref, path: path.clone(), wants_deltas: delta == Some(1) };
+        let reference = join.reference.clone();
+        let (part, ended) =
+            self.shared.deps.live.join(Join { auth, claim, page, reference, seal, version });
+        *stage = Stage::Open(part);
+        self.run(async move { Done::PartEnded(number, Box::new(ended.await)) });
+        Ok(())
+    }
+
+    /// Gives the session the oldest token of the user, or else of a guest, and the earliest expiry.
+    fn use_oldest_token(&mut self) -> Result<(), Refusal> {
+        let Some(auth) = AuthContext::oldest(self.parts().iter().map(|it| &it.auth)) else {
+            return Ok(());
+        };
+        self.shared.deps.broker.recheck_auth(&auth)?;
+        self.renew_session(&auth, None)?;
+        self.identity = Identity::Known(auth);
+        Ok(())
+    }
+
+    /// A part works without its presence, as when the quota is used up.
+    fn track_part(&mut self, auth: &AuthContext, topic: &Arc<str>) {
+        let Some(session) = &self.session else { return };
+        let guest = auth.subject().is_none().then(|| session.session().to_string());
+        let Ok(request) = own_presence(auth, topic, guest.as_deref(), b"{}") else { return };
+        let key = request.key.clone();
+        if !self.presence_keys.contains_key(&**topic) && session.track_as(auth, request).is_ok() {
+            self.presence_keys.insert((**topic).into(), key);
+        }
+    }
+
+    /// Ends the presences that no part needs.
+    fn hide_untracked(&mut self) {
+        let is_needed = |topic: &str| {
+            self.parts().iter().any(|it| it.claim.track().is_some_and(|track| **track == *topic))
+        };
+        let ended: Vec<_> =
+            self.presence_keys.keys().filter(|it| !is_needed(it)).cloned().collect();
+        ended.iter().for_each(|topic| _ = self.hide(topic));
+    }
+
+    fn renew_part(&mut self, at: usize, message: &ClientMessage) -> Result<(), PartError> {
+        self.take_event().map_err(|_| PartError::TooManyEvents)?;
+        let payload: Value = serde_json::from_slice(json_of(message)).unwrap_or_default();
+        let token = payload["access_token"].as_str().unwrap_or_default();
+        let (auth, claim) = self.check_part_token(token, &message.topic)?;
+        let channel = &mut self.parts_mut()[at];
+        if !channel.claim.is_same_part(&claim) || channel.auth.subject() != auth.subject() {
+            return Err(PartError::Token("it has another user, name or args than the first one"));
+        }
+        channel.auth = auth;
+        // After an error, the session ends.
+        self.use_oldest_token().map_err(|_| PartError::Lost)
+    }
+}
+
+/// Events.
+impl Client {
+    fn send_to_part(&mut self, at: Option<usize>, message: ClientMessage) {
+        let event = match &*message.event {
+            "event" => PageEvent::parse(json_of(&message)),
+            "live_patch" => {
+                let payload: Value = serde_json::from_slice(json_of(&message)).unwrap_or_default();
+                let (path, query) = address(payload["url"].as_str().unwrap_or_default());
+                if at.is_some_and(|at| *self.parts()[at].path != *path) {
+                    // The browser loads the address.
+                    return self.answer(&message, Status::Ok, &json!({ "link_redirect": true }));
+                }
+                Ok(PageEvent::address(query))
+            }
+            _ => Err(PartError::InvalidEvent("live pages have no uploads and no components")),
+        };
+        let name = event.as_ref().ok().and_then(PageEvent::name).map(str::to_owned);
+        let message = ClientMessage { payload: ClientPayload::Json(Bytes::new()), ..message };
+        let sent = self.take_event().map_err(|_| PartError::TooManyEvents).and_then(|()| {
+            let at = at.filter(|_| self.session.is_some()).ok_or(PartError::Lost)?;
+            self.may_call().map_err(|_| BrokerError::Draining)?;
+            let PartChannel { auth, stage: Stage::Open(part), .. } = &self.parts()[at] else {
+                return Err(PartError::Lost);
+            };
+            Ok(part.send(auth.clone(), event?, message.reference.clone()))
+        });
+        match sent {
+            Ok(result) => {
+                self.work().handler_events += 1;
+                self.run(async move {
+                    let result = result.await;
+                    Done::PartEvent(Box::new(FinishedEvent { message, name, result }))
+                });
+            }
+            Err(error) => self.refuse_event(&message, name.as_deref(), &error),
+        }
+    }
+
+    pub(super) fn part_event_finished(&mut self, finished: &FinishedEvent) {
+        self.work().handler_events -= 1;
+        if let Err(error) = &finished.result {
+            self.refuse_event(&finished.message, finished.name.as_deref(), error);
+        }
+    }
+
+    fn refuse_event(&mut self, message: &ClientMessage, name: Option<&str>, error: &PartError) {
+        self.note_refusal(&noted(RequestKind::Publish, &message.topic, error));
+        self.answer(message, Status::Ok, &failure_response(name, error));
+    }
+
+    fn answer(&mut self, message: &ClientMessage, status: Status, response: &Value) {
+        let name = ChannelName { topic: &message.topic, join_ref: message.join_ref.as_deref() };
+        self.send(reply(self.form(), name, message.reference.as_deref(), status, response));
+    }
+}
+
+/// Ends of parts.
+impl Client {
+    pub(super) fn part_ended(&mut self, number: u32, PartEnd { error, has_joined }: &PartEnd) {
+        let Some(PartChannel { join, .. }) = self.take_part(number) else { return };
+        if !matches!(error, PartError::Redirect(_)) {
+            self.note_refusal(&noted(RequestKind::Join, &join.topic, error));
+        }
+        self.refuse_part(&join, error, *has_joined);
+        // After other errors, the page returns soon.
+        if error.is_final() || error.code() == BrokerError::Removed.code() {
+            self.hide_untracked();
+        }
+    }
+
+    /// Refuses all joins, because the session can't be opened.
+    pub(super) fn refuse_parts(&mut self, refusal: &Refusal) {
+        let channels = self.parts.as_mut().map(|parts| std::mem::take(&mut parts.channels));
+        channels.iter().flatten().for_each(|channel| self.refuse_for_now(&channel.join, refusal));
+    }
+
+    /// `phx_error` for every part.
+    pub(super) fn part_errors(&self, reason: &str) -> Vec<u8> {
+        self.parts().iter().flat_map(|it| error(self.form(), it.join.name(), reason)).collect()
+    }
+
+    pub(super) fn lose_parts(&mut self) {
+        self.parts.iter_mut().for_each(|parts| parts.channels.clear());
+    }
+
+    fn refuse_part(&mut self, join: &JoinName, why: &PartError, has_joined: bool) {
+        let (form, name) = (self.form(), join.name());
+        let refused = |response| reply(form, name, Some(&join.reference), Status::Error, &response);
+        // The page gets a new token after these, and the user waits for that.
+        let needs_token = ["token_expired", BrokerError::Removed.code()].contains(&why.code());
+        match why {
+            _ if has_joined || needs_token => self.send(error(form, name, why.reason())),
+            PartError::Redirect(to) => self.send(refused(json!({ "redirect": { "to": to } }))),
+            _ if why.is_final() => self.send_refusal(join.since, refused(refusal_response(why))),
+            _ => self.send_refusal(join.since, error(form, name, why.reason())),
+        }
+    }
+
+    fn refuse_for_now(&mut self, join: &JoinName, refusal: &Refusal) {
+        self.send_refusal(join.since, error(self.form(), join.name(), refusal.code));
+    }
+
+    fn take_part(&mut self, number: u32) -> Option<PartChannel> {
+        let at = self.parts().iter().position(|channel| channel.number == number)?;
+        Some(self.parts_mut().remove(at))
+    }
+
+    fn parts(&self) -> &[PartChannel] {
+        self.parts.as_ref().map_or(&[], |parts| &parts.channels)
+    }
+
+    fn parts_mut(&mut self) -> &mut Vec<PartChannel> {
+        &mut self.parts.get_or_insert_default().channels
+    }
+}
+
+impl JoinName {
+    fn name(&self) -> ChannelName<'_> {
+        ChannelName { topic: &self.topic, join_ref: Some(&self.join_ref) }
+    }
+}
+
+fn json_of(message: &ClientMessage) -> &[u8] {
+    match &message.payload {
+        ClientPayload::Json(json) => json,
+        ClientPayload::Bytes(_) | ClientPayload::Broadcast { .. } => b"",
+    }
+}
+
+fn refusal_response(error: &PartError) -> Value {
+    json!({ "reason": error.reason(), "message": error.to_string() })
+}
+
+/// An error as operators see it.
+fn noted<'a>(
+    request: RequestKind,
+    topic: &'a str,
+    error: &'a PartError,
+) -> waxwing_broker::Refusal<'a> {
+    waxwing_broker::Refusal { request, topic, code: error.code(), message: error }
+}
+
+/// The path and the query of a complete address.
+fn address(url: &str) -> (&str, &str) {
+    let url = url.split_once('#').map_or(url, |(before, _)| before);
+    let (before, query) = url.split_once('?').unwrap_or((url, ""));
+    let host_and_path = before.split_once("://").map_or(before, |(_, rest)| rest);
+    (host_and_path.find('/').map_or("/", |at| &host_and_path[at..]), query)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::address;
+
+    #[test]
+    fn address_has_path_and_query() {
+        for (url, expected) in [
+            ("https://a.example:8/b/c?d=1&e=http://f/#g?h", ("/b/c", "d=1&e=http://f/")),
+            ("http://a?b", ("/", "b")),
+            ("", ("/", "")),
+        ] {
+            assert_eq!(address(url), expected);
+        }
+    }
+}
