@@ -11,7 +11,7 @@ export default defineConfig(
     languageOptions: { parserOptions: { projectService: true } },
   },
   {
-    files: ['**/*.mjs'],
+    files: ['**/*.{js,mjs}'],
     rules: { 'no-unused-vars': ['error', { argsIgnorePattern: '^_' }] },
     languageOptions: {
       globals: Object.fromEntries(
@@ -22,6 +22,7 @@ export default defineConfig(
           'Request',
           'Response',
           'URL',
+          'URLSearchParams',
           'clearTimeout',
           'console',
           'fetch',
