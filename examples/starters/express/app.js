@@ -1,0 +1,23 @@
+import { fileURLToPath } from 'node:url';
+import cookieSession from 'cookie-session';
+import express from 'express';
+import { liveHandler } from 'waxwing-client';
+import { accounts, SESSION_MS } from './accounts.js';
+import { board, newCard } from './board.js';
+import { teams } from './teams.js';
+import { fail } from './views.js';
+
+for (const name of ['APP_URL', 'SECRET_KEY', 'WAXWING_APP']) {
+  if (!process.env[name]) throw new Error(`${name} is not set. Set it, or start with ./dev.`);
+}
+const secret = process.env.SECRET_KEY;
+
+export const app = express();
+// Behind a proxy with HTTPS, this makes the cookie secure.
+app.set('trust proxy', 'loopback, uniquelocal');
+// The nodes sign their calls, so this route needs no session. It comes before all body parsers.
+app.post('/waxwing', liveHandler(board, newCard));
+app.use(express.static(fileURLToPath(new URL('public', import.meta.url))));
+app.use(cookieSession({ name: 'waxwing_starter', secret, sameSite: 'lax', maxAge: SESSION_MS }));
+app.use(express.urlencoded(), accounts, teams);
+app.use((req, res) => fail(res, 404, 'There is no such page', 'Check the address.'));

@@ -1,0 +1,93 @@
+// The live parts of a team's page. Each team has its own namespace, so all can use the same topic.
+import { html, live, refuse } from 'waxwing-client';
+import { isMember, sql } from './db.js';
+
+const STAGES = ['To do', 'Doing', 'Done'];
+const TITLE_MAX = 80;
+
+/** A page can stay open after its user has left the team, so each event that writes checks. */
+const forMembers = (run) => (event) =>
+  isMember(event.user, event.args.team) ? run(event) : refuse('forbidden', 'members only');
+
+function checkTitle(state, form) {
+  state.title = (form.get('title') ?? '').slice(0, 1000);
+  const { length } = [...state.title.trim()];
+  if (length === 0) state.error = 'Write a title.';
+  else if (length > TITLE_MAX) state.error = `Use at most ${TITLE_MAX} characters.`;
+  else state.error = /\p{Cc}/u.test(state.title) ? 'Remove tabs and control characters.' : '';
+}
+
+/** Each page has its own form, with the text and its error as the state. */
+export const newCard = live('new-card', {
+  state: { title: '', error: '' },
+  events: {
+    check({ state, form, unused }) {
+      checkTitle(state, form);
+      if (unused.includes('title')) state.error = '';
+    },
+    add: forMembers(({ args, state, user, form, publish }) => {
+      checkTitle(state, form);
+      if (state.error) return;
+      const title = state.title.trim();
+      sql`INSERT INTO cards (team, author, title) VALUES (${args.team}, ${user}, ${title})`;
+      state.title = '';
+      publish('board');
+    }),
+  },
+  render: ({ state }) => html`
+    <form id="new-card" phx-change="check" phx-submit="add">
+      <div class="row">
+        <input name="title" value="${state.title}" placeholder="What needs to be done?"
+          aria-label="Title of a new card" aria-describedby="title-error"
+          aria-invalid="${state.error ? 'true' : 'false'}" autocomplete="off">
+        <button>Add card</button>
+      </div>
+      <p id="title-error" class="error" aria-live="polite">${state.error}</p>
+    </form>`,
+});
+
+/** All members see the same board, so a change costs one render for each node. */
+export const board = live('board', {
+  shared: true,
+  topics: ['board'],
+  track: 'board',
+  events: {
+    move: forMembers(({ args, payload, publish }) => {
+      const [card, stage] = [Number(payload.card), Number(payload.stage)];
+      if (!STAGES[stage]) return refuse('invalid', 'no such column');
+      sql`UPDATE cards SET stage = ${stage} WHERE id = ${card} AND team = ${args.team}`;
+      publish('board');
+    }),
+    delete: forMembers(({ args, payload, publish }) => {
+      sql`DELETE FROM cards WHERE id = ${Number(payload.card)} AND team = ${args.team}`;
+      publish('board');
+    }),
+  },
+  render({ args, people }) {
+    const cards = sql`
+      SELECT cards.*, name FROM cards JOIN users ON users.id = author
+      WHERE team = ${args.team} ORDER BY cards.id DESC LIMIT 300`;
+    return html`
+      <ul id="online" aria-label="Online">${people.map((it) => html`<li>${it.info.name}</li>`)}</ul>
+      <div class="columns">${STAGES.map((name, stage) => html`
+        <section class="column">
+          <h2>${name}</h2>
+          <ul>${cards.filter((it) => it.stage === stage).map(card)}</ul>
+        </section>`)}
+      </div>`;
+  },
+});
+
+function card({ id, title, name, stage }) {
+  const move = (to, arrow) => STAGES[to] && html`
+    <button class="quiet" phx-click="move" phx-value-card="${id}" phx-value-stage="${to}"
+      aria-label="Move to ${STAGES[to]}">${arrow}</button>`;
+  return html`
+    <li class="card" id="card-${id}">${title}
+      <div class="row">
+        <span class="muted">${name}</span>${move(stage - 1, '←')}${move(stage + 1, '→')}
+        <button class="quiet" phx-click="delete" phx-value-card="${id}"
+          aria-label="Delete">×</button>
+      </div>
+    </li>`;
+}

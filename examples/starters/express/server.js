@@ -1,0 +1,12 @@
+import { app } from './app.js';
+
+const { APP_URL, HOST = '127.0.0.1', PORT = new URL(APP_URL).port || 8000 } = process.env;
+const server = app.listen(Number(PORT), HOST, (error) => {
+  if (error) throw new Error(`${error.message}. End the other program, or change APP_URL in .env.`);
+  console.log(`waxwing-starter runs at ${APP_URL}`);
+});
+// Open requests get 2 seconds to complete, so a deployment loses no event.
+process.once('SIGTERM', () => {
+  server.close();
+  setTimeout(() => process.exit(), 2000).unref();
+});

@@ -1,0 +1,78 @@
+// Teams, their invitation links, and the page with the board.
+import { randomUUID } from 'node:crypto';
+import { Router } from 'express';
+import { html } from 'waxwing-client';
+import { disconnect, namespaceOf, requireLogin } from './accounts.js';
+import { board, newCard } from './board.js';
+import { sql, teamsOf } from './db.js';
+import { fail, field, form, page, panel } from './views.js';
+
+export const teams = Router();
+
+function requireMember(req, res, next) {
+  req.team = teamsOf(req.user.id).find(({ id }) => String(id) === req.params.id);
+  if (req.team) next();
+  else fail(res, 404, 'You are not in this team', 'Ask a member for the invitation link.');
+}
+
+function requireInvitation(req, res, next) {
+  [req.team] = sql`SELECT * FROM teams WHERE invitation = ${req.params.code}`;
+  if (req.team) next();
+  else fail(res, 404, 'This invitation is not valid', 'Ask a member for the complete link.');
+}
+
+function showTeams(req, res, error = '') {
+  const link = ({ id, name }) => html`<li><a href="/teams/${id}">${name}</a></li>`;
+  const links = teamsOf(req.user.id).map(link);
+  res.status(error ? 422 : 200).send(panel(req, 'Your teams', html`
+    ${links.length === 0 && html`<p class="muted">Create a team, or open an invitation link.</p>`}
+    <ul class="teams">${links}</ul>
+    ${form(req, '/', html`
+      <div class="row">
+        <input name="team" value="${field(req, 'team')}" required
+          placeholder="New team" aria-label="Name of a new team">
+        <button id="create-team">Create</button>
+      </div>
+      ${error && html`<p class="error" role="alert">${error}</p>`}`)}`));
+}
+
+function join(req, res, team) {
+  sql`INSERT OR IGNORE INTO members VALUES (${req.user.id}, ${team.id})`;
+  res.redirect(`/teams/${team.id}`);
+}
+
+teams.get('/', requireLogin, (req, res) => showTeams(req, res));
+teams.post('/', requireLogin, (req, res) => {
+  const name = field(req, 'team').trim();
+  if (!/^\P{Cc}{1,60}$/u.test(name)) return showTeams(req, res, 'Use 1 to 60 characters.');
+  const [team] = sql`
+    INSERT INTO teams (name, invitation) VALUES (${name}, ${randomUUID()}) RETURNING id`;
+  join(req, res, team);
+});
+
+// This view decides who gets the tokens of the parts. Open pages request it again for new ones.
+teams.get('/teams/:id', requireLogin, requireMember, async (req, res) => {
+  const { user, team } = req;
+  const options = { namespace: namespaceOf(team), info: { name: user.name } };
+  const invitation = new URL(`/invite/${team.invitation}`, process.env.APP_URL);
+  const leave = html`<button id="leave-team" class="quiet">Leave team</button>`;
+  res.send(page(req, team.name, html`
+    <div class="row"><h1>${team.name}</h1>${form(req, `/teams/${team.id}/leave`, leave)}</div>
+    ${await newCard(user.id, { team: team.id }, options)}
+    ${await board(user.id, { team: team.id }, options)}
+    <p class="muted">Invite others: <a id="invite" href="${invitation}">${invitation}</a></p>`));
+});
+
+teams.post('/teams/:id/leave', requireLogin, requireMember, async (req, res) => {
+  sql`DELETE FROM members WHERE user = ${req.user.id} AND team = ${req.team.id}`;
+  await disconnect(res, req.user, [req.team], '/');
+});
+
+teams.get('/invite/:code', requireLogin, requireInvitation, (req, res) => {
+  res.send(panel(req, `Join ${req.team.name}`, form(req, req.path, html`
+    <p>Members see and change the board of this team.</p>
+    <button id="join-team">Join team</button>`)));
+});
+teams.post('/invite/:code', requireLogin, requireInvitation, (req, res) => {
+  join(req, res, req.team);
+});

@@ -1,0 +1,113 @@
+// Tests the pages over HTTP and the live parts directly. No node runs.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { after, mock, test } from 'node:test';
+
+Object.assign(process.env, {
+  APP_URL: 'http://localhost:8000',
+  DATABASE: ':memory:',
+  SECRET_KEY: 'test',
+  WAXWING_APP: `app=test,grpc=127.0.0.1:1,http=127.0.0.1:1,pages=http://127.0.0.1:1,ca=none,
+    secret=${'A'.repeat(43)}`,
+});
+const { app } = await import('../app.js');
+const { waxwing } = await import('../accounts.js');
+const { board, newCard } = await import('../board.js');
+const { sql } = await import('../db.js');
+
+const removals = mock.method(waxwing, 'remove', async () => []).mock;
+const server = app.listen(0, '127.0.0.1');
+await once(server, 'listening');
+after(() => server.close().closeAllConnections());
+
+/** Returns a function that requests a page, or posts a form, with the cookies of one browser. */
+async function browser() {
+  let [cookie, csrf] = ['', ''];
+  async function visit(path, fields) {
+    const post = fields && { method: 'POST', body: new URLSearchParams({ csrf, ...fields }) };
+    const url = `http://127.0.0.1:${server.address().port}${path}`;
+    const response = await fetch(url, { ...post, headers: { cookie }, redirect: 'manual' });
+    cookie = response.headers.getSetCookie().map((it) => it.split(';')[0]).join('; ') || cookie;
+    if (response.status === 302) return visit(response.headers.get('location'));
+    const text = await response.text();
+    csrf = /name="csrf" value="(.*?)"/.exec(text)?.[1] ?? csrf;
+    return { path, status: response.status, text };
+  }
+  await visit('/login');
+  return visit;
+}
+
+/** Signs up a user, who creates a team. */
+async function member(username) {
+  const visit = await browser();
+  await visit('/signup', { username, password: 'long enough' });
+  const { path, text } = await visit('/', { team: `<i>${username}` });
+  const [{ user, team }] = sql`SELECT * FROM members ORDER BY team DESC LIMIT 1`;
+  return { visit, path, text, user, args: { team } };
+}
+
+test('login needs the password and stays on this site', async () => {
+  await member('ann');
+  const visit = await browser();
+  const ann = { username: 'ann', password: 'long enough' };
+  assert.match((await visit('/signup', { ...ann, username: 'Ann' })).text, /name is taken/);
+  assert.match((await visit('/signup', { username: 'al', password: 'short' })).text, /at least 8/);
+  assert.match((await visit('/login', { ...ann, password: 'wrong' })).text, /password is wrong/);
+  assert.equal((await visit('/login', { ...ann, csrf: 'forged' })).status, 403);
+  assert.equal((await visit('/login?next=//other.invalid', ann)).path, '/');
+});
+
+test('only invited users see a board', async () => {
+  const [bob, eve] = [await member('bob'), await member('eve')];
+  assert.match(bob.text, /<h1>&lt;i&gt;bob/);
+  assert.equal((await eve.visit(bob.path)).status, 404);
+  assert.equal((await eve.visit('/invite/guess', {})).status, 404);
+  const { status, path } = await eve.visit(/\/invite\/[\w-]+/.exec(bob.text)[0], {});
+  assert.deepEqual([status, path], [200, bob.path]);
+});
+
+test('form checks the title and adds a card', async () => {
+  const { user, args } = await member('max');
+  const form = await newCard.test(user, args);
+  await form.change('check', { title: '' }, { unused: ['title'] });
+  assert.equal(form.state.error, '');
+  await form.change('check', { title: 'a'.repeat(81) });
+  assert.match(form.html, /at most 80/);
+  assert.equal((await form.submit('add', { title: ' ' })).effects, undefined);
+  assert.equal((await form.submit('add', { title: '<b>Milk' })).effects[0].topic, 'board');
+  assert.match((await board.test(user, args)).html, /&lt;b&gt;Milk/);
+});
+
+test('members move and delete only their cards', async () => {
+  const [kim, joe] = [await member('kim'), await member('joe')];
+  await (await newCard.test(kim.user, kim.args)).submit('add', { title: 'Tea' });
+  const [{ id: card }] = sql`SELECT id FROM cards WHERE title = 'Tea'`;
+  const [own, other] = [await board.test(kim.user, kim.args), await board.test(joe.user, joe.args)];
+  await own.send('move', { card, stage: '2' });
+  await other.send('move', { card, stage: '0' });
+  await other.send('delete', { card });
+  assert.match((await own.render()).html, /<h2>Done.*Tea/s);
+  await assert.rejects(own.send('move', { card, stage: '3' }), { code: 'invalid' });
+  assert.doesNotMatch((await own.send('delete', { card })).html, /Tea/);
+});
+
+test('leaving and logout remove the user from the nodes', async () => {
+  const [lea, tom] = [await member('lea'), await member('tom')];
+  const form = await newCard.test(lea.user, lea.args);
+  const cards = await board.test(lea.user, lea.args);
+  await lea.visit(`${lea.path}/leave`, {});
+  await assert.rejects(form.submit('add', { title: 'Late' }), { code: 'forbidden' });
+  for (const name of ['move', 'delete']) await assert.rejects(cards.send(name), /forbidden/);
+  await tom.visit('/logout', {});
+  assert.match((await tom.visit(tom.path)).path, /^\/login/);
+  const removal = ({ user, args }) => [user, undefined, { namespace: `team-${args.team}` }];
+  assert.deepEqual(removals.calls.map((call) => call.arguments), [lea, tom].map(removal));
+});
+
+test('logout without nodes still ends the session', async (t) => {
+  const { visit, path } = await member('zoe');
+  t.mock.method(console, 'error', () => {});
+  removals.mockImplementationOnce(() => Promise.reject(new Error('no node')));
+  assert.match((await visit('/logout', {})).text, /Close your other windows/);
+  assert.match((await visit(path)).path, /^\/login/);
+});
