@@ -21,7 +21,18 @@ import sys
 from collections.abc import Callable, Collection
 from pathlib import Path
 
-from measurements import abuse, cost, growth, neighbour, presence, raft, scale, status, throughput
+from measurements import (
+    abuse,
+    cost,
+    growth,
+    live,
+    neighbour,
+    presence,
+    raft,
+    scale,
+    status,
+    throughput,
+)
 from measurements.report import Report
 from measurements.tools import ROOT
 
@@ -74,6 +85,7 @@ def command_line() -> argparse.ArgumentParser:
         pages=2_000,
     )
     add("scale", scale.measure, sockets=100_000, nodes=8)
+    add("live", live.measure, viewers=5_000, seconds=5.0, rounds=9)
     add("cost", cost.compare_builds, rate=100_000, seconds=3.0, rounds=9).add_argument(
         "before", metavar="BEFORE", type=Path, help="the program before the change"
     )

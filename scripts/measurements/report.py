@@ -15,6 +15,10 @@ def progress(text: str) -> None:
     print(text, file=sys.stderr, flush=True)
 
 
+def shown(value: float, unit: str) -> str:
+    return f"{value:,.0f} {unit}" if abs(value) >= 1000 else f"{value:.3g} {unit}"
+
+
 class Report:
     """A table. Each row is printed at once."""
 
@@ -34,11 +38,16 @@ class Report:
             self.is_incomplete |= most is not None
             result, verdict = "-", "not measured"
         else:
-            result = f"{value:,.0f} {unit}" if value >= 1000 else f"{value:.3g} {unit}"
+            result = shown(value, unit)
             verdict = "" if most is None else "reached" if value <= most else "MISSED"
         self.has_failed |= verdict == "MISSED"
         target = "" if most is None else f"{most:g} {unit}"
         self.row(what, result.strip(), target.strip(), verdict)
+
+    def goal(self, what: str, value: float, unit: str, most: float) -> None:
+        """Adds a row whose target depends on the machine. It does not change the exit code."""
+        verdict = "reached" if value <= most else "over the goal"
+        self.row(what, shown(value, unit), f"{most:g} {unit}", verdict)
 
     @contextmanager
     def attempt(self, what: str) -> Iterator[None]:

@@ -79,6 +79,9 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("cluster", "a full disk, two groups, TLS", || python("scripts/cluster_checks.py"))
         .needs(TOOLS)
         .lanes(&[First]),
+    step("viewers", "calls and deltas for 300 viewers of a live page", viewers)
+        .needs(&["build", "pip"])
+        .lanes(&[First]),
     step("released-clients", "the released clients with this program", released::clients)
         .needs(&["released-sources", "build", "pip", "npm"])
         .lanes(&[First]),
@@ -249,6 +252,10 @@ fn handlers() -> Result<()> {
         .arg(node())
         .args(["--clients", "200", "--joins", "1000"])
         .run()
+}
+
+fn viewers() -> Result<()> {
+    python_script("scripts/bench.py live --viewers 300 --seconds 0.2 --rounds 2").run()
 }
 
 fn packages() -> Result<()> {
