@@ -52,6 +52,7 @@ AUTH_PASSWORD_VALIDATORS = [
     {"NAME": "django.contrib.auth.password_validation.CommonPasswordValidator"},
 ]
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
+TIME_ZONE = "UTC"
 LOGIN_URL, LOGIN_REDIRECT_URL = "login", "home"
 ROOT_URLCONF, WSGI_APPLICATION = "config.urls", "config.wsgi.application"
 STATIC_URL, STATIC_ROOT = "static/", BASE_DIR / "static"

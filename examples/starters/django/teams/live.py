@@ -32,6 +32,11 @@ class NewCard(TeamPart):
         self.draft = form
 
     @event
+    def recover(self, form: FormData) -> None:
+        """The page sends its form after a lost connection. An empty one needs no error."""
+        self.draft = form if form.get("title") else FormData()
+
+    @event
     def add(self, form: FormData) -> None:
         author, self.draft = self.member(), form
         if (card := self.form()).is_valid():

@@ -36,6 +36,7 @@ class TeamTests(TestCase):
         self.assertNotIn("Write a title", self.form.change("check", {"title": ""}, ["title"]))
         self.assertIn("at most 80", self.form.change("check", {"title": "x" * 81}))
         self.assertIn("Write a title", self.form.submit("add", {"title": " "}))
+        self.assertNotIn("Write a title", self.form.change("recover", {"title": ""}))
         self.assertFalse(Card.objects.exists())
 
     def test_board_shows_cards_and_people_as_text(self) -> None:

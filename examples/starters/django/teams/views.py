@@ -54,7 +54,8 @@ def home(request: HttpRequest) -> HttpResponse:
 @never_cache
 def team(request: HttpRequest, id: int) -> HttpResponse:
     """Decide who sees a board. An open page also gets its next token from this view."""
-    team = get_object_or_404(request.user.teams, id=id)
+    if not (team := request.user.teams.filter(id=id).first()):
+        return render(request, "404.html", status=404)
     invitation = request.build_absolute_uri(reverse("join", args=[team.invitation]))
     return render(request, "teams/team.html", {"team": team, "invitation": invitation})
 
