@@ -27,6 +27,11 @@ pub const ALL: &[(&str, Parser)] = &[
     ("grpc-frames", waxwing_grpc::fuzz::frames),
     ("config-file", waxwing_config::fuzz::file),
     ("handler-answer", waxwing_handlers::fuzz::answer),
+    ("live-answer", waxwing_live::fuzz::answer),
+    ("live-claim", waxwing_live::fuzz::claim),
+    ("live-delta", waxwing_live::fuzz::delta),
+    ("live-event", waxwing_live::fuzz::event),
+    ("live-seal", waxwing_live::fuzz::seal),
 ];
 
 /// Returns the parser with this name, for fuzzing. Panics if there is none.

@@ -153,8 +153,7 @@ fn common_end(a: &[u8], b: &[u8]) -> usize {
     len + rest.take_while(|(a, b)| a == b).count()
 }
 
-/// Applies a delta as a page does. Panics if the delta breaks a rule of the format.
-#[cfg(any(test, fuzzing))]
+/// Applies a delta as a page does, for tests and fuzzers. Panics if it breaks a rule of the format.
 pub(crate) fn apply(old: &str, delta: &str) -> String {
     let delta: Vec<Value> = serde_json::from_str(delta).expect("a JSON array");
     let number = |value: &Value| value.as_i64().expect("an integer") as isize;

@@ -20,6 +20,7 @@ mod delta;
 mod error;
 mod event;
 mod frames;
+pub mod fuzz;
 mod schedule;
 mod seal;
 mod site;
