@@ -25,6 +25,8 @@ export const newCard = live('new-card', {
       checkTitle(state, form);
       if (unused.includes('title')) state.error = '';
     },
+    // After a reconnect, the page sends its form again. An empty one is no mistake then.
+    recover: ({ state, form }) => form.get('title') && checkTitle(state, form),
     add: forMembers(({ args, state, user, form, publish }) => {
       checkTitle(state, form);
       if (state.error) return;
@@ -35,7 +37,7 @@ export const newCard = live('new-card', {
     }),
   },
   render: ({ state }) => html`
-    <form id="new-card" phx-change="check" phx-submit="add">
+    <form id="new-card" phx-change="check" phx-submit="add" phx-auto-recover="recover">
       <div class="row">
         <input name="title" value="${state.title}" placeholder="What needs to be done?"
           aria-label="Title of a new card" aria-describedby="title-error"

@@ -70,6 +70,7 @@ test('form checks the title and adds a card', async () => {
   const { user, args } = await member('max');
   const form = await newCard.test(user, args);
   await form.change('check', { title: '' }, { unused: ['title'] });
+  await form.change('recover', { title: '' });
   assert.equal(form.state.error, '');
   await form.change('check', { title: 'a'.repeat(81) });
   assert.match(form.html, /at most 80/);
