@@ -23,6 +23,7 @@ pub mod cli;
 pub mod documents;
 pub mod grpc;
 pub mod http;
+pub mod live;
 pub mod raw;
 pub mod redis;
 pub mod sse;

@@ -9,6 +9,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::routing::post;
 use cluster_tests::ports::reserve_tcp;
 use cluster_tests::wait::eventually;
+use futures_util::FutureExt as _;
 use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
@@ -39,8 +40,17 @@ impl Backend {
         F: Fn(Value) -> A + Clone + Send + Sync + 'static,
         A: Future<Output = (u16, Value)> + Send + 'static,
     {
-        let bind = async || std::net::TcpListener::bind(address).map_err(|error| error.to_string());
-        Self::serve(eventually("the address is free", bind).await, answer)
+        Self::serve(bind(address).await, answer)
+    }
+
+    /// Like `start_at`, for answers of any bytes. Calls must be signed with one of `secrets`.
+    pub(crate) async fn start_raw<F, A>(address: SocketAddr, secrets: &[String], answer: F) -> Self
+    where
+        F: Fn(Value) -> A + Clone + Send + Sync + 'static,
+        A: Future<Output = (u16, Vec<u8>)> + Send + 'static,
+    {
+        let keys = secrets.iter().map(|secret| key(secret)).collect();
+        Self::serve_raw(bind(address).await, keys, answer)
     }
 
     fn serve<F, A>(listener: std::net::TcpListener, answer: F) -> Self
@@ -48,20 +58,30 @@ impl Backend {
         F: Fn(Value) -> A + Clone + Send + Sync + 'static,
         A: Future<Output = (u16, Value)> + Send + 'static,
     {
+        Self::serve_raw(listener, vec![key(HANDLER_SECRET)], move |call| {
+            answer(call).map(|(status, body)| (status, body.to_string().into_bytes()))
+        })
+    }
+
+    fn serve_raw<F, A>(listener: std::net::TcpListener, keys: Vec<Handler>, answer: F) -> Self
+    where
+        F: Fn(Value) -> A + Clone + Send + Sync + 'static,
+        A: Future<Output = (u16, Vec<u8>)> + Send + 'static,
+    {
         listener.set_nonblocking(true).unwrap();
         let address = listener.local_addr().unwrap();
         let calls = Arc::<Mutex<Vec<Value>>>::default();
-        let (kept, key) = (calls.clone(), Arc::new(key()));
+        let (kept, keys) = (calls.clone(), Arc::new(keys));
         let respond = move |headers: HeaderMap, body: Bytes| {
-            let (kept, key, answer) = (kept.clone(), key.clone(), answer.clone());
+            let (kept, keys, answer) = (kept.clone(), keys.clone(), answer.clone());
             async move {
-                if !is_signed(&key, &headers, &body) {
-                    return (StatusCode::UNAUTHORIZED, String::new());
+                if !keys.iter().any(|key| is_signed(key, &headers, &body)) {
+                    return (StatusCode::UNAUTHORIZED, Vec::new());
                 }
                 let call: Value = serde_json::from_slice(&body).unwrap();
                 kept.lock().unwrap().push(call.clone());
                 let (status, body) = answer(call).await;
-                (StatusCode::from_u16(status).unwrap(), body.to_string())
+                (StatusCode::from_u16(status).unwrap(), body)
             }
         };
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
@@ -110,9 +130,14 @@ impl Drop for Backend {
     }
 }
 
-fn key() -> Handler {
+async fn bind(address: SocketAddr) -> std::net::TcpListener {
+    let bind = async || std::net::TcpListener::bind(address).map_err(|error| error.to_string());
+    eventually("the address is free", bind).await
+}
+
+fn key(secret: &str) -> Handler {
     let url = Some("http://localhost/".to_owned());
-    let secret = Some(HANDLER_SECRET.to_owned());
+    let secret = Some(secret.to_owned());
     Handler::new(&RawHandler { url, secret, ..RawHandler::default() }).unwrap()
 }
 
@@ -120,5 +145,6 @@ fn is_signed(key: &Handler, headers: &HeaderMap, body: &[u8]) -> bool {
     let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
     let at_s = text("webhook-timestamp").and_then(|at| at.parse().ok());
     let (Some(id), Some(at_s)) = (text("webhook-id"), at_s) else { return false };
-    text("webhook-signature") == Some(&*key.sign(id, at_s, body))
+    let expected = key.sign(id, at_s, body);
+    text("webhook-signature").is_some_and(|all| all.split(' ').any(|it| it == expected))
 }

@@ -22,6 +22,7 @@ mod incidents;
 mod leases;
 mod leaves;
 mod lists;
+mod live;
 mod many_subscriptions;
 mod messages;
 mod overview;
