@@ -259,6 +259,13 @@ impl Client {
         if !channel.claim.is_same_part(&claim) || channel.auth.subject() != auth.subject() {
             return Err(PartError::Token("it has another user, name or args than the first one"));
         }
+        if channel.auth.info() != auth.info() {
+            // Renders and presence have the info of the join, which may name a former role.
+            let (number, error) = (channel.number, PartError::Lost);
+            self.part_ended(number, &PartEnd { error, has_joined: true });
+            self.hide_untracked();
+            return Ok(());
+        }
         channel.auth = auth;
         // After an error, the session ends.
         self.use_oldest_token().map_err(|_| PartError::Lost)
