@@ -57,7 +57,7 @@ interface Join {
 const ERROR_EVENT = 'waxwing:error';
 /** A reply that no listener of phoenix.js receives. */
 const IGNORED: Reply = { status: 'ignored' };
-const NEEDS_TOKEN = ['token_expired', 'removed'];
+const NEEDS_TOKEN = ['token_expired', 'removed', 'revoked'];
 /** Refusals that the state can't have caused. */
 const NOT_FOR_STATE = ['unauthenticated', 'live_off'];
 
@@ -65,7 +65,6 @@ const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 export class Part implements TokenHolder {
   readonly channel: PartChannel;
-  token: string;
   isStateRefused = false;
   private html: Uint8Array = new Uint8Array();
   private seal: string | undefined;
@@ -82,11 +81,11 @@ export class Part implements TokenHolder {
 
   constructor(
     readonly id: string,
+    public token: string,
     join: () => Join,
     open: (payload: () => object) => PartChannel,
     private readonly renewal: Renewal,
   ) {
-    this.token = document.getElementById(id)?.dataset.phxSession ?? '';
     const channel = (this.channel = open(() => this.joinPayload(join())));
     const push = channel.push.bind(channel);
     channel.push = (...args) => this.observe(push(...args));

@@ -4,6 +4,7 @@
 // Invariant: the page reloads only after the backend has answered, so it never becomes the
 // browser's error page.
 import { claimsOf } from '../src/browser/claims.js';
+import { pageStorage } from '../src/browser/storage.js';
 import { report } from './report.js';
 
 export interface TokenHolder {
@@ -22,8 +23,9 @@ const PAUSE_MS_MAX = 30_000;
 const REQUEST_MS = 20_000;
 /** The life of a token without `iat`, and the longest one that counts. */
 const LIFE_S = 3600;
-/** A page that has just been reloaded stays for this time. */
-const RELOAD_MS = 10_000;
+/** A page that the script has reloaded stays for this time. The key in the storage marks it. */
+const STAY_MS = 10_000;
+const RELOADED = 'waxwing:reloaded';
 /** Statuses below 500 that say nothing about the user's rights. */
 const TRY_LATER = [408, 425, 429];
 
@@ -31,6 +33,7 @@ const TRY_LATER = [408, 425, 429];
 export class Renewal {
   private readonly address = location.href;
   private readonly parts = new Set<TokenHolder>();
+  private readonly stayUntil = pageStorage()?.getItem(RELOADED) ? performance.now() + STAY_MS : 0;
   private timer: number | undefined;
   private dueAt = Infinity;
   private lastAt = -Infinity;
@@ -40,6 +43,7 @@ export class Renewal {
   private isFailing = false;
 
   constructor() {
+    pageStorage()?.setItem(RELOADED, '');
     document.addEventListener('visibilitychange', () => {
       if (document.visibilityState === 'visible') this.soon();
     });
@@ -116,10 +120,8 @@ export class Renewal {
   }
 
   private reload(part: TokenHolder): void {
-    const [load] = performance.getEntriesByType('navigation') as PerformanceNavigationTiming[];
-    if (load?.type === 'reload' && performance.now() < RELOAD_MS) {
-      return this.renewAt(RELOAD_MS + PAUSE_MS);
-    }
+    if (performance.now() < this.stayUntil) return this.renewAt(this.stayUntil);
+    pageStorage()?.setItem(RELOADED, 'true');
     console.info(`waxwing: the page reloads, because its user no longer gets ${part.id}`);
     // Otherwise the browser would repeat a POST that has led to this page.
     history.replaceState(history.state, '', location.href);

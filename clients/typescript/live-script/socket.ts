@@ -60,9 +60,12 @@ export class PageSocket extends Socket {
   }
 
   override channel(topic: string, params?: object): Channel {
-    if (!topic.startsWith('lv:')) return super.channel(topic, params);
+    const id = /^lv:(.+)/.exec(topic)?.[1];
+    const token = id && document.getElementById(id)?.dataset.phxSession;
+    // LiveView also creates a channel for the body, and never joins it.
+    if (!token) return super.channel(topic, params);
     const open = (payload: () => object) => super.channel(topic, payload) as unknown as PartChannel;
-    const part = new Part(topic.slice('lv:'.length), params as () => object, open, this.renewal);
+    const part = new Part(id, token, params as () => object, open, this.renewal);
     return part.channel as unknown as Channel;
   }
 
