@@ -49,6 +49,9 @@ use call::LiveCalls;
 use schedule::PartId;
 use site::{Input, NewPart, Site, WaitingEvent};
 
+/// Largest number of events of a part that wait for an earlier one.
+const EVENTS_MAX: usize = 64;
+
 #[derive(Debug, Clone)]
 pub struct LiveDeps {
     pub transport: Arc<dyn Transport>,
@@ -67,7 +70,6 @@ pub struct LivePages(Arc<Shared>);
 struct Shared {
     deps: LiveDeps,
     backends: Backends<LiveCalls>,
-    /// The rates of connections limit what these queues receive.
     sites: Mutex<HashMap<Namespace, mpsc::UnboundedSender<Input>>>,
     last_part: AtomicU64,
     parts: AtomicU64,
@@ -94,6 +96,8 @@ pub struct Join {
 pub struct Part {
     id: PartId,
     site: mpsc::UnboundedSender<Input>,
+    /// Each event without a result has a clone.
+    open_events: Arc<()>,
 }
 
 /// Why the node has ended a part.
@@ -157,6 +161,7 @@ impl LivePages {
         let mut sites = self.0.sites.lock();
         let running = sites.get(&namespace).filter(|site| !site.is_closed()).cloned();
         let site = running.unwrap_or_else(|| {
+            #[allow(clippy::disallowed_methods, reason = "joins and events wait for their results")]
             let (site, inbox) = mpsc::unbounded_channel();
             let run = Box::pin(Site::new(self.0.clone(), namespace.clone()).run(inbox));
             self.0.deps.supervisor.spawn_in(&namespace, Task::LivePages, run);
@@ -167,7 +172,7 @@ impl LivePages {
         let _ = site.send(Input::Join(Box::new(NewPart { id, join, end })));
         drop(sites);
         let lost = PartEnd { error: PartError::Lost, has_joined: true };
-        (Part { id, site }, async { ended.await.unwrap_or(lost) })
+        (Part { id, site, open_events: Arc::default() }, async { ended.await.unwrap_or(lost) })
     }
 
     pub fn report(&self) -> LiveReport {
@@ -202,8 +207,16 @@ impl Part {
     ) -> impl Future<Output = Result<(), PartError>> + Send + use<> {
         let (done, result) = oneshot::channel();
         let waiting = WaitingEvent { auth, event, reference, done };
-        let _ = self.site.send(Input::Event(self.id, Box::new(waiting)));
-        async { result.await.unwrap_or(Err(PartError::Lost)) }
+        // The oldest event is with the backend.
+        let has_room = Arc::strong_count(&self.open_events) - 1 <= EVENTS_MAX;
+        let counted = has_room.then(|| self.open_events.clone());
+        if has_room {
+            let _ = self.site.send(Input::Event(self.id, Box::new(waiting)));
+        }
+        async move {
+            let _counted = counted.ok_or(PartError::TooManyEvents)?;
+            result.await.unwrap_or(Err(PartError::Lost))
+        }
     }
 }
 

@@ -21,8 +21,6 @@ use waxwing_base::types::Time;
 
 use super::view::View;
 
-/// Largest number of events of a part that wait for an earlier one.
-const EVENTS_MAX: usize = 64;
 /// The rest after a failed render, for each failure in a row up to `FAILURES_COUNTED`.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 const FAILURES_COUNTED: u32 = 4;
@@ -194,14 +192,10 @@ impl<E> Schedule<E> {
         }
     }
 
-    /// Returns the event if too many wait, or if the part has ended.
-    pub(crate) fn event(&mut self, id: PartId, event: E) -> Result<(), E> {
-        match self.parts.get_mut(&id).filter(|part| part.events.len() < EVENTS_MAX) {
-            Some(part) => part.events.push_back(event),
-            None => return Err(event),
-        }
+    /// Drops the event if the part has ended.
+    pub(crate) fn event(&mut self, id: PartId, event: E) {
+        self.parts.entry(id).and_modify(|part| part.events.push_back(event));
         self.place(id);
-        Ok(())
     }
 
     /// The newest event that has not begun.

@@ -83,6 +83,7 @@ struct OpenPart {
     end: oneshot::Sender<PartEnd>,
 }
 
+#[derive(PartialEq, Eq, Hash)]
 struct OpenJoin {
     reference: Box<str>,
     version: Option<String>,

@@ -61,11 +61,7 @@ impl Site {
             let replaced = std::mem::replace(last, new).waiting;
             return self.reply(id, replaced, "{}");
         }
-        if let Err(refused) = self.schedule.event(id, new) {
-            let is_open = self.parts.contains_key(&id);
-            let error = if is_open { PartError::TooManyEvents } else { PartError::Lost };
-            let _ = refused.waiting.done.send(Err(error));
-        }
+        self.schedule.event(id, new);
     }
 
     pub(super) fn begin_event(&mut self, id: PartId, view: Arc<View>, queued: QueuedEvent) {

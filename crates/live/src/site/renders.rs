@@ -29,14 +29,25 @@ pub(super) struct AnsweredRender {
     result: Result<Rendered, PartError>,
 }
 
-/// The frames for one new HTML, by what the pages have and want.
+/// The frames for one new HTML.
 #[derive(Default)]
 struct Encoded {
-    /// By the wish for deltas.
-    joins: HashMap<bool, String>,
-    /// By the address of the old HTML, the wish for deltas, and the form. The value keeps the
-    /// address in use. A frame is empty if nothing has changed.
-    diffs: HashMap<(usize, bool, usize), (Option<Arc<Html>>, Bytes)>,
+    /// The members of the first diff, by the wish for deltas.
+    first: HashMap<bool, String>,
+    /// Most pages use the same references for their first join.
+    joins: HashMap<(Wire, Box<str>, OpenJoin), Bytes>,
+    /// By the address of the old HTML.
+    diffs: HashMap<(Wire, usize), Diff>,
+}
+
+/// The index of a page's form, and its wish for deltas.
+type Wire = (usize, bool);
+
+struct Diff {
+    /// `None` if nothing has changed.
+    frame: Option<Bytes>,
+    /// Keeps its address in use.
+    _old: Option<Arc<Html>>,
 }
 
 impl Site {
@@ -141,25 +152,23 @@ impl Site {
         let old = std::mem::replace(&mut part.html, html.is_kept().then(|| html.clone()));
         part.failure = None;
         let (page, wants_deltas) = (&part.page, part.page.wants_deltas);
-        if let Some(OpenJoin { reference, version }) = part.join.take().as_deref() {
-            let first = || html.diff(None, wants_deltas).join(",");
-            let diff = encoded.joins.entry(wants_deltas).or_insert_with(first);
-            return Some(page.reply(
-                channel,
-                Some(reference),
-                &join_response(diff, version.as_deref()),
-            ));
+        let wire = (page.form.index(), wants_deltas);
+        if let Some(join) = part.join.take() {
+            let key = (wire, page.join_ref.clone(), *join);
+            let reply = encoded.joins.entry(key).or_insert_with_key(|(_, _, join)| {
+                let first = || html.diff(None, wants_deltas).join(",");
+                let diff = encoded.first.entry(wants_deltas).or_insert_with(first);
+                let response = join_response(diff, join.version.as_deref());
+                page.reply(channel, Some(&join.reference), &response)
+            });
+            return Some(reply.clone());
         }
-        let key = (
-            old.as_ref().map_or(0, |old| Arc::as_ptr(old).addr()),
-            wants_deltas,
-            page.form.index(),
-        );
-        let (_, frame) = encoded.diffs.entry(key).or_insert_with(|| {
+        let address = old.as_ref().map_or(0, |old| Arc::as_ptr(old).addr());
+        let diff = encoded.diffs.entry((wire, address)).or_insert_with(|| {
             let diff = html.diff(old.as_deref(), wants_deltas);
             let frame = (!diff.is_empty()).then(|| page.broadcast(channel, "diff", &object(&diff)));
-            (old, frame.unwrap_or_default())
+            Diff { frame, _old: old }
         });
-        Some(frame.clone()).filter(|frame| !frame.is_empty())
+        diff.frame.clone()
     }
 }
