@@ -169,7 +169,8 @@ async fn each_of_1000_events_gets_a_reply() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn state_survives_drain_and_death_of_node() {
-    let mut site = Site::with(&["a", "b", "c"], RULE, |_| ()).await;
+    let file = format!("{RULE}handler = {{ timeout = \"8s\" }}");
+    let mut site = Site::with(&["a", "b", "c"], &file, |_| ()).await;
     let token = board("ann");
     let mut page = site.open_on("c", &token).await;
     let held = site.database.events.write().await;
@@ -180,8 +181,8 @@ async fn state_survives_drain_and_death_of_node() {
         until("the page is due to leave", async || node.broker().finishing() > 0).await;
         drop(held);
     };
-    // The page is due in the first half of this time, before the call reaches its time limit.
-    let drain = node.drain(Duration::from_secs(6));
+    // The page is due after two thirds of this time at most, within the call's time limit.
+    let drain = node.drain(Duration::from_secs(9));
     within("the node drains", async { tokio::join!(drain, answer) }).await;
     page.outcome(&open).await.unwrap();
     assert_eq!((page.closed().await, count(&page)), (1012, json!(1)));
