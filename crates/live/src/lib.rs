@@ -218,6 +218,18 @@ impl Part {
             result.await.unwrap_or(Err(PartError::Lost))
         }
     }
+
+    /// Continues with a new token. The reply has a new seal, because the state in this token can
+    /// differ, and because secrets are replaced. The future completes when the reply is sent.
+    pub fn renew(
+        &self,
+        auth: AuthContext,
+        reference: Option<Box<str>>,
+    ) -> impl Future<Output = ()> + Send + use<> {
+        let (done, answered) = oneshot::channel();
+        let _ = self.site.send(Input::Renew { id: self.id, auth, reference, done });
+        async { _ = answered.await }
+    }
 }
 
 impl Drop for Part {

@@ -27,6 +27,7 @@ use waxwing_webhook::Call;
 
 pub(crate) use events::WaitingEvent;
 
+use super::answer::Rendered;
 use super::call::Subject;
 use super::frames::{Html, Page};
 use super::schedule::{PartId, Schedule, ScheduleLimits, Step};
@@ -43,6 +44,7 @@ const JOIN_TIME_MAX: Duration = Duration::from_secs(8);
 pub(crate) enum Input {
     Join(Box<NewPart>),
     Event(PartId, Box<WaitingEvent>),
+    Renew { id: PartId, auth: AuthContext, reference: Option<Box<str>>, done: oneshot::Sender<()> },
     Leave(PartId),
     Report(SessionId, oneshot::Sender<Vec<PartReport>>),
 }
@@ -145,6 +147,10 @@ impl Site {
         match input {
             Input::Join(new) => self.join(*new),
             Input::Event(id, event) => self.queue_event(id, *event),
+            Input::Renew { id, auth, reference, done } => {
+                self.renew(id, auth, reference.as_deref());
+                let _ = done.send(());
+            }
             Input::Leave(id) => self.end(id, PartError::Lost),
             Input::Report(session, reply) => _ = reply.send(self.report(session)),
         }
@@ -198,6 +204,19 @@ impl Site {
         self.parts.insert(id, part);
         self.joins.push_back((self.shared.deps.clock.now() + JOIN_TIME_MAX, id));
         self.schedule.join(id, view);
+    }
+
+    fn renew(&mut self, id: PartId, auth: AuthContext, reference: Option<&str>) {
+        let (Some(part), Some(view)) = (self.parts.get_mut(&id), self.schedule.view(id)) else {
+            return;
+        };
+        let seal = with_sealer(&auth, view, |sealer| sealer.seal(&view.state));
+        let response = part.page.event_response(Vec::new(), seal, &Rendered::default());
+        let reply = part.page.reply(&view.channel, reference, &response);
+        part.auth = auth;
+        if !self.send(id, reply) {
+            self.pause(id);
+        }
     }
 
     fn end(&mut self, id: PartId, error: PartError) {

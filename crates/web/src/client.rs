@@ -171,6 +171,7 @@ enum Done {
     Answered(Box<AnsweredEvent>),
     PartEnded(u32, Box<PartEnd>),
     PartEvent(Box<FinishedEvent>),
+    PartRenewed,
     HasRoom,
     MayReport,
     /// The client has had the time to receive its last `phx_error`.
@@ -376,6 +377,7 @@ impl Client {
             Done::Answered(answered) => self.answered(*answered),
             Done::PartEnded(number, end) => self.part_ended(number, &end),
             Done::PartEvent(finished) => self.part_event_finished(&finished),
+            Done::PartRenewed => {}
             Done::HasRoom => self.work().is_full = false,
             Done::MayReport => self.next_reports(),
             Done::LastEventsRead { session_number } => {

@@ -200,11 +200,15 @@ async fn seal_survives_replacement_of_the_secret() {
     let mut page = Page::connect(site.web("a")).await;
     assert_eq!(page.join_with(&new_token, json!({ "seal": old_seal })).await, Ok(()));
     page.click("add").await.unwrap();
+    let mut idle = Page::connect(site.web("a")).await;
+    assert_eq!(idle.join_with(&counter("ann"), json!({ "seal": old_seal })).await, Ok(()));
+    assert_eq!(renew(&mut idle, &new_token).await, "ok");
 
     site.save(&format!("secrets = [2]\n{RULE}"));
     old_page.end().await;
     assert!(old_page.join(&counter("ann")).await.is_err());
     assert_eq!(count_with(&site, &new_token, &json!(page.seal)).await, 2);
+    assert_eq!(count_with(&site, &new_token, &json!(idle.seal)).await, 1);
     assert_eq!(count_with(&site, &new_token, &old_seal).await, 0);
     page.click("add").await.unwrap();
     assert_eq!(count(&page), 3);

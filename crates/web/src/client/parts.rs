@@ -15,6 +15,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use waxwing_base::types::Time;
@@ -98,9 +99,10 @@ impl Client {
             }
             ("heartbeat", None) => return Some(message),
             ("access_token", at) => {
-                match at.ok_or(PartError::Lost).and_then(|at| self.renew_part(at, &message)) {
-                    Ok(()) => self.answer(&message, Status::Ok, &json!({})),
-                    Err(error) => self.answer(&message, Status::Error, &refusal_response(&error)),
+                if let Err(error) =
+                    at.ok_or(PartError::Lost).and_then(|at| self.renew_part(at, &message))
+                {
+                    self.answer(&message, Status::Error, &refusal_response(&error));
                 }
             }
             (_, at) => self.send_to_part(at, message),
@@ -250,6 +252,7 @@ impl Client {
         ended.iter().for_each(|topic| _ = self.hide(topic));
     }
 
+    /// The caller sends the reply after an error.
     fn renew_part(&mut self, at: usize, message: &ClientMessage) -> Result<(), PartError> {
         self.take_event().map_err(|_| PartError::TooManyEvents)?;
         let payload: Value = serde_json::from_slice(json_of(message)).unwrap_or_default();
@@ -264,11 +267,18 @@ impl Client {
             let (number, error) = (channel.number, PartError::Lost);
             self.part_ended(number, &PartEnd { error, has_joined: true });
             self.hide_untracked();
+            self.answer(message, Status::Ok, &json!({}));
             return Ok(());
         }
-        channel.auth = auth;
+        channel.auth = auth.clone();
         // After an error, the session ends.
-        self.use_oldest_token().map_err(|_| PartError::Lost)
+        self.use_oldest_token().map_err(|_| PartError::Lost)?;
+        let Some(PartChannel { stage: Stage::Open(part), .. }) = self.parts().get(at) else {
+            return Err(PartError::Lost);
+        };
+        let answered = part.renew(auth, message.reference.clone());
+        self.run(answered.map(|()| Done::PartRenewed));
+        Ok(())
     }
 }
 
