@@ -170,7 +170,8 @@ impl Site {
     fn run_timers(&mut self, now: Time) {
         self.schedule.limits = schedule_limits(&self.shared);
         self.schedule.run_timers(now);
-        while let Some((_, id)) = self.joins.pop_front_if(|(at, _)| *at <= now) {
+        while let Some(&(_, id)) = self.joins.front().filter(|(at, _)| *at <= now) {
+            self.joins.pop_front();
             if let Some(part) = self.parts.get_mut(&id).filter(|part| part.join.is_some()) {
                 let failure = part.failure.take().map_or(HandlerError::Busy, |it| *it);
                 self.end(id, failure.into());
