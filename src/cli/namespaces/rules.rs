@@ -26,11 +26,12 @@ const RULE_TIMEOUT_MIN: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "A rule keeps the settings that you don't give. If several rules match a topic, the strictest --join counts: off, then handler, then token. For every other setting, \
+    after_help = "A rule keeps the settings that you don't give. If several rules match a topic, the strictest --join counts: off, then live, then handler, then token. For every other setting, \
                   only the rule with the longest text before its first wildcard counts. Without a rule, rights decide who joins, clients may send no events, and nothing is kept.\n\n\
                   Examples:\n  waxwing namespace rule default 'room:*' --client-events typing,cursor\n  \
                   waxwing namespace rule acme 'room:*' --history '100 5m' --history-events chat\n  waxwing namespace rule acme 'room:old*' --join off\n  waxwing namespace rule acme 'room:old*' --remove\n  \
-                  waxwing namespace rule acme 'chat:*' --join handler --handler https://app.example.com/waxwing --handler-secret-file chat.secret"
+                  waxwing namespace rule acme 'chat:*' --join handler --handler https://app.example.com/waxwing --handler-secret-file chat.secret\n  \
+                  waxwing namespace rule acme 'lv:*' --join live --handler https://app.example.com/waxwing --handler-secret-file app.secret"
 )]
 pub(super) struct RuleArgs {
     /// Name of the namespace or template.
@@ -249,7 +250,7 @@ fn kept_client_events(namespace: &str, rules: &[RawTopicRule], changed: &str) ->
     all.iter().map(describe).collect()
 }
 
-/// The patterns with `join = handler` that have topics without a handler.
+/// The patterns with `join = handler` or `join = live` that have topics without a handler.
 fn without_handler(rules: &[RawTopicRule]) -> impl Iterator<Item = &str> {
     let has_handler = |rule: &RawTopicRule| {
         let url = rule.handler.as_ref().and_then(|handler| handler.url.as_deref());
@@ -259,7 +260,8 @@ fn without_handler(rules: &[RawTopicRule]) -> impl Iterator<Item = &str> {
         let mut of_handlers = rules.iter().filter(|rule| has_handler(rule));
         of_handlers.any(|rule| covers(rule.pattern.as_bytes(), pattern.as_bytes()))
     };
-    let closed = rules.iter().filter(|rule| rule.join == Some(JoinRule::Handler));
+    let closed =
+        rules.iter().filter(|it| matches!(it.join, Some(JoinRule::Handler | JoinRule::Live)));
     closed.map(|rule| &*rule.pattern).filter(move |pattern| !is_served(pattern))
 }
 
@@ -313,10 +315,11 @@ mod tests {
             rule("chat:*", Some(JoinRule::Handler), url),
             rule("chat:vip", Some(JoinRule::Handler), None),
             rule("room:vip", None, url),
+            rule("lv:*", Some(JoinRule::Live), None),
             rule("lobby", Some(JoinRule::Token), None),
             rule("club", Some(JoinRule::Handler), Some("")),
         ];
-        assert_eq!(without_handler(&rules).collect::<Vec<_>>(), ["room:*", "club"]);
+        assert_eq!(without_handler(&rules).collect::<Vec<_>>(), ["room:*", "lv:*", "club"]);
     }
 
     #[test]
@@ -348,6 +351,7 @@ mod tests {
         };
         for (line, expected) in [
             ("acme room:* --join off", Ok("room:*: join off")),
+            ("acme lv:* --join live", Ok("lv:*: join live")),
             ("acme * --client-events typing,cursor", Ok("*: client events typing,cursor")),
             ("a-* x --join token --client-events none", Ok("x: join token, no client events")),
             ("acme x --history 9 --history-events a,b", Ok("x: history 9, history events a,b")),
