@@ -1,5 +1,7 @@
 //! `waxwing handler`: shows the handlers that a node calls, or tests one.
 
+mod live;
+
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -17,18 +19,20 @@ use waxwing_webhook::HttpTransport;
 use super::Globals;
 use super::admin::Admin;
 use super::failure::{Hinted, Usage};
+use super::implied;
 use super::members::seconds;
 use super::output::{Mark, Table, age, counted, escape_line, json, line, print_notice, thousands};
 
 /// The variable of the setting `security.handler_networks`.
 pub(super) const NETWORKS_VARIABLE: &str = "WAXWING_SECURITY_HANDLER_NETWORKS";
-/// This many bytes of an invalid answer are shown.
+/// This many bytes of an invalid answer or of HTML are shown.
 const SHOWN_LEN: usize = 300;
 
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  waxwing handler\n  waxwing handler test http://localhost:8000/waxwing --secret-file chat.secret\n  \
-                  waxwing handler test http://localhost:8000/waxwing --secret-file chat.secret --event chat --payload '{\"text\": \"hi\"}'"
+                  waxwing handler test http://localhost:8000/waxwing --secret-file chat.secret --event chat --payload '{\"text\": \"hi\"}'\n  \
+                  waxwing handler test http://localhost:8000/waxwing --live Counter --event add --state '{\"count\": 1}'"
 )]
 pub struct HandlerArgs {
     #[command(subcommand)]
@@ -46,9 +50,9 @@ struct TestArgs {
     /// Address of the handler, as in its topic rule.
     #[arg(value_name = "URL", value_parser = url)]
     url: String,
-    /// File with the secret that signs the calls.
+    /// File with the secret that signs the calls. Default: the secret in WAXWING_APP or .env.
     #[arg(long, value_name = "FILE")]
-    secret_file: PathBuf,
+    secret_file: Option<PathBuf>,
     /// Topic of the sample call.
     #[arg(long, value_name = "TOPIC", default_value = "test")]
     topic: String,
@@ -68,6 +72,8 @@ struct TestArgs {
     /// Networks in which the handler may use http, as in the setting security.handler_networks.
     #[arg(long, value_name = "NETWORK", env = NETWORKS_VARIABLE, value_delimiter = ',')]
     security_handler_networks: Vec<String>,
+    #[command(flatten)]
+    part: live::PartArgs,
 }
 
 fn url(text: &str) -> Result<String, String> {
@@ -149,15 +155,28 @@ fn draw(handlers: &HandlersStatus) -> String {
 
 /// Sends the calls from this program, without a node.
 async fn test(args: TestArgs, globals: &Globals) -> anyhow::Result<()> {
-    let secret = read_private(&args.secret_file).map_err(anyhow::Error::msg)?;
+    let secret = match &args.secret_file {
+        Some(file) => read_private(file).map_err(anyhow::Error::msg)?,
+        None => {
+            let what = "no secret to sign the call; add --secret-file FILE, or run this in the folder of the application's .env";
+            let app = implied::app().map_err(Usage)?.ok_or_else(|| Usage(what.to_owned()))?;
+            app.secret.handler_secret()
+        }
+    };
     let raw = RawHandler {
-        url: Some(args.url),
+        url: Some(args.url.clone()),
         secret: Some(secret.trim().to_owned()),
         calls: Some(args.calls),
         timeout: Some(humantime::format_duration(globals.timeout).to_string()),
         ..RawHandler::default()
     };
     let handler = Arc::new(Handler::new(&raw).map_err(Usage)?);
+    let networks = args.security_handler_networks.iter().map(|text| text.trim());
+    let networks = networks.filter(|text| !text.is_empty()).map(AddressRange::parse);
+    let transport = HttpTransport::new(networks.collect::<Result<_, _>>().map_err(Usage)?);
+    if let Some(sample) = live::sample(&args, globals)? {
+        return live::report(&sample, &sample.send(&handler, &transport).await, globals);
+    }
     let namespace = globals.namespace.clone().unwrap_or_default();
     let sample = Sample {
         namespace,
@@ -166,9 +185,6 @@ async fn test(args: TestArgs, globals: &Globals) -> anyhow::Result<()> {
         event: args.event,
         payload: args.payload,
     };
-    let networks = args.security_handler_networks.iter().map(|text| text.trim());
-    let networks = networks.filter(|text| !text.is_empty()).map(AddressRange::parse);
-    let transport = HttpTransport::new(networks.collect::<Result<_, _>>().map_err(Usage)?);
     let result = sample.send(&handler, &transport).await;
     if globals.wants_json() {
         json(&object(&result)?)?;
@@ -183,8 +199,7 @@ async fn test(args: TestArgs, globals: &Globals) -> anyhow::Result<()> {
                 line(&format!("meaning  {}", escape_line(&meaning)))?;
             }
         } else if !result.body.is_empty() {
-            let start = String::from_utf8_lossy(&result.body[..result.body.len().min(SHOWN_LEN)]);
-            line(&format!("answer   {}", escape_line(&start)))?;
+            line(&format!("answer   {}", start_of(&result.body)))?;
         }
     }
     if !result.ignored.is_empty() {
@@ -202,6 +217,10 @@ async fn test(args: TestArgs, globals: &Globals) -> anyhow::Result<()> {
     };
     let what = format!("the {call} call failed: {failure}");
     Err(Hinted { what, hint: failure.advice().to_owned() }.into())
+}
+
+fn start_of(body: &[u8]) -> String {
+    escape_line(&String::from_utf8_lossy(&body[..body.len().min(SHOWN_LEN)]))
 }
 
 /// Explains an answer in one sentence.

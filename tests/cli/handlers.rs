@@ -6,9 +6,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use axum::body::Bytes;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse as _, Response};
-use cluster_tests::cli::{Output, run};
+use cluster_tests::cli::{Output, output, run, waxwing};
 use cluster_tests::ports::reserve_tcp;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use waxwing_rights::development::HANDLER_SECRET;
@@ -16,7 +16,8 @@ use waxwing_rights::handler::{Handler, RawHandler};
 
 use crate::mock_nodes::MockNodes;
 
-/// An application that gives a different answer for each path, and checks the signatures.
+/// An application that gives a different answer for each path, and checks the signatures. A query
+/// replaces its secret.
 struct Backend {
     _runtime: Runtime,
     address: SocketAddr,
@@ -25,7 +26,7 @@ struct Backend {
 
 async fn respond(uri: Uri, headers: HeaderMap, body: Bytes) -> Response {
     let url = Some("http://localhost/".to_owned());
-    let secret = Some(HANDLER_SECRET.to_owned());
+    let secret = Some(uri.query().unwrap_or(HANDLER_SECRET).to_owned());
     let key = Handler::new(&RawHandler { url, secret, ..RawHandler::default() }).expect("valid");
     let text = |name: &str| headers[name].to_str().expect("text");
     let at_s = text("webhook-timestamp").parse().expect("a time");
@@ -41,6 +42,12 @@ async fn respond(uri: Uri, headers: HeaderMap, body: Bytes) -> Response {
         "/join" => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
         "/express" if call["type"] == "join" => "\u{feff}{}".into_response(),
         "/express" | "/text" => "OK".into_response(),
+        "/live" if call["name"] != "Counter" => {
+            r#"{"status":"error","response":{"reason":"unknown_part"}}"#.into_response()
+        }
+        "/live" => r#"{"html":"<b>\n  2</b>","state":{"n":2},"topics":["t"],
+            "effects":[{"type":"publish","topic":"board","event":"e"}]}"#
+            .into_response(),
         "/csrf" => StatusCode::FORBIDDEN.into_response(),
         "/old" => (StatusCode::FOUND, [(header::LOCATION, "/ok")]).into_response(),
         _ => "<html>".into_response(),
@@ -96,6 +103,53 @@ fn sample_call_explains_the_answer() {
     assert_eq!(result["request"]["topic"], "test");
     let ran = backend.test("/typo", HANDLER_SECRET, &[]);
     assert!(ran.code == 0 && ran.stderr.contains(": allowed, effect;"), "{}", ran.stderr);
+}
+
+#[test]
+fn live_sample_shows_what_a_node_takes() {
+    let backend = Backend::start();
+    let test = |path, flags: &str| {
+        backend.test(path, HANDLER_SECRET, &flags.split(' ').collect::<Vec<_>>())
+    };
+    let shown = "meaning  the part shows 11 bytes of HTML\nhtml     <b> 2</b>\n";
+    for (flags, expected) in [
+        ("--live Counter", format!("{shown}topics   [\"t\"]\n")),
+        (
+            "--live Counter --event add",
+            format!("{shown}state    {{\"n\":2}}\ntopics   [\"t\"]\npublish  [\"board\"]\n"),
+        ),
+        (
+            "--live Other",
+            "the part shows nothing new; the page receives the error unknown_part".into(),
+        ),
+    ] {
+        let ran = test("/live", flags).expect_code(0);
+        assert!(ran.stdout.contains(&expected), "{flags}: {}", ran.stdout);
+    }
+    let flags = r#"--live Counter --args {"team":7} --user ann --event add --form a=1&a=2 -o json"#;
+    let result = test("/live", flags).json();
+    let call = &result["request"];
+    assert_eq!(
+        json!([call["type"], call["args"], call["state"], call["user"], call["form"]]),
+        json!(["live_event", { "team": 7 }, {}, "ann", { "a": ["1", "2"] }])
+    );
+    assert_eq!(result["answers"][0]["state"]["n"], 2);
+    test("/ok", "--live Counter").expect_error(1, "has no html");
+    test("/csrf", "--live Counter --event add").expect_error(1, "the live_event call failed");
+    test("/live", "--live Counter --payload {\"a\":1}").expect_error(64, "add --event");
+}
+
+#[test]
+fn sample_without_secret_file_uses_the_app() {
+    let backend = Backend::start();
+    let url = format!("http://{}/ok", backend.address);
+    let run = |args: &[&str]| output(waxwing(args).current_dir(&backend.dir));
+    run(&["handler", "test", &url]).expect_error(64, "add --secret-file");
+    let _ = run(&["init"]).expect_code(0);
+    let app = run(&["app", "show", "-o", "json"]).json();
+    let secret = app["handler_secret"].as_str().unwrap();
+    run(&["handler", "test", &url]).expect_error(1, "the same secret");
+    let _ = run(&["handler", "test", &format!("{url}?{secret}")]).expect_code(0);
 }
 
 #[test]

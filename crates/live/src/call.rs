@@ -106,7 +106,12 @@ impl Subject<'_> {
         self.call(auth.subject(), auth.info(), Some(event))
     }
 
-    fn call(self, user: Option<&str>, info: Option<&str>, event: Option<&PageEvent>) -> Call {
+    pub(crate) fn call(
+        self,
+        user: Option<&str>,
+        info: Option<&str>,
+        event: Option<&PageEvent>,
+    ) -> Call {
         let Self { namespace, view, presences, at_ms } = self;
         let kind = event.map_or(RENDER, PageEvent::kind);
         let id = random_id(kind);

@@ -21,6 +21,7 @@ mod error;
 mod event;
 mod frames;
 pub mod fuzz;
+mod sample;
 mod schedule;
 mod seal;
 mod site;
@@ -44,6 +45,7 @@ pub use claim::Claim;
 pub use error::PartError;
 pub use event::PageEvent;
 pub use frames::{Page, failure_response};
+pub use sample::{Sample, SampleAnswer, SampleResult};
 
 use call::LiveCalls;
 use schedule::PartId;
