@@ -25,6 +25,7 @@ mod keys;
 mod lease;
 mod members;
 mod namespaces;
+mod new;
 mod operate;
 pub mod output;
 mod presence;
@@ -81,6 +82,8 @@ pub struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    /// Create a Django or Express application with login, teams and a live board.
+    New(new::NewArgs),
     /// Write the files of an application, for development or for production.
     Init(Box<init::InitArgs>),
     /// Run a node until a signal or a command stops it.
@@ -195,6 +198,7 @@ pub async fn run(cli: Cli) -> ExitCode {
     cli.globals.color.apply();
     let globals = &cli.globals;
     let done = match cli.command {
+        Command::New(args) => new::run(&args, globals),
         Command::Init(args) => init::run(&args, globals),
         Command::Start(args) => start::run(*args).await,
         Command::Dev(args) => dev::run(&args).await,

@@ -3,7 +3,7 @@
 //! Invariant: no file is overwritten and no line is changed, so a second run adds only what is
 //! missing.
 
-mod files;
+pub(super) mod files;
 mod platforms;
 mod production;
 
@@ -136,7 +136,7 @@ pub(super) fn complete_env(app_file: &Path) -> anyhow::Result<Vec<&'static str>>
 }
 
 /// Makes a valid name of an app from the name of a folder.
-fn name_from(folder: &str) -> String {
+pub(super) fn name_from(folder: &str) -> String {
     let words = folder.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
     let mut name = words.collect::<Vec<_>>().join("-").to_ascii_lowercase();
     while !is_app_name(&name) || name.ends_with('-') {

@@ -63,7 +63,7 @@ impl Folder {
     }
 }
 
-fn contents(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+pub(crate) fn contents(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let Ok(entries) = fs::read_dir(path) else {
         return [(path.to_owned(), fs::read(path).unwrap())].into();
     };

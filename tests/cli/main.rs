@@ -9,6 +9,7 @@ mod handlers;
 mod history;
 mod init;
 mod mock_nodes;
+mod new;
 mod nodes;
 mod operators;
 mod settings;

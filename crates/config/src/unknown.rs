@@ -8,7 +8,7 @@ pub const START_VARIABLES: [&str; 4] =
     ["WAXWING_CONFIG", "WAXWING_THREADS", SECRET_VARIABLE, REDIS_PASSWORD_VARIABLE];
 
 /// Other variables with the prefix `WAXWING_`, which a node ignores.
-const OTHER_VARIABLES: [&str; 19] = [
+const OTHER_VARIABLES: [&str; 20] = [
     "WAXWING_APP",
     "WAXWING_NODE",
     "WAXWING_KEY",
@@ -30,6 +30,8 @@ const OTHER_VARIABLES: [&str; 19] = [
     "WAXWING_LEASE_NAMESPACE",
     "WAXWING_LEASE_OWNER",
     "WAXWING_LEASE_TOKEN",
+    // Written by `waxwing new` for the script of a starter.
+    "WAXWING_CLIENT",
     // Used by the tests to find the program and to store measurements.
     "WAXWING_BIN",
     "WAXWING_FIGURES",

@@ -9,9 +9,9 @@ use anyhow::Context as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
-pub(super) const PRIVATE: u32 = 0o600;
-pub(super) const PUBLIC: u32 = 0o644;
-pub(super) const SCRIPT: u32 = 0o755;
+pub(in crate::cli) const PRIVATE: u32 = 0o600;
+pub(in crate::cli) const PUBLIC: u32 = 0o644;
+pub(in crate::cli) const SCRIPT: u32 = 0o755;
 
 /// Replaces each `{{name}}` of a template. The caller has checked that the values need no escape.
 pub(super) fn fill(template: &str, values: &[(&str, &str)]) -> String {
@@ -21,14 +21,14 @@ pub(super) fn fill(template: &str, values: &[(&str, &str)]) -> String {
     values.iter().fold(template.to_owned(), replace)
 }
 
-pub(super) fn new_secret() -> anyhow::Result<String> {
+pub(in crate::cli) fn new_secret() -> anyhow::Result<String> {
     let mut random = [0; 32];
     getrandom::fill(&mut random).context("create a random secret")?;
     Ok(URL_SAFE_NO_PAD.encode(random))
 }
 
 /// Returns `false` if the file exists.
-pub(super) fn create(path: &Path, text: &str, mode: u32) -> anyhow::Result<bool> {
+pub(in crate::cli) fn create(path: &Path, text: &str, mode: u32) -> anyhow::Result<bool> {
     let written = match OpenOptions::new().write(true).create_new(true).mode(mode).open(path) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => return Ok(false),
         Err(error) => Err(error),
