@@ -102,6 +102,9 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("typescript", "the client for Node.js and browsers", typescript)
         .needs(TOOLS)
         .lanes(&[Second]),
+    step("starters", "waxwing new, until the board is in two windows", starters)
+        .needs(TOOLS)
+        .lanes(&[Second]),
     step("upgrade", "from each release to this program and back", released::upgrade)
         .needs(&["released-programs", "build", "apt"])
         .lanes(&[First, Second]),
@@ -256,6 +259,10 @@ fn handlers() -> Result<()> {
 
 fn viewers() -> Result<()> {
     python_script("scripts/bench.py live --viewers 300 --seconds 0.2 --rounds 2").run()
+}
+
+fn starters() -> Result<()> {
+    with_node("scripts/web-clients/starters.mjs")
 }
 
 fn packages() -> Result<()> {
