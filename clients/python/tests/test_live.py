@@ -7,6 +7,7 @@ import re
 import subprocess
 import sys
 from base64 import urlsafe_b64decode
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 from uuid import UUID
@@ -76,7 +77,8 @@ def test_tag_writes_first_html_and_token() -> None:
         "track": f"shop:{SHOP}",
         "shared": True,
     }
-    assert html.endswith(f">{LivePage.of(HttpResponse(html)).html}</div>")
+    assert html.endswith(f" data-phx-main>{LivePage.of(HttpResponse(html)).html}</div>")
+    assert "data-phx-main" not in show('{% live "Counter" %}')
 
 
 def test_script_tag_names_the_nodes() -> None:
@@ -96,6 +98,7 @@ def test_script_tag_names_the_nodes() -> None:
         ('"Counter" user="bob"', ValueError, "uses the name user"),
         ('"Counter" add=1', ValueError, "uses the name add"),
         ('"Counter" count="many"', TypeError, "Counter.count"),
+        (f'"Counter" text="{"a" * 9000}"', ValueError, "Counter is too long; keep ids"),
         ('"Counter" %}{% live "Counter" count=1', TemplateSyntaxError, "twice with equal args"),
     ],
 )
@@ -124,6 +127,50 @@ def test_wrong_class_names_its_mistake() -> None:
     for part, text in (("Paged", "name page"), ("Pushing", "name push"), ("Twin", "same name")):
         with pytest.raises(ImproperlyConfigured, match=text):
             LivePage(part)
+
+
+@pytest.mark.parametrize(
+    ("members", "text"),
+    [
+        ({"topics": ["user:{user}"]}, r"use args and state \(team\), or override get_topics"),
+        ({"topics": ["team:{team.id}"]}, "can't fill in"),
+        ({"topics": ["a"] * 33}, "at most 32 texts"),
+        ({"get_topics": lambda _: "team"}, "use a list"),
+        ({"track": ["team"]}, "use one text"),
+        ({"render": lambda _: HttpResponse()}, "returns a HttpResponse"),
+    ],
+)
+def test_wrong_member_names_its_mistake(members: dict[str, Any], text: str) -> None:
+    part = type("Wrong", (Live,), {"template": "counter.html", **members})
+    with pytest.raises(Exception, match=text):
+        LivePage(part, team=7)
+
+
+def test_event_sets_only_the_state() -> None:
+    class Untyped(Live):
+        template = "counter.html"
+        count = 0
+
+        @cached_property
+        def step(self) -> int:
+            return 1
+
+        @event
+        def assign(self, name: str) -> None:
+            setattr(self, name, self.step)
+
+    page = LivePage(Untyped, team=7)
+    page.send("assign", name="_temporary")
+    for name in ("count", "cuont", "team", "topics"):
+        with pytest.raises(TypeError, match=f"Untyped.{name} is no state"):
+            page.send("assign", name=name)
+    with pytest.raises(Refused, match="name is missing; read fields from the parameter form"):
+        page.submit("assign", {"name": "count"})
+
+
+def test_first_html_guesses_no_namespace() -> None:
+    assert "] None 0:" in show('{% live "shop-orders" shop=shop %}')
+    assert "] t-1 0:" in show('{% live "shop-orders" shop=shop namespace="t-1" %}')
 
 
 def test_event_changes_state_html_and_title() -> None:
@@ -223,7 +270,8 @@ def test_state_and_topics_follow_the_address() -> None:
 
 def test_shared_render_never_sees_the_user() -> None:
     expected = f"{SHOP.hex} all  January 06 [] default 0:\n"
-    assert expected in show('{% live "shop-orders" shop=shop info=it %}', it={"name": "Ann"})
+    tag = '{% live "shop-orders" shop=shop info=it namespace="default" %}'
+    assert expected in show(tag, it={"name": "Ann"})
     page = LivePage("shop-orders", user="ann", info={"name": "Ann"}, shop=SHOP)
     assert page.render() == page.patch("") == page.send("order") == expected
     assert page.answer["response"] == {"user": "ann", "info": {"name": "Ann"}}
@@ -238,6 +286,9 @@ def test_part_keeps_language_and_time_zone() -> None:
     with translation.override("fr"):
         assert "Januar 21" in german.send("order")
         assert "January 06" in english.render()
+    with timezone.override(timezone.get_fixed_timezone(120)):
+        fixed = LivePage("shop-orders", shop=SHOP)
+    assert "January 14" in fixed.render()
 
 
 def test_event_publishes_to_its_namespace(waxwing_fake: Fake) -> None:
@@ -254,6 +305,20 @@ def test_refused_event_rolls_back_atomic_request(
     answer = post(EVENT | {"event": "fail", "payload": {"how": "denied"}}).json()
     assert answer["response"] == {"reason": "forbidden", "message": "you may not do this"}
     assert waxwing_fake.messages == []
+
+
+def test_failed_render_rolls_back_only_itself(
+    waxwing_fake: Fake, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    class Failing(Live):
+        def render(self) -> str:
+            publish("written")
+            raise ZeroDivisionError
+
+    monkeypatch.setitem(connection.settings_dict, "ATOMIC_REQUESTS", True)
+    order = {"name": "shop-orders", "args": {"shop": str(SHOP)}, "event": "order"}
+    post([EVENT | order, RENDER | {"name": "Failing"}])
+    assert [it.topic for it in waxwing_fake.messages] == [f"shop:{SHOP}"]
 
 
 def test_form_shows_errors_of_touched_fields() -> None:
@@ -296,7 +361,8 @@ def test_one_view_serves_parts_and_routes(path: str) -> None:
 def test_exception_fails_only_its_call(caplog: pytest.LogCaptureFixture) -> None:
     failing = EVENT | {"event": "fail", "payload": {"how": "crash"}}
     first, second = post([failing, EVENT]).json()
-    assert (first, second["state"]) == ({}, {"count": 3})
+    assert (first["response"]["reason"], first["retry"]) == ("handler_failed", True)
+    assert second["state"] == {"count": 3}
     assert "ZeroDivisionError" in caplog.text
     assert post(failing).status_code == 500
 

@@ -94,13 +94,16 @@ class Orders(Live, name="shop-orders"):
         if kind == "old":
             self.redirect("/archive")
 
+    def buyer(self) -> str:
+        return vars(self).get("_buyer") or ""
+
     @event
     def show(self, kind: str) -> None:
         self.patch(kind=kind)
 
     @event
     def order(self) -> dict[str, Any]:
-        self.buyer = self.user
+        self._buyer = self.user
         with transaction.atomic():
             publish(f"shop:{self.shop}")
             assert len(connection.run_on_commit) == 1

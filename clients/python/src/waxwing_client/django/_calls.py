@@ -30,6 +30,7 @@ Json = dict[str, Any]
 
 #: Args that hold the language and the time zone of the view, if they are not the defaults.
 LANGUAGE, ZONE = "_language", "_zone"
+_TOPICS_MAX = 32
 
 
 def answer(call: Json) -> Json:
@@ -43,8 +44,8 @@ def answer(call: Json) -> Json:
         except ValueError as error:  # The page is from before a deployment, and reloads.
             raise Refused("unknown_part", str(error)) from None
         with ExitStack() as stack:
-            # The view's transaction would keep the writes of an event that fails.
-            for it in connections.all() if call["type"] != "live_render" else ():
+            # A call that fails must neither commit nor abort the view's transaction.
+            for it in connections.all():
                 if it.settings_dict["ATOMIC_REQUESTS"]:
                     stack.enter_context(transaction.atomic(it.alias))
             return run(cls, call)
@@ -71,12 +72,15 @@ def run(cls: type[Live], call: Json) -> Json:
         for value in vars(part).values():
             if isinstance(value, FormData):
                 value._hides_errors = True
-        result |= {"html": str(part.render()), "topics": list(part.get_topics())}
+        html = part.render()
+        if "redirect" in part._answer:
+            return result | {"redirect": part._answer["redirect"]}
+        if not isinstance(html, str):
+            kind = type(html).__name__
+            raise TypeError(f"{cls._name}.render returns a {kind}; return the HTML as a str")
+        result |= {"html": html, "topics": _topics_of(part)}
         if (title := part.get_title()) is not None:
             result["title"] = str(title)
-        if "redirect" in part._answer:
-            result["redirect"] = part._answer["redirect"]
-            del result["html"]
         return result
 
 
@@ -91,7 +95,7 @@ def create(cls: type[Live], call: Json) -> Live:
             values[name] = convert(dump_state(cls, {name: getattr(cls, name)})[name], kind)
     part = cls(values)
     part.user, part.info = call.get("user"), call.get("info")
-    part.namespace = call.get("namespace") or setting().get("NAMESPACE") or "default"
+    part.namespace = call.get("namespace") or setting().get("NAMESPACE") or None
     part.people, part.people_count = call.get("people", []), call.get("people_count", 0)
     return part
 
@@ -142,17 +146,27 @@ def plain(value: Any) -> Any:
 
 @contextmanager
 def _surroundings(call: Json) -> Iterator[None]:
+    zone = call["args"].get(ZONE)
     with (
         translation.override(call["args"].get(LANGUAGE, settings.LANGUAGE_CODE)),
-        timezone.override(call["args"].get(ZONE)),
+        timezone.override(timezone.get_fixed_timezone(zone) if isinstance(zone, int) else zone),
         publishing_to(call.get("namespace")),
     ):
         yield
 
 
+def _topics_of(part: Live) -> list[str]:
+    topics = part.get_topics()
+    is_list = not isinstance(topics, str) and len(topics := list(topics)) <= _TOPICS_MAX
+    if not is_list or not all(it and isinstance(it, str) for it in topics):
+        hint = f"use a list of at most {_TOPICS_MAX} texts that are not empty"
+        raise ValueError(f"{part._name} has the topics {topics!r:.80}; {hint}")
+    return list(topics)
+
+
 def _change(part: Live, call: Json) -> Json:
     """Run the event or `on_url`. Return the answer without its HTML."""
-    cls, result = type(part), part._answer
+    cls, result, before = type(part), part._answer, dict(vars(part))
     if call["type"] == "live_url":
         _visit(part, FormData._of(call["query"]))
     else:
@@ -172,8 +186,20 @@ def _change(part: Live, call: Json) -> Json:
             raise TypeError(f"{call['event']} returns a {type(response).__name__}; {hint}")
         if "url" in result:
             _visit(part, QueryDict(result["url"][1:]))
+    _check_assignments(part, before)
     state = dump_state(cls, {name: getattr(part, name) for name in state_of(cls)})
     return result if dumps(state) == dumps(call["state"]) else result | {"state": state}
+
+
+def _check_assignments(part: Live, before: Json) -> None:
+    """Raise TypeError if the event has set an attribute that no render would see."""
+    cls = type(part)
+    for name in vars(part).keys() - state_of(cls).keys():
+        is_cached_property = hasattr(getattr(cls, name, None), "__get__")
+        is_unchanged = name in before and before[name] is getattr(part, name)
+        if not (name.startswith("_") or is_cached_property or is_unchanged):
+            hint = "state needs a type and a default in the class, as in count: int = 0"
+            raise TypeError(f"{cls._name}.{name} is no state, so its new value is lost; {hint}")
 
 
 def _visit(part: Live, query: QueryDict) -> None:
@@ -199,5 +225,6 @@ def _invoke(method: Callable[..., Any], values: Mapping[str, Any], **special: An
             except ValueError as error:
                 raise Refused("bad_argument", f"{name}: {error}") from None
         elif is_required:
-            raise Refused("bad_argument", f"{name} is missing")
+            hint = "" if special.get("form") is None else "; read fields from the parameter form"
+            raise Refused("bad_argument", f"{name} is missing{hint}")
     return (async_to_sync(method) if iscoroutinefunction(method) else method)(**arguments)

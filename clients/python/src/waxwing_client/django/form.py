@@ -1,6 +1,6 @@
 """The content of a form in a live part.
 
-Only a render hides errors. An event sees all of them, whatever the page claims to have touched.
+Only a render hides errors. An event sees all errors, also those of untouched fields.
 """
 
 from __future__ import annotations

@@ -69,10 +69,10 @@ def _live(call: dict[str, Any], request: Request, http_request: HttpRequest) -> 
     except Exception:
         if len(request.calls) == 1:
             raise
-        # The other calls come from other pages. An answer without HTML fails only this one.
+        # The other calls come from other pages, so only this one fails.
         got_request_exception.send(sender=None, request=http_request)
         logging.getLogger("django.request").exception("the live part %s failed", call["name"])
-        return {}
+        return {"status": "error", "response": {"reason": "handler_failed"}, "retry": True}
 
 
 def _exempt(view: Any) -> View:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+from datetime import datetime, timedelta
 from typing import Any
 
 from django.conf import settings
@@ -14,12 +15,11 @@ from django.utils.html import format_html
 from django.utils.safestring import SafeString, mark_safe
 
 from .._options import check_tenant
+from ..errors import WaxwingError
 from ._calls import LANGUAGE, ZONE, create, dump_state, plain, read_args, run, state_of
 from .client import client
 from .part import Live, Refused, find
 from .token import user_of
-
-_TOPICS_MAX = 32
 
 
 def render_live(
@@ -53,8 +53,6 @@ def render_live(
         raise BadRequest(str(error)) from error
     if "redirect" in first:
         return format_html('<meta http-equiv="refresh" content="0; url={}">', first["redirect"])
-    if len(first["topics"]) > _TOPICS_MAX:
-        raise ValueError(f"{name} has {len(first['topics'])} topics; use at most {_TOPICS_MAX}")
     call["state"] = first.get("state", call["state"])
     claim = {it: call[it] for it in ("name", "args", "state")} | {"topics": first["topics"]}
     if cls.track is not None:
@@ -63,9 +61,17 @@ def render_live(
         claim["shared"] = True
     id = f"{name}-{hashlib.sha256(json.dumps(call['args']).encode()).hexdigest()[:16]}"
     rights = {"subscribe": f"lv:{id}", "claims": {"live": claim}}
-    token = client().token(call["user"], namespace=namespace, info=call["info"], **rights)
+    try:
+        token = client().token(call["user"], namespace=namespace, info=call["info"], **rights)
+    except WaxwingError as error:
+        if not str(error).startswith("the token has"):
+            raise
+        hint = "keep ids in args and state, and load data in the render"
+        raise ValueError(f"the token of {name} is too long; {hint}") from error
+    # Only the main part follows the address.
+    main = "" if cls.on_url is Live.on_url else " data-phx-main"
     html = mark_safe(first["html"])
-    return format_html('<div id="{}" data-phx-session="{}">{}</div>', id, token, html)
+    return format_html('<div id="{}" data-phx-session="{}"{}>{}</div>', id, token, main, html)
 
 
 def _args(cls: type[Live], values: dict[str, Any]) -> Any:
@@ -76,6 +82,7 @@ def _args(cls: type[Live], values: dict[str, Any]) -> Any:
         raise TypeError(f"an argument of {cls._name} is wrong: {error}, or pass its id") from None
     if (language := translation.get_language()) not in (None, settings.LANGUAGE_CODE):
         args[LANGUAGE] = language
-    if (zone := getattr(timezone.get_current_timezone(), "key", None)) != settings.TIME_ZONE:
-        args[ZONE] = zone
+    if (zone := timezone.get_current_timezone()) != timezone.get_default_timezone():
+        offset = datetime.now(zone).utcoffset() or timedelta()
+        args[ZONE] = getattr(zone, "key", None) or offset // timedelta(minutes=1)
     return json.loads(json.dumps(args, sort_keys=True))

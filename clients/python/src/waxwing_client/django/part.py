@@ -10,6 +10,7 @@ from typing import Any, ClassVar, TypeVar, get_origin, get_type_hints
 from django.core.exceptions import ImproperlyConfigured
 from django.shortcuts import resolve_url
 from django.template.loader import render_to_string
+from django.utils.functional import Promise
 from django.utils.http import urlencode
 from django.utils.module_loading import autodiscover_modules
 
@@ -60,7 +61,8 @@ class Live:
 
     Annotated names with a default are the state. The other arguments of `{% live %}` are the args,
     which never change; annotate one without a default to keep its type, as in `order: UUID`. Users
-    can read both. Each event and each render has a new object, so other attributes don't last.
+    can read both. Each event and each render has a new object, so an event can set only the state,
+    and temporary attributes that begin with `_`.
     """
 
     #: The template. Its context has the args, the state and the part as `page`, but no request.
@@ -78,8 +80,8 @@ class Live:
     user: str | None = None
     #: What others see of the user: the `info` of the tag.
     info: Any = None
-    #: The tenant. In the first HTML, it is `"default"` if neither the tag nor the setting has one.
-    namespace: str = "default"
+    #: The tenant. In the first HTML, it is None if neither the tag nor the setting names one.
+    namespace: str | None = None
     #: With `track`: the first 100 who are online, with `key` and `info`. The first HTML has none.
     people: Sequence[Mapping[str, Any]] = ()
     #: With `track`: how many people are online.
@@ -104,8 +106,9 @@ class Live:
     def on_url(self, *values: Any, **named: Any) -> None:
         """Define it to set the state from the query: `def on_url(self, sort: str = "date")`.
 
-        It runs before the first HTML, and for the first part of a page after a patch link or the
-        back button. Parameters are as in events, and `query` receives the complete `QueryDict`.
+        It runs before the first HTML. After a patch link or the back button, it runs for the first
+        part of the page that defines it. Parameters are as in events, and `query` receives the
+        complete `QueryDict`.
         """
 
     def get_topics(self) -> Sequence[str]:
@@ -118,7 +121,10 @@ class Live:
         return None if self.page_title is None else self._format(self.page_title)
 
     def render(self) -> str:
-        """Return the HTML. Override it to use no template, or to raise `PermissionDenied`."""
+        """Return the HTML. Override it to use no template, or to raise `PermissionDenied`.
+
+        The result is not escaped, so insert text from users with `format_html`.
+        """
         if not self.template:
             raise ImproperlyConfigured(f'{self._name} has no template; set template = "NAME.html"')
         return render_to_string(self.template, {**self._context(), "page": self})
@@ -144,11 +150,14 @@ class Live:
         return {name: getattr(self, name) for name in self._values}
 
     def _format(self, text: str) -> str:
+        if not isinstance(text, (str, Promise)):
+            raise ImproperlyConfigured(f'{self._name} has {text!r}; use one text, such as "team:7"')
         try:
             return str(text).format_map(self._context())
-        except KeyError as name:
-            hint = "pass it to {% live %}, or add it to the state"
-            raise ImproperlyConfigured(f"{self._name} has no {name} for {text!r}; {hint}") from None
+        except (LookupError, AttributeError):
+            names = ", ".join(self._values) or "none"
+            hint = f"use args and state ({names}), or override get_topics or get_title"
+            raise ImproperlyConfigured(f"{self._name} can't fill in {text!r}; {hint}") from None
 
 
 def is_reserved(name: str) -> bool:

@@ -34,7 +34,7 @@ def waxwing_url() -> str:
 def live(context: template.Context, part: str | type[Live], /, **values: Any) -> str:
     """Return a live part for the user who is logged in: `{% live "Board" team=team.id %}`.
 
-    Everybody who receives the page can use the part, so the view must check the user. `namespace`
+    Each user who receives the page can use the part, so the view must check the user. `namespace`
     names a tenant, and `info` is what others see of the user. A name of the state sets its first
     value. Other arguments are the args. The part keeps the active language and time zone.
     """
