@@ -34,7 +34,7 @@ export async function answerCall(part: Definition, call: LiveCall): Promise<Live
     const result = await part.url?.({ ...context, query: toParams(query) });
     if (isRefusal(result)) return refusalOf(result);
   }
-  checkStateNames(name, part, state);
+  checkState(name, part, state);
   const next = completeState(part, state);
   if (call.type !== 'live_render' && toJson(next) !== toJson(call.state ?? {})) answer.state = next;
 
@@ -60,6 +60,7 @@ async function runEvent(part: Definition, call: LiveCall, context: Context, answ
   if (!run) return refuse('unknown_event', `the part '${call.name}' does not list this event`);
   const add = (effect: Effect) => void (answer.effects ??= []).push(effect);
   const { payload = {}, form = '', unused = [], target } = call;
+  const before = toJson(context.state);
   const result = await run({
     ...context,
     payload: isObject(payload) ? payload : { value: payload },
@@ -77,8 +78,14 @@ async function runEvent(part: Definition, call: LiveCall, context: Context, answ
     patch: (query) => void (answer.url = `?${toParams(query).toString()}`.replace(/^\?$/, '')),
     redirect: (to) => redirect(answer, to),
   });
+  if (isRefusal(result)) return refusalOf(result);
   // Other results are ignored: `({ state, payload }) => (state.a = payload)` returns a user's JSON.
-  return isRefusal(result) ? refusalOf(result) : undefined;
+  const { state } = context;
+  const isNew = isObject(result) && ![state, ...Object.values(state)].includes(result);
+  const names = isNew && toJson(state) === before ? Object.keys(result) : [];
+  if (names.length === 0 || !names.every((it) => Object.hasOwn(state, it))) return undefined;
+  const text = `the event '${call.event}' of the part '${call.name}' has returned a new state`;
+  throw new WaxwingError('invalid', text, 'change `state` in place, and return nothing');
 }
 
 function redirect(answer: LiveAnswer, to: string): void {
@@ -96,11 +103,18 @@ export function completeState(part: Definition, state: object): Values {
   return { ...defaults, ...Object.fromEntries(known) };
 }
 
-export function checkStateNames(name: string, part: Definition, state: object): void {
-  const unknown = Object.keys(state).find((it) => !Object.hasOwn(part.state ?? {}, it));
-  if (unknown === undefined) return;
-  const text = `the state of the part '${name}' has no name '${unknown}'`;
-  throw new WaxwingError('invalid', text, 'add it to `state` in live(), with a default');
+/** Throws if the next call would not have this state. */
+export function checkState(name: string, part: Definition, state: object): void {
+  for (const [member, value] of Object.entries(state)) {
+    if (!Object.hasOwn(part.state ?? {}, member)) {
+      const text = `the state of the part '${name}' has no name '${member}'`;
+      throw new WaxwingError('invalid', text, 'add it to `state` in live(), with a default');
+    }
+    if (typeof value === 'function' || [Set, Map, Promise].some((it) => value instanceof it)) {
+      const text = `the part '${name}' has no JSON in state.${member}`;
+      throw new WaxwingError('invalid', text, 'use a list or a plain object, and await promises');
+    }
+  }
 }
 
 function topicsOf(name: string, { topics = [] }: Definition, args: Values, state: Values) {

@@ -9,7 +9,7 @@ import { token } from '../http/token.js';
 import { checkNames, TOKEN_LENGTH_MAX, toJson } from '../input.js';
 import { encode, type Json } from '../model.js';
 import { runtime } from '../runtime.js';
-import { accepted, answerCall, checkStateNames, checkTopic, completeState } from './answers.js';
+import { accepted, answerCall, checkState, checkTopic, completeState } from './answers.js';
 import { copy, isObject, type Definition, type Values } from './answers.js';
 import { html, rawHtml, type Html } from './html.js';
 import type { LiveCall, LiveDefinition, LiveOptions, LiveUser } from './model.js';
@@ -58,7 +58,8 @@ export function live<State extends object, Args extends object = Record<string, 
     const hash = runtime.hmacSha256(encode(name), encode(toJson(sortKeys(call.args))));
     const id = `${name}-${toBase64Url(hash).slice(0, 16)}`;
     const { track, shared, url } = definition;
-    const topic = typeof track === 'function' ? checkTopic(name, track(copy(call.args))) : track;
+    const tracked = typeof track === 'function' ? track(copy(call.args)) : track;
+    const topic = track === undefined ? undefined : checkTopic(name, tracked);
     const claim = { name, args: call.args, state: call.state, topics: answer.topics, track: topic };
     const signed = sign(app, id, call, copy({ ...claim, shared }), options.expires);
     const content = rawHtml(answer.html ?? '');
@@ -85,9 +86,7 @@ export function liveScript(options: AppOptions = {}): Html {
  *     app.post('/waxwing', liveHandler(counter, dashboard, routes));
  *     export const POST = liveHandler(counter);
  */
-export function liveHandler(
-  ...parts: (AnyPart | Routes | Decide | AppOptions)[]
-): LiveHandler {
+export function liveHandler(...parts: (AnyPart | Routes | Decide | AppOptions)[]): LiveHandler {
   const definitions = new Map<string, Definition>();
   let others: Routes | Decide | undefined;
   let options: AppOptions = {};
@@ -149,9 +148,9 @@ function checkDefinition(name: string, definition: Definition): Definition {
   }
   if (typeof shared !== 'boolean') fail('has an invalid `shared`', 'write true or false');
   if (!isObject(state)) fail('has no object as its state', 'write state: { count: 0 }');
+  checkState(name, definition, state);
   for (const [member, value] of Object.entries(state)) {
-    const isJson = member in copy(state) && !(value instanceof Set || value instanceof Map);
-    if (!isJson) fail(`has no JSON in state.${member}`, 'use null, a list or a plain object');
+    if (value === undefined) fail(`has no JSON in state.${member}`, 'use null');
   }
   for (const [event, run] of Object.entries(events)) {
     if (typeof run !== 'function') fail(`has an invalid events.${event}`, 'write a function');
@@ -179,7 +178,7 @@ async function begin(
   if (definition.url && query === undefined) {
     fail('has `url`, and needs the query', 'write part(user, args, { query: req.query })');
   }
-  checkStateNames(name, definition, state);
+  checkState(name, definition, state);
   const first = { name, namespace, user: sub, info, args, state: completeState(definition, state) };
   const call = copy<FirstCall>(first);
   const answer = accepted(name, await answerCall(definition, { ...call, type: 'live_url', query }));

@@ -66,7 +66,7 @@ export interface LiveDefinition<State, Args> {
   events?: Record<string, (event: LiveEvent<State, Args>) => unknown>;
   /** Sets the state from `query`: for the first HTML, after a patch link, and after going back. */
   url?: (context: LiveContext<State, Args> & { query: URLSearchParams }) => unknown;
-  /** Returns `Html`, or the text from a template engine that escapes. */
+  /** Returns `Html`, or the text from a template engine. A plain string is not escaped. */
   render: (context: LiveRender<State, Args>) => Rendered | Promise<Rendered>;
   /** The title of the page. */
   title?: string | ((context: LiveContext<State, Args>) => string | Promise<string>);
@@ -105,7 +105,7 @@ export interface LiveAnswer extends Answer {
   redirect?: string;
 }
 
-/** A call of a node, as docs/live-pages.md describes it. */
+/** A call of a node, as docs/reference/live-calls.md describes it. */
 export interface LiveCall {
   type: 'live_render' | 'live_event' | 'live_url';
   name: string;

@@ -1,4 +1,4 @@
-// Plays the node for one part, in an application's tests.
+// Sends the calls of a node to one part, in an application's tests.
 import type { Json } from '../model.js';
 import { accepted, answerCall, copy, toParams, type Definition } from './answers.js';
 import type { LiveAnswer, LiveCall, LiveFields, LivePerson } from './model.js';

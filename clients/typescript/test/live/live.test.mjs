@@ -77,6 +77,9 @@ test('html escapes values and keeps markup', () => {
 
 test('mistakes name their cause', async () => {
   const render = () => '';
+  const send = async (go) => {
+    return (await live('a', { render, state: { b: 0 }, events: { go } }).test()).send('go');
+  };
   const rows = [
     [() => html('<b>'), /is a tag/],
     [() => html(['<b>']), /is a tag/],
@@ -91,6 +94,10 @@ test('mistakes name their cause', async () => {
     [() => live('a', { render, topics: 'a' })(), /list of at most 32/],
     [() => live('a', { render, topics: Array(33).fill('a') })(), /list of at most 32/],
     [() => live('a', { render, track: ({ b }) => b })(), /topic .* no text/],
+    [() => live('a', { render, track: ['b'] })(), /topic .* no text/],
+    [() => send(({ state }) => ({ b: state.b + 1 })), /change `state` in place/],
+    [() => send(({ state }) => void (state.b = new Map())), /no JSON in state.b/],
+    [() => send(({ state }) => void (state.b = Promise.resolve(1))), /await promises/],
     [() => live('a', { render, url() {} })(), /needs the query/],
     [() => live('a', { render: ({ redirect }) => redirect('javascript:1') })(), /can't redirect/],
     [() => live('a', { render: () => refuse('gone') })(), { code: 'gone' }],
