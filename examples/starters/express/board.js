@@ -26,7 +26,10 @@ export const newCard = live('new-card', {
       if (unused.includes('title')) state.error = '';
     },
     // After a reconnect, the page sends its form again. An empty one is no mistake then.
-    recover: ({ state, form }) => form.get('title') && checkTitle(state, form),
+    recover({ state, form }) {
+      checkTitle(state, form);
+      if (!state.title) state.error = '';
+    },
     add: forMembers(({ args, state, user, form, publish }) => {
       checkTitle(state, form);
       if (state.error) return;

@@ -1,4 +1,3 @@
-from django.contrib.auth.views import LoginView
 from django.urls import path
 from waxwing_client.django import handler
 
@@ -6,11 +5,11 @@ from teams import views
 
 urlpatterns = [
     path("", views.home, name="home"),
-    path("signup", views.SignupView.as_view(extra_context={"is_new": True}), name="signup"),
-    path("login", LoginView.as_view(template_name="teams/account.html"), name="login"),
+    path("signup", views.SignupView.as_view(), name="signup"),
+    path("login", views.AccountView.as_view(), name="login"),
     path("logout", views.logout, name="logout"),
     path("teams/<int:id>", views.team, name="team"),
     path("teams/<int:id>/leave", views.leave, name="leave"),
-    path("join/<uuid:invitation>", views.join, name="join"),
+    path("invite/<uuid:invitation>", views.join, name="join"),
     path("waxwing", handler()),  # The nodes call this view for the parts in teams/live.py.
 ]

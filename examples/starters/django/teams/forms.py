@@ -1,11 +1,21 @@
 from django import forms
-from django.contrib.auth.forms import UsernameField
+from django.contrib.auth.forms import AuthenticationForm, UsernameField
 from django.contrib.auth.models import User
 from django.contrib.auth.password_validation import validate_password
+from django.contrib.auth.validators import ASCIIUsernameValidator
+
+
+class LoginForm(AuthenticationForm):
+    def clean_username(self) -> str:
+        """Accept the name in any case."""
+        name = self.cleaned_data["username"]
+        names = list(User.objects.filter(username__iexact=name).values_list("username", flat=True))
+        return names[0] if len(names) == 1 else name
 
 
 class SignupForm(forms.Form):
-    username = UsernameField(max_length=30, validators=[User.username_validator])
+    # With other alphabets, a user could choose a name that looks like another user's.
+    username = UsernameField(max_length=40, validators=[ASCIIUsernameValidator()])
     password = forms.CharField(
         strip=False,
         validators=[validate_password],

@@ -1,6 +1,8 @@
 """These tests need no nodes: `Fake` replaces the client, and `LivePage` the browser."""
 
 from contextlib import ExitStack
+from unittest.mock import patch
+from urllib.parse import urlsplit
 
 from django.contrib.auth.models import User
 from django.test import TestCase
@@ -8,6 +10,7 @@ from waxwing_client.django import Refused, use
 from waxwing_client.django.testing import LivePage
 from waxwing_client.testing import Fake
 
+from .forms import SignupForm
 from .models import Card, Stage, Team
 
 
@@ -23,14 +26,25 @@ class TeamTests(TestCase):
         self.board = LivePage.of(self.client.get(self.url), "Board")
 
     def test_new_user_joins_by_invitation(self) -> None:
+        invitation = f"/invite/{self.team.invitation}"
+        with self.settings(APP_URL=urlsplit("https://example.com")):
+            self.assertContains(self.client.get(self.url), f"https://example.com{invitation}")
         self.client.logout()
-        invitation = f"/join/{self.team.invitation}"
         self.assertRedirects(self.client.get(invitation), f"/login?next={invitation}")
         bob = {"username": "bob", "password": "seven green kettles"}
-        self.assertContains(self.client.post("/signup", bob | {"username": "Ann"}), "is taken")
         self.assertRedirects(self.client.post(f"/signup?next={invitation}", bob), invitation)
         self.assertEqual(self.client.get(self.url).status_code, 404)
         self.assertRedirects(self.client.post(invitation), self.url)
+
+    def test_name_belongs_to_one_user(self) -> None:
+        bob = {"username": "Bob", "password": "seven green kettles"}
+        self.assertRedirects(self.client.post("/signup", bob), "/")
+        self.assertRedirects(self.client.post("/login", bob | {"username": "bOB"}), "/")
+        for name, error in (("bob", "is taken"), ("B\N{CYRILLIC SMALL LETTER O}b", "a valid")):
+            self.assertContains(self.client.post("/signup", bob | {"username": name}), error)
+        self.client.logout()
+        with patch.object(SignupForm, "clean_username", return_value="Bob"):  # a double click
+            self.assertContains(self.client.post("/signup", bob), "is taken")
 
     def test_form_checks_the_title(self) -> None:
         self.assertNotIn("Write a title", self.form.change("check", {"title": ""}, ["title"]))

@@ -1,12 +1,15 @@
 import logging
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from urllib.parse import urljoin
 from uuid import UUID
 
+from django.conf import settings
 from django.contrib import auth
 from django.contrib.auth.decorators import login_not_required
 from django.contrib.auth.models import User
 from django.contrib.auth.views import LoginView
+from django.db import IntegrityError
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.urls import reverse
@@ -15,20 +18,30 @@ from django.views.decorators.http import require_POST
 from waxwing_client import WaxwingError
 from waxwing_client.django import client
 
-from .forms import SignupForm, TeamForm
+from .forms import LoginForm, SignupForm, TeamForm
 from .models import Team
 
 log = logging.getLogger(__name__)
 
 
-class SignupView(LoginView):
+class AccountView(LoginView):
     template_name = "teams/account.html"
+    form_class = LoginForm
+
+
+class SignupView(AccountView):
+    extra_context = {"is_new": True}
 
     def get_form(self) -> SignupForm:
         return SignupForm(self.request.POST or None)
 
     def form_valid(self, form: SignupForm) -> HttpResponse:
-        auth.login(self.request, User.objects.create_user(**form.cleaned_data))
+        try:
+            user = User.objects.create_user(**form.cleaned_data)
+        except IntegrityError:  # Two requests had the same name, as after a double click.
+            form.add_error("username", "This name is taken.")
+            return self.form_invalid(form)
+        auth.login(self.request, user)
         return redirect(self.get_success_url())
 
 
@@ -56,7 +69,7 @@ def team(request: HttpRequest, id: int) -> HttpResponse:
     """Decide who sees a board. An open page also gets its next token from this view."""
     if not (team := request.user.teams.filter(id=id).first()):
         return render(request, "404.html", status=404)
-    invitation = request.build_absolute_uri(reverse("join", args=[team.invitation]))
+    invitation = urljoin(settings.APP_URL.geturl(), reverse("join", args=[team.invitation]))
     return render(request, "teams/team.html", {"team": team, "invitation": invitation})
 
 
@@ -77,7 +90,7 @@ def leave(request: HttpRequest, id: int) -> HttpResponse:
 
 
 def end_live_parts(user: str, team: Team) -> None:
-    """Let the nodes refuse the user's tokens. Call it after the view has stopped to issue them."""
+    """End the user's live parts in a team. End the access first, or pages get new tokens."""
     try:
         if nodes := client().remove(user, namespace=team.namespace):
             log.warning("%s have not confirmed that %s has left %s", nodes, user, team.namespace)

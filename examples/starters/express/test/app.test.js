@@ -70,8 +70,10 @@ test('form checks the title and adds a card', async () => {
   const { user, args } = await member('max');
   const form = await newCard.test(user, args);
   await form.change('check', { title: '' }, { unused: ['title'] });
-  await form.change('recover', { title: '' });
   assert.equal(form.state.error, '');
+  await form.change('check', { title: 'deleted without a connection' });
+  await form.change('recover', { title: '' });
+  assert.deepEqual(form.state, { title: '', error: '' });
   await form.change('check', { title: 'a'.repeat(81) });
   assert.match(form.html, /at most 80/);
   assert.equal((await form.submit('add', { title: ' ' })).effects, undefined);
@@ -89,6 +91,7 @@ test('members move and delete only their cards', async () => {
   await other.send('delete', { card });
   assert.match((await own.render()).html, /<h2>Done.*Tea/s);
   await assert.rejects(own.send('move', { card, stage: '3' }), { code: 'invalid' });
+  await own.send('delete', { card: 'no number' });
   assert.doesNotMatch((await own.send('delete', { card })).html, /Tea/);
 });
 
