@@ -253,14 +253,10 @@ impl Site {
     }
 
     /// Makes a call about this view, with the people who are online.
-    fn call(
-        &self,
-        auth: &AuthContext,
-        view: &View,
-        make: impl FnOnce(Subject<'_>) -> Call,
-    ) -> Call {
-        let (deps, backend) = (&self.shared.deps, auth.for_backend());
-        let list = |topic: &Arc<str>| deps.broker.presence_list(&backend, topic, &Query::default());
+    fn call(&self, view: &View, make: impl FnOnce(Subject<'_>) -> Call) -> Call {
+        // The list is for a complete group, so the removal of one viewer must not empty it.
+        let (deps, node) = (&self.shared.deps, AuthContext::anonymous(self.namespace.clone()));
+        let list = |topic: &Arc<str>| deps.broker.presence_list(&node, topic, &Query::default());
         let presences = view.track.as_ref().and_then(|topic| list(topic).ok());
         let (namespace, at_ms) = (self.namespace.as_str(), deps.clock.unix_ms());
         make(Subject { namespace, view, presences: presences.as_ref(), at_ms })

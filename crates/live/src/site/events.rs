@@ -66,7 +66,7 @@ impl Site {
 
     pub(super) fn begin_event(&mut self, id: PartId, view: Arc<View>, queued: QueuedEvent) {
         let QueuedEvent { waiting, arrived } = queued;
-        let call = self.call(&waiting.auth, &view, |it| it.event(&waiting.auth, &waiting.event));
+        let call = self.call(&view, |it| it.event(&waiting.auth, &waiting.event));
         let shared = self.shared.clone();
         let left = (arrived + REPLY_WITHIN).since(shared.deps.clock.now());
         self.running.push(Box::pin(async move {

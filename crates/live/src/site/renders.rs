@@ -55,7 +55,7 @@ impl Site {
         let auth = self.parts.get(&render.part).map(|part| &part.auth);
         let answered = auth.ok_or(HandlerError::Busy.into()).and_then(|auth| {
             let handler = auth.live_handler(&render.view.channel).ok_or(PartError::Off)?;
-            let call = self.call(auth, &render.view, |subject| subject.render());
+            let call = self.call(&render.view, |subject| subject.render());
             let backend = self.shared.backends.of(&self.namespace, handler.url());
             Ok::<_, PartError>(backend.call(&handler, Caller::Group(render.group), call, None))
         });
