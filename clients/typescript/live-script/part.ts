@@ -21,6 +21,7 @@ interface Push {
 export interface PartChannel {
   readonly state: 'closed' | 'errored' | 'joined' | 'joining' | 'leaving';
   readonly socket: { isConnected(): boolean };
+  readonly rejoinTimer: { reset(): void };
   /** Pushes that are sent after the next join. */
   readonly pushBuffer: Push[];
   /** Receives every event before the listeners, and returns the payload for them. */
@@ -110,7 +111,11 @@ export class Part implements TokenHolder {
     document.getElementById(this.id)?.setAttribute('data-phx-session', token);
     const { channel } = this;
     if (channel.state === 'joined') this.sendToken();
-    if (channel.state === 'errored' && channel.socket.isConnected()) channel.rejoin();
+    if (channel.state === 'errored' && channel.socket.isConnected()) {
+      // A second join during this one would make the channel leave.
+      channel.rejoinTimer.reset();
+      channel.rejoin();
+    }
   }
 
   private sendToken(): void {
