@@ -72,8 +72,11 @@ export async function startCluster({
   };
 }
 
-/** Starts nodes as in production, with this application's file. `variable` is what `waxwing app env` prints. */
-export async function startApp(content, { nodes: count = 1 } = {}) {
+/**
+ * Starts nodes as in production, with this application's file. `variable` is what `waxwing app env`
+ * prints. `pages` is the address of a load balancer.
+ */
+export async function startApp(content, { nodes: count = 1, pages } = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'waxwing-client-'));
   writeFileSync(join(folder, 'waxwing.app.toml'), content);
   writeFileSync(join(folder, 'cluster.secret'), VECTORS.cluster.secret, { mode: 0o600 });
@@ -83,13 +86,15 @@ export async function startApp(content, { nodes: count = 1 } = {}) {
   const ports = await freePorts(count * PORTS_PER_NODE);
   const nodes = await startNodes({ program, folder, ports, names, flagsOf, access });
   const all = (front, scheme = '') => nodes.map((node) => scheme + node[front]);
-  const addresses = [`--grpc=${all('grpc')}`, `--http=${all('http')}`, `--pages=${all('web', 'http://')}`];
+  const pagesUrl = pages ?? all('web', 'http://');
+  const addresses = [`--grpc=${all('grpc')}`, `--http=${all('http')}`, `--pages=${pagesUrl}`];
   const variable = await run(program, ['app', 'env', ...access, ...addresses], folder);
   const stop = async () => {
     await Promise.all(nodes.map((node) => node.kill()));
     rmSync(folder, { recursive: true });
   };
-  return { nodes, variable, grpc: all('grpc'), http: all('http', 'https://'), stop };
+  const http = all('http', 'https://');
+  return { nodes, variable, grpc: all('grpc'), http, web: all('web'), stop };
 }
 
 /** Returns the application's file that `waxwing init` writes, for pages at this address. */
