@@ -126,5 +126,11 @@ export class Renewal {
     // Otherwise the browser would repeat a POST that has led to this page.
     history.replaceState(history.state, '', location.href);
     location.reload();
+    // Another reload would interrupt a slow one. The page stays if the user cancels it.
+    this.isBusy = true;
+    setTimeout(() => {
+      this.isBusy = false;
+      this.soon();
+    }, REQUEST_MS);
   }
 }
