@@ -137,12 +137,27 @@ async fn saved_file_applies_unless_it_has_a_mistake() {
     })
     .await;
     assert_eq!(node.publish(&key("blog", 1), "blog").await, 200);
+    let admin = secret().admin_key();
+    let status = || node.run(&admin, &["status"]).expect_code(0).stdout;
+    assert!(status().contains("previous settings: waxwing.app.toml:8: rule"), "{}", status());
+    for (namespace, is_shown) in [("", true), ("blog", false)] {
+        let line = format!("GET /status/cluster?namespace={namespace}");
+        let headers = format!("authorization: Bearer {admin}\r\n");
+        eventually("only operators of all namespaces see the mistake", async || {
+            match exchange(node.http, &line, &headers, "").await {
+                (200, page) if page.contains("settings_invalid") == is_shown => Ok(()),
+                (status, page) => Err(format!("{status} {page}")),
+            }
+        })
+        .await;
+    }
 
     std::fs::write(node.file(), changed).unwrap();
     until("the new secret works", async || node.publish(&key("blog", 2), "blog").await == 200)
         .await;
     assert_eq!(node.publish(&key("blog", 1), "blog").await, 401);
     assert!(node.allows_origin("https://blog.example.com").await);
+    assert!(!status().contains("previous settings"), "{}", status());
 }
 
 #[tokio::test]

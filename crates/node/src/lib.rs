@@ -170,7 +170,7 @@ impl Node {
             match signal {
                 Signal::Reload => {
                     // After a failed reload, changed certificates must still be noticed.
-                    if reload::reload(&parts, &self.log, &mut settings) {
+                    if reload::reload(&parts, &self.handle.status, &self.log, &mut settings) {
                         certificates = Certificates::of(&settings);
                     }
                 }

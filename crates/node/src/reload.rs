@@ -7,15 +7,22 @@ use waxwing_config::{Config, Faults, Reloaded, TlsConfig, WebConfig, keys};
 use waxwing_rights::AccessPolicy;
 use waxwing_runtime::log;
 use waxwing_runtime::tls::certificate::date;
+use waxwing_status::StatusHandle;
 
 use super::certificates::Certificates;
 use super::log_level::LogLevels;
 use super::{Parts, memory};
 
 /// `current` holds the active settings. Returns `false` if the new settings have errors.
-pub(super) fn reload(parts: &Parts, log: &LogLevels, current: &mut Config) -> bool {
+pub(super) fn reload(
+    parts: &Parts,
+    status: &StatusHandle,
+    log: &LogLevels,
+    current: &mut Config,
+) -> bool {
     match read(parts, log, current) {
         Ok(changed) => {
+            status.set_reload_faults(Faults::default());
             if changed.is_empty() {
                 log::info!("settings read again; nothing changed");
             }
@@ -28,6 +35,7 @@ pub(super) fn reload(parts: &Parts, log: &LogLevels, current: &mut Config) -> bo
             true
         }
         Err(faults) => {
+            status.set_reload_faults(faults.clone());
             log::error!("settings read again have errors; nothing changed");
             for fault in faults.iter() {
                 log::error!("{fault}");

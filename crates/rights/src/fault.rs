@@ -34,7 +34,9 @@ pub(super) fn describe(text: &str, error: &toml::de::Error) -> String {
     let message = without_values(error.message());
     // The last part comes from this program. It is only compared.
     let expected = error.message().rsplit_once(", expected ").map(|(_, expected)| expected);
+    let choices = expected.unwrap_or_default().replace('`', "\"");
     let what = match expected {
+        Some(_) if error.message().starts_with("unknown variant ") => &format!("must be {choices}"),
         Some("u64" | "usize") => "must be a whole number, such as 1000",
         Some(A_RATE) => "must be a number per second, or \"unlimited\"",
         Some("a string") => "must be text in quotes",

@@ -86,6 +86,9 @@ problem_codes! {
     NOT_READY = Warning "not_ready",
         "The node is not ready for clients yet. The message has the reason.",
         "Wait a minute. Start the nodes that are missing.";
+    SETTINGS_INVALID = Warning "settings_invalid",
+        "The node has read its files again, and one of them has a mistake, such as `waxwing.app.toml`. The node keeps its previous settings, rules and keys. It would not start with these files.",
+        "Correct the line that the message names. The node notices a saved application's file by itself. For other files, run `waxwing reload --pid PID`.";
     ISSUER_KEYS = Warning "issuer_keys",
         "The node can't read the keys that a token issuer publishes.",
         "Check `jwks_url` in the access file, and that the node reaches this address. The node tries again every 30 seconds.";

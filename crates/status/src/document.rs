@@ -236,7 +236,8 @@ pub struct ProblemStatus {
     pub code: String,
     /// What the problem is about, such as the name of a peer. May be empty.
     pub subject: String,
-    /// The only namespace that the problem is about. Empty for problems of nodes.
+    /// The only namespace that the problem is about. Empty for problems of nodes. `_` for a
+    /// problem that the view of a single namespace leaves out.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub namespace: String,
     pub message: String,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use waxwing_base::types::{ClusterName, NodeName, Time};
 use waxwing_broker::{AuthReport, SessionCounts};
-use waxwing_config::{Config, Limits};
+use waxwing_config::{Config, Faults, Limits};
 use waxwing_control::service::ControlReport;
 use waxwing_handlers::HandlersReport;
 use waxwing_link::{Direction, LinkReport, LinkState};
@@ -75,6 +75,8 @@ pub(super) struct StatusInputs {
     pub lacking: Vec<NodeName>,
     pub control: ControlReport,
     pub auth: AuthReport,
+    /// The errors of the last reload. Empty if it has succeeded.
+    pub reload_faults: Faults,
     pub probes: ProbeTraffic,
     /// Messages that HTTP clients published. The router's count includes them.
     pub published_by_http: u64,

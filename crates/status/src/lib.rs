@@ -54,6 +54,7 @@ pub use probe::{Probe, ProbeDeps};
 use problems::ProblemLog;
 use waxwing_base::types::Time;
 use waxwing_broker::Broker;
+use waxwing_config::Faults;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_control::service::ControlHandle;
 use waxwing_handlers::Handlers;
@@ -98,6 +99,7 @@ struct StatusInner {
     deps: StatusDeps,
     started: Time,
     problems: Mutex<ProblemLog>,
+    reload_faults: Mutex<Faults>,
     probes: probe::ProbeCounter,
     published_by_http: AtomicU64,
     published_by_redis: AtomicU64,
@@ -121,6 +123,7 @@ impl StatusHandle {
             deps,
             started,
             problems,
+            reload_faults: Mutex::default(),
             probes,
             published_by_http,
             published_by_redis,
@@ -166,6 +169,11 @@ impl StatusHandle {
     pub fn set_gauges(&self) {
         let inputs = self.gather();
         gauges::set(&inputs, &self.report_of(&inputs));
+    }
+
+    /// Notes the errors of a reload. They are a problem until a reload has none.
+    pub fn set_reload_faults(&self, faults: Faults) {
+        *self.shared.reload_faults.lock() = faults;
     }
 
     /// Counts messages as published over HTTP, because the router does not know the front. Call
@@ -261,6 +269,7 @@ impl StatusHandle {
             lacking: deps.replicator.lacking().peers(),
             control: deps.control.report(),
             auth: deps.broker.authenticator().report(),
+            reload_faults: self.shared.reload_faults.lock().clone(),
             sessions: deps.broker.session_counts(),
             handlers: deps.handlers.report(),
             limits: deps.limits.get(),

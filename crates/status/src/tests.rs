@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use waxwing_base::types::{ClusterName, Incarnation, Namespace, NodeName, Time};
 use waxwing_broker::{AuthReport, SessionCounts};
-use waxwing_config::Limits;
+use waxwing_config::{Faults, Limits};
 use waxwing_control::model::GroupId;
 use waxwing_control::raft::GroupReport;
 use waxwing_control::raft::types::RaftMember;
@@ -104,6 +104,7 @@ fn healthy() -> StatusInputs {
             keys: 0,
             leases: 0,
         },
+        reload_faults: Faults::default(),
         probes: ProbeTraffic::default(),
         published_by_http: 0,
         published_by_redis: 0,

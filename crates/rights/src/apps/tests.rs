@@ -176,6 +176,7 @@ fn mistake_is_refused_with_its_line() {
         ("sessions = 7", "secrets = [1, 2, 3]", 7, "two during a replacement"),
         ("sessions = 7", "token_lifetime = \"soon\"", 7, "must be a time"),
         ("handler = \"${SHOP_URL}/waxwing\"", "", 9, "has no handler"),
+        ("join = \"handler\"", "join = \"canary\"", 11, "join must be one of \"token\", "),
         ("join = \"handler\"", "history = \"much\"", 9, "rule \"board:*\""),
         ("join = \"handler\"", "handler = { secret_file = \"s\" }", 9, "delete url"),
     ] {

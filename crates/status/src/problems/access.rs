@@ -1,10 +1,12 @@
-//! Problems with the keys of clients.
+//! Problems with the keys of clients, and with the files that have them.
 
 use waxwing_broker::UnreadKeys;
 
 use super::place::place;
 use super::{DetectedProblem, codes, problem};
 use crate::inputs::StatusInputs;
+use crate::overview::summary::INTERNAL;
+use crate::words::counted;
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     let auth = &inputs.auth;
@@ -42,5 +44,22 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         let me = place(&inputs.me);
         let hint = format!("run on {me}: curl '{address}'; it must print the keys of the issuer");
         all.push(problem(codes::ISSUER_KEYS, address, message, hint));
+    }
+    let mut faults = inputs.reload_faults.iter();
+    if let Some(first) = faults.next() {
+        let others = match faults.count() {
+            0 => String::new(),
+            others => format!(" (its log has {})", counted(others as u64, "further mistake")),
+        };
+        let message = format!("this node keeps its previous settings: {first}{others}");
+        let hint = match &inputs.node.app_file {
+            Some(file) => {
+                format!("correct the file; if it is not {file}, also run waxwing reload --pid PID")
+            }
+            None => "correct the file, then run waxwing reload --pid PID".to_owned(),
+        };
+        // The message can name any app, so operators of a single namespace must not see it.
+        let found = problem(codes::SETTINGS_INVALID, "", message, hint);
+        all.push(DetectedProblem { namespace: INTERNAL.to_string(), ..found });
     }
 }

@@ -1,10 +1,12 @@
 //! Tests of the hints, which name the first thing to do about a problem.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use waxwing_broker::{AuthReport, UnreadKeys};
+use waxwing_config::apps::read_apps;
 use waxwing_control::model::GroupId;
 use waxwing_control::raft::{GroupReport, VotersProblem};
 use waxwing_control::service::{GroupStatus, WaitReason};
@@ -31,9 +33,9 @@ const OF_MEMBERSHIP: [&ProblemCode; 6] = [
 ];
 
 /// The first words of hints.
-const VERBS: [&str; 12] = [
-    "add", "check", "compare", "give", "look", "raise", "renew", "run", "save", "start", "upgrade",
-    "wait",
+const VERBS: [&str; 13] = [
+    "add", "check", "compare", "correct", "give", "look", "raise", "renew", "run", "save", "start",
+    "upgrade", "wait",
 ];
 
 /// Gives each node an address.
@@ -125,6 +127,7 @@ fn all() -> Vec<DetectedProblem> {
         found(|inputs| inputs.node.allow_plaintext = true),
         found(|inputs| inputs.node.version = "1.2.4".to_owned()),
         found(|inputs| inputs.me.rules = Some(7)),
+        found(|inputs| inputs.reload_faults = read_apps(Path::new(""), None).unwrap_err()),
         found(|inputs| inputs.control.format = 2),
         found(|inputs| set_state(inputs, "a", MemberState::Joining)),
         found(|inputs| set_state(inputs, "a", MemberState::Draining)),
