@@ -25,6 +25,10 @@ tests:
       - { series: 'waxwing_history_uncopied{instance="b"}', values: "1 0x40" }
       - { series: 'waxwing_handler_leaves_waiting{instance="a"}', values: "7x40" }
       - { series: 'waxwing_handler_leaves_waiting{instance="b"}', values: "7x25 0x15" }
+      - { series: 'waxwing_handler_calls_total{instance="a",kind="live_render",reason="answered"}', values: "0+90x40" }
+      - { series: 'waxwing_handler_calls_total{instance="a",kind="live_event",reason="status"}', values: "0+10x40" }
+      - { series: 'waxwing_handler_calls_total{instance="b",kind="live_render",reason="answered"}', values: "0+90x40" }
+      - { series: 'waxwing_handler_calls_total{instance="b",kind="join",reason="status"}', values: "0+10x40" }
       - { series: 'waxwing_build_info{job="waxwing",instance="a"}', values: "1x40" }
       - { series: 'waxwing_build_info{job="waxwing",instance="b"}', values: "1x40" }
       - { series: 'process_open_fds{job="waxwing",instance="a"}', values: "850x40" }
@@ -41,6 +45,13 @@ tests:
             exp_annotations:
               summary: "a uses 85% of its open files"
               description: "At 90 % it refuses new clients. Raise the limit: LimitNOFILE in systemd, ulimits in Docker Compose. Or add a node."
+      - eval_time: 15m
+        alertname: WaxwingLiveCallsFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: "10% of the calls for live pages of a fail"
+              description: "Pages show old HTML, and their events fail. Run waxwing handler on this node to see the failure."
       - eval_time: 15m
         alertname: WaxwingLinkDown
         exp_alerts:

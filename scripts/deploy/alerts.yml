@@ -72,6 +72,13 @@ groups:
         annotations:
           summary: "a handler has not confirmed that {{ $value }} clients of {{ $labels.instance }} have left"
           description: "Your application considers these clients present. Run waxwing handler on this node to see the failure. The node repeats the calls for 24 hours."
+      - alert: WaxwingLiveCallsFailing
+        expr: sum by (instance) (rate(waxwing_handler_calls_total{kind=~"live_.*",reason!="answered"}[5m])) / sum by (instance) (rate(waxwing_handler_calls_total{kind=~"live_.*"}[5m])) > 0.05
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the calls for live pages of {{ $labels.instance }} fail"
+          description: "Pages show old HTML, and their events fail. Run waxwing handler on this node to see the failure."
       - alert: WaxwingOrphansRising
         expr: deriv(waxwing_presences_orphaned[5m]) > 0 and waxwing_presences_orphaned > 100
         for: 5m

@@ -35,7 +35,10 @@ function well(second) {
     topics: [["room:7", 48.2, 212], ["orders", 31, 12], ["cursor:board:19", 22.4, 8], ["room:8", 9.1, 77]].map(
       ([topic, published, subscriptions], at) =>
         ({ namespace: "default", topic, published: wave(second + 9 * at, published), subscriptions })),
-    handlers: [{ namespace: "default", url: "https://app.example.com/waxwing", state: "up", waiting: 0, mean_ms: 8.4, failure: "" }],
+    handlers: [false, true].map(isLive => ({
+      namespace: "default", url: "https://app.example.com/waxwing", is_live: isLive, state: "up", waiting: 0, mean_ms: 8.4, failure: "",
+    })),
+    live: { parts: 412, groups: 37, html_bytes: 3 << 20 },
     leases: { held: 3, leader: "b", can_change: true },
     history: { is_on: true, messages: 48_210, bytes: 31 << 20, is_copied: true },
   };
@@ -93,7 +96,7 @@ function namespace(second) {
   const all = dead(second);
   return {
     ...all, namespace: "shop", now: { ...all.now, delivered: null }, gaps: {}, slow: [],
-    topics: all.topics.map(topic => ({ ...topic, namespace: "shop" })), handlers: [],
+    topics: all.topics.map(topic => ({ ...topic, namespace: "shop" })), handlers: [], live: { parts: 0, groups: 0, html_bytes: 0 },
     leases: { held: 0, leader: "b", can_change: true }, history: { is_on: true, messages: 0, bytes: 0, is_copied: true },
   };
 }

@@ -94,7 +94,7 @@ pub(super) async fn run(args: HandlerArgs, globals: &Globals) -> anyhow::Result<
         return json(&handlers);
     }
     if handlers.called.is_empty() {
-        let text = "this node has not called a handler in the last 10 minutes; it does so when a page joins a topic with a handler, or sends an event. \
+        let text = "this node has not called a handler in the last 10 minutes; it does so when a page joins a topic with a handler, sends an event, or has a live part. \
                     See the rules: waxwing namespace show NAME. Test a handler: waxwing handler test URL --secret-file FILE";
         print_notice(globals, text);
     } else {
@@ -117,6 +117,7 @@ fn draw(handlers: &HandlersStatus) -> String {
         "FAILED",
         "MEAN",
         "LONGEST",
+        "FOR",
     ]);
     let mut failures = Table::new(&["AGO", "HANDLER", "LAST FAILURE", "WHAT TO DO"]);
     let millis = |time: f64| format!("{time:.0} ms");
@@ -130,6 +131,7 @@ fn draw(handlers: &HandlersStatus) -> String {
             thousands(handler.failed_total),
             millis(handler.mean_ms),
             millis(handler.longest_ms),
+            if handler.is_live { "live pages" } else { "channels" }.to_owned(),
         ];
         let mark = match &*handler.state {
             "down" => Mark::Bad,

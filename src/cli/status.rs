@@ -3,7 +3,8 @@
 use std::fmt::Write as _;
 
 use waxwing_status::{
-    HistoryStatus, LimitStatus, LoadStatus, SessionsStatus, StatusReport, TaskStatus,
+    HandlerStatus, HistoryStatus, LimitStatus, LiveStatus, LoadStatus, SessionsStatus,
+    StatusReport, TaskStatus,
 };
 
 use super::Globals;
@@ -128,6 +129,7 @@ fn head(out: &mut String, report: &StatusReport) -> std::fmt::Result {
     }
     write_load(out, &report.load)?;
     write_history(out, &report.history)?;
+    write_live(out, report)?;
     write!(
         out,
         "presence  {}, {}",
@@ -198,6 +200,26 @@ fn write_history(out: &mut String, history: &HistoryStatus) -> std::fmt::Result 
         write!(out, ", {} without ({})", thousands(*clients), escape(reason))?;
     }
     writeln!(out)
+}
+
+/// Writes the parts of live pages and their calls, if the node has any.
+fn write_live(out: &mut String, report: &StatusReport) -> std::fmt::Result {
+    let LiveStatus { parts, groups, html_bytes } = report.live;
+    let called = || report.handlers.called.iter().filter(|handler| handler.is_live);
+    if parts == 0 && called().next().is_none() {
+        return Ok(());
+    }
+    let sum = |of: fn(&HandlerStatus) -> u64| called().map(of).sum();
+    writeln!(
+        out,
+        "live      {} in {}, {} of HTML; {} answered, {} failed, the longest of the last minute in {:.0} ms",
+        counted(parts, "part"),
+        counted(groups, "group"),
+        bytes(html_bytes),
+        counted(sum(|handler| handler.answered_total), "call"),
+        thousands(sum(|handler| handler.failed_total)),
+        called().map(|handler| handler.longest_ms).fold(0.0, f64::max),
+    )
 }
 
 /// Whether at least four fifths of the limit are in use.

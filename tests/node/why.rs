@@ -3,6 +3,7 @@
 mod actions;
 mod clients;
 mod cluster;
+mod live;
 
 use cluster_tests::in_process::Cluster;
 use cluster_tests::wait::{eventually, within};

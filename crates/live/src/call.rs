@@ -9,8 +9,9 @@ use serde_json::value::RawValue;
 use waxwing_broker::AuthContext;
 use waxwing_handlers::HandlerError;
 use waxwing_replicator::Page;
-use waxwing_webhook::{Call, GuardedAnswer, Protocol, Reply, random_id};
+use waxwing_webhook::{Call, GuardedAnswer, Protocol, Reply, RequestError, random_id};
 
+use super::PartError;
 use super::answer::{self, LiveAnswer};
 use super::event::PageEvent;
 use super::schedule::{GroupId, PartId};
@@ -45,6 +46,25 @@ impl Protocol for LiveCalls {
 
     fn follow_up(work: Infallible, _: GuardedAnswer<Self>, _: Reply<Self>) {
         match work {}
+    }
+
+    fn failure(answer: &LiveAnswer) -> Option<RequestError> {
+        let why = || RequestError::Invalid("to a call reports a failure, or is invalid".to_owned());
+        matches!(answer, Err(PartError::Handler(_))).then(why)
+    }
+
+    fn advice(why: &RequestError) -> &'static str {
+        advice(why)
+    }
+}
+
+/// The first thing that an operator can do about a failed call for live pages.
+pub const fn advice(why: &RequestError) -> &'static str {
+    match why {
+        RequestError::Invalid(_) => {
+            r#"look at the log of the application, which must answer with JSON, such as {"html": "<p>Hello</p>"}"#
+        }
+        other => other.advice(),
     }
 }
 

@@ -41,6 +41,7 @@ use waxwing_handlers::Handlers;
 use waxwing_runtime::supervise::{Clock, Supervisor, Task};
 use waxwing_webhook::{BackendDeps, Backends, HandlerReport, Transport};
 
+pub use call::advice;
 pub use claim::Claim;
 pub use error::PartError;
 pub use event::PageEvent;

@@ -163,6 +163,7 @@ pub(super) async fn start(
         replicator: replicator.clone(),
         broker: broker.clone(),
         handlers: handlers.clone(),
+        live: live.clone(),
         limits: limits.clone(),
         supervisor: supervisor.clone(),
         clock,

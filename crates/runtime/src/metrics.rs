@@ -55,8 +55,12 @@ pub mod names {
     pub const PRESENCE_REFUSED: &str = "waxwing_presence_refused_total";
     pub const HANDLER_CALLS: &str = "waxwing_handler_calls_total";
     pub const HANDLER_SECONDS: &str = "waxwing_handler_seconds";
+    pub const HANDLER_CALL_SECONDS: &str = "waxwing_handler_call_seconds";
     pub const HANDLER_WAITING: &str = "waxwing_handler_waiting";
     pub const HANDLER_LEAVES: &str = "waxwing_handler_leaves_waiting";
+    pub const LIVE_PARTS: &str = "waxwing_live_parts";
+    pub const LIVE_GROUPS: &str = "waxwing_live_groups";
+    pub const LIVE_HTML_BYTES: &str = "waxwing_live_html_bytes";
     pub const CONTROL_QUORUM: &str = "waxwing_control_quorum";
     pub const CONTROL_APPLIED: &str = "waxwing_control_applied_index";
     pub const GOSSIP_REJECTED: &str = "waxwing_gossip_rejected_total";
@@ -291,15 +295,29 @@ pub const TABLE: &[Metric] = {
             n::HANDLER_CALLS,
             Counter,
             &["kind", "reason"],
-            "Calls to handlers. The reason is answered, or why there was no answer.",
+            "Calls to handlers. Live pages have the kinds live_render, live_event and live_url. The reason is answered, or why there was no answer.",
         ),
         row(n::HANDLER_SECONDS, Histogram, &[], "Seconds until a handler answered a request."),
+        row(
+            n::HANDLER_CALL_SECONDS,
+            Histogram,
+            &["kind"],
+            "Seconds until a handler answered a call, such as a live_render. Calls in one request have the same time.",
+        ),
         row(n::HANDLER_WAITING, Gauge, &[], "Calls that handlers have not answered."),
         row(
             n::HANDLER_LEAVES,
             Gauge,
             &[],
             "Clients that have left, and whose handler has not confirmed the `leave`. The node repeats it.",
+        ),
+        row(n::LIVE_PARTS, Gauge, &[], "Parts of live pages that are joined on this node."),
+        row(n::LIVE_GROUPS, Gauge, &[], "Groups of parts. The parts of a group share each render."),
+        row(
+            n::LIVE_HTML_BYTES,
+            Gauge,
+            &[],
+            "Bytes of the parts' last HTML, which this node keeps to compute deltas.",
         ),
         row(
             n::GOSSIP_REJECTED,

@@ -93,7 +93,7 @@ problem_codes! {
         "The node can't read the keys that a token issuer publishes.",
         "Check `jwks_url` in the access file, and that the node reaches this address. The node tries again every 30 seconds.";
     HANDLER_FAILING = Warning "handler_failing",
-        "A handler does not answer, or its answers are invalid. Web pages receive temporary errors.",
+        "A handler does not answer, or its answers are invalid. Web pages receive temporary errors, and live pages don't change.",
         "Run `waxwing handler` for this node. It shows what to do about the last failure.";
     MEMBERS_MISSING = Warning "members_missing",
         "The cluster has fewer live members than `cluster.expect`.",

@@ -16,6 +16,7 @@ use super::document::{
     MemberStatus, NodeStatus, PresenceStatus, ProblemStatus, PubsubStatus, SessionsStatus,
     StatusReport, TaskStatus,
 };
+use super::handlers::LiveStatus;
 use super::inputs::{StatusInputs, link_state};
 use super::problems::rank;
 use super::words::counted;
@@ -31,6 +32,7 @@ pub(super) fn assemble(inputs: &StatusInputs, problems: Vec<ProblemStatus>) -> S
         presence: presence(inputs),
         control: control(inputs),
         handlers: super::handlers::assemble(inputs),
+        live: LiveStatus::of(&inputs.live),
         load: inputs.load.iter().take(LOADS_MAX).map(load).collect(),
         limits: super::limits::rows(inputs),
         tasks: tasks(&inputs.tasks),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::handlers::HandlersStatus;
+use super::handlers::{HandlersStatus, LiveStatus};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -19,6 +19,7 @@ pub struct StatusReport {
     pub presence: PresenceStatus,
     pub control: ControlStatus,
     pub handlers: HandlersStatus,
+    pub live: LiveStatus,
     /// The busiest namespaces, in descending order.
     pub load: Vec<LoadStatus>,
     pub limits: Vec<LimitStatus>,

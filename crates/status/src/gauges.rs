@@ -56,7 +56,7 @@ pub(super) fn set(inputs: &StatusInputs, report: &StatusReport) {
     gauge!(names::SLOW_SESSIONS).set(inputs.router.slow_mailboxes as f64);
 
     set_history(&report.history);
-    super::handlers::set_gauges(&report.handlers);
+    super::handlers::set_gauges(&report.handlers, report.live);
 
     gauge!(names::PRESENCES).set(report.presence.presences as f64);
     gauge!(names::PRESENCES_ORPHANED).set(report.presence.orphaned as f64);

@@ -1,10 +1,12 @@
-//! The handlers that this node calls: their part of the report, their gauges and their problems.
+//! The handlers that this node calls, for channels and for live pages: their part of the report,
+//! their gauges and their problems.
 
 use metrics::gauge;
 use serde::{Deserialize, Serialize};
+use waxwing_live::LiveReport;
 use waxwing_runtime::metrics::names;
 use waxwing_runtime::problem_codes as codes;
-use waxwing_webhook::HandlerReport;
+use waxwing_webhook::{HandlerReport, RequestError};
 
 use super::assemble::ms;
 use super::inputs::StatusInputs;
@@ -19,11 +21,13 @@ pub struct HandlersStatus {
     pub leaves_waiting: u64,
 }
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HandlerStatus {
     pub namespace: String,
     pub url: String,
+    /// Whether the row counts the calls of live pages. Those of channels have their own row.
+    pub is_live: bool,
     /// `up`, `failing` or `down`. If a handler is down, most calls to it fail at once.
     pub state: String,
     /// Calls without an answer.
@@ -44,12 +48,40 @@ pub struct HandlerStatus {
     pub longest_ms: f64,
 }
 
-pub(super) fn assemble(inputs: &StatusInputs) -> HandlersStatus {
-    let status = |handler: &HandlerReport| {
+/// The parts of live pages.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LiveStatus {
+    pub parts: u64,
+    /// Parts of one group share their renders.
+    pub groups: u64,
+    /// The last HTML of the parts, which a node keeps to compute deltas.
+    pub html_bytes: u64,
+}
+
+impl LiveStatus {
+    pub(super) const fn of(report: &LiveReport) -> Self {
+        Self { parts: report.parts, groups: report.groups, html_bytes: report.html_bytes }
+    }
+}
+
+/// Each handler, and whether its calls are those of live pages.
+fn called(inputs: &StatusInputs) -> impl Iterator<Item = (&HandlerReport, bool)> {
+    let of_channels = inputs.handlers.handlers.iter().map(|handler| (handler, false));
+    of_channels.chain(inputs.live.handlers.iter().map(|handler| (handler, true)))
+}
+
+fn advice(why: &RequestError, is_live: bool) -> &'static str {
+    if is_live { waxwing_live::advice(why) } else { why.advice() }
+}
+
+impl HandlerStatus {
+    pub(super) fn of(handler: &HandlerReport, is_live: bool) -> Self {
         let last = handler.failure.as_ref();
-        HandlerStatus {
+        Self {
             namespace: handler.namespace.to_string(),
             url: handler.url.to_string(),
+            is_live,
             state: state(handler).to_owned(),
             waiting: handler.waiting,
             answered_total: handler.answered,
@@ -57,13 +89,16 @@ pub(super) fn assemble(inputs: &StatusInputs) -> HandlersStatus {
             failure: handler.failing().map(ToString::to_string).unwrap_or_default(),
             last_failure: last.map(|last| last.why.to_string()).unwrap_or_default(),
             last_failure_s: last.map_or(0.0, |last| last.age.as_secs_f64()),
-            hint: last.map_or("", |last| last.why.advice()).to_owned(),
+            hint: last.map_or("", |last| advice(&last.why, is_live)).to_owned(),
             mean_ms: ms(handler.mean),
             longest_ms: ms(handler.longest),
         }
-    };
+    }
+}
+
+pub(super) fn assemble(inputs: &StatusInputs) -> HandlersStatus {
     HandlersStatus {
-        called: inputs.handlers.handlers.iter().map(status).collect(),
+        called: called(inputs).map(|(it, is_live)| HandlerStatus::of(it, is_live)).collect(),
         leaves_waiting: inputs.handlers.leaves_waiting,
     }
 }
@@ -76,24 +111,28 @@ fn state(handler: &HandlerReport) -> &'static str {
     }
 }
 
-pub(super) fn set_gauges(status: &HandlersStatus) {
+pub(super) fn set_gauges(status: &HandlersStatus, live: LiveStatus) {
     let waiting: u64 = status.called.iter().map(|handler| handler.waiting).sum();
     gauge!(names::HANDLER_WAITING).set(waiting as f64);
     gauge!(names::HANDLER_LEAVES).set(status.leaves_waiting as f64);
+    gauge!(names::LIVE_PARTS).set(live.parts as f64);
+    gauge!(names::LIVE_GROUPS).set(live.groups as f64);
+    gauge!(names::LIVE_HTML_BYTES).set(live.html_bytes as f64);
 }
 
 pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
-    for handler in &inputs.handlers.handlers {
+    for (handler, is_live) in called(inputs) {
         let Some(why) = handler.failing() else { continue };
         let HandlerReport { namespace, url, .. } = handler;
-        let name = format!("the handler {url} of the namespace {namespace}");
+        let (pages, kind) = if is_live { ("live pages in ", " live") } else { ("", "") };
+        let name = format!("the handler {url} of {pages}the namespace {namespace}");
         let message = if handler.is_down {
             format!("{name} fails: {why}")
         } else {
             format!("the last call to {name} has failed: {why}")
         };
-        let subject = format!("{namespace} {url}");
-        let found = problem(codes::HANDLER_FAILING, &subject, message, why.advice());
+        let subject = format!("{namespace} {url}{kind}");
+        let found = problem(codes::HANDLER_FAILING, &subject, message, advice(why, is_live));
         all.push(DetectedProblem { namespace: namespace.to_string(), ..found });
     }
 }

@@ -10,6 +10,7 @@ use waxwing_config::{Config, Faults, Limits};
 use waxwing_control::service::ControlReport;
 use waxwing_handlers::HandlersReport;
 use waxwing_link::{Direction, LinkReport, LinkState};
+use waxwing_live::LiveReport;
 use waxwing_membership::{Member, MemberState, Problem, SharedMembers};
 use waxwing_replicator::PresenceReport;
 use waxwing_rights::cluster::MissingRules;
@@ -85,6 +86,7 @@ pub(super) struct StatusInputs {
     pub published_by_web: u64,
     pub sessions: SessionCounts,
     pub handlers: HandlersReport,
+    pub live: LiveReport,
     pub limits: Arc<Limits>,
     pub tasks: Vec<TaskReport>,
     /// The busiest namespace first.

@@ -38,7 +38,7 @@ pub use document::{
 };
 pub use follow::FOLLOW;
 use follow::FollowedTopics;
-pub use handlers::{HandlerStatus, HandlersStatus};
+pub use handlers::{HandlerStatus, HandlersStatus, LiveStatus};
 pub use inputs::NodeInputs;
 use inputs::{CertificateInputs, ProcessInputs, Readiness, StatusInputs};
 pub use overview::OverviewStream;
@@ -59,6 +59,7 @@ use waxwing_config::limits::LimitsHandle;
 use waxwing_control::service::ControlHandle;
 use waxwing_handlers::Handlers;
 use waxwing_link::LinksHandle;
+use waxwing_live::LivePages;
 use waxwing_membership::MembershipHandle;
 use waxwing_replicator::ReplicatorHandle;
 use waxwing_router::RouterHandle;
@@ -66,7 +67,7 @@ use waxwing_runtime::supervise::descriptors::Descriptors;
 use waxwing_runtime::supervise::{Clock, Supervisor, TaskState};
 use waxwing_runtime::tls::{Tls, WebTls};
 pub use why::facts::{
-    AccessRow, ClientRow, EndedRow, MessageRow, RefusedRow, TopicFacts, TopicName, WhoRow,
+    AccessRow, ClientRow, EndedRow, MessageRow, PartRow, RefusedRow, TopicFacts, TopicName, WhoRow,
 };
 pub use why::{Answer, Cause, Question, SilentNode};
 
@@ -79,6 +80,7 @@ pub struct StatusDeps {
     pub replicator: ReplicatorHandle,
     pub broker: Broker,
     pub handlers: Handlers,
+    pub live: LivePages,
     pub limits: LimitsHandle,
     pub supervisor: Supervisor,
     pub clock: Clock,
@@ -272,6 +274,7 @@ impl StatusHandle {
             reload_faults: self.shared.reload_faults.lock().clone(),
             sessions: deps.broker.session_counts(),
             handlers: deps.handlers.report(),
+            live: deps.live.report(),
             limits: deps.limits.get(),
             tasks: latest.map_or_else(|| deps.supervisor.report(), |latest| latest.tasks.clone()),
             load: deps.supervisor.load(),

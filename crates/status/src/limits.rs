@@ -21,6 +21,7 @@ fn used(inputs: &StatusInputs, name: &str) -> Option<u64> {
         "topics" => inputs.router.topics,
         "presence_transfer" => inputs.presence.transfer_bytes,
         "history" => inputs.history.bytes + inputs.history.copied_bytes,
+        "live_bytes" => inputs.live.html_bytes,
         "link_window" => inputs.router.fullest_send_queue,
         "members" => inputs.members.by_name.len() as u64,
         _ => return None,

@@ -85,7 +85,7 @@ impl StatusHandle {
                 let namespaces: Vec<_> = namespaces.collect();
                 Reply::Summary(Box::new(self.summary(with_past, &namespaces)))
             }
-            Call::Clients(query) => Reply::Clients(Box::new(self.clients_here(&query))),
+            Call::Clients(query) => Reply::Clients(Box::new(self.clients_here(&query).await)),
             Call::Topics(topics) => Reply::Topics(self.topics_here(&topics)),
             Call::Directory if self.shared.deps.node.development_token.is_none() => {
                 Reply::Refused("waxwing dev has not started it".to_owned())

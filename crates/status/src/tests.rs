@@ -16,6 +16,7 @@ use waxwing_control::raft::types::RaftMember;
 use waxwing_control::service::{ControlReport, GroupStatus};
 use waxwing_handlers::HandlersReport;
 use waxwing_link::{Direction, LinkReport, LinkState};
+use waxwing_live::LiveReport;
 use waxwing_membership::{Addresses, Load, Member, MemberState, Members};
 use waxwing_replicator::PresenceReport;
 use waxwing_router::{HistoryReport, RouterReport};
@@ -111,6 +112,7 @@ fn healthy() -> StatusInputs {
         published_by_web: 0,
         sessions: SessionCounts { attached: 4, redis: 1, http: 1, web: 1, lingering: 1 },
         handlers: HandlersReport::default(),
+        live: LiveReport::default(),
         limits: Arc::new(Limits::default()),
         tasks: Vec::new(),
         load: Vec::new(),
@@ -264,7 +266,15 @@ fn limits_show_usage_where_it_is_counted() {
     assert_eq!(used("members"), Some(3));
     assert_eq!(used("link_window"), Some(4_096));
     let counted = rows.iter().filter(|row| row.used.is_some()).map(|row| &row.name);
-    let expected = ["sessions", "topics", "presence_transfer", "history", "link_window", "members"];
+    let expected = [
+        "sessions",
+        "topics",
+        "presence_transfer",
+        "history",
+        "link_window",
+        "live_bytes",
+        "members",
+    ];
     assert_eq!(counted.collect::<Vec<_>>(), expected);
     assert!(rows.iter().all(|row| row.max > 0 && !row.unit.is_empty()), "{rows:?}");
 }

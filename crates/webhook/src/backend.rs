@@ -47,6 +47,16 @@ pub trait Protocol: fmt::Debug + Sized + 'static {
     /// Reads one answer for each call of a request. An error completes the sentence "the answer …".
     fn parse(body: &Bytes, calls: &[Call], is_list: bool) -> Result<Vec<Self::Answer>, String>;
 
+    /// Why this call has failed, although its request has an answer. Only statistics use it.
+    fn failure(_: &Self::Answer) -> Option<RequestError> {
+        None
+    }
+
+    /// The first thing that an operator can do about a failure.
+    fn advice(why: &RequestError) -> &'static str {
+        why.advice()
+    }
+
     /// Starts the work, and sends its result to `reply`. It must not block.
     fn follow_up(work: Self::FollowUp, answered: GuardedAnswer<Self>, reply: Reply<Self>);
 }
@@ -323,7 +333,7 @@ impl<P: Protocol> Backend<P> {
         drop(running);
         match answers {
             Ok(answers) => {
-                self.stats.answered(&kinds, now.since(since), now);
+                self.count(&kinds, &answers, now.since(since), now);
                 for ((caller, guard), answer) in callers.into_iter().zip(answers) {
                     caller.succeed(GuardedAnswer { answer, guard });
                 }
@@ -333,11 +343,23 @@ impl<P: Protocol> Backend<P> {
                     RequestError::Unreachable(_) => CallError::Down,
                     _ => CallError::NoAnswer,
                 };
-                self.stats.failed(&kinds, &why, now);
+                self.stats.failed(&kinds, &why, P::advice(&why), now);
                 for (caller, _guard) in callers {
                     caller.fail(error);
                 }
             }
+        }
+    }
+
+    /// Counts the calls of a request that has an answer.
+    fn count(&self, kinds: &[&'static str], answers: &[P::Answer], took: Duration, now: Time) {
+        let all = || kinds.iter().zip(answers).map(|(kind, answer)| (*kind, P::failure(answer)));
+        let answered: Vec<_> = all().filter(|(_, why)| why.is_none()).map(|it| it.0).collect();
+        if !answered.is_empty() {
+            self.stats.answered(&answered, took, now);
+        }
+        for (kind, why) in all().filter_map(|(kind, why)| Some((kind, why?))) {
+            self.stats.failed(&[kind], &why, P::advice(&why), now);
         }
     }
 

@@ -136,6 +136,9 @@ impl CallStats {
     pub(super) fn answered(&self, kinds: &[&'static str], took: Duration, now: Time) {
         count(kinds, "answered");
         histogram!(names::HANDLER_SECONDS).record(took.as_secs_f64());
+        for kind in kinds {
+            histogram!(names::HANDLER_CALL_SECONDS, "kind" => *kind).record(took.as_secs_f64());
+        }
         self.answered.fetch_add(kinds.len() as u64, Ordering::Relaxed);
         let was_logged = {
             let mut recent = self.recent.lock();
@@ -150,7 +153,7 @@ impl CallStats {
     }
 
     /// Counts a request without an answer.
-    pub(super) fn failed(&self, kinds: &[&'static str], why: &RequestError, now: Time) {
+    pub(super) fn failed(&self, kinds: &[&'static str], why: &RequestError, hint: &str, now: Time) {
         count(kinds, why.label());
         self.failed.fetch_add(kinds.len() as u64, Ordering::Relaxed);
         let is_new = {
@@ -163,7 +166,6 @@ impl CallStats {
         };
         if is_new {
             let Self { namespace, url, .. } = self;
-            let hint = why.advice();
             log::warn!(%namespace, %url, %why, hint, "the handler fails");
         }
     }
@@ -232,7 +234,7 @@ mod tests {
     fn last_failure_is_kept_after_an_answer() {
         let stats = CallStats::new(&Namespace::default(), "http://a");
         let (took, now) = (Duration::from_millis(5), Time::from_millis(7));
-        stats.failed(&["join", "event"], &RequestError::Status(500), now);
+        stats.failed(&["join", "event"], &RequestError::Status(500), "", now);
         stats.not_sent("event", "busy");
         let report = stats.report(true, 4, now);
         assert_eq!((report.is_down, report.waiting, report.failed), (true, 4, 3));

@@ -82,7 +82,7 @@ pub(super) fn report(
     let Err(failure) = &result.answers else { return Ok(()) };
     let call = if sample.event.is_some() { "live_event" } else { "live_render" };
     let what = format!("the {call} call failed: {failure}");
-    Err(Hinted { what, hint: failure.advice().to_owned() }.into())
+    Err(Hinted { what, hint: waxwing_live::advice(failure).to_owned() }.into())
 }
 
 /// The meaning of an answer, and a line for each member that a node uses.

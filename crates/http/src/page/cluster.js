@@ -231,7 +231,7 @@ function handlers(all) {
     "Handlers",
     ["Handler", "State", "Waiting calls", "Answers in"],
     all.map(handler => [
-      [named(handler.url), el("small", {}, " ", named(handler.namespace))],
+      [named(handler.url), el("small", {}, " ", named(handler.namespace), handler.is_live && ", live pages")],
       [
         sign(level[handler.state], false),
         " ",
@@ -278,7 +278,7 @@ function certificate(nodes, field, what) {
 }
 
 // What an operator checks now and then.
-function otherChecks({ broken_links: links, nodes, leases, history, namespace }) {
+function otherChecks({ broken_links: links, nodes, leases, history, live, namespace }) {
   const row = (title, ...items) => items.flat().length > 0 && [el("dt", {}, title), el("dd", {}, el("ul", {}, items))];
   const item = (level, text) => el("li", {}, sign(level, false), ` ${text}`);
   const down = nodes.filter(node => node.state === "down").map(node => node.name);
@@ -309,6 +309,8 @@ function otherChecks({ broken_links: links, nodes, leases, history, namespace })
           )
         : item("warning", "can't be changed now"),
     ),
+    live.parts > 0 &&
+      row("Live pages", item("ok", `${plural(live.parts, "part")}, ${bytes(live.html_bytes)} of HTML`)),
     row(
       "History",
       !history.is_on

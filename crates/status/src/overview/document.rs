@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ProblemStatus;
+use crate::{LiveStatus, ProblemStatus};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -39,6 +39,8 @@ pub struct Overview {
     /// The busiest topics.
     pub topics: Vec<TopicLoad>,
     pub handlers: Vec<HandlerRow>,
+    /// The sum of all nodes. 0 for one namespace.
+    pub live: LiveStatus,
     pub leases: LeasesRow,
     pub history: HistoryRow,
 }
@@ -156,6 +158,8 @@ pub struct TopicLoad {
 pub struct HandlerRow {
     pub namespace: String,
     pub url: String,
+    /// As in `HandlerStatus::is_live`.
+    pub is_live: bool,
     /// The worst state of all nodes: `up`, `failing` or `down`.
     pub state: String,
     pub waiting: u64,

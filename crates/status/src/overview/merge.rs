@@ -12,7 +12,7 @@ use super::document::{
 use super::headline::{headline, merge_problems};
 use super::past::total;
 use super::summary::{HANDLERS_MAX, NamespaceSummary, NodeSummary, ROWS_MAX, handler_rank};
-use crate::{MemberStatus, StatusReport};
+use crate::{LiveStatus, MemberStatus, StatusReport};
 
 /// A member, and what it has answered.
 #[derive(Debug, Clone)]
@@ -82,11 +82,16 @@ pub(super) fn merge(collected: &OverviewInputs, view: &View) -> Overview {
         },
         past: Vec::new(),
         refused: add_up(parts.iter().map(|part| part.refused)),
-        gaps: add_up(of_all.map(|summary| &summary.gaps)),
+        gaps: add_up(of_all.clone().map(|summary| &summary.gaps)),
         broken_links: summaries.iter().flat_map(|one| &one.broken_links).cloned().collect(),
         slow: merge_slow(&parts),
         topics: merge_topics(&parts, followed),
         handlers: merge_handlers(&parts),
+        live: of_all.fold(LiveStatus::default(), |sum, NodeSummary { live, .. }| LiveStatus {
+            parts: sum.parts + live.parts,
+            groups: sum.groups + live.groups,
+            html_bytes: sum.html_bytes + live.html_bytes,
+        }),
         leases: merge_leases(&summaries, view),
         history: merge_history(&summaries, view),
         nodes,
@@ -176,7 +181,7 @@ fn merge_handlers(parts: &[Part<'_>]) -> Vec<HandlerRow> {
     let mut merged = BTreeMap::new();
     for row in parts.iter().flat_map(|part| part.handlers) {
         let worst: &mut HandlerRow = merged
-            .entry((&row.namespace, &row.url))
+            .entry((&row.namespace, &row.url, row.is_live))
             .or_insert_with(|| HandlerRow { waiting: 0, ..row.clone() });
         worst.waiting += row.waiting;
         worst.mean_ms = worst.mean_ms.max(row.mean_ms);

@@ -13,7 +13,7 @@ use waxwing_router::BusyTopic;
 use super::document::{Figures, HandlerRow, HistoryRow, LeasesRow, LinkRow, SlowClient, TopicLoad};
 use super::samples::Sample;
 use crate::inputs::{StatusInputs, link_state};
-use crate::{ProblemStatus, StatusHandle, StatusReport};
+use crate::{LiveStatus, ProblemStatus, StatusHandle, StatusReport};
 
 /// The maximum number of slow clients and of busy topics in a list.
 pub(super) const ROWS_MAX: usize = 20;
@@ -45,6 +45,7 @@ pub(crate) struct NodeSummary {
     pub slow: Vec<SlowClient>,
     pub topics: Vec<TopicLoad>,
     pub handlers: Vec<HandlerRow>,
+    pub live: LiveStatus,
     pub leases: LeasesRow,
     pub history: HistoryRow,
     /// The namespaces that the caller names.
@@ -105,6 +106,7 @@ impl StatusHandle {
             slow,
             topics,
             handlers: handlers(&report, &View::All),
+            live: report.live,
             leases: LeasesRow {
                 held: report.control.leases,
                 leader: report.control.leader.clone(),
@@ -244,6 +246,7 @@ fn handlers(report: &StatusReport, view: &View) -> Vec<HandlerRow> {
         .map(|handler| HandlerRow {
             namespace: handler.namespace.clone(),
             url: handler.url.clone(),
+            is_live: handler.is_live,
             state: handler.state.clone(),
             waiting: handler.waiting,
             mean_ms: handler.mean_ms,

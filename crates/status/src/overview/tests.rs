@@ -60,6 +60,7 @@ fn handler(namespace: &str, state: &str, waiting: u64) -> HandlerRow {
     HandlerRow {
         namespace: namespace.to_owned(),
         url: "http://backend/".to_owned(),
+        is_live: false,
         state: state.to_owned(),
         waiting,
         mean_ms: waiting as f64,

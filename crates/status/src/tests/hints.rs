@@ -123,6 +123,7 @@ fn all() -> Vec<DetectedProblem> {
         found(|inputs| inputs.load = load(1.0)),
         found(|inputs| inputs.tasks = vec![task]),
         found(|inputs| inputs.history = history),
+        found(|inputs| inputs.live.handlers.clone_from(&handlers)),
         found(|inputs| inputs.handlers.handlers = handlers),
         found(|inputs| inputs.node.allow_plaintext = true),
         found(|inputs| inputs.node.version = "1.2.4".to_owned()),

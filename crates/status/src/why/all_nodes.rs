@@ -165,7 +165,7 @@ impl StatusHandle {
     /// Lets all nodes search for clients. This node comes first, and members that are down last.
     async fn clients_everywhere(&self, query: ClientQuery) -> Vec<NodeFacts> {
         let deps = &self.shared.deps;
-        let own = self.clients_here(&query);
+        let own = self.clients_here(&query).await;
         let asked_ms = deps.clock.unix_ms();
         let replies = self.call_peers(&Call::Clients(query), ANSWER_MAX).await;
         let answered_ms = deps.clock.unix_ms();

@@ -15,6 +15,7 @@ mod cluster;
 mod credentials;
 mod evidence;
 mod joins;
+mod live;
 mod presence;
 mod topics;
 
@@ -37,13 +38,14 @@ pub struct Cause {
 }
 
 /// All codes, the strongest cause first.
-pub(super) const CODES: [&str; 20] = [
+pub(super) const CODES: [&str; 22] = [
     "node_down",
     "link_down",
     "clock",
     "expired",
     "credential",
     "namespace",
+    "live_part",
     "right",
     "topic_off",
     "handler_down",
@@ -55,19 +57,22 @@ pub(super) const CODES: [&str; 20] = [
     "draining",
     "disconnected",
     "not_connected",
+    "live_event",
     "no_subscribers",
     "no_messages",
     "all_well",
 ];
 
 /// In the order of `CODES`. The last rule is about other clients, so it explains less.
-const RULES: [fn(&Facts) -> Option<Cause>; 19] = [
+const RULES: [fn(&Facts) -> Option<Cause>; 22] = [
     cluster::node_down,
     cluster::link_down,
     credentials::clock,
     credentials::expired,
     credentials::credential,
     credentials::namespace,
+    live::part,
+    live::backend,
     joins::right,
     joins::topic_off,
     joins::handler_down,
@@ -79,6 +84,7 @@ const RULES: [fn(&Facts) -> Option<Cause>; 19] = [
     cluster::draining,
     presence::disconnected,
     presence::not_connected,
+    live::event,
     topics::no_subscribers,
     topics::refused_publishes,
 ];
@@ -113,7 +119,7 @@ impl Cause {
 pub(super) fn find(facts: &Facts) -> Vec<Cause> {
     let mut causes: Vec<Cause> = RULES.iter().filter_map(|rule| rule(facts)).collect();
     if causes.iter().all(|cause| cause.level == INFO) {
-        causes.push(topics::outcome(facts));
+        causes.push(live::channel(facts).unwrap_or_else(|| topics::outcome(facts)));
     }
     causes.extend(joins::earlier(facts));
     causes.sort_by_key(|cause| cause.level == INFO);

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::question::About;
+use crate::HandlerStatus;
 use crate::overview::document::LinkRow;
 
 /// A topic of a namespace.
@@ -48,6 +49,8 @@ pub(crate) struct NodeClients {
     /// Receivers of the topic whose mailboxes are among the fullest. Only for a question about a
     /// topic alone.
     pub slow: Vec<ClientRow>,
+    /// Handlers of live pages with a failure, in the namespaces of these clients or of the topic.
+    pub live_handlers: Vec<HandlerStatus>,
 }
 
 /// Who a client is.
@@ -90,6 +93,27 @@ pub struct ClientRow {
     pub subscriptions: u64,
     /// About the topic of the question, if it names one.
     pub access: Option<AccessRow>,
+    /// The parts of its live page. `topics` and `access` include their channels and topics.
+    pub parts: Vec<PartRow>,
+}
+
+/// A part of a live page.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PartRow {
+    pub channel: String,
+    pub name: String,
+    /// A message in one of these topics renders the part again.
+    pub topics: Vec<String>,
+    /// The code of the error if its last render has failed. Otherwise empty.
+    pub failure: String,
+}
+
+impl PartRow {
+    /// Whether this is the name of its channel, or of one of its topics.
+    pub(super) fn has(&self, topic: &str) -> bool {
+        self.channel == topic || self.topics.iter().any(|own| own == topic)
+    }
 }
 
 /// Whether a client receives the topic of the question, and whether it could.
@@ -134,6 +158,8 @@ pub struct RefusedRow {
     pub valid_in_s: Option<i64>,
     /// As in `RefusedRequest::has_new_tokens`.
     pub has_new_tokens: bool,
+    /// Whether `topic` is the channel of a part. The request `publish` is then an event.
+    pub is_live: bool,
 }
 
 /// A connection that has ended.
@@ -161,7 +187,7 @@ pub struct TopicFacts {
     pub name: TopicName,
     /// Subscriptions on this node, also by patterns, without operators who follow the topic.
     pub subscriptions: u64,
-    /// Who decides who joins: `token`, `handler` or `off`.
+    /// Who decides who joins: `token`, `handler`, `live` or `off`.
     pub join: String,
     /// The topic's handler. Without `join = handler`, it only answers events. Empty if there is
     /// none.

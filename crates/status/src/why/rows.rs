@@ -4,8 +4,9 @@ use waxwing_base::types::{NodeName, Time};
 use waxwing_broker::{
     ClientName, EndedConnection, FoundClient, RefusalReason, RefusedRequest, TopicAccess,
 };
+use waxwing_live::PartReport;
 
-use super::facts::{AccessRow, ClientRow, EndedRow, RefusedRow, WhoRow};
+use super::facts::{AccessRow, ClientRow, EndedRow, PartRow, RefusedRow, WhoRow};
 
 /// The node and the moment of the rows.
 #[derive(Debug, Clone, Copy)]
@@ -31,6 +32,7 @@ impl Rows<'_> {
             patterns: found.patterns,
             subscriptions: found.subscriptions,
             access: found.access.map(access),
+            parts: Vec::new(),
         }
     }
 
@@ -56,6 +58,7 @@ impl Rows<'_> {
             expired_s: passed(claimed.expires_s),
             valid_in_s: passed(claimed.valid_from_s).map(i64::saturating_neg),
             has_new_tokens: refused.has_new_tokens,
+            is_live: false,
         }
     }
 
@@ -83,6 +86,27 @@ impl Rows<'_> {
             front: front.to_owned(),
             program,
             address: address.into(),
+        }
+    }
+}
+
+impl ClientRow {
+    /// Adds the parts of a live page. The node subscribes for them, so the session has neither
+    /// their topics nor rights for them. `topic` is that of the question.
+    pub(super) fn add_parts(&mut self, parts: Vec<PartReport>, topic: &str) {
+        for PartReport { channel, name, topics, failure } in parts {
+            for name in topics.iter().chain([&channel]) {
+                if !self.topics.contains(name) {
+                    self.subscriptions += 1;
+                    self.topics.push(name.clone());
+                }
+            }
+            let failure = failure.unwrap_or_default().to_owned();
+            self.parts.push(PartRow { channel, name, topics, failure });
+        }
+        if let Some(access) = self.access.as_mut().filter(|_| !self.parts.is_empty()) {
+            let is_subscribed = self.parts.iter().any(|part| part.has(topic));
+            *access = AccessRow { is_subscribed, ..AccessRow::default() };
         }
     }
 }

@@ -3,6 +3,7 @@
 mod troubles;
 
 use waxwing_broker::RefusalReason;
+use waxwing_live::PartReport;
 
 use super::Answer;
 use super::causes::{Cause, find};
@@ -14,6 +15,7 @@ use super::question::{About, Kind};
 use crate::overview::document::LinkRow;
 
 const TOPIC: &str = "room:7";
+const PART: &str = "lv:Board-1";
 
 fn name(namespace: &str) -> TopicName {
     TopicName { namespace: namespace.to_owned(), topic: TOPIC.to_owned() }
@@ -114,6 +116,26 @@ fn refused<'a>(facts: &'a mut Facts, request: &str, code: &str) -> &'a mut Refus
     let refused = &mut facts.nodes[1].clients.refused;
     refused.push(row);
     refused.last_mut().expect("the row was just added")
+}
+
+/// The client is a live page with a part that follows this topic.
+fn with_part(facts: &mut Facts, topic: &str, failure: Option<&'static str>) {
+    outside(facts);
+    client(facts).parts.clear();
+    client(facts).access.as_mut().unwrap().code = "forbidden".to_owned();
+    let (channel, name, topics) = (PART.to_owned(), "Board".to_owned(), vec![topic.to_owned()]);
+    client(facts).add_parts(vec![PartReport { channel, name, topics, failure }], TOPIC);
+}
+
+fn with_working_part(facts: &mut Facts) {
+    with_part(facts, TOPIC, None);
+}
+
+/// A join or an event of the part was refused 3 seconds ago.
+fn refused_part(facts: &mut Facts, request: &str, code: &str, message: &str) {
+    let row = refused(facts, request, code);
+    (row.topic, row.message) = (PART.to_owned(), message.to_owned());
+    (row.is_live, row.last_s) = (true, 3.0);
 }
 
 /// The last connection of the client has ended 3 minutes ago.

@@ -3,15 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use waxwing_base::types::{Namespace, Topic};
-use waxwing_broker::{ClientSearch, SessionFilter, View};
+use waxwing_broker::{ClientSearch, RefusedRequest, SessionFilter, View};
 use waxwing_membership::MemberState;
+use waxwing_rights::JoinRule;
 use waxwing_webhook::HandlerReport;
 
-use super::facts::{ClientQuery, NodeClients, TopicFacts, TopicName};
+use super::facts::{ClientQuery, NodeClients, RefusedRow, TopicFacts, TopicName};
 use super::rows::Rows;
-use crate::StatusHandle;
 use crate::follow::FollowedMessages;
 use crate::overview::summary::broken_links;
+use crate::{HandlerStatus, StatusHandle};
 
 /// The maximum number of topics in an answer.
 const TOPICS_MAX: usize = 16;
@@ -20,7 +21,7 @@ const TOPICS_MAX: usize = 16;
 const SESSIONS_MAX: usize = 1_000;
 
 impl StatusHandle {
-    pub(crate) fn clients_here(&self, query: &ClientQuery) -> NodeClients {
+    pub(crate) async fn clients_here(&self, query: &ClientQuery) -> NodeClients {
         let deps = &self.shared.deps;
         let (inputs, unix_ms) = (self.gather_quickly(), deps.clock.unix_ms());
         let state = match (&inputs.isolated, inputs.me.state) {
@@ -51,14 +52,38 @@ impl StatusHandle {
         } else {
             Vec::new()
         };
-        NodeClients {
-            clients: found.clients.into_iter().map(|it| rows.client(it)).collect(),
+        let mut clients = Vec::new();
+        for client in found.clients {
+            let parts = match (&client.name.namespace, client.name.session) {
+                (Some(namespace), Some(session)) => deps.live.parts_of(namespace, session).await,
+                _ => Vec::new(),
+            };
+            let mut row = rows.client(client);
+            row.add_parts(parts, &query.topic);
+            clients.push(row);
+        }
+        let refused = |it: RefusedRequest| {
+            let rule = |namespace| deps.broker.authenticator().join_rule(namespace, &it.topic);
+            let rule = it.client.namespace.as_ref().and_then(rule);
+            let is_live = it.code == "live_off" || rule == Some(JoinRule::Live);
+            RefusedRow { is_live, ..rows.refused(it) }
+        };
+        let mut here = NodeClients {
+            clients,
             total: found.total,
-            refused: found.refused.into_iter().map(|it| rows.refused(it)).collect(),
+            refused: found.refused.into_iter().map(refused).collect(),
             ended: found.ended.into_iter().map(|it| rows.ended(it)).collect(),
             slow: slow.into_iter().map(|it| rows.client(it)).collect(),
             ..of_node
-        }
+        };
+        let is_asked = |namespace: &Namespace| {
+            here.who().any(|who| who.namespace == namespace.as_str())
+                || view.includes(namespace) && self.subscribers_here(namespace, &query.topic) > 0
+        };
+        let failed = inputs.live.handlers.iter().filter(|it| it.failure.is_some());
+        let failed = failed.filter(|it| is_asked(&it.namespace)).take(TOPICS_MAX);
+        here.live_handlers = failed.map(|it| HandlerStatus::of(it, true)).collect();
+        here
     }
 
     /// An empty namespace means all namespaces in which the topic has subscribers on this node.

@@ -67,7 +67,9 @@ impl RefusalReason {
             "unauthenticated" | "token_key_pending" => Self::Credential,
             "other_namespace" | "other_user" => Self::Namespace,
             "forbidden" | "removed" => Self::Right,
-            "topic_off" | "handler_only" | "no_handler" | "event_not_allowed" => Self::Rule,
+            "topic_off" | "handler_only" | "no_handler" | "event_not_allowed" | "live_off" => {
+                Self::Rule
+            }
             "handler_refused" => Self::Handler,
             "handler_down" | "handler_no_answer" | "busy" => Self::HandlerDown,
             "draining" | "superseded" => Self::Draining,

@@ -112,7 +112,8 @@ impl Facts {
     fn is_about(&self, row: &RefusedRow) -> bool {
         match &row.request[..] {
             "connect" => true,
-            "join" => !self.has_topic() || row.topic == self.about.topic,
+            // The module `live` explains the refusals of parts.
+            "join" => !row.is_live && (!self.has_topic() || row.topic == self.about.topic),
             _ => false,
         }
     }

@@ -2,7 +2,7 @@
 
 use waxwing_base::glob::matches;
 
-use super::{Cause, INFO, presence};
+use super::{Cause, INFO, live, presence};
 use crate::why::facts::{Facts, RefusedRow, TopicFacts};
 use crate::why::similar::is_similar;
 use crate::words::{ago, argument, first_words, quoted, times};
@@ -36,7 +36,7 @@ pub(super) fn right(facts: &Facts) -> Option<Cause> {
         (text, what, topic)
     } else {
         let access = facts.access().filter(|access| access.code == "forbidden")?;
-        if presence::similar_topic(facts).is_some() {
+        if presence::similar_topic(facts).is_some() || live::part(facts).is_some() {
             return None;
         }
         let (client, topic) = (facts.client(), facts.topic());

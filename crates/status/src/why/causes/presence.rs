@@ -2,7 +2,7 @@
 
 use waxwing_base::glob::matches;
 
-use super::{Cause, cluster, credentials, joins};
+use super::{Cause, cluster, credentials, joins, live};
 use crate::why::facts::{ClientRow, Facts};
 use crate::why::similar::{differ_in_prefix, is_similar, is_typo};
 use crate::words::{ago, argument, first_words, number, quoted};
@@ -10,7 +10,8 @@ use crate::words::{ago, argument, first_words, number, quoted};
 type Rule = fn(&Facts) -> Option<Cause>;
 
 /// What explains that a connected client is not in the topic.
-const WHY_NOT_JOINED: [Rule; 6] = [
+const WHY_NOT_JOINED: [Rule; 7] = [
+    live::part,
     joins::right,
     joins::topic_off,
     joins::handler_down,
@@ -20,7 +21,8 @@ const WHY_NOT_JOINED: [Rule; 6] = [
 ];
 
 /// What explains that a client is not connected.
-const WHY_NOT_CONNECTED: [Rule; 7] = [
+const WHY_NOT_CONNECTED: [Rule; 8] = [
+    live::part,
     credentials::clock,
     credentials::expired,
     credentials::credential,
@@ -89,7 +91,8 @@ pub(super) fn not_joined(facts: &Facts) -> Option<Cause> {
         return None;
     }
     if !facts.has_topic() {
-        let is_idle = facts.connected().all(|client| client.subscriptions == 0);
+        let is_idle = facts.connected().all(|client| client.subscriptions == 0)
+            && live::part(facts).is_none();
         let text = format!("{client} is connected, but has joined no topic.");
         let step = format!("Check that its {} joins topics.", facts.program());
         return is_idle.then(|| Cause::warning("not_joined", text, step));
@@ -101,6 +104,11 @@ pub(super) fn not_joined(facts: &Facts) -> Option<Cause> {
     }
     if WHY_NOT_JOINED.iter().any(|rule| rule(facts).is_some()) {
         return None;
+    }
+    if facts.connected().all(|client| !client.parts.is_empty()) {
+        let text = format!("{client} is connected, but no part of its page follows {topic}.");
+        let step = format!("Add {topic} to the `topics` of the part.");
+        return Some(Cause::error("not_joined", text, step));
     }
     let text = match facts.refusal("join", &["invalid", "draining"]) {
         Some(row) => {

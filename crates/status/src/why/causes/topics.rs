@@ -1,7 +1,7 @@
 //! Causes in the topic: whether it has subscribers, and whether clients publish to it.
 
-use super::Cause;
 use super::joins::{code_of, limit_step};
+use super::{Cause, live};
 use crate::FOLLOW;
 use crate::why::facts::Facts;
 use crate::why::question::Kind;
@@ -15,6 +15,9 @@ const QUIET_S: u64 = 10;
 /// The topic has no subscribers.
 pub(super) fn no_subscribers(facts: &Facts) -> Option<Cause> {
     if facts.has_client() || facts.subscriptions() > 0 || facts.silent().next().is_some() {
+        return None;
+    }
+    if live::channel(facts).is_some() {
         return None;
     }
     let topic = facts.topic();
@@ -54,7 +57,7 @@ pub(super) fn no_subscribers(facts: &Facts) -> Option<Cause> {
 
 /// A client tries to publish, and may not.
 pub(super) fn refused_publishes(facts: &Facts) -> Option<Cause> {
-    let mut refused: Vec<_> = facts.publishes.iter().collect();
+    let mut refused: Vec<_> = facts.publishes.iter().filter(|row| !row.is_live).collect();
     refused.sort_by(|one, other| one.last_s.total_cmp(&other.last_s));
     let row = refused.first()?;
     if row.last_s > REFUSED_S || facts.last_message_s().is_some_and(|ago_s| ago_s < row.last_s) {
@@ -106,7 +109,7 @@ pub(super) fn outcome(facts: &Facts) -> Cause {
     if let Some(ago_s) = facts.last_message_s() {
         // A client does not get its own events, unless it requests them.
         let of_client = "If only its own events are missing, let its page join with `self: true`.";
-        let is_page = facts.receivers().any(|client| client.who.front == "web");
+        let is_page = facts.receivers().any(|it| it.who.front == "web" && it.parts.is_empty());
         let step = if is_page { of_client } else { "" };
         // Nodes don't know whether the client has read it.
         let to = if facts.has_client() { " to it" } else { "" };

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::{
-    about_topic, back, broken_link, client, ended, gone, healthy, inside, outside, refused, topic,
+    about_topic, back, broken_link, client, ended, gone, healthy, inside, outside, refused,
+    refused_part, topic, with_part, with_working_part,
 };
 use crate::why::causes::{CODES, find};
 use crate::why::facts::{AccessRow, Facts, MessageRow};
@@ -282,6 +283,40 @@ const TROUBLES: &[(&str, &str, Change, Change)] = &[
             it.present_in = "room:7".to_owned();
         },
         back,
+    ),
+    (
+        "not_joined",
+        "42 is connected, but no part of its page follows `room:7`.",
+        |it| with_part(it, "lobby", None),
+        with_working_part,
+    ),
+    (
+        "live_part",
+        "The part `Board` of 42 can't render: the handler gives no valid answer.",
+        |it| with_part(it, "room:7", Some("handler_down")),
+        with_working_part,
+    ),
+    (
+        "live_part",
+        "The part `lv:Board-1` of 42 was refused: live pages are off.",
+        |it| {
+            gone(it);
+            refused_part(it, "join", "live_off", "live pages are off; add a rule");
+        },
+        |it| {
+            back(it);
+            with_working_part(it);
+        },
+    ),
+    (
+        "live_event",
+        "An event of 42 in `lv:Board-1` failed 3 seconds ago: unknown_event.",
+        |it| {
+            with_working_part(it);
+            it.about.topic.clear();
+            refused_part(it, "publish", "handler_refused", "unknown_event");
+        },
+        |it| it.nodes[1].clients.refused[0].last_s = 90.0,
     ),
     ("not_connected", "No node knows 42.", gone, back),
     (
