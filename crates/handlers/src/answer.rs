@@ -85,8 +85,8 @@ fn with_null<'de, D: Deserializer<'de>>(from: D) -> Result<Option<&'de RawValue>
     <&RawValue>::deserialize(from).map(Some)
 }
 
-/// Reads the answers to a request. An error completes the sentence "the answer …", and contains no value of the
-/// answer.
+/// Reads the answers to a request. An error completes the sentence "the answer …", and contains no
+/// value of the answer.
 pub(super) fn parse(body: &[u8], calls: &[Call], is_list: bool) -> Result<Vec<Answer>, String> {
     let values = split_answers(body, calls.len(), is_list)?;
     let read =
@@ -143,42 +143,40 @@ fn json(text: &[u8]) -> Result<&RawValue, String> {
     })
 }
 
-fn answer(value: &RawValue) -> Result<Answer, String> {
-    let RawAnswer { status, response, retry, effects } = object(value)?;
-    let is_ok = match status.map(RawValue::get) {
-        None | Some(r#""ok""#) => true,
-        Some(r#""error""#) => false,
-        Some(_) => return Err(r#"needs "ok" or "error" as status"#.to_owned()),
-    };
-    let may_retry = match retry.map(RawValue::get) {
-        None | Some("false") => false,
-        Some("true") => true,
-        Some(_) => return Err("needs true or false as retry".to_owned()),
-    };
-    let response = match response {
-        None => RawValue::from_string(EMPTY.to_owned()).expect("an empty object is JSON"),
-        Some(response) if is_object(response) => response.to_owned(),
-        Some(_) => return Err("needs an object as response".to_owned()),
-    };
-    let effects: Vec<&RawValue> = match effects {
-        None => Vec::new(),
-        Some(list) => serde_json::from_str(list.get()).map_err(|_| "needs a list as effects")?,
-    };
-    if effects.len() > EFFECTS_MAX {
-        return Err(format!("has more than {EFFECTS_MAX} effects"));
-    }
-    let mut answer =
-        Answer { is_ok, may_retry, response, messages: Vec::new(), effects: Vec::new() };
-    for (number, effect) in (1..).zip(effects) {
-        answer.add(effect).map_err(|what| format!("is invalid: effect {number} {what}"))?;
-    }
-    Ok(answer)
-}
-
 impl Answer {
     /// An error completes the sentence "the answer …".
     pub fn read(value: &RawValue) -> Result<Self, String> {
-        answer(value)
+        let RawAnswer { status, response, retry, effects } = object(value)?;
+        let is_ok = match status.map(RawValue::get) {
+            None | Some(r#""ok""#) => true,
+            Some(r#""error""#) => false,
+            Some(_) => return Err(r#"needs "ok" or "error" as status"#.to_owned()),
+        };
+        let may_retry = match retry.map(RawValue::get) {
+            None | Some("false") => false,
+            Some("true") => true,
+            Some(_) => return Err("needs true or false as retry".to_owned()),
+        };
+        let response = match response {
+            None => RawValue::from_string(EMPTY.to_owned()).expect("an empty object is JSON"),
+            Some(response) if is_object(response) => response.to_owned(),
+            Some(_) => return Err("needs an object as response".to_owned()),
+        };
+        let effects: Vec<&RawValue> = match effects {
+            None => Vec::new(),
+            Some(list) => {
+                serde_json::from_str(list.get()).map_err(|_| "needs a list as effects")?
+            }
+        };
+        if effects.len() > EFFECTS_MAX {
+            return Err(format!("has more than {EFFECTS_MAX} effects"));
+        }
+        let mut answer =
+            Self { is_ok, may_retry, response, messages: Vec::new(), effects: Vec::new() };
+        for (number, effect) in (1..).zip(effects) {
+            answer.add(effect).map_err(|what| format!("is invalid: effect {number} {what}"))?;
+        }
+        Ok(answer)
     }
 
     fn add(&mut self, effect: &RawValue) -> Result<(), &'static str> {

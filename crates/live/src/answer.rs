@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //!
-//! - If a part of an answer is invalid, nothing of it has an effect.
+//! - An answer with an invalid member has no effect.
 //! - An address in an answer can't run a script.
 
 use bytes::Bytes;

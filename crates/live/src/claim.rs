@@ -99,6 +99,11 @@ impl Claim {
         (&self.view.name, &self.view.args) == (&other.view.name, &other.view.args)
     }
 
+    /// Whether both claims share the part, and list its user as online, in the same way.
+    pub fn has_same_viewers(&self, other: &Self) -> bool {
+        (self.is_shared, self.track()) == (other.is_shared, other.track())
+    }
+
     pub(crate) fn into_view(self, auth: &AuthContext, part: PartId) -> View {
         let info = auth.info().map(Into::into);
         let viewer = match auth.subject() {

@@ -16,14 +16,14 @@ pub enum PartError {
     /// The backend has answered a join with this address.
     #[error("the backend sends the page to another address")]
     Redirect(String),
-    #[error("the token is not that of this part: {0}")]
+    #[error("the token does not fit this part: {0}")]
     Token(&'static str),
     #[error(
         "live pages are off; add a rule with pattern = \"lv:*\" and join = \"live\" to \
          waxwing.app.toml, and give the app a handler"
     )]
     Off,
-    #[error("the parts of a page must belong to one user and one namespace")]
+    #[error("the parts of a page must belong to one user and one namespace; reload the page")]
     OtherUser,
     #[error("the state has {len} bytes, and the limit live_state is {max}; store less in it")]
     StateTooLarge { len: usize, max: usize },

@@ -8,6 +8,8 @@ use serde_json::value::{RawValue, to_raw_value};
 use super::PartError;
 
 const NAME_LEN_MAX: usize = 255;
+/// Largest number of values in a form or a query. LiveView adds one for each unused field.
+const FIELDS_MAX: usize = 2_000;
 /// LiveView sends a second field with this prefix for each one that the user has not touched.
 const UNUSED: &str = "_unused_";
 /// The name of the field that has changed.
@@ -64,7 +66,7 @@ impl PageEvent {
             });
         }
         let encoded = value.and_then(text);
-        let mut form = fields(&encoded.ok_or(PartError::InvalidEvent("a form must be text"))?);
+        let mut form = fields(&encoded.ok_or(PartError::InvalidEvent("a form must be text"))?)?;
         // LiveView 1.0 sends it among the fields.
         let target = target.or(form.remove(TARGET).and_then(|mut names| names.pop()));
         let mut unused = Vec::new();
@@ -80,8 +82,8 @@ impl PageEvent {
     }
 
     /// A new address with this query.
-    pub fn address(query: &str) -> Self {
-        Self { query: Some(fields(query)), ..Self::default() }
+    pub fn address(query: &str) -> Result<Self, PartError> {
+        Ok(Self { query: Some(fields(query)?), ..Self::default() })
     }
 
     /// `None` for a new address.
@@ -104,12 +106,15 @@ impl PageEvent {
     }
 }
 
-fn fields(encoded: &str) -> Fields {
+fn fields(encoded: &str) -> Result<Fields, PartError> {
     let mut fields = Fields::new();
-    for (name, value) in form_urlencoded::parse(encoded.as_bytes()) {
+    for (count, (name, value)) in form_urlencoded::parse(encoded.as_bytes()).enumerate() {
+        if count == FIELDS_MAX {
+            return Err(PartError::InvalidEvent("it has more than 2,000 fields; split the form"));
+        }
         fields.entry(name.into_owned()).or_default().push(value.into_owned());
     }
-    fields
+    Ok(fields)
 }
 
 /// The field that a name such as `_unused_city` or `user[_unused_city]` refers to.
@@ -157,7 +162,10 @@ mod tests {
         ] {
             assert_eq!(json!(parse(&sent)), expected);
         }
-        assert_eq!(json!(PageEvent::address("page=2")), json!({ "query": { "page": ["2"] } }));
+        assert_eq!(
+            json!(PageEvent::address("page=2").unwrap()),
+            json!({ "query": { "page": ["2"] } })
+        );
     }
 
     #[test]
@@ -173,7 +181,9 @@ mod tests {
 
     #[test]
     fn invalid_events_are_refused() {
-        for payload in ["", "{}", r#"{"event":""}"#, r#"{"type":"form","event":"a","value":1}"#] {
+        let [no_text, long] = [json!(1), json!("a=&".repeat(2_001))]
+            .map(|value| json!({ "type": "form", "event": "a", "value": value }).to_string());
+        for payload in ["", "{}", r#"{"event":""}"#, &no_text, &long] {
             let error = PageEvent::parse(payload.as_bytes()).unwrap_err();
             assert_eq!(error.code(), "invalid_event", "{payload}");
         }

@@ -20,7 +20,7 @@ const ERROR_EVENT: &str = "waxwing:error";
 /// Where the frames of a part go.
 #[derive(Debug)]
 pub struct Page {
-    /// That of the connection's session.
+    /// The mailbox of the connection's session.
     pub mailbox: Arc<Mailbox>,
     pub form: WebForm,
     /// JSON.

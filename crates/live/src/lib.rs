@@ -11,7 +11,7 @@
 //! Invariants:
 //!
 //! - A namespace without parts has no task and no subscription.
-//! - A part receives only HTML from a call that names its user, or that names no user at all.
+//! - A part receives only HTML from a call for its user, or from a shared render.
 
 mod answer;
 mod call;
@@ -34,7 +34,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
-use waxwing_base::types::{Namespace, SessionId};
+use waxwing_base::types::{Namespace, SessionId, Time};
 use waxwing_broker::{AuthContext, Broker};
 use waxwing_config::limits::LimitsHandle;
 use waxwing_handlers::Handlers;
@@ -89,6 +89,8 @@ pub struct Join {
     pub page: Page,
     /// The reference of the join, as JSON.
     pub reference: Box<str>,
+    /// When the join arrived.
+    pub since: Time,
     pub seal: Option<String>,
     /// The page's version of LiveView. The reply repeats it.
     pub version: Option<String>,

@@ -72,7 +72,7 @@ pub(crate) struct Schedule<E> {
     groups: HashMap<GroupId, Group>,
     by_view: HashMap<Arc<View>, GroupId>,
     topics: HashMap<Arc<str>, Topic>,
-    /// By the name of the parts. So renders that hang delay no other kind of part.
+    /// By the name of the parts. So slow renders delay no other kind of part.
     lanes: HashMap<Arc<str>, Lane>,
     timers: BTreeSet<(Time, Timer)>,
     steps: VecDeque<Step<E>>,
@@ -215,11 +215,12 @@ impl<E> Schedule<E> {
         self.place(id);
     }
 
-    /// A paused part receives no renders, and begins no events.
-    pub(crate) fn set_paused(&mut self, id: PartId, is_paused: bool) {
-        let Some(part) = self.parts.get_mut(&id) else { return };
-        part.is_paused = is_paused;
+    /// A paused part receives no renders, and begins no events. Returns whether that has changed.
+    pub(crate) fn set_paused(&mut self, id: PartId, is_paused: bool) -> bool {
+        let Some(part) = self.parts.get_mut(&id) else { return false };
+        let was_paused = std::mem::replace(&mut part.is_paused, is_paused);
         self.place(id);
+        was_paused != is_paused
     }
 
     /// Moves a part to where it belongs: to its next event, into its group, or outside.
@@ -428,7 +429,7 @@ impl<E> Schedule<E> {
         }
     }
 
-    /// Begins the group's render if it is due. Only joins need no place in the lane.
+    /// Begins the group's render if it is due. Joins bypass the lane.
     fn advance(&mut self, id: GroupId) {
         let Some(group) = self.groups.get_mut(&id).filter(|group| group.is_marked) else { return };
         let is_confirmed = |name| self.topics.get(name).is_some_and(|it| it.changed.is_some());
@@ -474,7 +475,7 @@ impl<E> Schedule<E> {
 }
 
 impl Group {
-    /// Changes before `since` concern only parts that find them when they enter.
+    /// `enter_group` marks the group for changes before `since`.
     fn new(view: Arc<View>, since: Tick) -> Self {
         let (parts, phase) = (BTreeSet::new(), Phase::Idle);
         Self { view, parts, joining: 0, phase, is_marked: false, began: since, failures: 0 }

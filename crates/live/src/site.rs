@@ -1,15 +1,16 @@
 //! The task for the parts of one namespace. It carries out the steps of the schedule: it subscribes
 //! to topics, calls the backend, and puts frames into the mailboxes of pages.
 //!
-//! - `renders` calls the backend for a group, and `events` for one part.
+//! `renders` calls the backend for a group, and `events` for one part. `turns` limits these calls.
 //!
 //! Invariant: only this task sends HTML to a part. So each delta starts from the HTML that the page
 //! has received last.
 
 mod events;
 mod renders;
+mod turns;
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -36,6 +37,7 @@ use super::view::View;
 use super::{Join, PartEnd, PartError, PartReport, Shared};
 use events::{AnsweredEvent, QueuedEvent};
 use renders::AnsweredRender;
+use turns::Turns;
 
 /// LiveView gives a join up after 10 s.
 const JOIN_TIME_MAX: Duration = Duration::from_secs(8);
@@ -61,8 +63,9 @@ pub(crate) struct Site {
     namespace: Namespace,
     schedule: Schedule<QueuedEvent>,
     parts: HashMap<PartId, OpenPart>,
-    /// The latest time for the reply to each join, the earliest first.
-    joins: VecDeque<(Time, PartId)>,
+    /// The latest time for the reply to each join.
+    joins: BTreeSet<(Time, PartId)>,
+    turns: Turns,
     subscriptions: HashMap<Arc<str>, AbortHandle>,
     /// The name of a topic after each of its changes.
     changes: SelectAll<Abortable<BoxStream<'static, Arc<str>>>>,
@@ -80,8 +83,6 @@ struct OpenPart {
     join: Option<Box<OpenJoin>>,
     /// Why the last render has failed.
     failure: Option<Box<HandlerError>>,
-    /// The page does not read.
-    is_paused: bool,
     end: oneshot::Sender<PartEnd>,
 }
 
@@ -104,7 +105,8 @@ impl Site {
             shared,
             namespace,
             parts: HashMap::new(),
-            joins: VecDeque::new(),
+            joins: BTreeSet::new(),
+            turns: Turns::default(),
             subscriptions: HashMap::new(),
             changes: SelectAll::new(),
             running: FuturesUnordered::new(),
@@ -118,7 +120,7 @@ impl Site {
             (self.shared.deps.clock, self.shared.deps.supervisor.shutdown().clone());
         while !self.try_end(&inbox) {
             let due =
-                self.schedule.next_timer().into_iter().chain(self.joins.front().map(|it| it.0));
+                self.schedule.next_timer().into_iter().chain(self.joins.first().map(|it| it.0));
             let wait = due.min().map(|at| at.since(clock.now()));
             tokio::select! {
                 Some(input) = inbox.recv() => self.receive(input),
@@ -160,18 +162,15 @@ impl Site {
         match done {
             Done::Render(answered) => self.finish_render(*answered).await,
             Done::Event(answered) => self.finish_event(*answered),
-            Done::HasRoom(id) => {
-                self.parts.entry(id).and_modify(|part| part.is_paused = false);
-                self.schedule.set_paused(id, false);
-            }
+            Done::HasRoom(id) => _ = self.schedule.set_paused(id, false),
         }
     }
 
     fn run_timers(&mut self, now: Time) {
         self.schedule.limits = schedule_limits(&self.shared);
         self.schedule.run_timers(now);
-        while let Some(&(_, id)) = self.joins.front().filter(|(at, _)| *at <= now) {
-            self.joins.pop_front();
+        while let Some(&(_, id)) = self.joins.first().filter(|(at, _)| *at <= now) {
+            self.joins.pop_first();
             if let Some(part) = self.parts.get_mut(&id).filter(|part| part.join.is_some()) {
                 let failure = part.failure.take().map_or(HandlerError::Busy, |it| *it);
                 self.end(id, failure.into());
@@ -191,7 +190,7 @@ impl Site {
     }
 
     fn join(&mut self, NewPart { id, join, end }: NewPart) {
-        let Join { auth, claim, page, reference, seal, version } = join;
+        let Join { auth, claim, page, reference, since, seal, version } = join;
         let mut view = claim.into_view(&auth, id);
         let sealed =
             with_sealer(&auth, &view, |sealer| sealer.open(seal.as_deref()?).map(Arc::from));
@@ -201,9 +200,9 @@ impl Site {
             return;
         }
         let join = Some(Box::new(OpenJoin { reference, version }));
-        let part = OpenPart { auth, page, html: None, join, failure: None, is_paused: false, end };
+        let part = OpenPart { auth, page, html: None, join, failure: None, end };
         self.parts.insert(id, part);
-        self.joins.push_back((self.shared.deps.clock.now() + JOIN_TIME_MAX, id));
+        self.joins.insert((since + JOIN_TIME_MAX, id));
         self.schedule.join(id, view);
     }
 
@@ -275,14 +274,15 @@ impl Site {
 
     /// Lets a part skip versions until its page reads again.
     fn pause(&mut self, id: PartId) {
-        let Some(part) = self.parts.get_mut(&id).filter(|part| !part.is_paused) else { return };
-        part.is_paused = true;
+        let Some(part) = self.parts.get(&id) else { return };
+        if !self.schedule.set_paused(id, true) {
+            return;
+        }
         let mailbox = part.page.mailbox.clone();
         self.running.push(Box::pin(async move {
             mailbox.room().await;
             Done::HasRoom(id)
         }));
-        self.schedule.set_paused(id, true);
     }
 
     fn report(&self, session: SessionId) -> Vec<PartReport> {

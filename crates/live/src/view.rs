@@ -28,7 +28,7 @@ pub(crate) struct View {
     pub(crate) viewer: Viewer,
 }
 
-/// Whom a render is for.
+/// The user that a render is for.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Viewer {
     /// The part is shared.
@@ -37,7 +37,7 @@ pub(crate) enum Viewer {
         name: Box<str>,
         info: Option<Box<str>>,
     },
-    /// Nothing shows that two guests are the same person.
+    /// The node can't identify guests, so each has its own render.
     Guest {
         part: PartId,
         info: Option<Box<str>>,

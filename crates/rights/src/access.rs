@@ -68,6 +68,8 @@ pub struct Grant {
     pub info: Option<Box<str>>,
     /// Whether the issuer may grant the parts of live pages.
     pub grants_parts: bool,
+    /// The further tokens of a live page. They add no rights. The grant ends with any of them.
+    pub others: Vec<Arc<Grant>>,
     /// Digest of the entry that granted the rights.
     pub(super) by: [u8; 32],
 }
@@ -92,14 +94,16 @@ impl Grant {
             namespace: self.namespace.clone(),
             rules: Rules::all_topics(),
             info: self.info.clone(),
+            others: Vec::new(),
             ..*self
         }
     }
 
-    /// The same grant with another expiry.
+    /// The same rights, until this grant or one of the others ends.
     #[must_use]
-    pub fn ending(&self, ends_s: Option<u64>) -> Self {
-        Self { rules: self.rules.clone(), ends_s, ..self.for_backend() }
+    pub fn with_others(&self, others: Vec<Arc<Self>>) -> Self {
+        let ends_s = others.iter().filter_map(|other| other.ends_s).chain(self.ends_s).min();
+        Self { rules: self.rules.clone(), ends_s, others, ..self.for_backend() }
     }
 
     /// What a key grants. `by` is the digest of its entry.
@@ -111,7 +115,17 @@ impl Grant {
         by: [u8; 32],
     ) -> Self {
         let (principal, issued_s, info) = (Principal::Key(id.into()), None, None);
-        Self { principal, namespace, rules, ends_s, issued_s, info, grants_parts: false, by }
+        Self {
+            principal,
+            namespace,
+            rules,
+            ends_s,
+            issued_s,
+            info,
+            grants_parts: false,
+            others: Vec::new(),
+            by,
+        }
     }
 }
 

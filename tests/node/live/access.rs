@@ -57,7 +57,7 @@ async fn forged_or_foreign_seal_is_ignored() {
     let state = json!({ "count": 5, "text": "\"".repeat(8_180) });
     page.hook("answer", json!({ "state": state })).await.unwrap();
     assert_eq!(count_with(&site, &counter("ann"), &json!(page.seal)).await, 5);
-    // Only the token says what the part is.
+    // Only the token defines the part.
     let mut page = Page::connect(site.web("a")).await;
     let wishes = json!({ "state": { "count": 9 }, "args": { "team": 8 }, "user": "bob" });
     assert_eq!(page.join_with(&counter("ann"), wishes).await, Ok(()));
@@ -270,4 +270,35 @@ async fn parts_count_against_quota_of_their_tenant() {
     let refused = page.join(&part("tenant-3", &["a", "b", "c", "d"])).await;
     assert_eq!(refused.unwrap_err(), "phx_error: namespace_topics");
     assert_eq!(page.join(&part("tenant-3", &["e", "f"])).await, Ok(()));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn second_removal_ends_page_with_older_token() {
+    let site = Site::start().await;
+    let (old, removal) = (counter("ann"), json!({ "user": "ann", "topic": "team:7" }));
+    site.post("default", "/v1/remove", &removal).await;
+    let mut page = site.open(&old).await;
+    assert_eq!(page.join(&board("ann")).await, Ok(()));
+    site.post("default", "/v1/remove", &removal).await;
+    assert_eq!(page.end().await, "rights_changed");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn revoked_secret_of_any_part_ends_the_page() {
+    let site = Site::with(&["a"], &format!("secrets = [1, 2]\n{RULE}"), |_| ()).await;
+    let mut page = site.open(&counter("ann")).await;
+    let newer = sign(&app_secret(2).token_secret(), &claims(json!({ "name": "B" }), json!({})));
+    assert_eq!(page.join(&newer).await, Ok(()));
+    site.save(RULE);
+    assert_eq!(page.end().await, "revoked");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn token_with_other_sharing_joins_again() {
+    let site = Site::start().await;
+    for part in [json!({ "shared": true }), json!({ "track": "room" })] {
+        let mut page = site.open(&token(part, json!({}))).await;
+        assert_eq!(renew(&mut page, &counter("ann")).await, "ok");
+        assert_eq!(page.end().await, "channel_lost");
+    }
 }

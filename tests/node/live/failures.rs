@@ -38,6 +38,7 @@ async fn failed_event_changes_nothing() {
         (hook("answer", json!({ "url": "https://example.com/" })), NO_ANSWER),
         (hook("answer", json!({ "effects": [{ "type": "publish", "event": "a" }] })), NO_ANSWER),
         (json!({ "type": "click" }), "invalid_event"),
+        (hook("add", json!("x".repeat(1 << 20))), "payload_too_large"),
         (json!({ "type": "form", "event": "check", "value": 7 }), "invalid_event"),
         (json!([]), "invalid_event"),
     ]);
@@ -195,4 +196,34 @@ async fn state_survives_drain_and_death_of_node() {
     assert_eq!(on_a.join_with(&token, json!({ "seal": on_b.seal })).await, Ok(()));
     shows(&mut on_a, site.change("team:7").await).await;
     assert_eq!(count(&on_a), 2);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn many_hanging_parts_leave_room_for_others() {
+    let site = Site::start().await;
+    let mut page = site.open(&counter("ann")).await;
+    let joins = (0..40).map(async |n| {
+        let token = token(json!({ "name": "hang" }), json!({ "sub": n.to_string() }));
+        Page::connect(site.web("a")).await.join(&token).await
+    });
+    let click = async {
+        until("the renders hang", async || site.renders() > 24).await;
+        page.click("add").await.unwrap();
+        assert_eq!(site.renders(), 1 + 24);
+    };
+    tokio::select! {
+        _ = join_all(joins) => panic!("the click has waited for the renders"),
+        () = click => {}
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn state_over_the_limit_still_publishes() {
+    let site = Site::start().await;
+    let (mut page, mut viewer) = (site.open(&counter("ann")).await, site.open(&board("bob")).await);
+    let version = site.write();
+    let effects = json!([{ "type": "publish", "topic": "team:7", "event": "saved" }]);
+    let answer = json!({ "state": { "text": "x".repeat(16 << 10) }, "effects": effects });
+    assert_eq!(page.hook("answer", answer).await.unwrap_err(), "state_too_large");
+    shows(&mut viewer, version).await;
 }

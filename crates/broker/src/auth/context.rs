@@ -289,16 +289,21 @@ impl AuthContext {
         self.grant.as_ref().is_some_and(|grant| grant.rules.reaches_removed(subscribe))
     }
 
-    /// One context for several tokens of a page: the oldest one that names the user, if any does,
-    /// with the earliest expiry. A removal that concerns any of them concerns the oldest.
-    pub fn oldest<'a>(all: impl Iterator<Item = &'a Self> + Clone) -> Option<Self> {
-        let age = |it: &&Self| (it.subject().is_none(), it.grant.as_ref().map(|it| it.issued_s));
-        let oldest = all.clone().min_by_key(age)?;
-        let ends_s = all.filter_map(|it| it.grant.as_ref()?.ends_s).min();
-        let grant = oldest.grant.as_ref().map(|grant| {
-            if grant.ends_s == ends_s { grant.clone() } else { Arc::new(grant.ending(ends_s)) }
+    /// One context for all tokens of a live page. It names the user if any of them does, and ends
+    /// when any of them expires, is revoked or loses a topic.
+    pub fn of_all<'a>(all: impl Iterator<Item = &'a Self> + Clone) -> Option<Self> {
+        let first = all.clone().min_by_key(|auth| auth.subject().is_none())?;
+        let others = all.filter(|auth| *auth != first).filter_map(|auth| auth.grant.clone());
+        let others: Vec<_> = others.collect();
+        let grant = first.grant.as_ref().map(|grant| {
+            if others.is_empty() { grant.clone() } else { Arc::new(grant.with_others(others)) }
         });
-        Some(Self { grant, ..oldest.clone() })
+        Some(Self { grant, ..first.clone() })
+    }
+
+    /// The client's grant, and those of its further tokens.
+    pub(crate) fn grants(&self) -> impl Iterator<Item = &Arc<Grant>> {
+        self.grant.iter().flat_map(|grant| std::iter::once(grant).chain(&grant.others))
     }
 
     /// Whether a rule lets the client choose the key of its presence in a channel of this topic.
@@ -386,6 +391,6 @@ impl AuthContext {
     }
 
     pub(crate) fn is_still_granted_by(&self, access: &AccessPolicy) -> bool {
-        self.grant.as_ref().is_none_or(|grant| access.still_grants(grant))
+        self.grants().all(|grant| access.still_grants(grant))
     }
 }

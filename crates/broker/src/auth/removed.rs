@@ -37,10 +37,10 @@ impl Authenticator {
 
     /// Rejects a client that has lost any right since it authenticated.
     pub(crate) fn check_not_removed(&self, auth: &AuthContext) -> Result<(), BrokerError> {
-        match self.remaining(auth)? {
-            Cow::Borrowed(_) => Ok(()),
-            Cow::Owned(_) => Err(BrokerError::Removed),
-        }
+        auth.grants().try_for_each(|grant| match self.0.remaining(grant)? {
+            None => Ok(()),
+            Some(_) => Err(BrokerError::Removed),
+        })
     }
 }
 

@@ -48,15 +48,21 @@ enum Action {
 
 fn action() -> impl Strategy<Value = Action> {
     let (index, topics) = (0..60_usize, 0..8_u8);
+    let answer =
+        (index.clone(), prop::bool::weighted(0.3), prop::option::weighted(0.15, topics.clone()));
+    let answer = answer.prop_map(|(call, changes_state, topics)| Action::Answer {
+        call,
+        changes_state,
+        topics,
+    });
     prop_oneof![
-        2 => (any::<bool>(), topics.clone())
+        2 => (any::<bool>(), topics)
             .prop_map(|(is_shared, topics)| Action::Join { is_shared, topics: topics | 1 }),
         1 => index.clone().prop_map(Action::Leave),
         4 => index.clone().prop_map(Action::Event),
         1 => (index.clone(), any::<bool>()).prop_map(|(at, is)| Action::Pause(at, is)),
         5 => index.clone().prop_map(Action::Publish),
-        8 => (index.clone(), prop::bool::weighted(0.3), prop::option::weighted(0.15, topics))
-            .prop_map(|(call, changes_state, topics)| Action::Answer { call, changes_state, topics }),
+        8 => answer,
         2 => index.prop_map(Action::Fail),
         4 => (0..150_u64).prop_map(Action::Wait),
     ]
@@ -254,7 +260,8 @@ proptest! {
             world.act(&Action::Leave(0));
         }
         let Schedule { parts, groups, by_view, topics, lanes, .. } = &world.schedule;
-        prop_assert_eq!([parts.len(), groups.len(), by_view.len(), topics.len(), lanes.len()], [0; 5]);
+        let left = [parts.len(), groups.len(), by_view.len(), topics.len(), lanes.len()];
+        prop_assert_eq!(left, [0; 5]);
     }
 }
 

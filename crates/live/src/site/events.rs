@@ -17,6 +17,7 @@ use waxwing_broker::AuthContext;
 use waxwing_handlers::HandlerError;
 use waxwing_webhook::Call;
 
+use super::turns::Turn;
 use super::{Done, Site, with_sealer};
 use crate::answer::Rendered;
 use crate::call::Caller;
@@ -24,7 +25,7 @@ use crate::claim::check_not_removed;
 use crate::frames::error_event;
 use crate::schedule::PartId;
 use crate::view::View;
-use crate::{PageEvent, PartError, Shared};
+use crate::{PageEvent, PartError};
 
 /// How long an event waits for earlier ones, and for a backend that restarts.
 const WAIT_MAX: Duration = Duration::from_secs(8);
@@ -67,10 +68,10 @@ impl Site {
     pub(super) fn begin_event(&mut self, id: PartId, view: Arc<View>, queued: QueuedEvent) {
         let QueuedEvent { waiting, arrived } = queued;
         let call = self.call(&view, |it| it.event(&waiting.auth, &waiting.event));
-        let shared = self.shared.clone();
-        let left = (arrived + REPLY_WITHIN).since(shared.deps.clock.now());
+        let turn = self.turns.of(&self.shared, &waiting.auth, &view);
+        let left = (arrived + REPLY_WITHIN).since(self.shared.deps.clock.now());
         self.running.push(Box::pin(async move {
-            let answered = carry_out(&shared, id, &view, &waiting, call, arrived + WAIT_MAX);
+            let answered = carry_out(&turn, id, &waiting, call, arrived + WAIT_MAX);
             let result =
                 timeout(left, answered).await.unwrap_or(Err(HandlerError::NoAnswer.into()));
             Done::Event(Box::new(AnsweredEvent { id, view, waiting, result }))
@@ -134,13 +135,13 @@ impl Site {
 
 /// Calls the backend, not after `last_start`, and publishes the messages of its answer.
 async fn carry_out(
-    shared: &Shared,
+    turn: &Turn,
     id: PartId,
-    view: &View,
-    WaitingEvent { auth, event, done, .. }: &WaitingEvent,
+    WaitingEvent { event, done, .. }: &WaitingEvent,
     call: Call,
     last_start: Time,
 ) -> Result<Rendered, PartError> {
+    let Turn { shared, auth, .. } = turn;
     let publisher = shared.deps.handlers.publisher_for(auth, event.name().unwrap_or_default());
     let mut failure = HandlerError::Busy;
     let mut answer = loop {
@@ -149,24 +150,23 @@ async fn carry_out(
         }
         // The user may have been removed while the event waited.
         shared.deps.broker.recheck_auth(auth)?;
-        let handler = auth.live_handler(&view.channel).ok_or(PartError::Off)?;
-        let backend = shared.backends.of(auth.namespace(), handler.url());
-        match backend.call(&handler, Caller::Part(id), call.clone(), None).await {
-            Ok(answered) => break answered.answer?,
-            Err(error) if error.was_sent() || done.is_closed() => return Err(error.into()),
-            Err(error) => failure = error,
+        match turn.call(Caller::Part(id), call.clone()).await {
+            Err(PartError::Handler(error)) if !error.was_sent() && !done.is_closed() => {
+                failure = error
+            }
+            answer => break answer?,
         }
         sleep(RETRY_PAUSE).await;
     };
-    let (len, max) =
-        (answer.state.as_deref().map_or(0, str::len), shared.deps.limits.get().live_state);
-    if len > max {
-        return Err(PartError::StateTooLarge { len, max });
-    }
     // The backend has stored its changes, so the rest of the answer still counts.
     if let Err(error) = publisher.send(std::mem::take(&mut answer.messages)).await {
         let (name, payload) = error_event(event.name(), &error.into());
         answer.pushes.push((name.into(), payload.to_string().into()));
+    }
+    let (len, max) =
+        (answer.state.as_deref().map_or(0, str::len), shared.deps.limits.get().live_state);
+    if len > max {
+        return Err(PartError::StateTooLarge { len, max });
     }
     Ok(answer)
 }

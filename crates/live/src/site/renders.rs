@@ -22,6 +22,8 @@ use crate::view::View;
 
 /// A group rests this much longer for each KiB of its HTML, because browsers compare all of it.
 const REST_PER_KIB: Duration = Duration::from_millis(2);
+/// A group rests as long as its render took, up to this time. Its joins wait meanwhile.
+const SLOW_REST_MAX: Duration = Duration::from_secs(1);
 
 pub(super) struct AnsweredRender {
     render: Render,
@@ -32,7 +34,7 @@ pub(super) struct AnsweredRender {
 /// The frames for one new HTML.
 #[derive(Default)]
 struct Encoded {
-    /// The members of the first diff, by the wish for deltas.
+    /// The members of the first diff, by `wants_deltas`.
     first: HashMap<bool, String>,
     /// Most pages use the same references for their first join.
     joins: HashMap<(Wire, Box<str>, OpenJoin), Bytes>,
@@ -40,7 +42,7 @@ struct Encoded {
     diffs: HashMap<(Wire, usize), Diff>,
 }
 
-/// The index of a page's form, and its wish for deltas.
+/// The index of a page's form, and `wants_deltas`.
 type Wire = (usize, bool);
 
 struct Diff {
@@ -53,15 +55,14 @@ struct Diff {
 impl Site {
     pub(super) fn begin_render(&mut self, render: Render) {
         let auth = self.parts.get(&render.part).map(|part| &part.auth);
-        let answered = auth.ok_or(HandlerError::Busy.into()).and_then(|auth| {
-            let handler = auth.live_handler(&render.view.channel).ok_or(PartError::Off)?;
-            let call = self.call(&render.view, |subject| subject.render());
-            let backend = self.shared.backends.of(&self.namespace, handler.url());
-            Ok::<_, PartError>(backend.call(&handler, Caller::Group(render.group), call, None))
-        });
+        let turn = auth.map(|auth| self.turns.of(&self.shared, auth, &render.view));
+        let call = self.call(&render.view, |subject| subject.render());
         let began = self.shared.deps.clock.now();
         self.running.push(Box::pin(async move {
-            let result = async { answered?.await?.answer }.await;
+            let result = match turn {
+                Some(turn) => turn.call(Caller::Group(render.group), call).await,
+                None => Err(HandlerError::Busy.into()),
+            };
             Done::Render(Box::new(AnsweredRender { render, began, result }))
         }));
     }
@@ -98,7 +99,8 @@ impl Site {
             share_turn().await;
         }
         let kib = html.map_or(0, |html| html.len() >> 10) as u32;
-        let rest = (self.schedule.limits.pause + REST_PER_KIB * kib).max(now.since(began));
+        let rest = (self.schedule.limits.pause + REST_PER_KIB * kib)
+            .max(now.since(began).min(SLOW_REST_MAX));
         let topics = view.as_ref().map(|view| view.topics.clone());
         self.schedule.rendered(&render, view, now + rest);
         // The audience may have left.

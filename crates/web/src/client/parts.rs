@@ -9,8 +9,8 @@
 //! | a join can work later | `phx_error` | reloads, and loses its state |
 //! | a token is invalid | `error`, but not `unauthorized` | reloads without a pause |
 //!
-//! Invariant: the session has the oldest token of all parts, and their earliest expiry. So whatever
-//! ends a token ends the session. The parts then join again, and each token is checked.
+//! Invariant: the session has the tokens of all parts, and ends when any of them expires, is
+//! revoked or loses a topic. The parts then join again, and the node checks each token.
 
 use std::sync::Arc;
 
@@ -19,11 +19,12 @@ use futures_util::FutureExt as _;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use waxwing_base::types::Time;
-use waxwing_broker::{AuthContext, BrokerError, RequestKind};
+use waxwing_broker::{Attachment, AuthContext, BrokerError, RequestKind, check_sizes};
 use waxwing_live::{Claim, Join, Page, PageEvent, Part, PartEnd, PartError, failure_response};
 
 use super::{Client, Done};
 use crate::identity::{Credential, Identity};
+use crate::limits::UNKNOWN_BYTES_MAX;
 use crate::phoenix::{ChannelName, ClientMessage, ClientPayload, Status, error, reply};
 use crate::presence::own_presence;
 use crate::refusal::Refusal;
@@ -119,7 +120,12 @@ impl Client {
         let since = self.shared.deps.clock.now();
         let join = JoinName { topic: message.topic.clone(), join_ref, reference, since };
         self.parts_mut().retain(|channel| channel.join.topic != join.topic);
-        let payload: JoinPayload = serde_json::from_slice(json_of(message)).unwrap_or_default();
+        let json = Some(json_of(message)).filter(|json| json.len() <= UNKNOWN_BYTES_MAX);
+        let payload: Option<JoinPayload> = json.and_then(|json| serde_json::from_slice(json).ok());
+        let Some(payload) = payload else {
+            let error = PartError::InvalidEvent("a join must be one of LiveView, within 64 KiB");
+            return self.refuse_part(&join, &error, false);
+        };
         if payload.redirect.is_some() {
             // The browser loads the address, so that its view checks the user.
             return self.answer(message, Status::Error, &json!({ "reason": "unauthorized" }));
@@ -190,7 +196,7 @@ impl Client {
     }
 
     fn start_part(&mut self, number: u32) -> Result<(), Refusal> {
-        self.use_oldest_token()?;
+        self.use_all_tokens()?;
         // The session may have ended with all parts.
         let Some(at) = self.parts().iter().position(|it| it.number == number) else {
             return Ok(());
@@ -212,17 +218,16 @@ impl Client {
         let (mailbox, join_ref) = (session.shared_mailbox(), join.join_ref.clone());
         let page =
             Page { mailbox, form, join_ref, path: path.clone(), wants_deltas: delta == Some(1) };
-        let reference = join.reference.clone();
+        let (reference, since) = (join.reference.clone(), join.since);
         let (part, ended) =
-            self.shared.deps.live.join(Join { auth, claim, page, reference, seal, version });
+            self.shared.deps.live.join(Join { auth, claim, page, reference, since, seal, version });
         *stage = Stage::Open(part);
         self.run(async move { Done::PartEnded(number, Box::new(ended.await)) });
         Ok(())
     }
 
-    /// Gives the session the oldest token of the user, or else of a guest, and the earliest expiry.
-    fn use_oldest_token(&mut self) -> Result<(), Refusal> {
-        let Some(auth) = AuthContext::oldest(self.parts().iter().map(|it| &it.auth)) else {
+    fn use_all_tokens(&mut self) -> Result<(), Refusal> {
+        let Some(auth) = AuthContext::of_all(self.parts().iter().map(|it| &it.auth)) else {
             return Ok(());
         };
         self.shared.deps.broker.recheck_auth(&auth)?;
@@ -262,8 +267,8 @@ impl Client {
         if !channel.claim.is_same_part(&claim) || channel.auth.subject() != auth.subject() {
             return Err(PartError::Token("it has another user, name or args than the first one"));
         }
-        if channel.auth.info() != auth.info() {
-            // Renders and presence have the info of the join, which may name a former role.
+        if channel.auth.info() != auth.info() || !channel.claim.has_same_viewers(&claim) {
+            // Renders and presence still follow the join, whose info may name a former role.
             let (number, error) = (channel.number, PartError::Lost);
             self.part_ended(number, &PartEnd { error, has_joined: true });
             self.hide_untracked();
@@ -272,7 +277,7 @@ impl Client {
         }
         channel.auth = auth.clone();
         // After an error, the session ends.
-        self.use_oldest_token().map_err(|_| PartError::Lost)?;
+        self.use_all_tokens().map_err(|_| PartError::Lost)?;
         let Some(PartChannel { stage: Stage::Open(part), .. }) = self.parts().get(at) else {
             return Err(PartError::Lost);
         };
@@ -285,16 +290,19 @@ impl Client {
 /// Events.
 impl Client {
     fn send_to_part(&mut self, at: Option<usize>, message: ClientMessage) {
-        let event = match &*message.event {
-            "event" => PageEvent::parse(json_of(&message)),
-            "live_patch" => {
+        let limits = self.session.as_ref().map(Attachment::limits);
+        let size = limits.map_or(Ok(()), |limits| check_sizes(json_of(&message).len(), 0, &limits));
+        let event = match (size, &*message.event) {
+            (Err(error), _) => Err(error.into()),
+            (_, "event") => PageEvent::parse(json_of(&message)),
+            (_, "live_patch") => {
                 let payload: Value = serde_json::from_slice(json_of(&message)).unwrap_or_default();
                 let (path, query) = address(payload["url"].as_str().unwrap_or_default());
                 if at.is_some_and(|at| *self.parts()[at].path != *path) {
                     // The browser loads the address.
                     return self.answer(&message, Status::Ok, &json!({ "link_redirect": true }));
                 }
-                Ok(PageEvent::address(query))
+                PageEvent::address(query)
             }
             _ => Err(PartError::InvalidEvent("live pages have no uploads and no components")),
         };
@@ -346,10 +354,6 @@ impl Client {
             self.note_refusal(&noted(RequestKind::Join, &join.topic, error));
         }
         self.refuse_part(&join, error, *has_joined);
-        // After other errors, the page returns soon.
-        if error.is_final() || error.code() == BrokerError::Removed.code() {
-            self.hide_untracked();
-        }
     }
 
     /// Refuses all joins, because the session can't be opened.
@@ -377,6 +381,10 @@ impl Client {
             PartError::Redirect(to) => self.send(refused(json!({ "redirect": { "to": to } }))),
             _ if why.is_final() => self.send_refusal(join.since, refused(refusal_response(why))),
             _ => self.send_refusal(join.since, error(form, name, why.reason())),
+        }
+        // After other errors, the page returns soon.
+        if why.is_final() || why.code() == BrokerError::Removed.code() {
+            self.hide_untracked();
         }
     }
 
