@@ -30,7 +30,9 @@ pub fn event(input: &[u8]) -> Option<String> {
         let members = serde_json::to_string(event).expect("an event can be encoded");
         RawValue::from_string(members).expect("a call is valid JSON")
     };
-    PageEvent::address(&String::from_utf8_lossy(input)).iter().for_each(|address| _ = members(address));
+    PageEvent::address(&String::from_utf8_lossy(input))
+        .iter()
+        .for_each(|address| _ = members(address));
     Some(members(&PageEvent::parse(input).ok()?).to_string())
 }
 

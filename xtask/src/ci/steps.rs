@@ -102,9 +102,10 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("typescript", "the client for Node.js and browsers", typescript)
         .needs(TOOLS)
         .lanes(&[Second]),
+    // It has a time limit, so only idle steps run beside it.
     step("starters", "waxwing new, until the board is in two windows", starters)
         .needs(TOOLS)
-        .lanes(&[Second]),
+        .lanes(&[First, Second]),
     step("upgrade", "from each release to this program and back", released::upgrade)
         .needs(&["released-programs", "build", "apt"])
         .lanes(&[First, Second]),
