@@ -38,6 +38,8 @@ async function start(): Promise<void> {
   window.liveSocket = live;
   // /v1/waxwing.js on the same page has another connection, and needs another secret.
   (live.socket as PageSocket).tab = await storedTab(pageStorage() ?? memoryStorage(), 'live-tab');
+  // On localhost, LiveView would log each change, and bury the errors.
+  if (!live.isDebugEnabled()) live.disableDebug();
   live.connect();
 }
 

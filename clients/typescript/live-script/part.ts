@@ -11,7 +11,7 @@ import { report, reportFailure, type Failure } from './report.js';
 interface Push {
   readonly ref: string;
   readonly event: string;
-  payload(): { event?: string };
+  payload(): { event?: string; meta?: { _target?: string } };
   receive(status: string, callback: (response: never) => void): Push;
   trigger(status: string, response: object): void;
   cancelTimeout(): void;
@@ -62,6 +62,9 @@ const NEEDS_TOKEN = ['token_expired', 'removed', 'revoked'];
 /** Refusals that the state can't have caused. */
 const NOT_FOR_STATE = ['unauthenticated', 'live_off'];
 
+/** Failures of an event that a restart of the backend can cause. */
+const BACKEND_AWAY = ['handler_down', 'handler_no_answer', 'busy'];
+
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 export class Part implements TokenHolder {
@@ -69,6 +72,8 @@ export class Part implements TokenHolder {
   isStateRefused = false;
   private html: Uint8Array = new Uint8Array();
   private seal: string | undefined;
+  /** Whether the last change of a form has not reached the state. */
+  private hasFormFailed = false;
   /** The token that the node has received last. */
   private sentToken = '';
   /** A new token that no node has accepted yet. */
@@ -156,8 +161,21 @@ export class Part implements TokenHolder {
     }
     const push = [...this.waiting].find((it) => it.ref === ref);
     if (push && status !== 'ok') return { status: 'ok', response: this.failure(push, response) };
+    if (push?.payload().meta?._target && response.diff) this.onFormChanged(response.diff);
     if (response.diff) this.complete(response.diff);
     return reply;
+  }
+
+  /** A join waits for the backend, and LiveView then sends its forms again. */
+  private onFormChanged({ e: events = [] }: Diff): void {
+    const hasFailed = events.some(
+      ([name, failure]) => name === ERROR_EVENT && BACKEND_AWAY.includes(failure.reason ?? ''),
+    );
+    // A join would end the later events. A later change also has all values.
+    if (hasFailed && this.waiting.size > 1) return;
+    // An event that always fails must not cause joins without end.
+    if (hasFailed && !this.hasFormFailed) queueMicrotask(() => this.joinAgain());
+    this.hasFormFailed = hasFailed;
   }
 
   private onJoined(reply: Reply): Reply {

@@ -7,20 +7,16 @@ export interface Failure {
   event?: string;
 }
 
-/** The next step for each reason. */
+/** The next step for reasons whose message has none. */
 const HINTS = new Map([
   ['busy', 'too many calls wait for the backend; try again'],
   ['connection_lost', 'the backend may have received it; the part joins again'],
   ['handler_down', 'check that the backend runs at the address of `handler` in waxwing.app.toml'],
-  ['handler_no_answer', "look for an exception in the backend's log, or run `waxwing handler`"],
-  ['live_off', 'waxwing.app.toml needs a rule with pattern = "lv:*" and join = "live"'],
-  ['other_user', 'all parts of a page need the same user and namespace'],
+  ['handler_no_answer', "`waxwing handler` shows the cause, and the backend's log an exception"],
   ['state_too_large', 'keep large data in your database, and only its key in the state'],
   ['token_expired', "the page has no valid token; check the backend's clock, and its caches"],
   ['too_many_events', 'slow the events down with phx-debounce or phx-throttle'],
   ['unauthenticated', 'check that WAXWING_APP of the backend belongs to these nodes'],
-  ['unknown_event', 'add an event of this name to the part'],
-  ['unknown_part', 'check that the handler knows a part of this name'],
 ]);
 
 export function report(text: string): void {

@@ -158,7 +158,7 @@ const WITH_EACH_BACKEND = {
     const page = await site.open(context);
     for (const [event, reason, words] of [
       ['refuse', 'sold_out', 'no ticket is left'],
-      ['unknown', 'unknown_event', 'add an event'],
+      ['unknown', 'unknown_event', 'event'],
       ['crash', 'handler_no_answer', "backend's log"],
     ]) {
       await page.tab.click(`#${event}`);
@@ -265,6 +265,21 @@ const WITH_ONE_BACKEND = {
     };
     await page.countTo(1);
     await page.reports(/counter-.* does not fit/);
+    assertStayed(page);
+  },
+
+  async 'form is sent again after its change has failed'(context) {
+    const page = await openWired(context);
+    const diff = { e: [['waxwing:error', { reason: 'handler_down', event: 'check' }]] };
+    page.wire.toNode = (frame) => {
+      if (frame[4].type !== 'form') return frame;
+      page.wire.toNode = undefined;
+      const reply = [...frame.slice(0, 3), 'phx_reply', { status: 'ok', response: { diff } }];
+      return page.wire.page.send(JSON.stringify(reply));
+    };
+    await page.tab.fill('#name', 'Ana');
+    await page.shows('#name-error', 'short');
+    await page.reports(/handler_down/);
     assertStayed(page);
   },
 

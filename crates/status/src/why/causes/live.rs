@@ -8,6 +8,8 @@ use crate::words::{ago, argument, first_words, quoted};
 
 /// A page repeats a refused join within this time. So an older refusal explains nothing.
 const RECENT_S: f64 = 60.0;
+/// The node records a refusal within this time after the failed call.
+const SAME_FAILURE_S: f64 = 1.0;
 const SEE_LOG: &str = "Look at the log of your application.";
 
 /// A part of the client shows old HTML, or could not join.
@@ -88,7 +90,14 @@ fn latest(facts: &Facts, wanted: impl Fn(&RefusedRow) -> bool) -> Option<&Refuse
 /// The cause of a refusal, and the next step.
 fn explain(facts: &Facts, row: &RefusedRow) -> (String, String) {
     let step = match (&row.code[..], &row.reason[..]) {
-        ("handler_down" | "handler_no_answer", _) => return backend_failure(facts, &row.who),
+        ("handler_down" | "handler_no_answer", _) => {
+            let handler = failed_handler(facts, &row.who.node, &row.who.namespace);
+            // A later failure can have another cause.
+            match handler.filter(|it| it.last_failure_s + SAME_FAILURE_S >= row.last_s) {
+                Some(handler) => return words(handler),
+                None => "Look at the log of your application, and at: waxwing handler",
+            }
+        }
         ("live_off", _) => &match &facts.app_file {
             Some(file) => format!("Add a rule with pattern = \"lv:*\" and join = \"live\" to {file}."),
             None => "Add the rule: waxwing namespace rule NAMESPACE 'lv:*' --join live --handler URL --handler-secret-file FILE".to_owned(),

@@ -318,6 +318,24 @@ const TROUBLES: &[(&str, &str, Change, Change)] = &[
         },
         |it| it.nodes[1].clients.refused[0].last_s = 90.0,
     ),
+    (
+        "live_event",
+        "An event of 42 in `lv:Board-1` failed 3 seconds ago: no valid answer.",
+        |it| {
+            with_working_part(it);
+            it.about.topic.clear();
+            refused_part(it, "publish", "handler_no_answer", "no valid answer; try again");
+            let clients = &mut it.nodes[1].clients;
+            let (namespace, last_failure) =
+                (clients.refused[0].who.namespace.clone(), "later".into());
+            clients.live_handlers.push(crate::HandlerStatus {
+                namespace,
+                last_failure,
+                ..Default::default()
+            });
+        },
+        |it| it.nodes[1].clients.refused[0].last_s = 90.0,
+    ),
     ("not_connected", "No node knows 42.", gone, back),
     (
         "node_down",
