@@ -32,8 +32,10 @@ fn files(folder: &Path, extensions: &[&str]) -> BTreeSet<PathBuf> {
 fn named_files(text: &str) -> BTreeSet<String> {
     let is_in_word = |it: char| it.is_alphanumeric() || "_-".contains(it);
     let mut names = BTreeSet::new();
+    let mut is_continued = false;
     for line in text.lines().map(str::trim) {
-        if line.starts_with("from ") || line.starts_with("import ") {
+        if is_continued || line.starts_with("from ") || line.starts_with("import ") {
+            is_continued = line.ends_with(" import (") || is_continued && line != ")";
             names.extend(line.split(|it| !is_in_word(it)).map(|module| format!("{module}.py")));
         }
         if !line.starts_with("# ") && !line.starts_with("//") {
