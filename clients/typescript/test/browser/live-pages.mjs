@@ -113,7 +113,9 @@ class LivePage {
   constructor(tab, url) {
     Object.assign(this, { tab, url });
     tab.on('request', (request) => {
-      if (request.isNavigationRequest() && !request.redirectedFrom()) this.loads += 1;
+      // Chromium also reports the target of a redirect that the script does not follow.
+      if (request.redirectedFrom()) return;
+      if (request.isNavigationRequest()) this.loads += 1;
       if (request.resourceType() === 'fetch' && request.url().startsWith(url)) this.renewals += 1;
     });
     tab.on('console', (line) => {
