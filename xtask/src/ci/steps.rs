@@ -54,7 +54,7 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("script-lints", "format, lints and types of Python scripts", script_lints)
         .needs(&["pip"])
         .idle(),
-    step("simulation", "simulate 60 clusters", simulation).needs(&["build"]).idle(),
+    step("simulation", "simulate 120 clusters", simulation).needs(&["build"]).idle(),
     step("tests", "all tests of the workspace", || run("cargo xtask test"))
         .needs(&["build", "apt"])
         .lanes(&[Cargo, First, Second]),
@@ -231,7 +231,7 @@ fn script_lints() -> Result<()> {
 
 fn simulation() -> Result<()> {
     // `cargo xtask sim` would wait for Cargo's lock.
-    program(target("debug/examples/simulation")).args(["sweep", "0", "60", "--jobs", "2"]).run()
+    program(target("debug/examples/simulation")).args(["sweep", "0", "120", "--jobs", "2"]).run()
 }
 
 fn lints() -> Result<()> {
