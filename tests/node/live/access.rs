@@ -302,3 +302,19 @@ async fn token_with_other_sharing_joins_again() {
         assert_eq!(page.end().await, "channel_lost");
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn refused_second_join_ends_the_presence() {
+    let site = Site::start().await;
+    let tracked = |user: &str| token(json!({ "track": "room" }), json!({ "sub": user }));
+    let mut other = site.open(&tracked("bob")).await;
+    for (changes, expected) in [
+        (json!({ "session": "no token" }), "error: unauthenticated"),
+        (json!({ "url": "x".repeat(64 << 10) }), "error: invalid_event"),
+    ] {
+        let mut page = site.open(&tracked("ann")).await;
+        other.until("ann is online", |it| view(it)["people_count"] == 2).await;
+        assert_eq!(page.join_with(&tracked("ann"), changes).await.unwrap_err(), expected);
+        other.until("ann has gone", |it| view(it)["people_count"] == 1).await;
+    }
+}

@@ -158,7 +158,7 @@ const WITH_EACH_BACKEND = {
     const page = await site.open(context);
     for (const [event, reason, words] of [
       ['refuse', 'sold_out', 'no ticket is left'],
-      ['unknown', 'unknown_event', 'event'],
+      ['unknown', 'unknown_event', '(does not list this event|with @event)'],
       ['crash', 'handler_no_answer', "backend's log"],
     ]) {
       await page.tab.click(`#${event}`);
