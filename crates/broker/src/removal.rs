@@ -72,7 +72,7 @@ impl Broker {
         request: RemoveRequest<'_>,
     ) -> Result<Vec<String>, RemoveError> {
         let shared = &self.shared;
-        auth.may_remove(request.namespace, request.topic)?;
+        auth.may_serve(request.namespace, request.topic)?;
         self.recheck_auth(auth)?;
         let removal = self.removal(auth, request)?;
         let RemovalDeps { control, links } = shared.removals.get().ok_or(BrokerError::Draining)?;

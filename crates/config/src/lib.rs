@@ -52,6 +52,7 @@ pub struct Config {
     pub redis: RedisConfig,
     pub web: WebConfig,
     pub presence: PresenceConfig,
+    pub database: DatabaseConfig,
     pub limits: Limits,
     pub log: LogConfig,
     pub security: SecurityConfig,
@@ -89,6 +90,7 @@ impl Config {
             redis: RedisConfig::default(),
             web: WebConfig::default(),
             presence: PresenceConfig::default(),
+            database: DatabaseConfig::default(),
             limits: Limits::default(),
             log: LogConfig { format: LogFormat::Text, level: "info".to_owned() },
             security: SecurityConfig::default(),
@@ -117,6 +119,13 @@ fn valid<T>(parsed: Result<T, waxwing_base::types::node::BadName>) -> T {
         Ok(name) => name,
         Err(error) => panic!("{error}"),
     }
+}
+
+/// At most one of the two is set.
+#[derive(Debug, Clone, Default)]
+pub struct DatabaseConfig {
+    pub url: Option<Secret>,
+    pub url_file: Option<PathBuf>,
 }
 
 #[derive(Debug, Clone)]

@@ -2,6 +2,7 @@
 //! `[limits]` come from `crate::limits`.
 
 mod clients;
+mod database;
 mod log;
 mod node;
 mod web;
@@ -29,9 +30,14 @@ pub(super) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// In the order of the default file.
 pub static KEYS: &[Key] = &ALL;
 
-const PARTS: [&[Key]; 5] = [node::KEYS, clients::KEYS, web::KEYS, limits::KEYS, log::KEYS];
-const COUNT: usize =
-    PARTS[0].len() + PARTS[1].len() + PARTS[2].len() + PARTS[3].len() + PARTS[4].len();
+const PARTS: [&[Key]; 6] =
+    [node::KEYS, clients::KEYS, web::KEYS, database::KEYS, limits::KEYS, log::KEYS];
+const COUNT: usize = PARTS[0].len()
+    + PARTS[1].len()
+    + PARTS[2].len()
+    + PARTS[3].len()
+    + PARTS[4].len()
+    + PARTS[5].len();
 
 static ALL: [Key; COUNT] = {
     let mut all = [PARTS[0][0]; COUNT];

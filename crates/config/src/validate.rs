@@ -17,6 +17,9 @@ pub(super) fn validate(config: &Config, origins: &Origins, faults: &mut Faults) 
             faults.add(origins.of(section, name), &format!("{section}.{name}"), what);
         }
     };
+    let database = &config.database;
+    let both = "is set together with database.url; remove one of them".to_owned();
+    check(database.url.is_none() || database.url_file.is_none(), "database", "url_file", both);
     relations(config, &mut check);
     ports(config, &mut check);
     advertised(config, &mut check);

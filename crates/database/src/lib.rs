@@ -1,1 +1,32 @@
-//! x
+//! Jobs and the outbox, in the application's PostgreSQL. The logic is in the functions of `sql/`.
+//! One node, the *dispatcher*, calls handlers and publishes.
+//!
+//! - `address` and `tls` read a URL as libpq does. `connection` calls the functions, and `schema`
+//!   installs them.
+//! - `dispatcher` holds the role and starts the other tasks: `jobs` with its `calls`, `outbox` with
+//!   its `changes`, and `cron` with its `schedule`.
+//!
+//! Invariants:
+//!
+//! - Each statement is its own transaction, and has no name. So PgBouncer may be in between.
+//! - No ordinary message waits for the database.
+
+mod address;
+mod calls;
+mod changes;
+mod connection;
+mod cron;
+mod dispatcher;
+mod error;
+mod jobs;
+mod outbox;
+mod schedule;
+mod schema;
+mod tls;
+
+pub use address::Address;
+pub use connection::Database;
+pub use dispatcher::{Dispatcher, DispatcherDeps, DispatcherReport, UnservedQueue};
+pub use error::DatabaseError;
+pub use schedule::Schedule;
+pub use schema::migration_sql;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::http::StatusCode;
 use waxwing_broker::Broker;
 use waxwing_config::limits::LimitsHandle;
+use waxwing_database::Dispatcher;
 use waxwing_router::RouterHandle;
 use waxwing_runtime::metrics::{Exporter, names};
 use waxwing_status::StatusHandle;
@@ -19,6 +20,8 @@ pub(super) struct HttpContext {
     pub router: RouterHandle,
     pub limits: LimitsHandle,
     pub exporter: Arc<Exporter>,
+    /// As in `HttpDeps`.
+    pub dispatcher: Option<Dispatcher>,
     /// The front's name in metrics and reports.
     pub front: &'static str,
     /// As in `HttpDeps`.

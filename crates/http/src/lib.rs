@@ -14,6 +14,7 @@ mod developer;
 mod error;
 mod events;
 mod history;
+mod jobs;
 mod operator;
 mod page;
 mod pages;
@@ -30,6 +31,7 @@ use axum::Router;
 use tokio::net::TcpListener;
 use waxwing_broker::Broker;
 use waxwing_config::limits::LimitsHandle;
+use waxwing_database::Dispatcher;
 use waxwing_router::RouterHandle;
 use waxwing_runtime::metrics::Exporter;
 use waxwing_runtime::supervise::{Shutdown, Supervisor};
@@ -61,6 +63,8 @@ pub struct HttpDeps {
     pub limits: LimitsHandle,
     pub supervisor: Supervisor,
     pub exporter: Arc<Exporter>,
+    /// `None` without a database.
+    pub dispatcher: Option<Dispatcher>,
     /// `None` for plain HTTP.
     pub tls: Option<Tls>,
     /// Whether the port refuses web pages of other machines, as a development node does.
@@ -76,14 +80,24 @@ pub struct HttpFront {
 
 impl HttpFront {
     pub fn new(deps: HttpDeps) -> Self {
-        let HttpDeps { status, broker, router, limits, supervisor, exporter, tls, is_local_only } =
-            deps;
+        let HttpDeps {
+            status,
+            broker,
+            router,
+            limits,
+            supervisor,
+            exporter,
+            dispatcher,
+            tls,
+            is_local_only,
+        } = deps;
         let context = Arc::new(HttpContext {
             status,
             broker,
             router,
             limits,
             exporter,
+            dispatcher,
             front: FRONT,
             is_local_only,
             streams: Some(Arc::default()),
@@ -120,6 +134,7 @@ fn routes(context: Arc<HttpContext>) -> Router {
         .merge(operator::changing_routes())
         .merge(developer::routes())
         .merge(topics::routes())
+        .merge(jobs::routes())
         .fallback(pages::not_found)
         .method_not_allowed_fallback(pages::method_not_allowed)
         .layer(axum::middleware::from_fn_with_state(context.clone(), server::guard))

@@ -73,6 +73,7 @@ impl TopicRoutes {
             router,
             limits,
             exporter,
+            dispatcher: None,
             front,
             is_local_only,
             streams,

@@ -14,6 +14,7 @@ use waxwing_config::Config;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_control::raft::transport::LinkTransport;
 use waxwing_control::service::{self, ClusterView, Control, ControlConfig};
+use waxwing_database::{Address, Dispatcher, DispatcherDeps};
 use waxwing_grpc::{GrpcDeps, GrpcFront};
 use waxwing_handlers::{Handlers, HandlersDeps};
 use waxwing_http::{HttpDeps, HttpFront, TopicRoutes};
@@ -46,6 +47,7 @@ pub(super) async fn start(
     Environment { network, clock }: Environment,
 ) -> anyhow::Result<Node> {
     let clock = clock.of_node();
+    let database = database_address(&config)?;
     let Ports { grpc, links: links_listener, gossip, http, redis, web, bound } =
         Ports::bind(&config.listen, &*network).await?;
     let supervisor = Supervisor::new(Shutdown::new());
@@ -155,6 +157,18 @@ pub(super) async fn start(
         supervisor: supervisor.clone(),
         clock,
     });
+    let dispatcher = database.map(|address| {
+        Dispatcher::start(DispatcherDeps {
+            address,
+            cluster: config.cluster.name.clone(),
+            transport: transport(),
+            broker: broker.clone(),
+            router: router.clone(),
+            membership: membership.clone(),
+            supervisor: supervisor.clone(),
+            clock,
+        })
+    });
     let status = StatusHandle::new(StatusDeps {
         node: NodeInputs::of(&config),
         membership: membership.clone(),
@@ -164,6 +178,7 @@ pub(super) async fn start(
         broker: broker.clone(),
         handlers: handlers.clone(),
         live: live.clone(),
+        dispatcher: dispatcher.clone(),
         limits: limits.clone(),
         supervisor: supervisor.clone(),
         clock,
@@ -188,6 +203,7 @@ pub(super) async fn start(
         broker: broker.clone(),
         handlers,
         live,
+        dispatcher,
         control: control.handle(),
         access: Arc::new(access),
     });
@@ -247,6 +263,7 @@ pub(super) async fn start(
             supervisor: supervisor.clone(),
             exporter: exporter.clone(),
             tls,
+            dispatcher: parts.dispatcher.clone(),
             is_local_only: parts.config.web.development && !parts.config.web.open_development,
         });
         let (ended, shutdown) = (sessions_ended, shutdown.clone());
@@ -276,6 +293,16 @@ pub(super) async fn start(
     Ok(Node { handle, log })
 }
 
+fn database_address(config: &Config) -> anyhow::Result<Option<Address>> {
+    let (setting, url) = match (&config.database.url, &config.database.url_file) {
+        (Some(url), _) => ("database.url", Ok(String::from_utf8_lossy(url.expose()).into_owned())),
+        (None, Some(path)) => ("database.url_file", waxwing_config::secrets::read_private(path)),
+        (None, None) => return Ok(None),
+    };
+    let address = url.and_then(|url| Address::parse(&url));
+    address.map(Some).map_err(|what| anyhow::anyhow!("{setting}: {what}"))
+}
+
 fn start_web(
     parts: &Parts,
     listener: TcpListener,
@@ -291,6 +318,7 @@ fn start_web(
         supervisor: parts.supervisor.clone(),
         exporter: exporter.clone(),
         tls: None,
+        dispatcher: None,
         // The front for browsers checks origins itself.
         is_local_only: false,
     });

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 use waxwing_base::types::NodeName;
 use waxwing_broker::GoAway;
+use waxwing_database::Dispatcher;
 use waxwing_handlers::LastLeaves;
 use waxwing_link::Direction;
 use waxwing_membership::MemberState;
@@ -132,6 +133,7 @@ async fn run(
     reported: watch::Sender<Progress>,
     mut hurried: watch::Receiver<bool>,
 ) {
+    parts.dispatcher.iter().for_each(Dispatcher::drain);
     let mut steps = Steps::new(grace, parts.clock.now());
     loop {
         let hurry = *hurried.borrow_and_update();
@@ -235,7 +237,8 @@ fn observe(parts: &Parts, hurry: bool) -> DrainStatus {
         attached: parts.broker.attached(),
         others,
         starting: members.live_peers().filter(|peer| peer.state == MemberState::Joining).count(),
-        calls: parts.handlers.open_calls(),
+        calls: parts.handlers.open_calls()
+            + parts.dispatcher.as_ref().map_or(0, Dispatcher::open_calls),
         finishing: parts.broker.finishing(),
         has_stays: parts.handlers.has_stays(),
         unacked_bytes: parts.router.queued_for_links()

@@ -108,6 +108,8 @@ struct Parts {
     broker: Broker,
     handlers: Handlers,
     live: LivePages,
+    /// `None` without a database.
+    dispatcher: Option<waxwing_database::Dispatcher>,
     control: ControlHandle,
     access: Arc<AccessUpdater>,
 }

@@ -111,6 +111,12 @@ impl Handler {
         })
     }
 
+    /// The handler at an app's valid address, with the default settings.
+    pub(super) fn of_app(url: &str, keys: &[[u8; 32]]) -> Self {
+        Self { url: url.into(), keys: Vec::new(), events: None, calls: 1, timeout: TIMEOUT }
+            .signed_with(keys)
+    }
+
     /// The same handler, whose calls these keys sign.
     pub(super) fn signed_with(&self, keys: &[[u8; 32]]) -> Self {
         Self { keys: keys.iter().map(|key| key.as_slice().into()).collect(), ..self.clone() }

@@ -58,6 +58,8 @@ pub mod names {
     pub const HANDLER_CALL_SECONDS: &str = "waxwing_handler_call_seconds";
     pub const HANDLER_WAITING: &str = "waxwing_handler_waiting";
     pub const HANDLER_LEAVES: &str = "waxwing_handler_leaves_waiting";
+    pub const JOBS: &str = "waxwing_jobs_total";
+    pub const OUTBOX_MESSAGES: &str = "waxwing_outbox_messages_total";
     pub const LIVE_PARTS: &str = "waxwing_live_parts";
     pub const LIVE_GROUPS: &str = "waxwing_live_groups";
     pub const LIVE_HTML_BYTES: &str = "waxwing_live_html_bytes";
@@ -310,6 +312,18 @@ pub const TABLE: &[Metric] = {
             Gauge,
             &[],
             "Clients that have left, and whose handler has not confirmed the `leave`. The node repeats it.",
+        ),
+        row(
+            n::JOBS,
+            Counter,
+            &["reason"],
+            "Calls for jobs that have ended on this node: done, failed, later, error or handler_down.",
+        ),
+        row(
+            n::OUTBOX_MESSAGES,
+            Counter,
+            &["reason"],
+            "Messages of the outbox that this node has published, or has dropped because they are over a limit.",
         ),
         row(n::LIVE_PARTS, Gauge, &[], "Parts of live pages that are joined on this node."),
         row(n::LIVE_GROUPS, Gauge, &[], "Groups of parts. The parts of a group share each render."),

@@ -81,6 +81,8 @@ pub struct StatusDeps {
     pub broker: Broker,
     pub handlers: Handlers,
     pub live: LivePages,
+    /// `None` without a database.
+    pub dispatcher: Option<waxwing_database::Dispatcher>,
     pub limits: LimitsHandle,
     pub supervisor: Supervisor,
     pub clock: Clock,

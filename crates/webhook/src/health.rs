@@ -14,7 +14,7 @@ const FAILURES_MAX: u32 = 5;
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Default)]
-pub(super) struct Health {
+pub struct Health {
     /// Failures since the last answer.
     failures: u32,
     /// When the handler went down, or when it last received a call since then.
@@ -23,7 +23,7 @@ pub(super) struct Health {
 
 impl Health {
     /// Whether the handler may receive the next call. If so, send it.
-    pub(super) fn allows(&mut self, now: Time) -> bool {
+    pub fn allows(&mut self, now: Time) -> bool {
         if !self.is_down() {
             return true;
         }
@@ -35,12 +35,12 @@ impl Health {
     }
 
     /// Notes an answer of the handler. An error that the application itself returns is one, too.
-    pub(super) fn answered(&mut self) {
+    pub fn answered(&mut self) {
         self.failures = 0;
     }
 
     /// Notes a request whose `RequestError::is_down`.
-    pub(super) fn failed(&mut self, now: Time) {
+    pub fn failed(&mut self, now: Time) {
         if self.is_down() {
             return;
         }
@@ -50,7 +50,7 @@ impl Health {
         }
     }
 
-    pub(super) const fn is_down(&self) -> bool {
+    pub const fn is_down(&self) -> bool {
         self.failures >= FAILURES_MAX
     }
 }

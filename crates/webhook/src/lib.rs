@@ -24,5 +24,6 @@ pub use self::http::HttpTransport;
 pub use backend::{Backend, BackendDeps, CallError, GuardedAnswer, KeyGuard, Protocol, Reply};
 pub use backends::Backends;
 pub use call::{Call, call_id, random_id};
+pub use health::Health;
 pub use report::{HandlerFailure, HandlerReport};
 pub use transport::{Request, RequestError, Transport};

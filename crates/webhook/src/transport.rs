@@ -31,8 +31,14 @@ impl Request {
     /// A request with the handler's time limit. Its body is a list if the handler's rule allows
     /// several calls in one request.
     pub fn new(handler: Arc<Handler>, calls: &[Call], at_ms: u64) -> Self {
+        let is_list = handler.calls() > 1;
+        Self::of(handler, calls, at_ms, is_list)
+    }
+
+    /// Like `new`, but the caller decides whether a single call is in a list.
+    pub fn of(handler: Arc<Handler>, calls: &[Call], at_ms: u64, is_list: bool) -> Self {
         let (id, body) = match calls {
-            [call] if handler.calls() == 1 => (call.id.clone(), call.body.to_string()),
+            [call] if !is_list => (call.id.clone(), call.body.to_string()),
             _ => {
                 let bodies: Vec<&str> = calls.iter().map(|call| &*call.body).collect();
                 (random_id("list"), format!("[{}]", bodies.join(",")))

@@ -103,8 +103,9 @@ impl AuthContext {
         self.check(Action::Admin)
     }
 
-    /// Whether the client may remove users of this namespace from the topic, or from all topics.
-    pub(crate) fn may_remove(
+    /// Whether the client is a backend of the topic, or of all topics of this namespace. Only
+    /// backends may remove users and use queues.
+    pub(crate) fn may_serve(
         &self,
         namespace: &Namespace,
         topic: Option<&str>,

@@ -13,7 +13,7 @@ use super::{AccessPolicy, AuthError, Grant};
 use crate::apps::{App, Apps};
 use crate::derive::{ADMIN_ID, ClusterSecret};
 use crate::key::{self, KeyHash};
-use crate::{Quota, Right, Rules};
+use crate::{Handler, Quota, Right, Rules};
 
 /// The key of an app, or the admin key. Each request chooses its namespace.
 #[derive(Clone)]
@@ -24,6 +24,8 @@ pub(super) struct DerivedKey {
     app: Option<Arc<App>>,
     /// For requests that name no namespace.
     default: Option<Namespace>,
+    /// The app's handler, with its secrets.
+    handler: Option<Arc<Handler>>,
 }
 
 impl DerivedKey {
@@ -65,7 +67,8 @@ impl AccessPolicy {
         let hashes = secrets.iter().map(|secret| hash(secret.admin_key())).collect();
         let of_first_app = apps.iter().next().and_then(|app| app.default_namespace.clone());
         let default = Some(of_first_app.unwrap_or_default());
-        file.derived.insert(ADMIN_ID.into(), DerivedKey { hashes, app: None, default });
+        let admin = DerivedKey { hashes, app: None, default, handler: None };
+        file.derived.insert(ADMIN_ID.into(), admin);
         for app in apps.iter() {
             let numbered = |secret| app.numbers.iter().map(move |number| (secret, *number));
             let own: Vec<AppSecret> = (secrets.iter().flat_map(numbered))
@@ -73,10 +76,11 @@ impl AccessPolicy {
                 .collect();
             let hashes = own.iter().map(|secret| hash(secret.key(&app.name))).collect();
             let default = app.default_namespace.clone();
-            let key = DerivedKey { hashes, app: Some(app.clone()), default };
+            let keys: Vec<_> = own.iter().map(AppSecret::handler_key).collect();
+            let handler = app.handler.as_ref().map(|url| Arc::new(Handler::of_app(url, &keys)));
+            let key = DerivedKey { hashes, app: Some(app.clone()), default, handler };
             file.derived.insert(key_id(&app.name).into(), key);
             file.issuers.add_app(app, &own)?;
-            let keys: Vec<_> = own.iter().map(AppSecret::handler_key).collect();
             let rules = app.quota.rules.as_ref().map(|rules| Arc::new(rules.signed_with(&keys)));
             file.quotas.add_app(app, Quota { rules, ..app.quota.clone() })?;
             file.origins.extend(app.origins.iter().cloned());
@@ -96,6 +100,12 @@ impl AccessPolicy {
     /// The app that this namespace belongs to.
     pub fn app_of(&self, namespace: &str) -> Option<&App> {
         self.quotas.app_of(namespace).map(|(app, _)| &**app)
+    }
+
+    /// The handler of the app that this namespace belongs to.
+    pub fn app_handler(&self, namespace: &str) -> Option<Arc<Handler>> {
+        let id = key_id(&self.app_of(namespace)?.name);
+        self.file.derived.get(id.as_str())?.handler.clone()
     }
 
     /// The longest time for which the app of this namespace may issue a token.

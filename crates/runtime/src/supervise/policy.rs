@@ -55,6 +55,8 @@ pub enum Task {
     /// Sends a request to a handler, publishes the messages of an answer, or closes unused
     /// connections.
     HandlerCalls,
+    /// One of the tasks for jobs and the outbox, with its name.
+    Database(&'static str),
     /// Serves the live parts of one namespace.
     LivePages,
     /// Sends handlers a `leave` for each client that has left.
@@ -142,6 +144,7 @@ impl Task {
             | Self::ControlRemovals
             | Self::IssuerKeys
             | Self::HandlerLeaves
+            | Self::Database(_)
             | Self::Probe
             | Self::SessionReaper
             | Self::LoadReport
@@ -206,6 +209,7 @@ impl Task {
             Self::IssuerKeys => "issuer-keys",
             Self::HandlerCalls => "handler-calls",
             Self::LivePages => "live-pages",
+            Self::Database(_) => "database",
             Self::HandlerLeaves => "handler-leaves",
             Self::Overview => "overview",
             Self::TopicFollower => "topic-follower",
@@ -239,6 +243,7 @@ impl fmt::Display for Task {
             | Self::LinkReader(peer) => {
                 write!(f, "{} {peer}", self.kind())
             }
+            Self::Database(name) => write!(f, "{} {name}", self.kind()),
             Self::RedisClient(from) => write!(f, "{} redis {from}", self.kind()),
             Self::WebClient(from) => write!(f, "{} web {from}", self.kind()),
             Self::Session(label) | Self::Client(label) => write!(f, "{} {label}", self.kind()),

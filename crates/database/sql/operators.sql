@@ -1,0 +1,342 @@
+-- The functions behind the command line, the HTTP routes and the status page. They take text and
+-- return JSON. A filter that is NULL selects everything.
+--
+-- Invariant: only the owner of the schema may call them. `allow` lists the functions of all others.
+
+CREATE OR REPLACE FUNCTION waxwing._time(at timestamptz) RETURNS text LANGUAGE sql STABLE AS $$
+  SELECT to_char(at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')
+$$;
+
+-- The queues that have settings or jobs.
+CREATE OR REPLACE FUNCTION waxwing._known_queues(in_namespace text)
+RETURNS TABLE (namespace text, name text) LANGUAGE sql STABLE AS $$
+  WITH RECURSIVE used AS (
+    (SELECT j.queue, j.namespace FROM waxwing.jobs j ORDER BY j.queue, j.namespace LIMIT 1)
+    UNION ALL
+    SELECT n.queue, n.namespace FROM used u, LATERAL (
+      (SELECT j.queue, j.namespace FROM waxwing.jobs j
+        WHERE j.queue = u.queue AND j.namespace > u.namespace ORDER BY j.namespace, j.status LIMIT 1)
+      UNION ALL
+      (SELECT j.queue, j.namespace FROM waxwing.jobs j
+        WHERE j.queue > u.queue ORDER BY j.queue, j.namespace LIMIT 1)
+      LIMIT 1) n
+  )
+  SELECT * FROM (
+    SELECT u.namespace, u.queue FROM used u UNION SELECT q.namespace, q.name FROM waxwing.queues q
+  ) known WHERE known.namespace = coalesce(in_namespace, known.namespace)
+$$;
+
+-- Counts up to 10,000, so that a large backlog costs no more.
+CREATE OR REPLACE FUNCTION waxwing._count(in_namespace text, in_queue text, with_status text)
+RETURNS bigint LANGUAGE plpgsql STABLE AS $$
+BEGIN
+  RETURN (SELECT count(*) FROM (
+    SELECT FROM waxwing.jobs
+    WHERE queue = in_queue AND namespace = in_namespace AND status = with_status
+    ORDER BY due LIMIT 10000) j);
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.queue_list(in_namespace text)
+RETURNS json LANGUAGE sql STABLE SET enable_seqscan = off SET jit = off AS $$
+  SELECT coalesce(json_agg(listed), '[]') FROM (
+    SELECT k.namespace, k.name, coalesce(q.concurrency, 32) AS concurrency, q.group_limit, q.rate,
+      coalesce(q.timeout, 30) AS timeout, coalesce(q.attempts, 20) AS attempts, q.calls,
+      coalesce(q.paused, false) AS paused, coalesce(q.pull, false) AS pull,
+      waxwing._count(k.namespace, k.name, 'scheduled') AS scheduled,
+      waxwing._count(k.namespace, k.name, 'ready') AS ready,
+      waxwing._count(k.namespace, k.name, 'running') AS running,
+      waxwing._count(k.namespace, k.name, 'failed') AS failed,
+      (SELECT round(extract(epoch FROM clock_timestamp() - min(j.due)), 3) FROM waxwing.jobs j
+        WHERE j.queue = k.name COLLATE "C" AND j.namespace = k.namespace COLLATE "C"
+          AND j.status = 'ready') AS oldest_seconds
+    FROM waxwing._known_queues(in_namespace) k
+    LEFT JOIN LATERAL (
+      (SELECT * FROM waxwing.queues q WHERE q.namespace = k.namespace AND q.name = k.name)
+      UNION ALL
+      (SELECT * FROM waxwing.queues q WHERE q.name = k.name AND q.namespace LIKE '%*%'
+        AND waxwing._matches(k.namespace, q.namespace) ORDER BY length(q.namespace) DESC)
+      LIMIT 1) q ON true
+    ORDER BY k.namespace, k.name
+  ) listed
+$$;
+
+CREATE OR REPLACE FUNCTION waxwing._setting(s json, name text, old float8, lowest float8, highest float8)
+RETURNS float8 LANGUAGE plpgsql AS $$
+BEGIN
+  IF (s->>name)::float8 NOT BETWEEN lowest AND highest THEN
+    PERFORM waxwing._refuse(400, format('%s is %s', name, s->>name),
+      format('use a value from %s to %s', lowest, highest));
+  END IF;
+  RETURN CASE WHEN s->name IS NULL THEN old ELSE (s->>name)::float8 END;
+END $$;
+
+-- Changes the listed settings. A template also changes the queues that match it.
+CREATE OR REPLACE FUNCTION waxwing.queue_set(in_namespace text, queue text, settings text)
+RETURNS json LANGUAGE plpgsql AS $$
+DECLARE
+  s json := settings;
+BEGIN
+  PERFORM waxwing._check_name('namespace', replace(in_namespace, '*', 'x')),
+    waxwing._check_name('queue', queue), waxwing._check_members('the queue', s,
+      '{name,concurrency,group_limit,rate,timeout,attempts,calls,paused,pull}');
+  PERFORM waxwing._lock_queue(in_namespace, queue);
+  UPDATE waxwing.queues SET
+    concurrency = coalesce(waxwing._setting(s, 'concurrency', concurrency, 1, 10000), 32),
+    group_limit = waxwing._setting(s, 'group_limit', group_limit, 1, 10000),
+    rate = waxwing._setting(s, 'rate', rate, 0.00001, 1000000),
+    timeout = coalesce(waxwing._setting(s, 'timeout', timeout, 1, 900), 30),
+    attempts = coalesce(waxwing._setting(s, 'attempts', attempts, 1, 1000), 20),
+    calls = waxwing._setting(s, 'calls', calls, 1, 100),
+    paused = CASE WHEN s->'paused' IS NULL THEN paused ELSE (s->>'paused')::boolean IS TRUE END,
+    pull = CASE WHEN s->'pull' IS NULL THEN pull ELSE (s->>'pull')::boolean IS TRUE END
+  WHERE name = queue AND waxwing._matches(namespace, in_namespace);
+  PERFORM waxwing._wake('jobs');
+  RETURN (SELECT q FROM json_array_elements(waxwing.queue_list(in_namespace)) q
+    WHERE q->>'name' = queue);
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.job_add(namespace text, queue text, jobs text)
+RETURNS json LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM waxwing._check_name('namespace', namespace), waxwing._check_name('queue', queue),
+    waxwing._check_zero(jobs);
+  IF json_array_length(jobs::json) > 1000 THEN
+    PERFORM waxwing._refuse(413, 'the list has more than 1,000 jobs', 'send several lists');
+  END IF;
+  RETURN to_json(array(
+    SELECT waxwing._enqueue_json(namespace, queue, job, '{}')
+    FROM json_array_elements(jobs::json) job));
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._job_json(j waxwing.jobs, with_payload boolean)
+RETURNS json LANGUAGE sql STABLE AS $$
+  SELECT json_build_object('id', j.id, 'namespace', j.namespace, 'queue', j.queue, 'kind', j.kind,
+    'group', j.grp, 'status', j.status, 'priority', j.priority, 'attempt', j.attempt,
+    'key', j.key, 'once', j.once, 'error', j.error, 'created', waxwing._time(j.created),
+    'run_at', CASE WHEN j.status IN ('scheduled', 'ready') THEN waxwing._time(j.due) END,
+    'ended', waxwing._time(j.due - CASE j.status
+      WHEN 'done' THEN interval '24 h' WHEN 'failed' THEN interval '14 days' END),
+    'payload', CASE WHEN with_payload THEN j.payload END)
+$$;
+
+-- The newest jobs, without their payloads.
+CREATE OR REPLACE FUNCTION waxwing.job_list(
+  in_namespace text, in_queue text, with_status text, most text
+) RETURNS json LANGUAGE plpgsql STABLE SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+  statuses text[] := '{scheduled,ready,running,done,failed}';
+  count integer := least(coalesce(most::integer, 50), 1000);
+BEGIN
+  IF with_status <> ALL (statuses) THEN
+    PERFORM waxwing._refuse(400, format('the status %L is unknown', with_status),
+      'use one of: ' || array_to_string(statuses, ', '));
+  END IF;
+  RETURN to_json(array(
+    SELECT waxwing._job_json(newest.job, false)
+    FROM waxwing._known_queues(in_namespace) k, unnest(statuses) s, LATERAL (
+      SELECT j AS job, j.id FROM waxwing.jobs j
+      WHERE j.queue = k.name COLLATE "C" AND j.namespace = k.namespace COLLATE "C"
+        AND j.status = s COLLATE "C"
+      ORDER BY j.due DESC LIMIT count) newest
+    WHERE k.name = coalesce(in_queue, k.name) AND s = coalesce(with_status, s)
+    ORDER BY newest.id DESC LIMIT count));
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.job_show(in_namespace text, job_id text)
+RETURNS json LANGUAGE plpgsql AS $$
+DECLARE
+  job waxwing.jobs;
+BEGIN
+  IF job_id ~ '^(job_)?[0-9]{1,18}$' THEN
+    SELECT * INTO job FROM waxwing.jobs
+    WHERE id = ltrim(job_id, 'job_')::bigint AND namespace = coalesce(in_namespace, namespace);
+  END IF;
+  IF job.id IS NULL THEN
+    PERFORM waxwing._refuse(404, format('there is no job %L', left(job_id, 40)),
+      'check the id and the namespace; done jobs stay 24 hours, and failed ones 14 days');
+  END IF;
+  RETURN waxwing._job_json(job, true);
+END $$;
+
+-- Makes a job ready. A failed one gets all its attempts again.
+CREATE OR REPLACE FUNCTION waxwing.job_retry(in_namespace text, job_id text)
+RETURNS json LANGUAGE plpgsql AS $$
+DECLARE
+  job json := waxwing.job_show(in_namespace, job_id);
+BEGIN
+  UPDATE waxwing.jobs SET status = 'ready', due = now(), turn = nextval('waxwing.turns'),
+    attempt = CASE status WHEN 'failed' THEN 0 ELSE attempt END
+  WHERE id = ltrim(job_id, 'job_')::bigint AND status IN ('failed', 'scheduled');
+  IF NOT FOUND THEN
+    PERFORM waxwing._refuse(409, format('the job %s is neither failed nor scheduled', job_id),
+      'look at it with: waxwing job show ' || job_id);
+  END IF;
+  PERFORM waxwing._wake('jobs');
+  RETURN waxwing.job_show(in_namespace, job_id);
+END $$;
+
+-- Deletes a job. A handler that runs it continues, but its result does not count.
+CREATE OR REPLACE FUNCTION waxwing.job_cancel(in_namespace text, job_id text)
+RETURNS json LANGUAGE plpgsql AS $$
+DECLARE
+  job json := waxwing.job_show(in_namespace, job_id);
+BEGIN
+  DELETE FROM waxwing.jobs WHERE id = ltrim(job_id, 'job_')::bigint AND status <> 'done';
+  IF NOT FOUND THEN
+    PERFORM waxwing._refuse(409, format('the job %s is done', job_id), 'nothing is left to cancel');
+  END IF;
+  RETURN job;
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.job_take(namespace text, queue text, request text)
+RETURNS json LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM waxwing._check_members('the request', request::json, '{count}');
+  RETURN json_build_object('jobs', array(
+    SELECT json_build_object('id', j.id, 'ticket', j.ticket, 'kind', j.kind, 'group', j.grp,
+      'attempt', j.attempt, 'payload', j.payload)
+    FROM waxwing.take(queue, coalesce((request::json->>'count')::integer, 1), namespace) j));
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.job_extend(in_namespace text, job_id text, request text)
+RETURNS json LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM waxwing.job_show(in_namespace, job_id);
+  PERFORM waxwing.extend(ltrim(job_id, 'job_')::bigint, (request::json->>'ticket')::uuid);
+  RETURN '{}';
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.job_finish(in_namespace text, job_id text, request text)
+RETURNS json LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM waxwing.job_show(in_namespace, job_id), waxwing._check_zero(request);
+  PERFORM waxwing.finish(
+    ltrim(job_id, 'job_')::bigint, (request::json->>'ticket')::uuid, request::json);
+  RETURN '{}';
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.cron_list(in_namespace text)
+RETURNS json LANGUAGE sql STABLE AS $$
+  SELECT coalesce(json_agg(listed), '[]') FROM (
+    SELECT namespace, name, pattern, zone, waxwing._time(next_at) AS next_at, queue, kind, payload,
+      app, error
+    FROM waxwing.crons WHERE namespace = coalesce(in_namespace, namespace) ORDER BY namespace, name
+  ) listed
+$$;
+
+-- An entry keeps its next time if its pattern and its zone stay the same.
+CREATE OR REPLACE FUNCTION waxwing.cron_set(in_namespace text, entry text, settings text)
+RETURNS json LANGUAGE plpgsql AS $$
+DECLARE
+  s json := settings;
+BEGIN
+  PERFORM waxwing._check_zero(settings);
+  PERFORM waxwing._check_name('namespace', in_namespace), waxwing._check_name('name', entry),
+    waxwing._check_members('the entry', s, '{namespace,name,pattern,zone,queue,kind,payload}'),
+    waxwing._check_name('queue', s->>'queue'), waxwing._check_text('kind', s->>'kind', 1, 255),
+    waxwing._check_text('pattern', s->>'pattern', 1, 255), waxwing._check_payload(s->'payload');
+  INSERT INTO waxwing.crons AS c (namespace, name, pattern, zone, queue, kind, payload)
+  VALUES (in_namespace, entry, s->>'pattern', coalesce(s->>'zone', 'UTC'), s->>'queue', s->>'kind',
+    coalesce(s->'payload', '{}'))
+  ON CONFLICT (namespace, name) DO UPDATE
+  SET pattern = excluded.pattern, zone = excluded.zone, queue = excluded.queue,
+    kind = excluded.kind, payload = excluded.payload, error = NULL,
+    next_at = CASE WHEN (c.pattern, c.zone) = (excluded.pattern, excluded.zone) AND c.error IS NULL
+      THEN c.next_at END;
+  RETURN '{}';
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.cron_remove(in_namespace text, entry text)
+RETURNS json LANGUAGE plpgsql AS $$
+BEGIN
+  DELETE FROM waxwing.crons WHERE namespace = in_namespace AND name = entry;
+  IF NOT FOUND THEN
+    PERFORM waxwing._refuse(404, format('there is no cron entry %L', entry),
+      'check the name and the namespace with: waxwing cron list');
+  END IF;
+  RETURN '{}';
+END $$;
+
+-- Applies an app of the application's file. A listed queue gets the defaults for the settings
+-- that it leaves out, and stays paused. Cron entries that have left the file are deleted.
+CREATE OR REPLACE FUNCTION waxwing.apply_app(
+  of_app text, namespaces text, default_namespace text, queues text, crons text
+) RETURNS json LANGUAGE plpgsql AS $$
+DECLARE
+  entry json;
+  entry_namespace text;
+BEGIN
+  PERFORM waxwing.queue_set(n, q->>'name', ('{"concurrency": null, "group_limit": null,
+    "rate": null, "timeout": null, "attempts": null, "calls": null, "pull": null}' || q)::text)
+  FROM json_array_elements_text(namespaces::json) n, jsonb_array_elements(queues::jsonb) q;
+  DELETE FROM waxwing.crons c WHERE c.app = of_app AND NOT EXISTS (
+    SELECT FROM json_array_elements(crons::json) e
+    WHERE e->>'name' = c.name AND coalesce(e->>'namespace', default_namespace) = c.namespace);
+  FOR entry IN SELECT json_array_elements(crons::json) LOOP
+    entry_namespace := coalesce(entry->>'namespace', default_namespace);
+    PERFORM waxwing.cron_set(entry_namespace, entry->>'name', entry::text);
+    UPDATE waxwing.crons SET app = of_app
+    WHERE namespace = entry_namespace AND name = entry->>'name';
+  END LOOP;
+  RETURN '{}';
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.set_default_namespace(name text)
+RETURNS json LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM waxwing._check_name('namespace', name);
+  UPDATE waxwing.meta SET namespace = name WHERE one;
+  RETURN '{}';
+END $$;
+
+-- Lets a role use these namespaces, and no others.
+CREATE OR REPLACE FUNCTION waxwing.allow(grantee text, patterns text)
+RETURNS json LANGUAGE plpgsql AS $$
+BEGIN
+  IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = grantee) THEN
+    PERFORM waxwing._refuse(404, format('there is no role %L', grantee),
+      'check the name, or create it with CREATE ROLE');
+  END IF;
+  PERFORM waxwing._check_name('namespace', replace(p, '*', 'x'))
+  FROM json_array_elements_text(patterns::json) p;
+  INSERT INTO waxwing.grants VALUES (grantee, array(SELECT json_array_elements_text(patterns::json)))
+  ON CONFLICT (role) DO UPDATE SET namespaces = excluded.namespaces;
+  EXECUTE format('GRANT USAGE ON SCHEMA waxwing TO %I', grantee);
+  EXECUTE format('GRANT EXECUTE ON FUNCTION waxwing.publish, waxwing.enqueue, waxwing.take, '
+    'waxwing.extend, waxwing.finish, waxwing.watch, waxwing.unwatch, waxwing.store_watch, '
+    'waxwing.delete_watches, waxwing.changed TO %I', grantee);
+  RETURN '{}';
+END $$;
+
+-- `queues` has the 200 queues with the oldest ready jobs. The totals count all of them.
+CREATE OR REPLACE FUNCTION waxwing.overview(in_namespace text)
+RETURNS json LANGUAGE sql SET jit = off AS $$
+  WITH queues AS (
+    SELECT q, (q->>'oldest_seconds')::numeric AS oldest
+    FROM json_array_elements(waxwing.queue_list(in_namespace)) q
+  )
+  SELECT json_build_object(
+    'version', m.version,
+    'namespace', m.namespace,
+    'dispatcher', CASE WHEN m.until > now() THEN split_part(m.dispatcher, '/', 1) END,
+    'outbox', (SELECT count(*) FROM (SELECT FROM waxwing.outbox
+      WHERE namespace = coalesce(in_namespace, namespace) LIMIT 10000) o),
+    'outbox_oldest_seconds', (SELECT round(extract(epoch FROM clock_timestamp() - at), 3)
+      FROM waxwing.outbox WHERE namespace = coalesce(in_namespace, namespace) ORDER BY id LIMIT 1),
+    'scheduled', (SELECT coalesce(sum((q->>'scheduled')::bigint), 0) FROM queues),
+    'ready', (SELECT coalesce(sum((q->>'ready')::bigint), 0) FROM queues),
+    'running', (SELECT coalesce(sum((q->>'running')::bigint), 0) FROM queues),
+    'failed', (SELECT coalesce(sum((q->>'failed')::bigint), 0) FROM queues),
+    'oldest_seconds', (SELECT max(oldest) FROM queues WHERE q->>'paused' = 'false'),
+    'queues', array(SELECT q FROM queues ORDER BY oldest DESC NULLS LAST, q->>'name' LIMIT 200),
+    'failed_jobs', waxwing.job_list(in_namespace, NULL, 'failed', '20'),
+    'oldest_transaction', (
+      SELECT json_build_object('pid', pid, 'seconds', round(extract(epoch FROM now() - xact_start)))
+      FROM pg_stat_activity
+      WHERE in_namespace IS NULL AND datname = current_database() AND pid <> pg_backend_pid()
+        AND backend_type = 'client backend' AND coalesce(backend_xmin, backend_xid) IS NOT NULL
+      ORDER BY xact_start LIMIT 1))
+  FROM waxwing.meta m
+$$;
+
+REVOKE ALL ON ALL FUNCTIONS IN SCHEMA waxwing FROM PUBLIC;

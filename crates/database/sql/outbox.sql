@@ -1,0 +1,153 @@
+-- Messages that commit with the application's transaction, and watches of tables.
+--
+-- Invariant: the dispatcher deletes exactly the rows that it has published. A cursor would skip
+-- the rows of transactions that commit late.
+
+CREATE OR REPLACE FUNCTION waxwing._publish(namespace text, topic text, event text, payload json)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM waxwing._check_text('topic', topic, 1, 1024), waxwing._check_text('event', event, 1, 255),
+    waxwing._check_payload(payload);
+  IF event ~ '^\s*(phx_|presence_|chan_reply_)' THEN
+    PERFORM waxwing._refuse(400, format('the event %L is reserved', event), 'use another name');
+  END IF;
+  payload := coalesce(payload, 'null');
+  INSERT INTO waxwing.outbox (namespace, topic, event, payload, size)
+  VALUES (namespace, topic, event, payload, octet_length(payload::text));
+  PERFORM waxwing._wake('outbox');
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.publish(
+  topic text, event text, payload json DEFAULT '{}', namespace text DEFAULT NULL
+) RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+  PERFORM waxwing._publish(waxwing._granted(namespace), topic, event, payload);
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._topic_columns(topic text)
+RETURNS text[] LANGUAGE sql IMMUTABLE AS $$
+  SELECT array(SELECT found[1] FROM regexp_matches(topic, '\{([^{}]*)\}', 'g') found)
+$$;
+
+-- The trigger of a watch. It parses no JSON, so no value of a row can make the write fail. The
+-- argument counts only for the table that the watch was stored for.
+CREATE OR REPLACE FUNCTION waxwing.changed()
+RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+  w waxwing.watches;
+  new_row json;
+  old_row json;
+  too_large boolean;
+  reduce text;
+BEGIN
+  SELECT * INTO w FROM waxwing.watches WHERE id = TG_ARGV[0]::bigint;
+  IF NOT FOUND OR TG_WHEN <> 'AFTER' THEN
+    RETURN NULL;
+  ELSIF w.relation <> TG_RELID THEN
+    IF w.relation NOT IN (SELECT pg_partition_ancestors(TG_RELID)) THEN
+      RETURN NULL;
+    END IF;
+  END IF;
+  new_row := to_json(NEW);
+  old_row := to_json(OLD);
+  too_large := greatest(octet_length(new_row::text), octet_length(old_row::text)) > 1048576;
+  IF too_large THEN
+    SELECT format('SELECT to_json(r.*) FROM (SELECT %s) r', string_agg(format('($1).%I', attname), ','))
+    INTO reduce FROM pg_attribute
+    WHERE attrelid = TG_RELID AND attname = ANY (w.keys || waxwing._topic_columns(w.topic));
+    IF new_row IS NOT NULL THEN EXECUTE reduce INTO new_row USING NEW; END IF;
+    IF old_row IS NOT NULL THEN EXECUTE reduce INTO old_row USING OLD; END IF;
+  END IF;
+  INSERT INTO waxwing.outbox (namespace, topic, event, payload, old, columns, keys, too_large, size)
+  VALUES (w.namespace, w.topic, lower(TG_OP), new_row, old_row, w.columns, w.keys, too_large,
+    coalesce(octet_length(new_row::text), 0) + coalesce(octet_length(old_row::text), 0));
+  PERFORM waxwing._wake('outbox');
+  RETURN NULL;
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._check_owner(relation regclass)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF NOT EXISTS (
+    SELECT FROM pg_class WHERE oid = relation AND relkind IN ('r', 'p')
+      AND relnamespace <> 'waxwing'::regnamespace
+      AND pg_has_role(waxwing._caller(), relowner, 'USAGE')
+  ) THEN
+    PERFORM waxwing._refuse(403, format('%s is not a table of the role %I', relation,
+      waxwing._caller()), 'name a table of the application, and run this as its owner');
+  END IF;
+END $$;
+
+-- The half of `watch` that needs the rights of the schema's owner.
+CREATE OR REPLACE FUNCTION waxwing.store_watch(
+  relation regclass, topic text, columns text[], namespace text
+) RETURNS bigint LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+#variable_conflict use_variable
+DECLARE
+  missing text;
+  watch bigint;
+BEGIN
+  namespace := waxwing._granted(namespace);
+  PERFORM waxwing._check_owner(relation), waxwing._check_text('topic', topic, 1, 1024);
+  SELECT c INTO missing FROM unnest(waxwing._topic_columns(topic) || columns) c
+  WHERE NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = relation AND attname = c AND attnum > 0);
+  IF FOUND THEN
+    PERFORM waxwing._refuse(400, format('the table %s has no column %L', relation, missing),
+      'correct the topic or the list of columns');
+  END IF;
+  DELETE FROM waxwing.watches w WHERE NOT EXISTS (SELECT FROM pg_class WHERE oid = w.relation);
+  INSERT INTO waxwing.watches AS w (relation, namespace, topic, columns, keys)
+  VALUES (relation, namespace, topic, columns, array(
+    SELECT a.attname::text FROM pg_index i
+    JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = ANY (i.indkey)
+    WHERE i.indrelid = relation AND i.indisprimary))
+  ON CONFLICT ON CONSTRAINT watches_relation_namespace_topic_key
+  DO UPDATE SET columns = excluded.columns, keys = excluded.keys
+  RETURNING w.id INTO watch;
+  RETURN watch;
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.watch(
+  relation regclass, topic text, columns text[] DEFAULT NULL, namespace text DEFAULT NULL
+) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+  watch bigint := waxwing.store_watch(relation, topic, columns, namespace);
+BEGIN
+  EXECUTE format('CREATE OR REPLACE TRIGGER %I AFTER INSERT OR UPDATE OR DELETE ON %s '
+    'FOR EACH ROW EXECUTE FUNCTION waxwing.changed(%L)', 'waxwing_' || watch, relation, watch);
+END $$;
+
+-- The half of `unwatch` that needs the rights of the schema's owner.
+CREATE OR REPLACE FUNCTION waxwing.delete_watches(relation regclass, topic text)
+RETURNS SETOF bigint LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+#variable_conflict use_variable
+BEGIN
+  PERFORM waxwing._check_owner(relation);
+  RETURN QUERY DELETE FROM waxwing.watches w
+  WHERE w.relation = relation AND w.topic = coalesce(topic, w.topic) RETURNING w.id;
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.unwatch(relation regclass, topic text DEFAULT NULL)
+RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+  watch bigint;
+BEGIN
+  FOR watch IN SELECT waxwing.delete_watches(relation, topic) LOOP
+    EXECUTE format('DROP TRIGGER IF EXISTS %I ON %s', 'waxwing_' || watch, relation);
+  END LOOP;
+END $$;
+
+-- Deletes the published rows, and returns the next ones: 1,000 at most, with about 4 MiB. A lost
+-- deletion would repeat its messages, so the commit waits for the disk.
+CREATE OR REPLACE FUNCTION waxwing._next_messages(me text, published bigint[])
+RETURNS SETOF waxwing.outbox LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+  DELETE FROM waxwing.outbox WHERE id = ANY (published);
+  IF waxwing._leads(me) THEN
+    RETURN QUERY SELECT (o.message).* FROM (
+      SELECT f.message, f.id, sum(f.size) OVER (ORDER BY f.id) - f.size AS before
+      FROM (SELECT m AS message, m.id, m.size FROM waxwing.outbox m ORDER BY m.id LIMIT 1000) f
+    ) o WHERE o.before < 4194304 ORDER BY o.id;
+  END IF;
+END $$;

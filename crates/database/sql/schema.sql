@@ -1,0 +1,258 @@
+-- Version 1 of the schema: the tables, and the checks that all functions share.
+--
+-- Invariants:
+--
+-- - Only the owner of the schema can read or write a table.
+-- - A function whose name begins with _ checks no rights, and only the owner may call it.
+
+DO $$
+BEGIN
+  IF current_setting('server_version_num')::integer < 140000
+    OR current_setting('server_encoding') NOT IN ('UTF8', 'SQL_ASCII')
+  THEN
+    RAISE EXCEPTION USING ERRCODE = 'WX409', MESSAGE = 'this database is not supported',
+      HINT = 'use PostgreSQL 14 or later, with the encoding UTF8';
+  END IF;
+END $$;
+
+CREATE SCHEMA IF NOT EXISTS waxwing;
+
+-- One row. `lowest` is the oldest version whose nodes can use this schema.
+CREATE TABLE IF NOT EXISTS waxwing.meta (
+  one boolean PRIMARY KEY DEFAULT true CHECK (one),
+  version integer NOT NULL,
+  lowest integer NOT NULL,
+  namespace text NOT NULL DEFAULT 'default',
+  cluster text,
+  dispatcher text,
+  until timestamptz
+) WITH (fillfactor = 20);
+INSERT INTO waxwing.meta (version, lowest) VALUES (1, 1) ON CONFLICT DO NOTHING;
+
+CREATE TABLE IF NOT EXISTS waxwing.grants (role name PRIMARY KEY, namespaces text[] NOT NULL);
+
+-- A namespace with * is a template for the queues of several namespaces.
+CREATE TABLE IF NOT EXISTS waxwing.queues (
+  namespace text COLLATE "C" NOT NULL,
+  name text COLLATE "C" NOT NULL,
+  concurrency integer NOT NULL DEFAULT 32,
+  group_limit integer,
+  rate float8,
+  timeout float8 NOT NULL DEFAULT 30,
+  attempts integer NOT NULL DEFAULT 20,
+  calls integer,
+  paused boolean NOT NULL DEFAULT false,
+  pull boolean NOT NULL DEFAULT false,
+  tokens float8 NOT NULL DEFAULT 1,
+  tokens_at timestamptz NOT NULL DEFAULT now(),
+  last_group text COLLATE "C" NOT NULL DEFAULT '',
+  PRIMARY KEY (namespace, name)
+) WITH (fillfactor = 20);
+CREATE INDEX IF NOT EXISTS queues_templates ON waxwing.queues (name) WHERE namespace LIKE '%*%';
+
+CREATE SEQUENCE IF NOT EXISTS waxwing.turns;
+
+-- | status       | due                           |
+-- | scheduled    | when the job becomes ready    |
+-- | ready        | since when the job is ready   |
+-- | running      | when its ticket ends          |
+-- | done, failed | when the job is deleted       |
+CREATE TABLE IF NOT EXISTS waxwing.jobs (
+  id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+  namespace text COLLATE "C" NOT NULL,
+  queue text COLLATE "C" NOT NULL,
+  grp text COLLATE "C" NOT NULL DEFAULT '',
+  status text COLLATE "C" NOT NULL,
+  priority integer NOT NULL DEFAULT 0,
+  turn bigint NOT NULL DEFAULT nextval('waxwing.turns'),
+  due timestamptz NOT NULL DEFAULT clock_timestamp(),
+  attempt integer NOT NULL DEFAULT 0,
+  ticket uuid,
+  kind text NOT NULL,
+  payload json NOT NULL,
+  key text COLLATE "C",
+  once text COLLATE "C",
+  error text,
+  created timestamptz NOT NULL DEFAULT now()
+) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 50000);
+CREATE INDEX IF NOT EXISTS jobs_ready ON waxwing.jobs (namespace, queue, grp, priority, turn)
+  WHERE status = 'ready';
+CREATE INDEX IF NOT EXISTS jobs_listed ON waxwing.jobs (queue, namespace, status, due);
+CREATE INDEX IF NOT EXISTS jobs_due ON waxwing.jobs (status, due) WHERE status <> 'ready';
+CREATE UNIQUE INDEX IF NOT EXISTS jobs_key ON waxwing.jobs (namespace, queue, grp, key)
+  WHERE key IS NOT NULL;
+CREATE UNIQUE INDEX IF NOT EXISTS jobs_once ON waxwing.jobs (namespace, queue, grp, once)
+  WHERE once IS NOT NULL;
+
+-- The dispatcher computes a missing `next_at`. `app` is set for entries of the application's file.
+CREATE TABLE IF NOT EXISTS waxwing.crons (
+  namespace text COLLATE "C" NOT NULL,
+  name text COLLATE "C" NOT NULL,
+  pattern text NOT NULL,
+  zone text NOT NULL,
+  next_at timestamptz,
+  queue text NOT NULL,
+  kind text NOT NULL,
+  payload json NOT NULL,
+  app text,
+  error text,
+  PRIMARY KEY (namespace, name)
+);
+CREATE INDEX IF NOT EXISTS crons_due ON waxwing.crons (next_at);
+
+CREATE TABLE IF NOT EXISTS waxwing.watches (
+  id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+  relation regclass NOT NULL,
+  namespace text NOT NULL,
+  topic text NOT NULL,
+  columns text[],
+  keys text[] NOT NULL,
+  UNIQUE (relation, namespace, topic)
+);
+
+-- A row with `keys` is a change of a watched table. Its topic is a template, and `payload` and
+-- `old` are rows. With `too_large`, they have only the primary key and the columns of the topic.
+CREATE TABLE IF NOT EXISTS waxwing.outbox (
+  id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+  namespace text NOT NULL,
+  topic text NOT NULL,
+  event text NOT NULL,
+  payload json,
+  old json,
+  columns text[],
+  keys text[],
+  too_large boolean NOT NULL DEFAULT false,
+  size integer NOT NULL,
+  at timestamptz NOT NULL DEFAULT clock_timestamp()
+) WITH (
+  autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 20000, vacuum_truncate = false
+);
+
+-- `status` is that of HTTP.
+CREATE OR REPLACE FUNCTION waxwing._refuse(status integer, what text, next_step text)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  RAISE EXCEPTION USING ERRCODE = 'WX' || status, MESSAGE = what, HINT = next_step;
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._matches(namespace text, pattern text)
+RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
+  SELECT namespace LIKE replace(replace(pattern, '_', '\_'), '*', '%')
+$$;
+
+CREATE OR REPLACE FUNCTION waxwing._check_name(what text, name text)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF name IS NULL OR octet_length(name) > 64
+    OR name COLLATE "C" !~ '^[A-Za-z0-9.-][A-Za-z0-9._-]*$'
+  THEN
+    PERFORM waxwing._refuse(400, format('the %s %L is invalid', what, left(name, 80)),
+      'use 1 to 64 letters, digits, dots, dashes or _, and do not begin with _');
+  END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._check_text(what text, value text, shortest int, longest int)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF coalesce(octet_length(value), 0) NOT BETWEEN shortest AND longest THEN
+    PERFORM waxwing._refuse(400,
+      format('the %s has %s bytes', what, coalesce(octet_length(value), 0)),
+      format('give it %s to %s bytes', shortest, longest));
+  END IF;
+END $$;
+
+-- PostgreSQL can store \u0000 in json, but its operators fail on it.
+CREATE OR REPLACE FUNCTION waxwing._check_zero(json_text text)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF strpos(json_text, '\u0000') > 0 AND strpos(replace(json_text, '\\', '..'), '\u0000') > 0 THEN
+    PERFORM waxwing._refuse(400, 'the JSON contains \u0000, which PostgreSQL cannot read',
+      'remove this character, or encode the value as base64');
+  END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._check_payload(payload json)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF octet_length(payload::text) > 262144 THEN
+    PERFORM waxwing._refuse(413,
+      format('the payload has %s bytes, and the limit is 256 KiB', octet_length(payload::text)),
+      'store the data in a table, and send its id');
+  END IF;
+  PERFORM waxwing._check_zero(payload::text);
+END $$;
+
+-- The role that has called. Inside SECURITY DEFINER, `current_user` is the owner of the schema.
+CREATE OR REPLACE FUNCTION waxwing._caller() RETURNS name LANGUAGE sql STABLE AS $$
+  SELECT coalesce(nullif(current_setting('role'), 'none')::name, session_user)
+$$;
+
+-- Returns the namespace, or the caller's default for NULL, if the caller may use it.
+CREATE OR REPLACE FUNCTION waxwing._granted(wanted text) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+  caller name := waxwing._caller();
+  patterns text[];
+BEGIN
+  IF pg_has_role(caller, current_user, 'USAGE') THEN
+    patterns := '{*}';
+  ELSE
+    SELECT array_agg(p.pattern ORDER BY g.role, p.place) INTO patterns
+    FROM waxwing.grants g
+    JOIN pg_roles r ON r.rolname = g.role,
+    unnest(g.namespaces) WITH ORDINALITY p (pattern, place)
+    WHERE pg_has_role(caller, r.oid, 'USAGE');
+  END IF;
+  IF wanted IS NULL THEN
+    wanted := coalesce((SELECT p FROM unnest(patterns) p WHERE p NOT LIKE '%*%' LIMIT 1),
+      (SELECT m.namespace FROM waxwing.meta m));
+  END IF;
+  PERFORM waxwing._check_name('namespace', wanted);
+  IF NOT EXISTS (SELECT FROM unnest(patterns) p WHERE waxwing._matches(wanted, p)) THEN
+    PERFORM waxwing._refuse(403, format('the role %I may not use the namespace %s', caller, wanted),
+      format('name another namespace, or run: waxwing database migrate --grant %s --namespaces %s',
+        caller, wanted));
+  END IF;
+  RETURN wanted;
+END $$;
+
+-- A NOTIFY in each transaction would serialize all commits, so only one at a time sends it. The
+-- dispatcher polls for the others.
+CREATE OR REPLACE FUNCTION waxwing._wake(channel text) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF current_setting('waxwing.notify', true) IS DISTINCT FROM 'off'
+    AND pg_try_advisory_xact_lock(7400, hashtext(channel))
+  THEN
+    PERFORM pg_notify('waxwing', channel);
+  END IF;
+END $$;
+
+-- Makes `me` the dispatcher for 5 s, if it is that already or the role has been free for `wait` s.
+CREATE OR REPLACE FUNCTION waxwing._lead(me text, of_cluster text, wait float8)
+RETURNS boolean LANGUAGE plpgsql AS $$
+DECLARE
+  m waxwing.meta;
+BEGIN
+  SELECT * INTO m FROM waxwing.meta;
+  IF m.cluster <> of_cluster THEN
+    RAISE EXCEPTION USING ERRCODE = 'WXCLU',
+      MESSAGE = format('the database belongs to the cluster %s', m.cluster),
+      HINT = 'give this cluster its own database; after a rename, or in a copy, run in SQL: '
+        'UPDATE waxwing.meta SET cluster = NULL';
+  END IF;
+  IF wait IS NULL OR m.dispatcher <> me AND m.until + wait * interval '1 s' > now() THEN
+    RETURN false;
+  END IF;
+  UPDATE waxwing.meta SET cluster = of_cluster, dispatcher = me, until = now() + interval '5 s'
+  WHERE coalesce(cluster, of_cluster) = of_cluster
+    AND (dispatcher IS NULL OR dispatcher = me OR until + wait * interval '1 s' <= now());
+  RETURN FOUND;
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._leads(me text) RETURNS boolean LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM waxwing.meta WHERE one AND dispatcher = me AND until > now());
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._resign(me text) RETURNS void LANGUAGE sql AS $$
+  UPDATE waxwing.meta SET until = least(until, now()) WHERE dispatcher = me
+$$;

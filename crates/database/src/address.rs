@@ -1,0 +1,134 @@
+//! The URL of a database, as libpq reads it.
+//!
+//! Invariant: no output and no error contains the password.
+
+use std::fmt;
+use std::time::Duration;
+
+use percent_encoding::percent_decode_str;
+use tokio_postgres::Config;
+use tokio_postgres::config::{Host, TargetSessionAttrs};
+use tokio_postgres_rustls::MakeRustlsConnect;
+
+use crate::tls::TlsOptions;
+
+const EXAMPLE: &str = "postgres://user:password@host:5432/database";
+const CONNECT_TIME_MAX: Duration = Duration::from_secs(3);
+/// Time after which a connection to a host that has vanished ends.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
+/// Options that Prisma and Rails read, and that say nothing about the server.
+const FOREIGN_OPTIONS: [&str; 6] =
+    ["schema", "pgbouncer", "connection_limit", "pool_timeout", "pool", "encoding"];
+
+#[derive(Clone)]
+pub struct Address {
+    pub(crate) config: Config,
+    pub(crate) tls: MakeRustlsConnect,
+}
+
+impl Address {
+    /// Also reads the certificates that the URL names.
+    pub fn parse(url: &str) -> Result<Self, String> {
+        let url = url.trim_start_matches('\u{feff}').trim();
+        if !url.starts_with("postgres://") && !url.starts_with("postgresql://") {
+            return Err(format!("the URL of the database must look like {EXAMPLE}"));
+        }
+        let invalid = || {
+            format!(
+                "the URL of the database is invalid or has an unknown option; it must look like {EXAMPLE}, with %40 for @, %2F for / and %3F for ? in the password"
+            )
+        };
+        let (base, query) = url.split_once('?').unwrap_or((url, ""));
+        // With a second @, a part of the password would count as the host, which errors show.
+        if base.matches('@').count() > 1 {
+            return Err(invalid());
+        }
+        let (mut tls, mut others) = (TlsOptions::default(), Vec::new());
+        for option in query.split('&').filter(|option| !option.is_empty()) {
+            let (name, value) = option.split_once('=').ok_or_else(invalid)?;
+            let value = percent_decode_str(value).decode_utf8().map_err(|_| invalid())?;
+            if !tls.set(name, &value) && !FOREIGN_OPTIONS.contains(&name) {
+                others.push(option);
+            }
+        }
+        let mut config: Config =
+            format!("{base}?{}", others.join("&")).parse().map_err(|_| invalid())?;
+        if config.get_hosts().is_empty() && config.get_hostaddrs().is_empty() {
+            return Err(format!(
+                "the URL of the database has no host; write {EXAMPLE}, or add ?host=/var/run/postgresql"
+            ));
+        }
+        if config.get_password().is_none()
+            && let Ok(password) = std::env::var("PGPASSWORD")
+        {
+            config.password(password);
+        }
+        if config.get_application_name().is_none() {
+            config.application_name("waxwing");
+        }
+        if config.get_connect_timeout().is_none() {
+            config.connect_timeout(CONNECT_TIME_MAX);
+        }
+        config
+            .target_session_attrs(TargetSessionAttrs::ReadWrite)
+            .tcp_user_timeout(SILENCE_MAX)
+            .keepalives_idle(SILENCE_MAX)
+            .ssl_mode(tls.mode()?);
+        Ok(Self { config, tls: tls.connector()? })
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ports = self.config.get_ports();
+        let hosts = self.config.get_hosts().iter().enumerate().map(|(index, host)| {
+            let port = ports.get(index).or(ports.first()).unwrap_or(&5432);
+            match host {
+                Host::Tcp(name) if name.contains(':') => format!("[{name}]:{port}"),
+                Host::Tcp(name) => format!("{name}:{port}"),
+                Host::Unix(path) => format!("{}:{port}", path.display()),
+            }
+        });
+        let hosts = hosts.collect::<Vec<_>>().join(",");
+        let user = self.config.get_user().map(|user| format!("{user}@")).unwrap_or_default();
+        write!(f, "postgres://{user}{hosts}/{}", self.config.get_dbname().unwrap_or_default())
+    }
+}
+
+impl fmt::Debug for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Address;
+
+    #[test]
+    fn urls_are_shown_without_their_password() {
+        for (url, shown) in [
+            ("postgres://ann:canary@db/app\r\n", "postgres://ann@db:5432/app"),
+            ("postgresql://a:1,[::1]:2/app?password=canary", "postgres://a:1,[::1]:2/app"),
+            ("postgres://db/app?sslmode=require&schema=public", "postgres://db:5432/app"),
+        ] {
+            assert_eq!(format!("{:?}", Address::parse(url).unwrap()), shown);
+        }
+    }
+
+    #[test]
+    fn errors_name_the_fault_and_hide_the_password() {
+        for (url, expected) in [
+            ("mysql://ann:canary@db/app", "must look like"),
+            ("postgres://ann:x@canary@db/app", "%40"),
+            ("postgres://ann:canary@db:port/app", "is invalid"),
+            ("postgres://ann:x?canary=1@db/app", "is invalid"),
+            ("postgres:///app?password=canary", "has no host"),
+            ("postgres://ann:canary@db/app?sslmode=on", "sslmode must be"),
+            ("postgres://ann:canary@db/app?sslrootcert=/missing.pem", "/missing.pem"),
+        ] {
+            let error = Address::parse(url).unwrap_err();
+            assert!(error.contains(expected) && !error.contains("canary"), "{url}: {error}");
+        }
+    }
+}

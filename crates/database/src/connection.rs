@@ -1,0 +1,81 @@
+//! A pool of connections, and calls with a time limit.
+//!
+//! Invariant: a connection that has failed is not used again. After a failover it may lead to a
+//! server that is paused or read-only.
+
+use std::fmt;
+use std::time::Duration;
+
+use deadpool_postgres::{Client, Manager, Pool};
+use tokio::time::timeout;
+use tokio_postgres::Row;
+use tokio_postgres::types::{ToSql, Type};
+
+use crate::{Address, DatabaseError};
+
+const CONNECTIONS_MAX: usize = 4;
+/// Time limit for getting a connection, and again for the answer.
+pub(crate) const CALL_TIME_MAX: Duration = Duration::from_secs(10);
+
+pub(crate) type Argument<'a> = (&'a (dyn ToSql + Sync), Type);
+
+/// Connects when a call needs it. Cheap to clone.
+#[derive(Clone)]
+pub struct Database(Pool);
+
+impl fmt::Debug for Database {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Database").finish_non_exhaustive()
+    }
+}
+
+impl Database {
+    pub fn new(address: &Address) -> Self {
+        let manager = Manager::new(address.config.clone(), address.tls.clone());
+        let pool = Pool::builder(manager).max_size(CONNECTIONS_MAX).build();
+        Self(pool.expect("a pool without time limits needs no runtime"))
+    }
+
+    /// Calls a function of `sql/operators.sql`, and returns its JSON.
+    pub async fn json(
+        &self,
+        function: &'static str,
+        arguments: &[Option<&str>],
+    ) -> Result<String, DatabaseError> {
+        if arguments.iter().flatten().any(|text| text.contains('\0')) {
+            return Err(DatabaseError::new("invalid", "a value has a zero byte", "remove it"));
+        }
+        let places: Vec<String> = (1..=arguments.len()).map(|at| format!("${at}")).collect();
+        let sql = format!("SELECT waxwing.{function}({})::text", places.join(", "));
+        let typed: Vec<Argument<'_>> = arguments.iter().map(|it| (it as _, Type::TEXT)).collect();
+        let rows = self.rows(&sql, &typed).await?;
+        let json = rows.first().and_then(|row| row.get::<_, Option<String>>(0));
+        json.ok_or_else(DatabaseError::no_schema)
+    }
+
+    /// Runs one statement, and returns after its commit.
+    pub(crate) async fn rows(
+        &self,
+        sql: &str,
+        arguments: &[Argument<'_>],
+    ) -> Result<Vec<Row>, DatabaseError> {
+        let client = self.client().await?;
+        let result = match timeout(CALL_TIME_MAX, client.query_typed(sql, arguments)).await {
+            Ok(result) => result.map_err(DatabaseError::from),
+            Err(_) => Err(no_answer()),
+        };
+        if result.as_ref().is_err_and(|error| error.code == "database_down") {
+            drop(Client::take(client));
+            self.0.retain(|_, _| false);
+        }
+        result
+    }
+
+    pub(crate) async fn client(&self) -> Result<Client, DatabaseError> {
+        Ok(timeout(CALL_TIME_MAX, Box::pin(self.0.get())).await.map_err(|_| no_answer())??)
+    }
+}
+
+fn no_answer() -> DatabaseError {
+    DatabaseError::down(&format!("no answer within {} s", CALL_TIME_MAX.as_secs()))
+}

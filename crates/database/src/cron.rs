@@ -1,0 +1,37 @@
+//! Enqueues the jobs of cron entries.
+//!
+//! Invariant: only the clock of the database counts. After an outage, an entry enqueues one job.
+
+use tokio_postgres::types::Type;
+
+use crate::{Database, DatabaseError, Schedule};
+
+const DUE: &str =
+    "SELECT namespace, name, pattern, zone, (extract(epoch FROM now()) * 1000)::bigint
+    FROM waxwing.crons WHERE next_at IS NULL OR next_at <= now() ORDER BY next_at LIMIT 1000";
+const ADVANCE: &str = "SELECT waxwing._advance_cron(namespace, name, pattern, zone, next_ms, fault)
+    FROM unnest($1, $2, $3, $4, $5, $6) due (namespace, name, pattern, zone, next_ms, fault)";
+
+pub(crate) async fn advance(database: &Database) -> Result<(), DatabaseError> {
+    let due = database.rows(DUE, &[]).await?;
+    if due.is_empty() {
+        return Ok(());
+    }
+    let [namespaces, names, patterns, zones]: [Vec<&str>; 4] =
+        std::array::from_fn(|column| due.iter().map(|row| row.get(column)).collect());
+    let (times, faults): (Vec<Option<i64>>, Vec<Option<String>>) = (due.iter())
+        .map(|row| match Schedule::parse(row.get(2), row.get(3)) {
+            Ok(schedule) => (schedule.next_after(row.get(4)), None),
+            Err(fault) => (None, Some(fault)),
+        })
+        .unzip();
+    let arguments: [crate::connection::Argument<'_>; 6] = [
+        (&namespaces, Type::TEXT_ARRAY),
+        (&names, Type::TEXT_ARRAY),
+        (&patterns, Type::TEXT_ARRAY),
+        (&zones, Type::TEXT_ARRAY),
+        (&times, Type::INT8_ARRAY),
+        (&faults, Type::TEXT_ARRAY),
+    ];
+    database.rows(ADVANCE, &arguments).await.map(drop)
+}

@@ -1,0 +1,348 @@
+//! The role of the dispatcher. Each node tries once a second to take it for 5 s.
+//!
+//! Invariant: a node considers the role its own only until 5 s after it has *sent* its request. So
+//! it stops before the database gives the role to another node.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+use tokio_postgres::AsyncMessage;
+use tokio_postgres::types::Type;
+use waxwing_base::types::{ClusterName, Time};
+use waxwing_broker::Broker;
+use waxwing_membership::{MemberState, MembershipHandle};
+use waxwing_router::RouterHandle;
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::{Clock, Supervisor, Task};
+use waxwing_webhook::{Transport, random_id};
+
+use crate::connection::{Argument, CALL_TIME_MAX};
+use crate::jobs::QueueName;
+use crate::{Address, Database, DatabaseError, cron, jobs, outbox};
+
+/// As in `waxwing._lead`.
+const ROLE_TIME: Duration = Duration::from_secs(5);
+const TRY_INTERVAL: Duration = Duration::from_secs(1);
+const OVERVIEW_INTERVAL: Duration = Duration::from_secs(5);
+/// How long a report lists a queue after the node has last seen that its jobs can't start.
+const UNSERVED_TIME: Duration = Duration::from_secs(5);
+const UNSERVED_MAX: usize = 100;
+/// The time between two polls doubles from the first to the second while there is no work.
+pub(crate) const POLL_MIN: Duration = Duration::from_millis(1);
+pub(crate) const POLL_MAX: Duration = Duration::from_millis(100);
+/// Pause after a failed call to the database.
+pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+#[derive(Debug)]
+pub struct DispatcherDeps {
+    pub address: Address,
+    pub cluster: ClusterName,
+    pub transport: Arc<dyn Transport>,
+    pub broker: Broker,
+    pub router: RouterHandle,
+    pub membership: MembershipHandle,
+    pub supervisor: Supervisor,
+    pub clock: Clock,
+}
+
+/// This node's use of the database, whether or not it has the role. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Dispatcher(Arc<Shared>);
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DispatcherReport {
+    pub is_dispatcher: bool,
+    pub error: Option<DatabaseError>,
+    /// Jobs whose result this node has yet to store.
+    pub calls: u64,
+    pub unserved: Vec<UnservedQueue>,
+    /// The JSON of `waxwing.overview`. The dispatcher reads it each 5 s, and others each 15 s.
+    pub overview: Option<Arc<str>>,
+}
+
+/// A queue whose jobs wait, because it has no handler or its handler is down.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnservedQueue {
+    pub namespace: String,
+    pub queue: String,
+    pub reason: String,
+}
+
+#[derive(Debug)]
+pub(crate) struct Shared {
+    pub(crate) deps: DispatcherDeps,
+    /// The node's name and a random text, which differs for each start.
+    pub(crate) me: String,
+    /// The connections of the dispatcher's tasks. Requests of clients can't use them up.
+    pub(crate) database: Database,
+    for_requests: Database,
+    pub(crate) new_jobs: Notify,
+    pub(crate) new_messages: Notify,
+    /// Locked while published messages are still in the outbox.
+    pub(crate) publishing: tokio::sync::Mutex<()>,
+    pub(crate) calls: AtomicU64,
+    is_draining: AtomicBool,
+    drain_began: Notify,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The end of this node's role. `None` after it has resigned.
+    until: Option<Time>,
+    /// The last error of each task.
+    errors: BTreeMap<&'static str, DatabaseError>,
+    unserved: BTreeMap<QueueName, (String, Time)>,
+    overview: Option<Arc<str>>,
+}
+
+impl Dispatcher {
+    pub fn start(deps: DispatcherDeps) -> Self {
+        let shared = Arc::new(Shared {
+            me: format!("{}/{}", deps.broker.node(), random_id("start")),
+            database: Database::new(&deps.address),
+            for_requests: Database::new(&deps.address),
+            deps,
+            new_jobs: Notify::new(),
+            new_messages: Notify::new(),
+            publishing: tokio::sync::Mutex::default(),
+            calls: AtomicU64::new(0),
+            is_draining: AtomicBool::new(false),
+            drain_began: Notify::new(),
+            state: Mutex::default(),
+        });
+        spawn(&shared, "role", hold_role);
+        spawn(&shared, "listener", listen);
+        spawn(&shared, "upkeep", upkeep);
+        spawn(&shared, "jobs", jobs::run);
+        spawn(&shared, "outbox", outbox::run);
+        Self(shared)
+    }
+
+    pub fn address(&self) -> &Address {
+        &self.0.deps.address
+    }
+
+    /// The connections for requests. Fails if the database is not for this node or cluster.
+    pub fn database(&self) -> Result<&Database, DatabaseError> {
+        match self.0.state.lock().errors.get("role") {
+            Some(error)
+                if matches!(error.code, "database_of_other_cluster" | "database_too_new") =>
+            {
+                Err(error.clone())
+            }
+            _ => Ok(&self.0.for_requests),
+        }
+    }
+
+    /// Gives the role up for good. The node still stores the results of its calls.
+    pub fn drain(&self) {
+        self.0.is_draining.store(true, Ordering::Relaxed);
+        self.0.drain_began.notify_one();
+    }
+
+    /// What a drain waits for: jobs without a stored result, and the role.
+    pub fn open_calls(&self) -> u64 {
+        self.0.calls.load(Ordering::Relaxed) + u64::from(self.0.has_role())
+    }
+
+    pub fn report(&self) -> DispatcherReport {
+        let (is_dispatcher, now) = (self.0.has_role(), self.0.deps.clock.now());
+        let state = self.0.state.lock();
+        let current = state.unserved.iter().filter(|(_, (_, at))| now.since(*at) < UNSERVED_TIME);
+        let unserved = current.map(|(name, (reason, _))| UnservedQueue {
+            namespace: name.namespace.clone(),
+            queue: name.queue.clone(),
+            reason: reason.clone(),
+        });
+        let of_others = state.errors.values().next().filter(|_| is_dispatcher);
+        DispatcherReport {
+            is_dispatcher,
+            error: state.errors.get("role").or(of_others).cloned(),
+            calls: self.0.calls.load(Ordering::Relaxed),
+            unserved: unserved.collect(),
+            overview: state.overview.clone(),
+        }
+    }
+}
+
+fn spawn<F>(shared: &Arc<Shared>, name: &'static str, run: fn(Arc<Shared>) -> F)
+where
+    F: Future<Output = ()> + Send + 'static,
+{
+    let of_task = shared.clone();
+    shared.deps.supervisor.spawn_restarting(Task::Database(name), move || {
+        let shutdown = of_task.deps.supervisor.shutdown().clone();
+        let running = Box::pin(run(of_task.clone()));
+        async move {
+            shutdown.run_until_cancelled(running).await;
+        }
+    });
+}
+
+impl Shared {
+    pub(crate) fn has_role(&self) -> bool {
+        self.state.lock().until.is_some_and(|until| self.deps.clock.now() < until)
+    }
+
+    /// Whether the node may start jobs and take messages.
+    pub(crate) fn dispatches(&self) -> bool {
+        self.has_role() && !self.is_draining.load(Ordering::Relaxed)
+    }
+
+    /// Keeps the error of a task for the status, and logs each new one.
+    pub(crate) fn note<T>(
+        &self,
+        task: &'static str,
+        result: Result<T, DatabaseError>,
+    ) -> Option<T> {
+        let errors = &mut self.state.lock().errors;
+        match result {
+            Ok(value) => {
+                if errors.remove(task).is_some() && task == "role" {
+                    log::info!(database = %self.deps.address, "the database works");
+                }
+                Some(value)
+            }
+            Err(error) => {
+                if errors.values().all(|known| known.code != error.code) {
+                    log::warn!(database = %self.deps.address, code = error.code, "{error}");
+                }
+                errors.insert(task, error);
+                None
+            }
+        }
+    }
+
+    pub(crate) fn note_unserved(&self, name: &QueueName, reason: &str) {
+        let (unserved, now) = (&mut self.state.lock().unserved, self.deps.clock.now());
+        unserved.retain(|_, (_, at)| now.since(*at) < UNSERVED_TIME);
+        let is_known = unserved.contains_key(name);
+        if is_known || unserved.len() < UNSERVED_MAX {
+            if !is_known {
+                log::warn!(namespace = %name.namespace, queue = %name.queue, "jobs wait: {reason}");
+            }
+            unserved.insert(name.clone(), (reason.to_owned(), now));
+        }
+    }
+
+    fn has_lost_most_members(&self) -> bool {
+        let members = self.deps.membership.members();
+        let down = members.iter().filter(|member| member.state == MemberState::Down).count();
+        down > members.live_peers().count() + 1
+    }
+
+    /// Checks the schema and the cluster. With `wait`, also requests the role if it has been free
+    /// for this time.
+    async fn request_role(&self, wait: Option<Duration>) -> Result<(), DatabaseError> {
+        self.database.check_schema().await?;
+        let (cluster, wait) = (self.deps.cluster.to_string(), wait.map(|it| it.as_secs_f64()));
+        let arguments: [Argument<'_>; 3] =
+            [(&self.me, Type::TEXT), (&cluster, Type::TEXT), (&wait, Type::FLOAT8)];
+        let (had_role, sent) = (self.has_role(), self.deps.clock.now());
+        let rows = self.database.rows("SELECT waxwing._lead($1, $2, $3)", &arguments).await?;
+        let has_role = rows.first().is_some_and(|row| row.get(0));
+        self.state.lock().until = has_role.then(|| sent + ROLE_TIME);
+        if has_role && !had_role {
+            log::info!("this node is the dispatcher");
+            self.new_jobs.notify_one();
+            self.new_messages.notify_one();
+        }
+        Ok(())
+    }
+
+    async fn resign(&self) {
+        let arguments: [Argument<'_>; 1] = [(&self.me, Type::TEXT)];
+        // If the call fails, the role ends by itself.
+        let _ = self.database.rows("SELECT waxwing._resign($1)", &arguments).await;
+        self.state.lock().until = None;
+    }
+}
+
+async fn hold_role(shared: Arc<Shared>) {
+    let DispatcherDeps { broker, clock, .. } = &shared.deps;
+    let (mut was_cut_off, mut rests_until) = (false, Time::ZERO);
+    broker.until_ready().await;
+    while !shared.is_draining.load(Ordering::Relaxed) {
+        let is_cut_off = shared.has_lost_most_members();
+        if is_cut_off && !was_cut_off && shared.has_role() {
+            shared.resign().await;
+            rests_until = clock.now() + ROLE_TIME;
+        }
+        was_cut_off = is_cut_off;
+        // Without the topic rules, the node would not know handlers and history.
+        let may_try =
+            broker.authenticator().missing_rules().is_none() && clock.now() >= rests_until;
+        let wait = may_try.then_some(if is_cut_off { ROLE_TIME } else { Duration::ZERO });
+        shared.note("role", shared.request_role(wait).await);
+        let _ = timeout(TRY_INTERVAL, shared.drain_began.notified()).await;
+    }
+    if shared.has_role() {
+        // The next dispatcher would repeat a batch that is not deleted yet.
+        drop(timeout(TRY_INTERVAL, shared.publishing.lock()).await);
+        shared.resign().await;
+    }
+    std::future::pending::<()>().await;
+}
+
+/// Advances cron entries, and reads the overview.
+async fn upkeep(shared: Arc<Shared>) {
+    let DispatcherDeps { clock, transport, .. } = &shared.deps;
+    let mut read_at = None;
+    loop {
+        sleep(RETRY_PAUSE).await;
+        let dispatches = shared.dispatches();
+        if dispatches {
+            shared.note("cron", cron::advance(&shared.database).await);
+        }
+        let interval = if dispatches { OVERVIEW_INTERVAL } else { 3 * OVERVIEW_INTERVAL };
+        if shared.state.lock().errors.contains_key("role") {
+            (shared.state.lock().overview, read_at) = (None, None);
+        } else if read_at.is_none_or(|at| clock.now().since(at) >= interval) {
+            let overview = shared.note("overview", shared.database.json("overview", &[None]).await);
+            shared.state.lock().overview = overview.map(Arc::from);
+            transport.close_idle();
+            read_at = Some(clock.now());
+        }
+    }
+}
+
+/// Wakes the other tasks at each `NOTIFY`. They also poll, so a failure here only delays them.
+async fn listen(shared: Arc<Shared>) {
+    let Address { config, tls } = &shared.deps.address;
+    loop {
+        sleep(RETRY_PAUSE).await;
+        if !shared.dispatches() {
+            continue;
+        }
+        let connecting = timeout(CALL_TIME_MAX, Box::pin(config.connect(tls.clone())));
+        let Ok(Ok((client, mut connection))) = connecting.await else { continue };
+        let mut messages = futures_util::stream::poll_fn(|cx| connection.poll_message(cx));
+        let waking = async {
+            while let Some(Ok(message)) = messages.next().await {
+                match message {
+                    AsyncMessage::Notification(it) if it.payload() == "jobs" => {
+                        shared.new_jobs.notify_one();
+                    }
+                    _ => shared.new_messages.notify_one(),
+                }
+            }
+        };
+        let listening = async {
+            let _ = timeout(CALL_TIME_MAX, client.batch_execute("LISTEN waxwing")).await;
+            while shared.dispatches() {
+                sleep(TRY_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            () = waking => {}
+            () = listening => {}
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! Errors of the database, each with the next step.
+
+use std::error::Error as _;
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{message}; {hint}")]
+pub struct DatabaseError {
+    /// A stable name. It begins with `database_` unless the request itself is at fault.
+    pub code: &'static str,
+    pub message: String,
+    pub hint: String,
+}
+
+const MIGRATE: &str = "run: waxwing database migrate";
+
+impl DatabaseError {
+    pub(crate) fn new(code: &'static str, message: impl Into<String>, hint: &str) -> Self {
+        Self { code, message: message.into(), hint: hint.to_owned() }
+    }
+
+    pub(crate) fn down(why: &str) -> Self {
+        let hint = if why.contains("TLS") {
+            "check sslmode and sslrootcert in the URL, and the certificate of the server"
+        } else if why.contains("password missing") {
+            "add the password to the URL"
+        } else {
+            "check that PostgreSQL runs, and the host and the port in the URL"
+        };
+        Self::new("database_down", format!("cannot use the database: {why}"), hint)
+    }
+
+    pub(crate) fn no_schema() -> Self {
+        Self::new("database_schema", "the database has no current schema waxwing", MIGRATE)
+    }
+
+    /// Whether the database works, and has refused the request.
+    pub fn is_refusal(&self) -> bool {
+        !self.code.starts_with("database_")
+    }
+}
+
+impl From<tokio_postgres::Error> for DatabaseError {
+    fn from(error: tokio_postgres::Error) -> Self {
+        let Some(refusal) = error.as_db_error() else {
+            let cause = error.source().map(|cause| format!(": {cause}")).unwrap_or_default();
+            return Self::down(&format!("{error}{cause}"));
+        };
+        let message: String = refusal.message().chars().take(300).collect();
+        let own_hint = refusal.hint().unwrap_or_default();
+        let (code, hint) = match refusal.code().code() {
+            "WX400" => ("invalid", own_hint),
+            "WX403" => ("forbidden", own_hint),
+            "WX404" => ("not_found", own_hint),
+            "WX409" => ("conflict", own_hint),
+            "WX413" => ("payload_too_large", own_hint),
+            "WXCLU" => ("database_of_other_cluster", own_hint),
+            "3F000" | "42883" | "42P01" => return Self::no_schema(),
+            "28000" | "28P01" => {
+                ("database_login", "check the user and the password in the URL, and pg_hba.conf")
+            }
+            "3D000" => {
+                ("database_missing", "check its name in the URL, or create it with createdb")
+            }
+            "42501" => (
+                "database_rights",
+                "use the role that owns the schema waxwing; to create the schema, it needs the right CREATE on the database",
+            ),
+            state if state.starts_with("22") || state.starts_with("54") => {
+                ("invalid", "correct this value")
+            }
+            _ => ("database_down", "try again, and look at the log of PostgreSQL"),
+        };
+        Self::new(code, message, hint)
+    }
+}
+
+impl From<deadpool_postgres::PoolError> for DatabaseError {
+    fn from(error: deadpool_postgres::PoolError) -> Self {
+        match error {
+            deadpool_postgres::PoolError::Backend(error) => error.into(),
+            other => Self::down(&other.to_string()),
+        }
+    }
+}

@@ -1,0 +1,309 @@
+//! Runs jobs in rounds. A round stores all waiting results, and starts jobs for the free slots.
+//!
+//! The database lists the queues with ready jobs. The next round *offers* those that have a working
+//! handler. So a job that can't be sent keeps its place and its `key`.
+//!
+//! Invariant: a result stays in memory until a round has stored it, also without the role.
+
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+use tokio_postgres::Row;
+use tokio_postgres::types::Type;
+use waxwing_base::types::{Namespace, Time};
+use waxwing_rights::Handler;
+use waxwing_runtime::metrics::names;
+use waxwing_runtime::supervise::Task;
+use waxwing_webhook::{Call, Health, Request};
+
+use crate::DatabaseError;
+use crate::calls::{Outcome, Ticket, call_of, outage, outcomes, settings_of};
+use crate::connection::Argument;
+use crate::dispatcher::{POLL_MAX, POLL_MIN, RETRY_PAUSE, Shared};
+
+const CALLS_MAX: usize = 1_024;
+/// As in `waxwing._round`.
+const LISTED_MAX: usize = 64;
+/// Number of queues that are offered without being listed. That saves their next job one round.
+const RECENT_MAX: usize = 4;
+/// A list of calls grows only up to this size, which common web servers accept.
+const LIST_BYTES_MAX: usize = 512 << 10;
+/// A third of the time for which the database holds a job.
+const EXTEND_INTERVAL: Duration = Duration::from_secs(5);
+/// The health of a queue's handler is dropped if it has had no failure for this time.
+const OUTAGE_TIME: Duration = Duration::from_secs(60);
+const ROUND: &str =
+    "SELECT * FROM waxwing._round($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)";
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct QueueName {
+    pub(crate) namespace: String,
+    pub(crate) queue: String,
+}
+
+impl QueueName {
+    /// `None` for the row that requests another sweep.
+    fn of(row: &Row) -> Option<Self> {
+        Some(Self { namespace: row.get::<_, Option<String>>(0)?, queue: row.get(1) })
+    }
+}
+
+#[derive(Debug)]
+struct Offer {
+    name: QueueName,
+    handler: Arc<Handler>,
+    count: usize,
+}
+
+/// A request that has ended.
+#[derive(Debug)]
+struct Ended {
+    name: QueueName,
+    /// Why the handler seems to be down.
+    outage: Option<String>,
+    results: Vec<(Ticket, Outcome)>,
+}
+
+#[derive(Debug, Default)]
+struct Outage {
+    health: Health,
+    reason: String,
+    last_failure: Time,
+}
+
+#[derive(Debug)]
+struct Rounds {
+    shared: Arc<Shared>,
+    ended: mpsc::Sender<Ended>,
+    running: HashSet<Ticket>,
+    results: Vec<(Ticket, Outcome)>,
+    outages: HashMap<QueueName, Outage>,
+    listed: Vec<QueueName>,
+    /// The next list begins after this queue.
+    cursor: QueueName,
+    /// The queues that have last started jobs, the latest at the end.
+    recent: VecDeque<QueueName>,
+    next_sweep: Time,
+    next_extension: Time,
+}
+
+pub(crate) async fn run(shared: Arc<Shared>) {
+    let (ended, mut ends) = mpsc::channel(CALLS_MAX);
+    let mut rounds = Rounds {
+        shared: shared.clone(),
+        ended,
+        running: HashSet::new(),
+        results: Vec::new(),
+        outages: HashMap::new(),
+        listed: Vec::new(),
+        cursor: QueueName::default(),
+        recent: VecDeque::new(),
+        next_sweep: Time::ZERO,
+        next_extension: Time::ZERO,
+    };
+    let (clock, mut pause) = (shared.deps.clock, POLL_MIN);
+    loop {
+        while let Ok(ended) = ends.try_recv() {
+            rounds.note_end(ended);
+        }
+        if shared.dispatches() || rounds.open() > 0 {
+            let began = clock.now();
+            let Some(has_more) = shared.note("jobs", rounds.round().await) else {
+                sleep(RETRY_PAUSE).await;
+                continue;
+            };
+            if has_more {
+                continue;
+            }
+            // An old transaction makes rounds slow. Polls then take half of the time at most.
+            pause = pause.max(clock.now().since(began));
+        }
+        pause = tokio::select! {
+            Some(ended) = ends.recv() => {
+                rounds.note_end(ended);
+                POLL_MIN
+            }
+            () = shared.new_jobs.notified() => POLL_MIN,
+            () = sleep(pause) => POLL_MAX.min(pause * 2),
+        };
+    }
+}
+
+impl Rounds {
+    fn open(&self) -> usize {
+        self.running.len() + self.results.len()
+    }
+
+    fn note_end(&mut self, Ended { name, outage, results }: Ended) {
+        if let Some(reason) = outage {
+            let (outage, now) =
+                (self.outages.entry(name).or_default(), self.shared.deps.clock.now());
+            outage.health.failed(now);
+            (outage.reason, outage.last_failure) = (reason, now);
+        } else {
+            self.outages.remove(&name);
+        }
+        for (ticket, outcome) in results {
+            metrics::counter!(names::JOBS, "reason" => outcome.label()).increment(1);
+            self.running.remove(&ticket);
+            self.results.push((ticket, outcome));
+        }
+    }
+
+    fn handler(&self, name: &QueueName) -> Option<Arc<Handler>> {
+        let namespace = Namespace::parse(&name.namespace).ok()?;
+        self.shared.deps.broker.authenticator().job_handler(&namespace, &name.queue)
+    }
+
+    /// The queues that may start jobs. They share the slots, and the last one served goes last.
+    fn offers(&mut self, slots: usize, now: Time) -> Vec<Offer> {
+        let mut names = self.listed.clone();
+        if let Some(last) = self.recent.back() {
+            let served = names.partition_point(|name| name <= last);
+            names.rotate_left(served);
+        }
+        names.extend(self.recent.iter().filter(|name| !self.listed.contains(name)).cloned());
+        let (share, mut offers) = (slots.div_ceil(self.listed.len().max(1)), Vec::new());
+        for name in names {
+            let is_listed = self.listed.contains(&name);
+            let Some(handler) = self.handler(&name) else {
+                if is_listed {
+                    let reason = "the queue has no handler; give its app a handler, add a rule with one for its topic jobs:QUEUE, or let workers pull";
+                    self.shared.note_unserved(&name, reason);
+                }
+                continue;
+            };
+            match self.outages.get_mut(&name).filter(|outage| outage.health.is_down()) {
+                None => offers.push(Offer { name, handler, count: share }),
+                Some(outage) if is_listed => {
+                    self.shared.note_unserved(&name, &outage.reason);
+                    if outage.health.allows(now) {
+                        offers.push(Offer { name, handler, count: 1 });
+                    }
+                }
+                Some(_) => {}
+            }
+        }
+        offers
+    }
+
+    /// Returns whether the next round should follow at once.
+    async fn round(&mut self) -> Result<bool, DatabaseError> {
+        let (now, dispatches) = (self.shared.deps.clock.now(), self.shared.dispatches());
+        let slots = if dispatches { CALLS_MAX.saturating_sub(self.running.len()) } else { 0 };
+        let offers = self.offers(slots, now);
+        let (sweeps, extends) = (now >= self.next_sweep, now >= self.next_extension);
+        let rows = self.call(&offers, slots, sweeps, extends).await?;
+        self.results.clear();
+        if extends {
+            self.next_extension = now + EXTEND_INTERVAL;
+            self.outages.retain(|_, outage| now.since(outage.last_failure) < OUTAGE_TIME);
+        }
+        if sweeps {
+            self.next_sweep = now + POLL_MAX / 2;
+        }
+        let (mut has_more, mut listed) = (false, Vec::new());
+        let is_job = |row: &Row| row.get::<_, Option<i64>>(2).is_some();
+        let of_one_queue = |one: &Row, next: &Row| {
+            let text = |row, at| Row::get::<_, &str>(row, at);
+            is_job(one) && is_job(next) && [0, 1].iter().all(|at| text(one, *at) == text(next, *at))
+        };
+        for rows in rows.chunk_by(of_one_queue) {
+            match QueueName::of(&rows[0]) {
+                None => (has_more, self.next_sweep) = (true, now),
+                Some(name) if !is_job(&rows[0]) => listed.push(name),
+                Some(name) => {
+                    if let Some(offer) = offers.iter().find(|offer| offer.name == name) {
+                        self.start(offer, rows);
+                        has_more |= rows.len() == offer.count;
+                    }
+                }
+            }
+        }
+        let is_complete = self.cursor == QueueName::default() && listed.len() < LISTED_MAX;
+        let is_new = |name| !self.listed.contains(name) && offers.iter().all(|it| it.name != *name);
+        has_more |= is_complete && listed.iter().any(is_new);
+        self.cursor = listed.get(LISTED_MAX - 1).cloned().unwrap_or_default();
+        self.listed = listed;
+        self.shared.calls.store(self.open() as u64, Ordering::Relaxed);
+        Ok(has_more)
+    }
+
+    async fn call(
+        &self,
+        offers: &[Offer],
+        slots: usize,
+        sweeps: bool,
+        extends: bool,
+    ) -> Result<Vec<Row>, DatabaseError> {
+        let running = self.running.iter().filter(|_| extends);
+        let ended = self.results.iter().map(|(ticket, outcome)| (ticket, outcome.columns()));
+        let all = ended.chain(running.map(|ticket| (ticket, Outcome::Running.columns())));
+        let (ids, tickets, outcomes, details): (Vec<i64>, Vec<&str>, Vec<&str>, Vec<Option<&str>>) =
+            all.map(|(ticket, (outcome, detail))| (ticket.job, &*ticket.text, outcome, detail))
+                .collect();
+        let (namespaces, queues, counts): (Vec<&str>, Vec<&str>, Vec<i32>) = (offers.iter())
+            .map(|Offer { name, count, .. }| (&*name.namespace, &*name.queue, *count as i32))
+            .collect();
+        let slots = slots as i32;
+        let arguments: [Argument<'_>; 12] = [
+            (&self.shared.me, Type::TEXT),
+            (&ids, Type::INT8_ARRAY),
+            (&tickets, Type::TEXT_ARRAY),
+            (&outcomes, Type::TEXT_ARRAY),
+            (&details, Type::TEXT_ARRAY),
+            (&sweeps, Type::BOOL),
+            (&slots, Type::INT4),
+            (&namespaces, Type::TEXT_ARRAY),
+            (&queues, Type::TEXT_ARRAY),
+            (&counts, Type::INT4_ARRAY),
+            (&self.cursor.namespace, Type::TEXT),
+            (&self.cursor.queue, Type::TEXT),
+        ];
+        self.shared.database.rows(ROUND, &arguments).await
+    }
+
+    /// Sends the calls for some jobs of one queue.
+    fn start(&mut self, offer: &Offer, rows: &[Row]) {
+        self.recent.retain(|name| *name != offer.name);
+        self.recent.push_back(offer.name.clone());
+        if self.recent.len() > RECENT_MAX {
+            self.recent.pop_front();
+        }
+        let (timeout, list_len) = settings_of(&rows[0]);
+        let list_len = list_len.unwrap_or(offer.handler.calls());
+        let now_ms = self.shared.deps.clock.unix_ms();
+        let mut jobs = rows.iter().map(|row| call_of(row, now_ms)).peekable();
+        while let Some((ticket, call)) = jobs.next() {
+            let (mut bytes, mut tickets, mut calls) = (call.body.len(), vec![ticket], vec![call]);
+            while let Some((ticket, call)) = jobs.next_if(|(_, call): &(Ticket, Call)| {
+                calls.len() < list_len && bytes + call.body.len() <= LIST_BYTES_MAX
+            }) {
+                bytes += call.body.len();
+                tickets.push(ticket);
+                calls.push(call);
+            }
+            let request = Request::of(offer.handler.clone(), &calls, now_ms, list_len > 1);
+            self.send(&offer.name, Request { timeout, ..request }, tickets, list_len > 1);
+        }
+    }
+
+    fn send(&mut self, name: &QueueName, request: Request, tickets: Vec<Ticket>, is_list: bool) {
+        self.running.extend(tickets.iter().cloned());
+        let was_down = self.outages.get(name).is_some_and(|outage| outage.health.is_down());
+        let (deps, name, ended) = (&self.shared.deps, name.clone(), self.ended.clone());
+        let (sent, shutdown) = (deps.transport.send(request), deps.supervisor.shutdown().clone());
+        deps.supervisor.spawn_unlisted(Task::HandlerCalls, async move {
+            let Some(answer) = shutdown.run_until_cancelled(sent).await else { return };
+            let outcomes = outcomes(&answer, tickets.len(), is_list, was_down);
+            let results = tickets.into_iter().zip(outcomes).collect();
+            let outage = answer.as_ref().err().and_then(outage);
+            // Without a receiver, the tickets end and the jobs run again.
+            let _ = ended.send(Ended { name, outage, results }).await;
+        });
+    }
+}

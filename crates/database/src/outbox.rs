@@ -1,0 +1,153 @@
+//! Publishes the rows of the outbox, and then deletes them.
+//!
+//! Invariants:
+//!
+//! - A row is deleted only when the cluster has confirmed its message. If history keeps the
+//!   message, a second node has it too, unless this node is alone.
+//! - A row that can never be published is logged and deleted, so it blocks no other row.
+
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use tokio::time::sleep;
+use tokio_postgres::Row;
+use tokio_postgres::types::Type;
+use waxwing_base::types::Namespace;
+use waxwing_pubsub::Messages;
+use waxwing_router::EnqueuedPublish;
+use waxwing_runtime::log;
+use waxwing_runtime::metrics::names;
+
+use crate::changes::{Change, Message};
+use crate::connection::Argument;
+use crate::dispatcher::{POLL_MAX, POLL_MIN, RETRY_PAUSE, Shared};
+
+const NEXT: &str = "SELECT id, namespace, topic, event, payload::text, old::text, columns, keys,
+    too_large FROM waxwing._next_messages($1, $2)";
+/// Size limit of the messages that are published together.
+const RUN_BYTES_MAX: usize = 64 << 10;
+
+pub(crate) async fn run(shared: Arc<Shared>) {
+    let mut pause = POLL_MIN;
+    loop {
+        if shared.dispatches() && empty(&shared).await {
+            pause = POLL_MIN;
+        }
+        pause = tokio::select! {
+            () = shared.new_messages.notified() => POLL_MIN,
+            () = sleep(pause) => POLL_MAX.min(pause * 2),
+        };
+    }
+}
+
+/// Publishes batches until none is left. Returns whether there was one.
+async fn empty(shared: &Shared) -> bool {
+    let _publishing = shared.publishing.lock().await;
+    let (mut published, mut had_rows) = (Vec::<i64>::new(), false);
+    while shared.dispatches() || !published.is_empty() {
+        let arguments: [Argument<'_>; 2] =
+            [(&shared.me, Type::TEXT), (&published, Type::INT8_ARRAY)];
+        let Some(rows) = shared.note("outbox", shared.database.rows(NEXT, &arguments).await) else {
+            sleep(RETRY_PAUSE).await;
+            continue;
+        };
+        if rows.is_empty() || !shared.dispatches() || !publish(shared, &rows).await {
+            break;
+        }
+        (published, had_rows) = (rows.iter().map(|row| row.get(0)).collect(), true);
+    }
+    had_rows
+}
+
+/// Returns false if the node has lost its role before the messages were safe.
+async fn publish(shared: &Shared, rows: &[Row]) -> bool {
+    let broker = &shared.deps.broker;
+    let mut dropped = Dropped::default();
+    let mut messages = Vec::with_capacity(rows.len());
+    for row in rows {
+        match read(shared, row) {
+            Ok((namespace, of_row)) => {
+                messages.extend(of_row.into_iter().map(|message| (namespace.clone(), message)));
+            }
+            Err(why) => dropped.add(1, row.get(1), row.get(2), why),
+        }
+    }
+    let (mut enqueued, mut bytes) = (Vec::new(), 0);
+    let runs = messages.chunk_by(|(namespace, one), (of_next, next)| {
+        bytes += next.payload.len();
+        let continues = (namespace, &one.topic, one.event) == (of_next, &next.topic, next.event)
+            && bytes + one.payload.len() <= RUN_BYTES_MAX;
+        bytes = if continues { bytes } else { 0 };
+        continues
+    });
+    for run in runs.collect::<Vec<_>>() {
+        // After a pause of this process, another node may have published later changes.
+        if !shared.has_role() {
+            return false;
+        }
+        let (namespace, Message { topic, event, .. }) = &run[0];
+        let batch = Messages::of_event(event, run.iter().map(|(_, it)| it.payload.as_bytes()));
+        match broker.publish_for_database(namespace, topic, batch).await {
+            Ok(publish) => enqueued.push(publish),
+            Err(error) => dropped.add(run.len(), namespace.as_str(), topic, error.to_string()),
+        }
+    }
+    let confirmed = join_all(enqueued.into_iter().map(EnqueuedPublish::confirmed)).await;
+    if confirmed.iter().any(|published| published.copies == 1) {
+        while !shared.deps.router.history_is_copied() {
+            if !shared.has_role() {
+                return false;
+            }
+            sleep(POLL_MAX / 10).await;
+        }
+    }
+    let published = messages.len().saturating_sub(dropped.count) as u64;
+    metrics::counter!(names::OUTBOX_MESSAGES, "reason" => "published").increment(published);
+    dropped.report();
+    if let Some(slow) = confirmed.into_iter().find_map(|published| published.slow) {
+        waxwing_router::pace(slow).await;
+    }
+    true
+}
+
+fn read<'a>(shared: &Shared, row: &'a Row) -> Result<(Namespace, Vec<Message<'a>>), String> {
+    let namespace = Namespace::parse(row.get(1)).map_err(|bad| bad.to_string())?;
+    let (topic, new): (&str, Option<&str>) = (row.get(2), row.get(4));
+    let payload_max = shared.deps.broker.payload_max(&namespace);
+    let messages = match row.get::<_, Option<Vec<&str>>>(7) {
+        None => {
+            let payload = new.unwrap_or("null");
+            if payload.len() > payload_max {
+                return Err(format!("the payload is over the limit of {payload_max} bytes"));
+            }
+            vec![Message { topic: topic.into(), event: row.get(3), payload: payload.into() }]
+        }
+        Some(keys) => {
+            let (old, columns, too_large) = (row.get(5), row.get(6), row.get(8));
+            let change = Change { template: topic, new, old, columns, keys, too_large };
+            change.messages(payload_max).map_err(|error| error.to_string())?
+        }
+    };
+    Ok((namespace, messages))
+}
+
+/// The messages of a batch that can't be published. The log gets one line for all of them.
+#[derive(Debug, Default)]
+struct Dropped {
+    count: usize,
+    first: Option<(String, String, String)>,
+}
+
+impl Dropped {
+    fn add(&mut self, count: usize, namespace: &str, topic: &str, why: String) {
+        self.count += count;
+        self.first
+            .get_or_insert_with(|| (namespace.to_owned(), topic.chars().take(100).collect(), why));
+    }
+
+    fn report(self) {
+        let Self { count, first: Some((namespace, topic, why)) } = self else { return };
+        metrics::counter!(names::OUTBOX_MESSAGES, "reason" => "dropped").increment(count as u64);
+        log::warn!(count, %namespace, %topic, "dropped messages of the outbox: {why}; change the message, or raise the limit");
+    }
+}

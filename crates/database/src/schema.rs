@@ -1,0 +1,54 @@
+//! Creates, checks and removes the schema `waxwing`.
+//!
+//! Invariant: a migration only adds, and never replaces the functions of a newer version. So nodes
+//! of two versions can share a schema.
+
+use crate::{Database, DatabaseError};
+
+const VERSION: i32 = 1;
+const FILES: [&str; 4] = [
+    include_str!("../sql/schema.sql"),
+    include_str!("../sql/jobs.sql"),
+    include_str!("../sql/outbox.sql"),
+    include_str!("../sql/operators.sql"),
+];
+/// Makes migrations wait for each other.
+const LOCK: &str = "SELECT pg_advisory_xact_lock(7400);";
+
+/// The statements that create the schema. They must run in one transaction.
+pub fn migration_sql() -> String {
+    format!("{LOCK}\n\n{}", FILES.join("\n"))
+}
+
+impl Database {
+    /// Returns whether the schema has changed.
+    pub async fn migrate(&self) -> Result<bool, DatabaseError> {
+        match self.check_schema().await {
+            Err(error) if error == DatabaseError::no_schema() => {
+                self.client().await?.batch_execute(&migration_sql()).await?;
+                Ok(true)
+            }
+            checked => checked.map(|()| false),
+        }
+    }
+
+    /// Deletes the schema with all jobs and messages, and the triggers of all watches.
+    pub async fn remove(&self) -> Result<(), DatabaseError> {
+        let sql = format!("{LOCK} DROP SCHEMA IF EXISTS waxwing CASCADE");
+        Ok(self.client().await?.batch_execute(&sql).await?)
+    }
+
+    /// Fails unless this program can use the schema.
+    pub(crate) async fn check_schema(&self) -> Result<(), DatabaseError> {
+        let rows = self.rows("SELECT version, lowest FROM waxwing.meta", &[]).await?;
+        match rows.first().map(|row| (row.get::<_, i32>(0), row.get::<_, i32>(1))) {
+            Some((version, lowest)) if lowest > VERSION => Err(DatabaseError::new(
+                "database_too_new",
+                format!("the schema has version {version}, and this program knows {VERSION}"),
+                "upgrade to a newer version of waxwing",
+            )),
+            Some((version, _)) if version >= VERSION => Ok(()),
+            _ => Err(DatabaseError::no_schema()),
+        }
+    }
+}

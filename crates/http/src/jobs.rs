@@ -1,0 +1,164 @@
+//! The paths of queues and jobs. Functions of the database read the bodies, and write the answers.
+//!
+//! Invariant: each call names the client's namespace, after a check of its right to the queue.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::http::{StatusCode, Uri};
+use axum::response::Response;
+use axum::routing::{get, post};
+use axum::{Extension, Router};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use waxwing_broker::AuthContext;
+use waxwing_database::{Database, DatabaseError};
+use waxwing_front::json::json_response;
+
+use super::body::{self, Bound};
+use super::context::HttpContext;
+use super::error::ApiError;
+use super::publish::{percent_decode, refuse_encoded};
+
+type Context = State<Arc<HttpContext>>;
+type Auth = Extension<AuthContext>;
+
+const JOB: &str = r#"{"kind":"welcome","payload":{"user":7}}"#;
+const TICKET: &str = r#"{"ticket":"...","status":"done"}"#;
+
+pub(super) fn routes() -> Router<Arc<HttpContext>> {
+    let with_job = |function| {
+        move |State(context): Context, Extension(auth): Auth, uri: Uri| async move {
+            let id = permitted_job(&context, &auth, &uri).await?;
+            call(&context, &auth, function, &[&id]).await.map(respond)
+        }
+    };
+    let with_ticket = |function| {
+        move |State(context): Context, Extension(auth): Auth, request: Request| async move {
+            let uri = request.uri().clone();
+            let json = read(&context, request, TICKET).await?;
+            let id = permitted_job(&context, &auth, &uri).await?;
+            call(&context, &auth, function, &[&id, &json]).await.map(respond)
+        }
+    };
+    Router::new()
+        .route("/v1/queues/{queue}/jobs", post(add))
+        .route("/v1/queues/{queue}/take", post(take))
+        .route("/v1/jobs/{id}", get(with_job("job_show")).delete(with_job("job_cancel")))
+        .route("/v1/jobs/{id}/retry", post(with_job("job_retry")))
+        .route("/v1/jobs/{id}/extend", post(with_ticket("job_extend")))
+        .route("/v1/jobs/{id}/finish", post(with_ticket("job_finish")))
+}
+
+async fn add(
+    State(context): Context,
+    Extension(auth): Auth,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let queue = permitted_queue(&auth, request.uri())?;
+    let json = read(&context, request, JOB).await?;
+    if json.starts_with('[') {
+        let ids = call(&context, &auth, "job_add", &[&queue, &json]).await?;
+        return Ok(respond(format!(r#"{{"ids":{ids}}}"#)));
+    }
+    let ids = call(&context, &auth, "job_add", &[&queue, &format!("[{json}]")]).await?;
+    Ok(respond(format!(r#"{{"id":{}}}"#, ids.trim_matches(['[', ']']))))
+}
+
+async fn take(
+    State(context): Context,
+    Extension(auth): Auth,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let queue = permitted_queue(&auth, request.uri())?;
+    let json = read(&context, request, r#"{"count":1}"#).await?;
+    call(&context, &auth, "job_take", &[&queue, &json]).await.map(respond)
+}
+
+/// The third part of the path.
+fn name_in(uri: &Uri) -> Result<String, ApiError> {
+    percent_decode(uri.path().split('/').nth(3).unwrap_or_default())
+}
+
+fn permitted_queue(auth: &AuthContext, uri: &Uri) -> Result<String, ApiError> {
+    let queue = name_in(uri)?;
+    auth.may_use_queue(&queue)?;
+    Ok(queue)
+}
+
+async fn permitted_job(
+    context: &HttpContext,
+    auth: &AuthContext,
+    uri: &Uri,
+) -> Result<String, ApiError> {
+    #[derive(Deserialize)]
+    struct Job {
+        queue: String,
+    }
+    auth.may_use_queues()?;
+    let id = name_in(uri)?;
+    let job = call(context, auth, "job_show", &[&id]).await?;
+    let Job { queue } = body::parse_json(job.as_bytes(), JOB)?;
+    auth.may_use_queue(&queue)?;
+    Ok(id)
+}
+
+/// Returns the body, which is one JSON value without space around it. An empty one is `{}`.
+async fn read(
+    context: &HttpContext,
+    request: Request<Body>,
+    example: &'static str,
+) -> Result<String, ApiError> {
+    refuse_encoded(request.headers())?;
+    body::require_json(request.headers())?;
+    let limits = context.limits.get();
+    let bound = Bound { bytes_max: limits.frame, limit: Some("frame"), within: limits.idle };
+    let bytes = body::read(request.into_body(), bound).await?;
+    let json = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes).trim_ascii();
+    if json.is_empty() {
+        return Ok("{}".to_owned());
+    }
+    Ok(body::parse_json::<Box<RawValue>>(json, example)?.get().to_owned())
+}
+
+async fn call(
+    context: &HttpContext,
+    auth: &AuthContext,
+    function: &'static str,
+    arguments: &[&str],
+) -> Result<String, ApiError> {
+    context.broker.recheck_auth(auth)?;
+    let all = std::iter::once(auth.namespace().as_str()).chain(arguments.iter().copied());
+    let all: Vec<_> = all.map(Some).collect();
+    Ok(context.database()?.json(function, &all).await?)
+}
+
+fn respond(json: String) -> Response {
+    json_response(Ok(json.into_bytes()))
+}
+
+impl HttpContext {
+    pub(super) fn database(&self) -> Result<&Database, ApiError> {
+        let Some(dispatcher) = &self.dispatcher else {
+            let (message, hint) =
+                ("this node has no database", "set database.url, or run: waxwing dev --database");
+            return Err(ApiError::new(StatusCode::NOT_IMPLEMENTED, "no_database", message, hint));
+        };
+        Ok(dispatcher.database()?)
+    }
+}
+
+impl From<DatabaseError> for ApiError {
+    fn from(DatabaseError { code, message, hint }: DatabaseError) -> Self {
+        let status = match code {
+            "invalid" => StatusCode::BAD_REQUEST,
+            "forbidden" => StatusCode::FORBIDDEN,
+            "not_found" => StatusCode::NOT_FOUND,
+            "conflict" => StatusCode::CONFLICT,
+            "payload_too_large" => StatusCode::PAYLOAD_TOO_LARGE,
+            _ => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        Self::new(status, code, message, hint)
+    }
+}
