@@ -14,13 +14,13 @@ const PORTABLE_IN_NIX: &str = "self sys \
     resource Resource UsageWho getrlimit getrusage setrlimit \
     signal Signal SIGHUP kill killpg \
     time ClockId CLOCK_THREAD_CPUTIME_ID TimeValLike clock_gettime \
-    unistd Pid geteuid gethostname";
+    unistd Pid Uid User geteuid gethostname";
 
 /// Parts of names that macOS lacks: in the standard library, Tokio and socket2, and constants of nix.
 /// The workspace calls the system through these crates, so it names neither libc nor rustix.
 const LINUX_ONLY: &str = "os::linux libc:: rustix:: from_abstract_name \
     accept4 attach_filter bind_device( cpu_affinity freebind ip_transparent original_dst quickack \
-    set_mark( tcp_congestion tcp_cork tcp_notsent_lowat tcp_thin_linear tcp_user_timeout \
+    set_mark( tcp_congestion tcp_cork tcp_notsent_lowat tcp_thin_linear set_tcp_user_timeout \
     CLOCK_BOOTTIME _COARSE RLIMIT_NICE RLIMIT_RT RUSAGE_THREAD SIGPWR SIGRTMIN SIGSTKFLT";
 
 /// Removes comments, and the items and statements that only Linux compiles. Relies on rustfmt.
