@@ -57,7 +57,10 @@ pub(crate) fn install(needs: &[Need]) -> Result<()> {
     // One package that can't be installed prevents all others of the same command.
     for need in missing {
         if !install(&[need]) {
-            let text = format!("can't install {}; that needs apt and root", need.packages);
+            let text = format!(
+                "can't install {0}; that needs apt and root. Run `sudo apt-get install {0}`",
+                need.packages
+            );
             if need.is_required {
                 return Err(Error::other(text));
             }

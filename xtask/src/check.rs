@@ -1,8 +1,9 @@
 //! The commands `test` and `check`.
 
-use std::io::Result;
+use std::io::{Error, Result};
 use std::process::Command;
 
+use crate::apt::{self, Need};
 use crate::shell::{Run as _, command, usage};
 use crate::workspace::{self, Package, target};
 
@@ -18,10 +19,15 @@ Usage: cargo xtask test [CRATE] [FILTER] [OPTION ...]
 The runner is cargo-nextest if it is installed, and `cargo test` if not. nextest is faster, because
 it runs the tests that wait side by side.
 
+The tests in tests/database start their own PostgreSQL and PgBouncer. They run with the crates
+`waxwing` and `database`. As root on Debian, the command installs both programs if they are missing.
+`cargo test --workspace` runs all other tests, and needs only Rust.
+
 Examples:
   cargo xtask test presence
   cargo xtask test router interest
   cargo xtask test released::
+  cargo xtask test --test database
 ";
 
 pub(crate) const CHECK_HELP: &str = "\
@@ -36,9 +42,39 @@ A crate has changed if one of its files differs from the branch main, with or wi
 Crates that depend on it are not checked. `cargo xtask ci` checks everything.
 ";
 
+/// Selects the tests that need PostgreSQL. Cargo's `--tests` and `--all-targets` leave them out,
+/// and override this option, so they need a command of their own.
+pub(crate) const DATABASE_TESTS: &str = "--test=database";
+
+/// Debian and Homebrew do not put the server on the PATH.
+pub(crate) const POSTGRESQL: Need = apt::required(
+    "ls /usr/lib/postgresql/*/bin/initdb || ls /opt/homebrew/opt/*/bin/initdb \
+        || ls /usr/local/opt/*/bin/initdb || command -v initdb",
+    "postgresql",
+);
+pub(crate) const PGBOUNCER: Need = apt::required("command -v pgbouncer", "pgbouncer");
+
 /// Builds the program, the examples and the tests. Some tests start the program or an example.
 pub(crate) fn build_all() -> Result<()> {
-    command("cargo build --workspace --locked --bins --examples --tests").run()
+    command("cargo build --workspace --locked --bins --examples --tests").run()?;
+    command("cargo build --workspace --locked").arg(DATABASE_TESTS).run()
+}
+
+/// Whether the runner's arguments select targets, as `--lib` and `--test node` do.
+pub(crate) fn selects_targets(arguments: &[&str]) -> bool {
+    const OPTIONS: &str = "--lib --bin --bins --test --tests --example --examples --doc";
+    let mut options = arguments.iter().take_while(|it| **it != "--");
+    options.any(|it| OPTIONS.split(' ').any(|option| it.split('=').next() == Some(option)))
+}
+
+fn install_database() -> Result<()> {
+    apt::install(&[POSTGRESQL, PGBOUNCER]).map_err(|_| {
+        Error::other(
+            "the tests need PostgreSQL and PgBouncer, and xtask can't install them. Run \
+             `sudo apt-get install postgresql pgbouncer` or `brew install postgresql pgbouncer`. \
+             `cargo test --workspace` runs the tests that don't need them",
+        )
+    })
 }
 
 pub(crate) fn test(arguments: &[&str]) -> Result<()> {
@@ -48,20 +84,34 @@ pub(crate) fn test(arguments: &[&str]) -> Result<()> {
         arguments.first().is_some_and(|name| [short, &package.name].contains(name))
     };
     let package = packages.iter().find(is_named);
-    let (selection, arguments) = match package {
+    let arguments = &arguments[usize::from(package.is_some())..];
+    let adds_database = !selects_targets(arguments)
+        && package.is_none_or(|it| ["waxwing", "waxwing-database"].contains(&it.name.as_str()));
+    if adds_database || arguments.join("=").contains(DATABASE_TESTS) {
+        install_database()?;
+    }
+    let selection = match package {
         Some(package) => {
-            if STARTS_PROGRAMS.contains(&package.name.as_str()) {
+            if adds_database || STARTS_PROGRAMS.contains(&package.name.as_str()) {
                 command("cargo build --workspace --locked --bins --examples").run()?;
             }
-            (vec!["--package", &package.name], &arguments[1..])
+            vec!["--package", &package.name]
         }
         None => {
             build_all()?;
-            (vec!["--workspace"], arguments)
+            vec!["--workspace"]
         }
     };
     let has_nextest = has_nextest();
-    let tests = runner(has_nextest).args(&selection).args(arguments).run();
+    // A filter may match tests in only one of the two runs.
+    let may_be_empty = (has_nextest && adds_database).then_some("--no-tests=warn");
+    let run = |selection: &[&str]| {
+        runner(has_nextest).args(may_be_empty).args(selection).args(arguments).run()
+    };
+    let mut tests = run(&selection);
+    if adds_database {
+        tests = tests.and(run(&["--workspace", DATABASE_TESTS]));
+    }
     if !has_nextest || !arguments.is_empty() || package.is_some_and(|it| !it.has_library()) {
         return tests;
     }
@@ -106,6 +156,9 @@ pub(crate) fn check(arguments: &[&str]) -> Result<()> {
     }
     command("cargo fmt --check").args(&all).run()?;
     command("cargo clippy --locked --all-targets").args(&all).args(["--", "-Dwarnings"]).run()?;
+    if changed.iter().any(|package| package.name == "waxwing") {
+        command("cargo clippy --locked").args([DATABASE_TESTS, "--", "-Dwarnings"]).run()?;
+    }
     let libraries = select(changed.iter().copied().filter(|package| package.has_library()));
     if !libraries.is_empty() {
         let has_nextest = has_nextest();

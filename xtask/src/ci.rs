@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use self::steps::STEPS;
-use crate::shell::{command, usage};
+use crate::shell::{Run as _, command, usage};
 use crate::workspace::{root, target};
 
 const HELP: &str = "\
@@ -41,14 +41,35 @@ pub(crate) enum Lane {
     Second,
 }
 
+/// Which steps get the processors first.
+#[derive(Clone, Copy)]
+enum Priority {
+    Normal,
+    /// The step has no time limits, and uses only the time that others leave.
+    Idle,
+    /// Like `Idle`, but it also yields to those steps. No step waits for it, so its work remains
+    /// for the moments in which a processor is free.
+    Last,
+}
+
+impl Priority {
+    /// Returns the command that runs its arguments with this priority.
+    fn command(self) -> Command {
+        match self {
+            Self::Normal => command("env"),
+            Self::Last if command("chrt --idle 0 true").succeeds() => command("chrt --idle 0"),
+            Self::Idle | Self::Last => command("nice -n 19"),
+        }
+    }
+}
+
 pub(crate) struct CiStep {
     pub(crate) name: &'static str,
     about: &'static str,
     /// Earlier steps that must have passed.
     pub(crate) needs: &'static [&'static str],
     lanes: &'static [Lane],
-    /// Whether the step has no time limits, and uses only the time that others leave.
-    is_idle: bool,
+    priority: Priority,
     run: fn() -> Result<()>,
 }
 
@@ -105,7 +126,7 @@ fn run_all() -> Result<()> {
     fs::create_dir_all(target("ci/logs"))?;
     let outcomes = schedule(STEPS, |step| {
         println!("==== {}: started", step.name);
-        let mut process = command(if step.is_idle { "nice -n 19" } else { "env" });
+        let mut process = step.priority.command();
         process.env("CARGO_MANIFEST_DIR", root().join("xtask"));
         let result =
             run_in_group(process.arg(&xtask).args(["ci", "--only", step.name]), &log(step));

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::{env, fs};
 
-use crate::apt;
 use crate::shell::{Run as _, command, path_with, program, python, usage};
 use crate::workspace::{root, target};
+use crate::{apt, check};
 
 pub(crate) const SIM_HELP: &str = "\
 Simulates clusters. Complete nodes run in one thread, with a simulated network and time.
@@ -34,6 +34,7 @@ Usage: cargo xtask soak MINUTES SEED                five nodes, a mixed load and
        cargo xtask soak leases OPERATIONS SEED      leases under faults; also --memory, --nodes N
        cargo xtask soak links [RATE]                links are cut and held back under load
        cargo xtask soak kills [--kills N]           kills in snapshots, purges and voter changes
+       cargo xtask soak jobs MINUTES SEED           jobs and the outbox: nodes and PostgreSQL fail
 
   --dev             use the build of the tests instead of a release build
   WAXWING_BIN=PATH  use this node
@@ -43,7 +44,8 @@ The exit code is 1 if a guarantee is broken, and 2 if the run is inconclusive.
 The first form writes target/soak/SEED.json, and keeps the histories that break a guarantee in
 target/soak/histories. Its one-way cuts need root. `restart` needs `npm ci` in scripts/web-clients,
 and `crowd` needs 11,000 open files. RATE is in messages per second. Its default is half of the
-highest rate without a gap.
+highest rate without a gap. `jobs` installs PostgreSQL as root on Debian. It needs psycopg in the
+Python that PYTHON names; `cargo xtask ci pip` creates such a Python, target/ci/venv/bin/python.
 ";
 
 pub(crate) const BENCH_HELP: &str = "\
@@ -147,6 +149,12 @@ pub(crate) fn soak(arguments: &[&str]) -> Result<()> {
         [name @ ("recovery" | "leases"), rest @ ..] => build.example(name)?.args(rest).replace(),
         ["kills", rest @ ..] => {
             python().arg("scripts/control_kills.py").arg(build.node()?).args(rest).replace()
+        }
+        ["jobs", minutes, seed, rest @ ..] => {
+            apt::install(&[check::POSTGRESQL])?;
+            let mut faults = python();
+            faults.arg("scripts/database_faults.py").arg(build.node()?);
+            faults.args(["--minutes", minutes, "--seed", seed]).args(rest).replace()
         }
         ["links", rate @ ..] if rate.len() <= 1 => {
             let mut tests = build.cargo("test", "cluster-tests");

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::{env, fs, process};
 
+use crate::check::selects_targets;
 use crate::ci::released::has_same_versions;
 use crate::ci::steps::{STEPS, step};
 use crate::ci::{Lane, Verdict, run_in_group, schedule};
@@ -77,6 +78,21 @@ fn updated_dependency_differs_from_released_lock() {
     };
     for (name, version, is_same) in [("redb", 1, true), ("redb", 2, false), ("other", 2, true)] {
         assert_eq!(has_same_versions(&lock("redb", 1), &lock(name, version)), is_same, "{name}");
+    }
+}
+
+#[test]
+fn only_options_of_cargo_select_targets() {
+    for (arguments, wanted) in [
+        (&[][..], false),
+        (&["released::", "--no-capture"], false),
+        (&["--test-threads=1"], false),
+        (&["--", "--test"], false),
+        (&["--lib"], true),
+        (&["jobs", "--test", "node"], true),
+        (&["--test=database"], true),
+    ] {
+        assert_eq!(selects_targets(arguments), wanted, "{arguments:?}");
     }
 }
 

@@ -1,8 +1,9 @@
 //! The steps that compare the program and the clients with earlier releases. Each release has a
 //! folder `testdata/released/VERSION-COMMIT`.
 
-use std::fs;
+use std::fs::{self, Permissions};
 use std::io::{Error, Result};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use super::steps::{node, python_script, script};
@@ -57,7 +58,13 @@ pub(super) fn extract() -> Result<()> {
 
 /// Builds the programs in the folder of the current build, to reuse its dependencies. So they get
 /// the current features and profiles, but keep the released versions of the dependencies.
+///
+/// Crates that the current build lacks are not optimized. A profile can't say that: with another
+/// one, Cargo would build the shared crates again. It does not notice a wrapper of the compiler.
 pub(super) fn build() -> Result<()> {
+    let unoptimized = target("ci/rustc-unoptimized");
+    fs::write(&unoptimized, "#!/bin/sh\nexec \"$@\" -C opt-level=0\n")?;
+    fs::set_permissions(&unoptimized, Permissions::from_mode(0o755))?;
     let current = fs::read_to_string("Cargo.toml")?;
     for release in Release::extracted()?.filter(|release| !release.program().exists()) {
         let name = format!("waxwing-{}", release.commit);
@@ -72,6 +79,7 @@ pub(super) fn build() -> Result<()> {
             .arg(&name)
             .current_dir(release.sources())
             .env("CARGO_TARGET_DIR", target(""))
+            .env("RUSTC_WRAPPER", &unoptimized)
             .run()?;
         fs::copy(target("debug/examples").join(name), release.program())?;
     }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use super::Lane::{Cargo, First, Second};
-use super::{CiStep, Lane, released};
+use super::{CiStep, Lane, Priority, released};
 use crate::apt::{self, Need, optional, required};
 use crate::check;
 use crate::shell::{Run as _, command, path_with, program};
@@ -17,7 +17,7 @@ pub(crate) const fn step(
     about: &'static str,
     run: fn() -> Result<()>,
 ) -> CiStep {
-    CiStep { name, about, needs: &[], lanes: &[], is_idle: false, run }
+    CiStep { name, about, needs: &[], lanes: &[], priority: Priority::Normal, run }
 }
 
 impl CiStep {
@@ -32,7 +32,12 @@ impl CiStep {
     }
 
     const fn idle(mut self) -> Self {
-        self.is_idle = true;
+        self.priority = Priority::Idle;
+        self
+    }
+
+    const fn last(mut self) -> Self {
+        self.priority = Priority::Last;
         self
     }
 }
@@ -50,11 +55,11 @@ pub(crate) const STEPS: &[CiStep] = &[
         .lanes(&[Cargo]),
     step("instructions", "instruction counts of the hot paths", || run("scripts/instructions.py"))
         .needs(&["apt"])
-        .idle(),
+        .last(),
     step("script-lints", "format, lints and types of Python scripts", script_lints)
         .needs(&["pip"])
         .idle(),
-    step("simulation", "simulate 120 clusters", simulation).needs(&["build"]).idle(),
+    step("simulation", "simulate 120 clusters", simulation).needs(&["build"]).last(),
     step("tests", "all tests of the workspace", || run("cargo xtask test"))
         .needs(&["build", "apt"])
         .lanes(&[Cargo, First, Second]),
@@ -62,7 +67,7 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(TOOLS)
         .lanes(&[Cargo, First, Second]),
     step("released-programs", "build the released programs", released::build)
-        .needs(&["released-sources"])
+        .needs(&["released-sources", "build"])
         .lanes(&[Cargo])
         .idle(),
     step("lints", "format and clippy", lints).lanes(&[Cargo]).idle(),
@@ -90,6 +95,9 @@ pub(crate) const STEPS: &[CiStep] = &[
         .lanes(&[First]),
     step("interface", "released commands, options, routes and metrics", released::interface)
         .needs(&["build", "apt"])
+        .lanes(&[First]),
+    step("jobs", "jobs and the outbox under faults", || python("scripts/database_faults.py"))
+        .needs(&["build", "pip"])
         .lanes(&[First]),
     step("browsers", "phoenix.js, supabase-js, pages", || with_node("scripts/web-clients/run.mjs"))
         .needs(TOOLS)
@@ -119,6 +127,9 @@ const DEBIAN: &[Need] = &[
     required("command -v zstd", "zstd"),
     required("command -v valgrind", "valgrind"),
     required("command -v haproxy", "haproxy"),
+    required("command -v ps", "procps"),
+    check::POSTGRESQL,
+    check::PGBOUNCER,
     // For the Redis port: Redis for comparison, and clients.
     required("command -v redis-server && command -v redis-cli", "redis-server redis-tools"),
     optional("ruby -r action_cable -r redis -e ''", "ruby-actioncable ruby-redis"),
@@ -235,19 +246,33 @@ fn simulation() -> Result<()> {
     program(target("debug/examples/simulation")).args(["sweep", "0", "120", "--jobs", "2"]).run()
 }
 
-fn lints() -> Result<()> {
+fn install_linters() -> Result<()> {
     for (tool, component) in [("fmt", "rustfmt"), ("clippy", "clippy")] {
         if !command("cargo").args([tool, "--version"]).succeeds() {
             command("rustup component add").arg(component).run()?;
         }
     }
-    let format = run("cargo fmt --all --check");
-    let clippy = run("cargo clippy --workspace --all-targets --locked --keep-going -- -Dwarnings");
-    format.and(clippy)
+    Ok(())
+}
+
+fn lints() -> Result<()> {
+    install_linters()?;
+    let clippy = |targets| {
+        script("cargo clippy --workspace --locked --keep-going")
+            .args([targets, "--", "-Dwarnings"])
+            .run()
+    };
+    run("cargo fmt --all --check").and(clippy("--all-targets")).and(clippy(check::DATABASE_TESTS))
 }
 
 fn docs() -> Result<()> {
+    install_linters()?;
+    let clippy = PathBuf::from(command("rustc --print sysroot").read()?).join("bin/clippy-driver");
+    // With the features and the variables of `lints`, Cargo does not check the crates again.
     command("cargo doc --workspace --no-deps --document-private-items --locked --keep-going")
+        .args(["--features", "waxwing-client/testing"])
+        .env("RUSTC_WORKSPACE_WRAPPER", clippy)
+        .env("CLIPPY_ARGS", "-Dwarnings__CLIPPY_HACKERY__")
         .env("RUSTDOCFLAGS", "-Dwarnings")
         .run()
 }
