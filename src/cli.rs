@@ -11,6 +11,7 @@ mod certs;
 mod complete;
 pub mod connect;
 mod control;
+mod database;
 mod dev;
 mod disconnect;
 mod edit;
@@ -145,6 +146,16 @@ pub enum Command {
     Presence(presence::PresenceArgs),
     /// Hold a lease, so that only one client in the cluster does a job at a time.
     Lease(lease::LeaseArgs),
+    /// Create, upgrade or remove the schema for jobs and messages in PostgreSQL.
+    Database(database::DatabaseArgs),
+    /// List the queues of jobs, or set their limits.
+    #[command(alias = "queues")]
+    Queue(database::QueueArgs),
+    /// Add, list, retry and cancel jobs.
+    #[command(alias = "jobs")]
+    Job(database::JobArgs),
+    /// List, set and remove the entries that add jobs at fixed times.
+    Cron(database::CronArgs),
     /// Measure a running cluster, and check messages for loss and order.
     Bench(bench::BenchArgs),
     /// Show topics that have subscribers.
@@ -180,6 +191,11 @@ fn parse_and_complete(args: impl IntoIterator<Item = OsString>) -> Result<Cli, c
     let mut command = Cli::command();
     let matches = command.try_get_matches_from_mut(args)?;
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
+    if let Command::Queue(args) = &mut cli.command
+        && matches.value_source("timeout") == Some(ValueSource::DefaultValue)
+    {
+        args.clear_timeout();
+    }
     match cli.command {
         Command::Start(_) | Command::CheckConfig(_) | Command::Reload(_) | Command::Config(_) => {
             if cli.globals.cluster_secret_file.is_some() {
@@ -228,6 +244,10 @@ pub async fn run(cli: Cli) -> ExitCode {
         Command::History(args) => history::run(args, globals).await,
         Command::Presence(args) => presence::run(args, globals).await,
         Command::Lease(args) => lease::run(args, globals).await,
+        Command::Database(args) => args.run(globals).await,
+        Command::Queue(args) => args.run(globals).await,
+        Command::Job(args) => args.run(globals).await,
+        Command::Cron(args) => args.run(globals).await,
         Command::Bench(args) => bench::run(args, globals).await,
         Command::Topics(args) => topics::run(args, globals).await,
         Command::Sessions(args) => sessions::run(args, globals).await,

@@ -1,8 +1,9 @@
-//! The application's file, `waxwing.app.toml`. It lists apps with their namespaces, rules and
-//! quotas, and holds no secret.
+//! The application's file, `waxwing.app.toml`. It lists apps with their namespaces, rules,
+//! quotas, queues and cron entries, and holds no secret.
 //!
 //! Invariant: a namespace belongs to one app at most.
 
+mod jobs;
 mod variables;
 
 use std::collections::BTreeSet;
@@ -23,6 +24,8 @@ use super::fault::{Lines, describe};
 use super::handler::check_url;
 use super::quota::{Quota, RawQuota, RawRate};
 use super::topic_rules::{JoinRule, RawTopicRule, TopicRules};
+pub use jobs::{CronEntry, Queue, parse_job_rate};
+use jobs::{RawCron, RawQueue};
 pub use variables::Variables;
 
 /// The usual name of the file.
@@ -55,6 +58,8 @@ pub struct App {
     pub numbers: Vec<u64>,
     /// The longest time for which a token may be valid.
     pub token_lifetime: Duration,
+    pub queues: Vec<Queue>,
+    pub crons: Vec<CronEntry>,
     /// The quota of each namespace. `with_apps` adds the secrets of its handlers.
     pub(super) quota: Quota,
 }
@@ -88,6 +93,10 @@ struct RawApp {
     patterns: Option<bool>,
     #[serde(default)]
     rule: Vec<Spanned<RawTopicRule>>,
+    #[serde(default)]
+    queue: Vec<RawQueue>,
+    #[serde(default)]
+    cron: Vec<RawCron>,
 }
 
 impl App {
@@ -173,11 +182,15 @@ impl Reader<'_> {
             origins,
             numbers: numbers.unwrap_or_else(|| vec![1]),
             token_lifetime: lifetime.unwrap_or(TOKEN_LIFETIME),
+            queues: Vec::new(),
+            crons: Vec::new(),
             quota,
         };
         let named = app.namespaces.iter().find_map(|name| Namespace::parse(name).ok());
         app.default_namespace =
             Some(named.unwrap_or_default()).filter(|namespace| app.has(namespace.as_str()));
+        raw.queue.into_iter().for_each(|queue| self.add_queue(&mut app, queue));
+        raw.cron.into_iter().for_each(|cron| self.add_cron(&mut app, cron));
         self.apps.push(Arc::new(app));
     }
 

@@ -1,0 +1,151 @@
+//! Tests of `waxwing database`, `queue`, `job` and `cron`, with a database and no node.
+
+use std::fs;
+use std::process::Command;
+
+use cluster_tests::postgres::Postgres;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+const APP: &str = r#"[[app]]
+name = "shop"
+namespaces = ["shop", "team-*"]
+
+[[app.queue]]
+name = "mail"
+rate = "30/m"
+timeout = "2m"
+"#;
+
+const CRON: &str = r#"
+[[app.cron]]
+name = "nightly"
+pattern = "30 2 * * *"
+zone = "Europe/Berlin"
+queue = "reports"
+kind = "build"
+payload = { text = "it's a \\ and a \"" }
+"#;
+
+/// The folder of an application.
+struct Folder(TempDir);
+
+impl Folder {
+    fn new() -> Self {
+        Self(tempfile::tempdir().unwrap())
+    }
+
+    fn of(postgres: &Postgres) -> Self {
+        let folder = Self::new();
+        fs::create_dir(folder.0.path().join(".waxwing")).unwrap();
+        folder.write(".waxwing/database-url", &format!("{}\n", postgres.url()));
+        folder
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        fs::write(self.0.path().join(name), text).unwrap();
+    }
+
+    /// Returns stdout and stderr. In `line`, `~` stands for a space inside an argument.
+    fn run(&self, line: &str, code: i32) -> (String, String) {
+        let output = Command::new(env!("CARGO_BIN_EXE_waxwing"))
+            .args(line.split(' ').map(|word| word.replace('~', " ")))
+            .current_dir(self.0.path())
+            .env_clear()
+            .output()
+            .unwrap();
+        let [stdout, stderr] =
+            [output.stdout, output.stderr].map(|it| String::from_utf8(it).unwrap());
+        assert_eq!(output.status.code(), Some(code), "waxwing {line}: {stderr}");
+        (stdout, stderr)
+    }
+
+    fn json(&self, line: &str) -> Value {
+        let (stdout, _) = self.run(&format!("{line} -o json"), 0);
+        assert_eq!(stdout.lines().count(), 1, "{stdout}");
+        serde_json::from_str(&stdout).unwrap()
+    }
+
+    fn fails(&self, line: &str, code: i32, expected: &str) {
+        let (_, stderr) = self.run(line, code);
+        assert!(stderr.contains(expected), "waxwing {line}: {stderr}");
+    }
+}
+
+#[tokio::test]
+async fn migration_applies_the_file_until_removed() {
+    let postgres = Postgres::start_empty().await;
+    let (folder, sql) = (Folder::of(&postgres), postgres.connect().await);
+    let schemas = "SELECT count(*) FROM pg_namespace WHERE nspname = 'waxwing'";
+    folder.fails("queue list", 1, "waxwing database migrate");
+    folder.write("waxwing.app.toml", &format!("{APP}{}", CRON.replace("30 2", "30 25")));
+    folder.fails("database migrate", 64, "line 12");
+    assert_eq!(sql.text(schemas).await, "0");
+
+    folder.write("waxwing.app.toml", &format!("{APP}{CRON}"));
+    sql.run("CREATE ROLE app").await;
+    let (_, notices) = folder.run("database migrate --grant app", 0);
+    assert!(notices.contains("next times of nightly") && notices.contains("skips 02:30"));
+    assert_eq!(sql.text("SELECT namespaces FROM waxwing.grants").await, "{shop,team-*}");
+    assert_eq!(folder.json("cron list")[0]["namespace"], "shop");
+    folder.run("job add mail welcome -n team-7", 0);
+    assert_eq!(folder.json("queue list -n team-7")[0]["rate"], 0.5);
+    let paused = folder.json("queue set mail --pause --attempts 3");
+    assert_eq!([&paused["namespace"], &paused["timeout"]], [&json!("shop"), &json!(120)]);
+
+    folder.write("waxwing.app.toml", APP);
+    assert_eq!(folder.json("database migrate"), json!({ "changed": false }));
+    assert_eq!(folder.json("cron list"), json!([]));
+    let queue = &folder.json("queue list -n shop")[0];
+    assert_eq!([&queue["paused"], &queue["attempts"]], [&json!(true), &json!(20)]);
+
+    folder.fails("database remove", 64, "1 job and 0 messages that wait; add --yes");
+    assert_eq!(sql.text(schemas).await, "1");
+    folder.run("database remove --yes", 0);
+    assert_eq!(sql.text(schemas).await, "0");
+
+    let offline = Folder::new();
+    offline.write("waxwing.app.toml", &format!("{APP}{CRON}"));
+    sql.run(&offline.run("database migrate --print --grant app --namespaces team-1", 0).0).await;
+    assert_eq!(folder.json("cron list")[0]["payload"]["text"], "it's a \\ and a \"");
+    assert_eq!(sql.text("SELECT namespaces FROM waxwing.grants").await, "{team-1}");
+}
+
+#[tokio::test]
+async fn commands_manage_queues_jobs_and_cron() {
+    let postgres = Postgres::start().await;
+    let folder = Folder::of(&postgres);
+    folder.run("queue set mail --group-limit 4 --rate 5/m --timeout 5s", 0);
+    let (table, _) = folder.run("queue set mail --group-limit default --calls 10", 0);
+    assert!(
+        table.contains("concurrency 32, rate 5/m, timeout 5s, attempts 20, calls 10"),
+        "{table}"
+    );
+    folder.fails("queue set mail --calls 101", 1, "from 1 to 100");
+
+    let payload = r#"{"z":12345678901234567890123,"a":1}"#;
+    let (id, _) = folder.run(&format!("job add mail welcome {payload} --after 1h -n acme"), 0);
+    let id = id.trim();
+    assert!(folder.run(&format!("job show {id}"), 0).0.contains(payload));
+    assert!(folder.run("job list mail --status scheduled", 0).0.contains("welcome"));
+    folder.fails(&format!("job retry {id} -n other"), 1, "there is no job");
+    assert_eq!(folder.json(&format!("job retry {id}"))["status"], "ready");
+    folder.run(&format!("job cancel {id}"), 0);
+    assert_eq!(folder.json("job list"), json!([]));
+
+    let set = "cron set nightly --queue reports --kind build";
+    folder.fails(&format!("{set} 0~0~30~2~*"), 64, "matches no date");
+    folder.fails(&format!("{set} 0~3~*~*~* --zone Berlin"), 64, "Europe/Berlin");
+    let next = &folder.json(&format!("{set} 0~3~*~*~* --zone Asia/Tokyo"))["next"];
+    assert!(next[2].as_str().unwrap().ends_with("T03:00:00+09:00"), "{next}");
+    assert!(folder.run("cron list", 0).0.contains("Asia/Tokyo"));
+    folder.run("cron remove nightly", 0);
+    folder.fails("cron remove nightly", 1, "waxwing cron list");
+
+    let wrong = postgres.url_of("postgres", "canary");
+    for (url, code) in [(wrong.clone(), 1), (wrong.replace("://", "-x://"), 64)] {
+        let (_, stderr) = folder.run(&format!("job list --database {url}"), code);
+        assert!(!stderr.contains("canary"), "{stderr}");
+    }
+    Folder::new().fails("job list", 64, "WAXWING_DATABASE_URL");
+}
