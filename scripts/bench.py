@@ -25,6 +25,7 @@ from measurements import (
     abuse,
     cost,
     growth,
+    jobs,
     live,
     neighbour,
     presence,
@@ -86,6 +87,8 @@ def command_line() -> argparse.ArgumentParser:
     )
     add("scale", scale.measure, sockets=100_000, nodes=8)
     add("live", live.measure, viewers=5_000, seconds=5.0, rounds=9)
+    sizes = {"jobs": 30_000, "samples": 30, "backlog": 1_000_000, "groups": 1}
+    add("jobs", jobs.measure, jobs.PARTS, **sizes, seconds=1.5, rounds=3)
     add("cost", cost.compare_builds, rate=100_000, seconds=3.0, rounds=9).add_argument(
         "before", metavar="BEFORE", type=Path, help="the program before the change"
     )

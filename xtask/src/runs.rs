@@ -59,6 +59,7 @@ Usage: cargo xtask bench NAME [OPTION ...]
   growth      costs of topics, presences, nodes and other items, each at three sizes
   handlers    joins and events that handlers decide
   live        calls, times and memory of live pages: 5,000 viewers of one part, and events
+  jobs        Waxwing, graphile-worker, pg-boss and BullMQ take turns; a million waiting jobs
   status      what the status page costs a node
   abuse       what invalid input and floods on the Redis port cost other clients
   neighbour   what a busy namespace costs another one

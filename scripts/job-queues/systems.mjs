@@ -1,0 +1,159 @@
+// The job queues that run.mjs measures. Each runs 32 empty jobs at a time, and has these functions:
+//
+//   add()        enqueues one job; missing if a worker polls, because its interval decides the time
+//   fill(count)  enqueues many jobs
+//   work(ran)    calls ran() for each job, and returns a function that stops the work
+
+import { createHmac, timingSafeEqual } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+
+import pg from 'pg';
+
+const SLOTS = 32;
+
+async function inThousands(count, job, addAll) {
+  for (let left = count; left > 0; left -= 1000) {
+    await addAll(Array.from({ length: Math.min(left, 1000) }, () => job));
+  }
+}
+
+async function graphileWorker({ url }, worker) {
+  const { Logger, makeWorkerUtils, run } = await import('graphile-worker');
+  const logger = new Logger(() => (level, text) => level === 'error' && console.error(text));
+  const options = { connectionString: url, logger, maxPoolSize: SLOTS };
+  const utils = await makeWorkerUtils(options);
+  await utils.migrate();
+  return {
+    add: () => utils.addJob('empty', {}),
+    fill: (count) => inThousands(count, { identifier: 'empty', payload: {} }, utils.addJobs),
+    async work(ran) {
+      const runner = await run({
+        ...options,
+        concurrency: SLOTS,
+        noHandleSignals: true,
+        preset: { worker },
+        taskList: { empty: () => ran() },
+      });
+      return () => runner.stop();
+    },
+  };
+}
+
+async function pgBoss({ url }) {
+  const { PgBoss } = await import('pg-boss');
+  const boss = new PgBoss({ connectionString: url, useListenNotify: true });
+  await boss.start();
+  await boss.createQueue('bench', { notify: true });
+  return {
+    add: () => boss.send('bench', {}),
+    fill: (count) => inThousands(count, { data: {} }, (jobs) => boss.insert('bench', jobs)),
+    async work(ran) {
+      const options = { batchSize: SLOTS, burstWhenBatchFull: true };
+      await boss.work('bench', options, async (jobs) => jobs.forEach(() => ran()));
+      return () => boss.offWork('bench', { wait: true });
+    },
+  };
+}
+
+async function bullMq({ port }) {
+  const { Queue, Worker } = await import('bullmq');
+  const { Redis } = await import('ioredis');
+  const connection = new Redis({ host: '127.0.0.1', port, maxRetriesPerRequest: null });
+  const queue = new Queue('bench', { connection });
+  return {
+    add: () => queue.add('empty', {}),
+    fill: (count) => inThousands(count, { name: 'empty', data: {} }, (jobs) => queue.addBulk(jobs)),
+    async work(ran) {
+      const worker = new Worker('bench', async () => ran(), { connection, concurrency: SLOTS });
+      await worker.waitUntilReady();
+      return () => worker.close();
+    },
+  };
+}
+
+function isSigned(key, headers, body) {
+  const time = headers['webhook-timestamp'];
+  const hmac = createHmac('sha256', key).update(`${headers['webhook-id']}.${time}.`).update(body);
+  const right = Buffer.from(`v1,${hmac.digest('base64')}`);
+  const isRight = (given) => given.length === right.length && timingSafeEqual(given, right);
+  const signatures = (headers['webhook-signature'] ?? '').split(' ').map((it) => Buffer.from(it));
+  return Math.abs(Date.now() / 1000 - time) < 300 && signatures.some(isRight);
+}
+
+async function waxwingQueue({ url, groups = 1 }, settings) {
+  const pool = new pg.Pool({ connectionString: url });
+  const set = (values) => pool.query("SELECT waxwing.queue_set('default', 'bench', $1)", [values]);
+  await set({ concurrency: SLOTS, ...settings });
+  // This writes the same rows as waxwing.enqueue, in a quarter of the time.
+  const insert = `INSERT INTO waxwing.jobs (namespace, queue, grp, status, kind, payload)
+    SELECT 'default', 'bench', 'tenant-' || n % $2, 'ready', 'empty', '{}'
+    FROM generate_series(1, $1::integer) n`;
+  return { pool, set, fill: (count) => pool.query(insert, [count, groups]) };
+}
+
+async function waxwingHandler(options, calls) {
+  const { pool, set, fill } = await waxwingQueue(options, { calls, paused: true });
+  const key = Buffer.from(options.secret.replace('whsec_', ''), 'base64');
+  let listener;
+  const answer = (call) => {
+    listener(call.group);
+    return { status: 'done' };
+  };
+  const server = createServer((request, response) => {
+    const chunks = [];
+    request.on('data', (chunk) => chunks.push(chunk));
+    request.on('end', () => {
+      const body = Buffer.concat(chunks);
+      if (!isSigned(key, request.headers, body)) throw new Error('a call has a wrong signature');
+      const sent = JSON.parse(body);
+      response.setHeader('content-type', 'application/json');
+      response.end(JSON.stringify(Array.isArray(sent) ? sent.map(answer) : answer(sent)));
+    });
+  });
+  await once(server.listen(options.port, '127.0.0.1'), 'listening');
+  return {
+    add: (group = '') => pool.query("SELECT waxwing.enqueue('bench', 'empty', '{}', $1)", [group]),
+    fill,
+    async work(ran, concurrency = SLOTS) {
+      listener = ran;
+      await set({ concurrency, paused: false });
+      return () => set({ paused: true });
+    },
+  };
+}
+
+async function waxwingPull(options) {
+  const { pool, fill } = await waxwingQueue(options, { pull: true });
+  const take = "SELECT * FROM waxwing.take('bench', $1)";
+  const finish = 'SELECT waxwing.finish(j, t) FROM unnest($1::bigint[], $2::uuid[]) r (j, t)';
+  return {
+    fill,
+    async work(ran) {
+      let isStopped = false;
+      const loop = (async () => {
+        while (!isStopped) {
+          const { rows } = await pool.query(take, [SLOTS]);
+          rows.forEach(() => ran());
+          await pool.query(finish, [rows.map((it) => it.id), rows.map((it) => it.ticket)]);
+        }
+      })();
+      return () => {
+        isStopped = true;
+        return loop;
+      };
+    },
+  };
+}
+
+const BATCHING = { localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
+
+export const SYSTEMS = {
+  graphile: (options) => graphileWorker(options, {}),
+  'graphile-batches': (options) => graphileWorker(options, BATCHING),
+  'pg-boss': pgBoss,
+  bullmq: bullMq,
+  calls: (options) => waxwingHandler(options, 1),
+  lists: (options) => waxwingHandler(options, SLOTS),
+  take: waxwingPull,
+};
