@@ -117,7 +117,7 @@ def secured(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Secured]:
 
 
 @contextmanager
-def app_node(folder: Path, content: str) -> Iterator[AppNode]:
+def app_node(folder: Path, content: str, *flags: str) -> Iterator[AppNode]:
     """Run a node as in production, with this application's file."""
     file, secret = folder / "waxwing.app.toml", folder / "cluster.secret"
     file.write_text(content)
@@ -130,7 +130,7 @@ def app_node(folder: Path, content: str) -> Iterator[AppNode]:
         "app", "env", "--cluster-secret-file", secret, "--app-file", file, *addresses
     )
     command = [os.environ["WAXWING_BIN"], "start", "--name", "a", "--tls-derive"]
-    command += [f"--app-file={file}", f"--secret-file={secret}"]
+    command += [f"--app-file={file}", f"--secret-file={secret}", *flags]
     command += [f"--listen-{front}=127.0.0.1:{port}" for front, port in ports.items()]
     with (folder / "node.log").open("w") as log, subprocess.Popen(command, stderr=log) as node:
         try:

@@ -41,9 +41,9 @@ def run(*arguments: str, cwd: Path) -> subprocess.Popen[bytes]:
 
 
 @contextmanager
-def django(folder: Path) -> Iterator[str]:
+def django(folder: Path, port: int = 0) -> Iterator[str]:
     """Run the project in a folder."""
-    address = f"http://127.0.0.1:{free_port()}"
+    address = f"http://127.0.0.1:{port or free_port()}"
     server = run("manage.py", "runserver", "--noreload", address[7:], cwd=folder)
     try:
         wait_for(lambda: answers(address) or server.poll() is not None, "the server answers")
@@ -103,7 +103,7 @@ def test_programs_of_the_manual_publish(project: Path) -> None:
 
 
 def test_django_recipe_publishes_to_a_page(project: Path) -> None:
-    settings, views, urls, handler, unit_test = blocks("recipes/django.md", "python")
+    settings, views, urls, handler, _, _, unit_test = blocks("recipes/django.md", "python")
     [template] = blocks("recipes/django.md", "html")
     assert run("-m", "django", "startproject", "site_", ".", cwd=project).wait(60) == 0
     for name, text in {

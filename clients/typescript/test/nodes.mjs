@@ -1,4 +1,5 @@
 // The clusters of the tests: real nodes on loopback, open or with TLS and keys.
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -76,12 +77,12 @@ export async function startCluster({
  * Starts nodes as in production, with this application's file. `variable` is what `waxwing app env`
  * prints. `pages` is the address of a load balancer.
  */
-export async function startApp(content, { nodes: count = 1, pages } = {}) {
+export async function startApp(content, { nodes: count = 1, pages, flags = [] } = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'waxwing-client-'));
   writeFileSync(join(folder, 'waxwing.app.toml'), content);
   writeFileSync(join(folder, 'cluster.secret'), VECTORS.cluster.secret, { mode: 0o600 });
   const names = ['a', 'b', 'c'].slice(0, count);
-  const flagsOf = () => ['--app-file=waxwing.app.toml', '--secret-file=cluster.secret', '--tls-derive'];
+  const flagsOf = () => ['--app-file=waxwing.app.toml', '--secret-file=cluster.secret', '--tls-derive', ...flags];
   const access = ['--cluster-secret-file=cluster.secret'];
   const ports = await freePorts(count * PORTS_PER_NODE);
   const nodes = await startNodes({ program, folder, ports, names, flagsOf, access });
@@ -104,6 +105,32 @@ export async function initialFile(url) {
   const content = readFileSync(join(folder, 'waxwing.app.toml'), 'utf8');
   rmSync(folder, { recursive: true });
   return content.replaceAll('${APP_URL}', url);
+}
+
+/** Starts a temporary PostgreSQL with the schema `waxwing`. It ends with `stop`, or with this process. */
+export async function startPostgres() {
+  const code = `from postgres import temporary_postgres
+import sys
+with temporary_postgres(fsync="off") as server:
+    print(server.url, flush=True)
+    sys.stdin.read()`;
+  const cwd = fileURLToPath(new URL('../../../scripts', import.meta.url));
+  const child = spawn(process.env.PYTHON ?? 'python3', ['-c', code], { cwd, stdio: ['pipe', 'pipe', 'inherit'] });
+  const ended = once(child, 'exit');
+  const stop = async () => {
+    child.stdin.end();
+    await ended;
+  };
+  try {
+    const [line] = await Promise.race([once(child.stdout, 'data'), ended]);
+    if (!Buffer.isBuffer(line)) throw new Error('PostgreSQL has not started; the reason is above');
+    const url = String(line).trim();
+    await run(program, ['database', 'migrate', '--database', url], tmpdir());
+    return { url, stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
 }
 
 /** Creates certificates and a key. Returns the flags for the command line. */

@@ -38,9 +38,9 @@ _UNREADABLE = f"the payload has more than {DEPTH_MAX} levels, or a number with t
 
 @dataclass(frozen=True)
 class Call:
-    """What a page does: it joins a topic, sends an event, or has left."""
+    """What a page does: it joins a topic, sends an event, or has left. A job is a call, too."""
 
-    type: Literal["join", "event", "leave"]
+    type: Literal["join", "event", "leave", "job"]
     #: Stays the same when a node repeats the call.
     id: str
     topic: str
@@ -62,6 +62,12 @@ class Call:
     returns: bool = False
     #: In a call for a live part: all its members. Its `type` begins with `live_`.
     live: dict[str, Any] | None = None
+    queue: str = ""
+    #: In a job: its name in the queue. A job has no `topic` and no `client`.
+    kind: str = ""
+    group: str = ""
+    #: In a job: the number of this attempt, from 1.
+    attempt: int = 0
 
 
 _Decide = TypeVar("_Decide", bound=Callable[[Call], Answer | Awaitable[Answer]])
@@ -96,6 +102,9 @@ class Routes:
                 return _checked(call, function(call))
         if call.type == "leave":
             return None
+        if call.type == "job":
+            hint = 'use @job in Django, or answer calls of the type job with {"status": "done"}'
+            return {"status": "error", "error": f"Routes runs no jobs; {hint}"}
         return refuse("no_route", f"the handler has no route for this {call.type}")
 
     def _route(self, type: str, pattern: str, event: str) -> Callable[[_Decide], _Decide]:
@@ -246,4 +255,7 @@ def _call(row: dict[str, Any]) -> Call:
     values = {name: row[name] for name in names if name in row}
     if row.get("type") in ("live_render", "live_event", "live_url"):
         values = {"topic": "", "client": "", **values, "live": row}
+    elif row.get("type") == "job":
+        values |= {name: row[name] for name in ("queue", "kind", "group", "attempt")}
+        values |= {"topic": "", "client": ""}
     return Call(**values, payload=payload, returns=row.get("returns", False))

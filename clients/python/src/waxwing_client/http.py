@@ -16,7 +16,7 @@ import re
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from datetime import datetime
+from datetime import datetime, timedelta
 from types import TracebackType
 from typing import Any, Literal
 from urllib.parse import quote, urlencode
@@ -25,7 +25,8 @@ from . import tokens
 from ._app import COPY, VARIABLE, find_app
 from ._connection import Address
 from ._faults import error_of_node
-from ._json import dumps
+from ._jobs import job_row
+from ._json import dumps, utf8
 from ._options import File, check_namespace, check_tenant, find_key, pinned_ca, tls_context
 from ._transport import Transport
 from ._watch import Presences, people_of, read_list, watch
@@ -177,6 +178,52 @@ class Http:
             repeatable=False,
         )
         return [_result(row) for row in answer["results"]]
+
+    def enqueue(
+        self,
+        queue: str,
+        kind: str,
+        payload: object = None,
+        *,
+        group: Identifier | None = None,
+        after: float | timedelta | None = None,
+        run_at: datetime | None = None,
+        priority: int | None = None,
+        key: Identifier | None = None,
+        once: Identifier | None = None,
+        namespace: str | None = None,
+    ) -> int:
+        """Enqueue a job with a JSON payload, and return its id. The nodes need a database.
+
+        After `outcome_unknown` or `database_down`, the job may exist. `once` makes a repeat safe.
+
+        - `group`: groups, such as customers, take turns in a queue.
+        - `after` (seconds) and `run_at` delay the job.
+        - `priority`: a group starts its jobs with lower numbers first. Default: 0.
+        - `key`: the job replaces the job with this key that has not started.
+        - `once`: the job is ignored while a job with this value is kept.
+        """
+        row = job_row(
+            kind,
+            payload,
+            group=group,
+            after=after,
+            run_at=run_at,
+            priority=priority,
+            key=key,
+            once=once,
+        )
+        path, headers = f"/v1/queues/{_quote(queue)}/jobs", _JSON | _tenant(namespace)
+        try:
+            answer = self._transport.request(
+                "POST", path, utf8(dumps(row)), headers, repeatable=False
+            )
+        except WaxwingError as error:
+            if error.code != "outcome_unknown":
+                raise
+            text, hint = "the job may or may not be enqueued", "pass once=, and repeat the call"
+            raise WaxwingError(text, code=error.code, hint=hint) from error
+        return int(answer["id"])
 
     def who(self, topic: str, *, namespace: str | None = None) -> list[Person]:
         """Return who is present in a topic, ordered by key."""

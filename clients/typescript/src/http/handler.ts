@@ -15,7 +15,7 @@ export type HandlerArguments =
 
 /**
  * Returns a handler for frameworks with the Fetch API, such as a route of Next.js. Nodes call it when
- * a page joins a topic, sends an event, or has left. It checks their signature.
+ * a page joins a topic, sends an event, or has left, and for jobs. It checks their signature.
  *
  *     export const POST = handler(routes);
  */

@@ -1,9 +1,10 @@
 import { checkPlain, findApp, NODE_NAME, SET_APP, type App, type AppOptions } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { bytesOf, checkNames, wellFormed, wellFormedHeaders } from '../input.js';
+import { jobRow, toStorable, type JobOptions } from '../jobs.js';
 import { accessHeaders, findKey } from '../key.js';
 import { decode, encode, Message, textOf } from '../model.js';
-import type { Data, Person, Presence, Published } from '../model.js';
+import type { Data, Json, Person, Presence, Published } from '../model.js';
 import type { Send } from '../node/pinned.js';
 import { removal, type RemoveOptions } from '../removal.js';
 import { runtime } from '../runtime.js';
@@ -177,6 +178,27 @@ export class Http {
       const { error, ...published } = results.shift()!;
       return error ? new WaxwingError(error.code, error.message, error.hint || undefined) : published;
     });
+  }
+
+  /**
+   * Enqueues a job, and returns its id. The nodes need a database. After an error with the code
+   * `outcome_unknown` or `database_down`, the job may exist. The option `once` makes a repeat safe.
+   */
+  async enqueue(queue: string, kind: string, payload?: Json, { namespace, ...options }: JobOptions = {}): Promise<number> {
+    checkNames(queue);
+    const request = {
+      method: 'POST',
+      namespace,
+      headers: { 'content-type': 'application/json' },
+      body: checkSize('payload', toStorable(jobRow(kind, payload, options))),
+      isRepeatable: false,
+    };
+    try {
+      return (await this.requests.json<{ id: number }>(`/v1/queues/${encodeURIComponent(queue)}/jobs`, 'id', request)).id;
+    } catch (error) {
+      if (!(error instanceof WaxwingError) || error.code !== 'outcome_unknown') throw error;
+      throw new WaxwingError(error.code, 'the job may or may not be enqueued', 'pass once, and repeat the call');
+    }
   }
 
   /** Returns who is present in a topic. */

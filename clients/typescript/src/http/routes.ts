@@ -1,6 +1,7 @@
 // Chooses the function for a handler call.
 import { WaxwingError } from '../errors.js';
 import { matches } from '../glob.js';
+import { runJob, type JobAnswer, type JobCall, type RunJob } from '../jobs.js';
 import { refuse, type Answer, type Call, type Decide } from './calls.js';
 
 /**
@@ -11,6 +12,7 @@ import { refuse, type Answer, type Call, type Decide } from './calls.js';
  */
 export class Routes {
   private readonly routes: { type: Call['type']; pattern: string; event: string; decide: Decide }[] = [];
+  private readonly jobs: { queue: string; kind: string; run: RunJob }[] = [];
 
   /** Adds the function that decides who joins these topics. */
   join(pattern: string, decide: Decide): this {
@@ -27,8 +29,26 @@ export class Routes {
     return this.add('leave', pattern, '*', decide);
   }
 
+  /** Adds the function for the jobs of this kind in this queue. Both may be patterns. */
+  job<Payload = unknown>(queue: string, kind: string, run: RunJob<Payload>): this {
+    if (![queue, kind].every((it) => it && typeof it === 'string') || typeof run !== 'function') {
+      const hint = "write routes.job('mail', 'welcome', (call) => ...)";
+      throw new WaxwingError('invalid', 'an argument of a route is missing', hint);
+    }
+    this.jobs.push({ queue, kind, run: run as RunJob });
+    return this;
+  }
+
+  /** Runs a job, and returns its answer. */
+  decide(call: JobCall): Promise<JobAnswer>;
   /** Returns the answer to a call. */
-  async decide(call: Call): Promise<Answer> {
+  decide(call: Call): Promise<Answer>;
+  /** @internal */
+  async decide(call: Call | JobCall): Promise<Answer | JobAnswer> {
+    if (call.type === 'job') {
+      const job = this.jobs.find(({ queue, kind }) => matches(queue, call.queue) && matches(kind, call.kind));
+      return runJob(call, job?.run ?? refuseJob);
+    }
     const route = this.routes.find(
       ({ type, pattern, event }) =>
         type === call.type && (event === '*' || event === call.event) && matches(pattern, call.topic),
@@ -49,4 +69,8 @@ export class Routes {
     this.routes.push({ type, pattern, event, decide });
     return this;
   }
+}
+
+function refuseJob({ queue, kind }: JobCall): never {
+  throw new WaxwingError('no_route', 'the handler has no route for this job', `add routes.job('${queue}', '${kind}', ...)`);
 }

@@ -7,21 +7,29 @@ With the variable `WAXWING_APP`, a project needs no setting. For the template ta
 from .client import client, use
 from .form import FormData
 from .handler import handler
+from .jobs import Job, current_job, done, failed, job, later
 from .page import render_live
 from .part import Live, Refused, event
-from .publish import apublish, publish
+from .publish import apublish, publish, publish_in_transaction
 from .token import page_token
 
 __all__ = [
     "FormData",
+    "Job",
     "Live",
     "Refused",
     "apublish",
     "client",
+    "current_job",
+    "done",
     "event",
+    "failed",
     "handler",
+    "job",
+    "later",
     "page_token",
     "publish",
+    "publish_in_transaction",
     "render_live",
     "use",
 ]

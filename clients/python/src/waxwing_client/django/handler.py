@@ -1,4 +1,4 @@
-"""A view for handler calls, also for those of live parts."""
+"""A view for handler calls, also for those of live parts and jobs."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from ..errors import SettingError, WaxwingError
 from ..handlers import Answer, Call, Request, Routes, read
 from ._calls import answer as answer_live
 from .client import setting
+from .jobs import answer as answer_job
 
 View = Callable[[HttpRequest], Any]
 
@@ -24,11 +25,11 @@ View = Callable[[HttpRequest], Any]
 def handler(
     function: Callable[[Call], Answer] | Callable[[Call], Awaitable[Answer]] | None = None,
 ) -> View:
-    """Make the view that answers the nodes. It serves all live parts.
+    """Make the view that answers the nodes. It serves all live parts and jobs.
 
         urlpatterns = [path("waxwing", handler(routes))]
 
-    `Routes`, or one function, answers the other calls. For live parts alone, use `handler()`.
+    `Routes`, or one function, answers the other calls. Without such calls, use `handler()`.
 
     The view checks the signature of the nodes, so it needs no login and no CSRF token.
     """
@@ -40,9 +41,9 @@ def handler(
             request = _read(http_request)
             if isinstance(request, HttpResponse):
                 return request
-            live = sync_to_async(_live)
+            own = sync_to_async(_own)
             answers = [
-                await (live(it.live, request, http_request) if it.live else function(it))
+                await (own(it, request, http_request) if _is_own(it) else function(it))
                 for it in request.calls
             ]
             return _respond(request, answers)
@@ -55,12 +56,21 @@ def handler(
         if isinstance(request, HttpResponse):
             return request
         answers = [
-            _live(it.live, request, http_request) if it.live else _finish(function(it))
+            _own(it, request, http_request) if _is_own(it) else _finish(function(it))
             for it in request.calls
         ]
         return _respond(request, answers)
 
     return _exempt(synchronous)
+
+
+def _is_own(call: Call) -> bool:
+    """Whether this package answers the call, and not the application's routes."""
+    return bool(call.live) or call.type == "job"
+
+
+def _own(call: Call, request: Request, http_request: HttpRequest) -> Answer:
+    return _live(call.live, request, http_request) if call.live else answer_job(call, http_request)
 
 
 def _live(call: dict[str, Any], request: Request, http_request: HttpRequest) -> Answer:

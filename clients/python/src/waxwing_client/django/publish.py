@@ -1,4 +1,4 @@
-"""Publishes after the commit, so that pages receive no data that is rolled back."""
+"""Publishes after the commit or with it, so that pages receive no data that is rolled back."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from .._options import check_tenant
 from ..errors import WaxwingError
 from ..http import Confirm
 from ..model import encode
+from ._sql import encode_json, select, uses_sql
 from .client import client
 
 log = logging.getLogger("waxwing_client")
@@ -52,6 +53,28 @@ def publish(
         send()
 
 
+@async_unsafe("publish_in_transaction() waits for the database. Use sync_to_async.")
+def publish_in_transaction(
+    topic: str,
+    data: object = None,
+    *,
+    event: str = "message",
+    using: str | None = None,
+    namespace: str | None = None,
+) -> None:
+    """Store a JSON message in the current transaction. A node publishes it after the commit.
+
+    The message survives the end of this process and an outage of the nodes, and may arrive twice.
+    If the database is not PostgreSQL, this is `publish` with `confirm="cluster"`.
+    """
+    payload = encode_json({} if data is None else data)
+    if uses_sql(using):
+        sql = "SELECT waxwing.publish(%s::text, %s::text, %s::text::json, %s::text)"
+        select(sql, [topic, event, payload], tenant_of(namespace), using)
+    else:
+        publish(topic, payload, event=event, using=using, confirm="cluster", namespace=namespace)
+
+
 async def apublish(
     topic: str,
     data: object = b"",
@@ -74,12 +97,16 @@ def publishing_to(namespace: str | None) -> Iterator[None]:
         _namespace.reset(before)
 
 
+def tenant_of(namespace: str | None) -> str | None:
+    """Return the namespace of a call, or else that of the running part or job."""
+    return _namespace.get() if namespace is None else check_tenant(namespace)
+
+
 def _prepare(
     topic: str, data: object, event: str, confirm: Confirm, namespace: str | None
 ) -> Callable[[], None]:
     """Return the function that sends. A mistake in an argument raises its error before a commit."""
-    tenant = _namespace.get() if namespace is None else check_tenant(namespace)
-    return partial(_send, topic, encode(data), event, confirm, tenant)
+    return partial(_send, topic, encode(data), event, confirm, tenant_of(namespace))
 
 
 def _send(topic: str, data: bytes, event: str, confirm: Confirm, namespace: str | None) -> None:

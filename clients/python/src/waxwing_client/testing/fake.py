@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, cast
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Any, cast
 
+from .._jobs import job_row
 from .._options import check_tenant
 from ..errors import WaxwingError
 from ..http import Confirm, Http
@@ -30,6 +32,8 @@ class Fake(Http):
         super().__init__("http://fake.invalid", app="", secret=SECRET, issuer=ISSUER)
         self._pages = ("http://fake.invalid",)
         self._memories: dict[str, Memory] = {}
+        #: What was enqueued: `queue`, `kind`, `payload`, `namespace` and the options. No job runs.
+        self.jobs: list[dict[str, Any]] = []
 
     @property
     def messages(self) -> list[Message]:
@@ -75,6 +79,33 @@ class Fake(Http):
             else self.publish(*it, namespace=namespace)
             for it in messages
         ]
+
+    def enqueue(
+        self,
+        queue: str,
+        kind: str,
+        payload: object = None,
+        *,
+        group: Identifier | None = None,
+        after: float | timedelta | None = None,
+        run_at: datetime | None = None,
+        priority: int | None = None,
+        key: Identifier | None = None,
+        once: Identifier | None = None,
+        namespace: str | None = None,
+    ) -> int:
+        row = job_row(
+            kind,
+            payload,
+            group=group,
+            after=after,
+            run_at=run_at,
+            priority=priority,
+            key=key,
+            once=once,
+        )
+        self.jobs.append({"queue": queue, "namespace": namespace or "default", **row})
+        return len(self.jobs)
 
     def who(self, topic: str, *, namespace: str | None = None) -> list[Person]:
         return self._memory(namespace).people(topic)

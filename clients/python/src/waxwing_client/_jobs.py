@@ -1,0 +1,52 @@
+"""A job as the nodes and the SQL functions read it."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta, timezone
+from typing import Any
+
+from ._json import dumps, loads
+from .errors import SettingError
+from .model import Identifier, identifier
+
+#: Nodes read nine digits.
+_SECONDS_MAX = 999_999_999
+
+
+def seconds(after: float | timedelta) -> float:
+    """Return a delay in seconds. A negative delay is no delay."""
+    value = after.total_seconds() if isinstance(after, timedelta) else after
+    if not isinstance(value, (int, float)) or not value <= _SECONDS_MAX:
+        raise SettingError("after", f"it is {after!r}; pass seconds or a timedelta below 31 years")
+    return round(max(value, 0), 3)
+
+
+def job_row(
+    kind: str,
+    payload: object,
+    *,
+    group: Identifier | None = None,
+    after: float | timedelta | None = None,
+    run_at: datetime | None = None,
+    priority: int | None = None,
+    key: Identifier | None = None,
+    once: Identifier | None = None,
+) -> dict[str, Any]:
+    """Return the members of a job that have a value, with a copy of the payload."""
+    if key is not None and once is not None:
+        raise SettingError("key, once", "pass key to replace a job, or once to ignore a second job")
+    row = {"kind": kind, "payload": {} if payload is None else loads(dumps(payload))}
+    for name, value in (("group", group), ("key", key), ("once", once)):
+        if value is not None:
+            row[name] = identifier(name, value)
+    if after is not None:
+        row["after"] = seconds(after)
+    if run_at is not None:
+        if not isinstance(run_at, datetime):
+            raise SettingError("run_at", f"it is a {type(run_at).__name__}; pass a datetime")
+        row["run_at"] = run_at.astimezone(timezone.utc).isoformat()
+    if priority is not None:
+        if not isinstance(priority, int) or abs(priority) >= 1 << 31:
+            raise SettingError("priority", f"it is {priority!r}; pass an integer of 32 bits")
+        row["priority"] = int(priority)
+    return row

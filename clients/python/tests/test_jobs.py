@@ -1,0 +1,255 @@
+"""Jobs in Django: without nodes, and the recipe with a node and PostgreSQL."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from datetime import datetime, timedelta, timezone
+from importlib import import_module
+from pathlib import Path
+from typing import Any
+from urllib.error import HTTPError
+from urllib.parse import urlencode
+from urllib.request import urlopen
+
+import pytest
+from conftest import REPOSITORY, app_node, free_port, wait_for, waxwing
+from django.core.exceptions import ImproperlyConfigured
+from django.db import connection, transaction
+from django.test import Client
+from django_project.settings import HANDLER_SECRET
+from test_handlers import JOIN, sign
+from test_http_failures import server
+from test_recipes import blocks, django, run
+
+from waxwing_client.django import job, publish_in_transaction, use
+from waxwing_client.errors import WaxwingError
+from waxwing_client.http import Http
+from waxwing_client.testing import Fake
+
+
+@job(queue="tests")
+def remind(user: int, key: str = "") -> int:
+    return user
+
+
+@pytest.fixture
+def fake() -> Iterator[Fake]:
+    with use(fake := Fake()):
+        yield fake
+
+
+def call(kind: str, payload: object, **others: object) -> dict[str, object]:
+    """Return the call of a job."""
+    row = {"id": "job_1", "type": "job", "time": 1, "namespace": "default", "queue": "mail"}
+    return {**row, "kind": kind, "group": "", "attempt": 1, "payload": payload, **others}
+
+
+def send(calls: object, path: str = "/routes") -> Any:
+    """Return the answer of a view."""
+    body = json.dumps(calls).encode()
+    client = Client(raise_request_exception=False)
+    response = client.post(path, body, "application/json", headers=sign(body, HANDLER_SECRET))
+    assert response.status_code == 200
+    return json.loads(response.content)
+
+
+EFFECTS = [
+    {"type": "publish", "event": "sent", "payload": 1, "topic": "a"},
+    {"type": "job", "queue": "mail", "kind": "end", "payload": {"how": "none"}, "after": 5},
+]
+ANSWERS = {
+    "none": {"status": "done"},
+    "raise": {"status": "error", "error": "ValueError: no\ufffdserver"},
+    "other": {"status": "done"},
+    "failed": {"status": "failed", "error": "no address", "effects": []},
+    "later": {"status": "later", "after": 60},
+    "effects": {"status": "done", "effects": EFFECTS},
+}
+
+
+@pytest.mark.parametrize("path", ["/routes", "/waxwing", "/waxwing-async"])
+def test_each_job_gets_its_own_answer(path: str, caplog: pytest.LogCaptureFixture) -> None:
+    calls = [call("end", {"how": how}) for how in ANSWERS]
+    assert [send(it, path) for it in calls] == list(ANSWERS.values())
+    assert send([*calls, JOIN], path) == [*ANSWERS.values(), {"response": {"user": "ann"}}]
+    assert "job_1 (end) failed" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("row", "advice"),
+    [
+        (call("unknown", {}), 'write @job(queue="mail")'),
+        (call("end", {"how": "none"}, queue="other"), 'write @job(queue="other")'),
+        (call("end", [1]), "arguments by name"),
+        (call("end", {"why": 1}), "'why'"),
+        (call("end", {"how": "no JSON"}), "convert it"),
+    ],
+)
+def test_wrong_call_is_a_failed_attempt(row: object, advice: str) -> None:
+    wrong, right = send([row, call("end", {"how": "none"})])
+    assert (wrong["status"], right["status"]) == ("error", "done")
+    assert advice in wrong["error"]
+
+
+def test_job_enqueues_in_its_own_namespace(fake: Fake) -> None:
+    assert send(call("next", {}, namespace="acme", group="g")) == {"status": "done"}
+    row = {"queue": "mail", "kind": "end", "payload": {"how": "job_1"}}
+    assert fake.jobs == [{**row, "namespace": "acme", "group": "g"}]
+
+
+def test_atomic_request_rolls_back_only_failed_jobs(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(connection.settings_dict, "ATOMIC_REQUESTS", True)
+    with connection.cursor() as cursor:
+        cursor.execute("CREATE TABLE numbers (number int)")
+        answers = send([call("write", {"number": it}) for it in (1, -2, 3)])
+        assert [it["status"] for it in answers] == ["done", "error", "done"]
+        cursor.execute("SELECT number FROM numbers")
+        assert cursor.fetchall() == [(1,), (3,)]
+
+
+def test_other_database_sends_after_the_commit(fake: Fake) -> None:
+    for user in (1, 2):
+        with transaction.atomic():
+            assert remind.enqueue(user=user) is None
+            publish_in_transaction("a", f"user {user}")
+            assert (fake.jobs, fake.messages) == ([], [])
+            transaction.set_rollback(user == 1)
+    assert [it["payload"] for it in fake.jobs] == [{"user": 2}]
+    assert [it.json() for it in fake.messages] == ["user 2"]
+
+
+def test_options_and_arguments_are_separate(fake: Fake) -> None:
+    noon = datetime(2030, 1, 1, 13, tzinfo=timezone(timedelta(hours=1)))
+    delayed = remind.options(key=7, run_at=noon).options(priority=0, namespace="acme")
+    assert delayed.enqueue(user=1, key="argument", group=3) == 1
+    remind.enqueue(user=2)
+    row = {"queue": "tests", "kind": "remind"}
+    options = {"group": "3", "key": "7", "run_at": "2030-01-01T12:00:00+00:00", "priority": 0}
+    assert fake.jobs == [
+        {**row, "namespace": "acme", "payload": {"user": 1, "key": "argument"}, **options},
+        {**row, "namespace": "default", "payload": {"user": 2}},
+    ]
+    assert remind(user=3) == 3
+
+
+@pytest.mark.parametrize(
+    ("options", "arguments", "advice"),
+    [
+        ({}, {"user": 1, "after": 5}, r"\.options"),
+        ({}, {"user": object()}, "convert it"),
+        ({"after": "5m"}, {"user": 1}, "pass seconds"),
+        ({"after": float("nan")}, {"user": 1}, "pass seconds"),
+        ({"run_at": "noon"}, {"user": 1}, "pass a datetime"),
+        ({"priority": 1 << 40}, {"user": 1}, "pass an integer"),
+        ({"key": "a", "once": "b"}, {"user": 1}, "pass key to replace"),
+    ],
+)
+def test_mistake_raises_before_the_commit(options: Any, arguments: Any, advice: str) -> None:
+    with transaction.atomic(), pytest.raises((TypeError, ValueError), match=advice):
+        remind.options(**options).enqueue(**arguments)
+
+
+def test_ambiguous_function_is_refused() -> None:
+    with pytest.raises(ImproperlyConfigured, match="group_id"):
+        job()(lambda group: None)
+    with pytest.raises(ImproperlyConfigured, match="another kind"):
+        job(queue="tests", kind="remind")(lambda: None)
+
+
+def test_unanswered_request_is_not_repeated() -> None:
+    with server(b"") as (address, requests), pytest.raises(WaxwingError, match="pass once="):
+        Http(address).enqueue("mail", "welcome")
+    assert len(requests) == 1
+
+
+SETTINGS = """
+SECRET_KEY, ROOT_URLCONF, ALLOWED_HOSTS = "for tests only", "urls", ["127.0.0.1"]
+INSTALLED_APPS = ["django.contrib.auth", "django.contrib.contenttypes", "chat"]
+EMAIL_BACKEND, EMAIL_FILE_PATH = "django.core.mail.backends.filebased.EmailBackend", "mails"
+DATABASES = {"default": {"ENGINE": "django.db.backends.postgresql", "HOST": "127.0.0.1"}}
+DATABASES["default"] |= {"NAME": "postgres", "USER": "postgres", "PORT": %d}
+"""
+MANAGE = """
+import os, django.core.management
+os.environ["DJANGO_SETTINGS_MODULE"] = "settings"
+django.core.management.execute_from_command_line()
+"""
+URLS = """
+from django.urls import path
+from waxwing_client.django import handler
+urlpatterns = [path("waxwing", handler())]
+%s
+@transaction.atomic
+def fail(request):
+    sign_up(request)
+    raise ValueError
+
+def delay(request):
+    try:
+        delayed = welcome.options(after=3600, priority=2, key="k", namespace="default")
+        return HttpResponse(delayed.enqueue(user=request.POST["user"], group="it's 100%%s"))
+    except Exception as error:
+        return HttpResponse(repr(error))
+
+urlpatterns += [path("fail", fail), path("delay", delay)]
+"""
+APP = """
+[[app]]
+name = "shop"
+handler = "http://127.0.0.1:%d/waxwing"
+[[app.rule]]
+pattern = "room:*"
+history = "100 5m"
+history_events = ["*"]
+"""
+
+
+@pytest.fixture
+def postgres(monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
+    monkeypatch.syspath_prepend(REPOSITORY / "scripts")
+    with import_module("postgres").temporary_postgres(fsync="off") as database:
+        yield database
+
+
+def test_recipe_runs_only_committed_jobs(postgres: Any, tmp_path: Path) -> None:
+    jobs, urls = blocks("recipes/django.md", "python")[4:6]
+    (tmp_path / "chat").mkdir()
+    files = {"chat/__init__.py": "", "chat/jobs.py": jobs, "urls.py": URLS % urls}
+    files |= {"settings.py": SETTINGS % postgres.port, "manage.py": MANAGE}
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    assert run("manage.py", "migrate", cwd=tmp_path).wait(120) == 0, (tmp_path / "log").read_text()
+    port = free_port()
+
+    def post(path: str, **form: str) -> str:
+        with urlopen(f"http://127.0.0.1:{port}/{path}", urlencode(form).encode(), 60) as answer:
+            return str(answer.read().decode())
+
+    with app_node(tmp_path, APP % port, f"--database-url={postgres.url}") as node:
+        (tmp_path / ".env").write_text(node.variable)
+        with django(tmp_path, port), Http(app=node.variable, timeout=60) as http:
+            assert "waxwing database migrate" in post("delay", user="1")
+            waxwing("database", "migrate", "--database", postgres.url)
+            with pytest.raises(HTTPError, match="500"):
+                post("fail", name="eve", email="eve@example.com")
+            post("sign-up", name="ann", email="ann@example.com")
+            wait_for(lambda: len(http.history("room:1").messages) >= 2, "ann is welcomed", 90)
+            messages = {(it.event, it.json()["user"]) for it in http.history("room:1").messages}
+            assert messages == {("joined", "ann"), ("welcomed", "ann")}
+            assert "To: ann@example.com" in next((tmp_path / "mails").iterdir()).read_text()
+            assert postgres.sql("SELECT grp, status FROM waxwing.jobs") == "acme|done"
+
+            post("sign-up", name="bob", email="")
+            unknown = http.enqueue("mail", "unknown", {"a": 1}, group=7, once="x")
+            assert http.enqueue("mail", "unknown", group=7, once="x") == unknown
+            errors = "SELECT error FROM waxwing.jobs WHERE error IS NOT NULL ORDER BY id"
+            wait_for(lambda: "@job" in postgres.sql(errors), "the unknown job fails", 90)
+            wait_for(lambda: "no address" in postgres.sql(errors), "bob's job fails", 90)
+
+            delayed = int(post("delay", user="1"))
+            assert int(post("delay", user="2")) == delayed
+            columns = "status, grp, priority, payload, due > now() + '50 min'"
+            row = postgres.sql(f"SELECT {columns} FROM waxwing.jobs WHERE id = {delayed}")
+            assert row == """scheduled|it's 100%s|2|{"user":"2"}|t"""
+            assert "and send its id" in post("delay", user="x" * 300_000)

@@ -1,0 +1,131 @@
+// Jobs: their options, their calls and their answers.
+import { WaxwingError } from './errors.js';
+import { checkNames, reasonOf, toJson, wellFormed } from './input.js';
+import type { Json } from './model.js';
+
+export interface JobOptions {
+  /** Groups, such as customers, take turns in a queue. */
+  group?: string;
+  /** Seconds before the job may start. */
+  after?: number;
+  /** The earliest start. */
+  runAt?: Date;
+  /** A group starts its jobs with lower numbers first. Default: 0. */
+  priority?: number;
+  /** The job replaces the job with this key that has not started. */
+  key?: string;
+  /** The job is ignored while a job with this value is kept. */
+  once?: string;
+  /** The tenant. */
+  namespace?: string;
+}
+
+/** One attempt of a job. */
+export interface JobCall<Payload = unknown> {
+  type: 'job';
+  /** Stays the same in each attempt. */
+  id: string;
+  /** When the node created the call, in milliseconds since 1970. */
+  time: number;
+  namespace: string;
+  queue: string;
+  kind: string;
+  group: string;
+  /** Begins at 1. */
+  attempt: number;
+  payload: Payload;
+}
+
+export type JobEffect =
+  /** Sends an event to all clients of a topic. */
+  | { type: 'publish'; topic: string; event: string; payload?: Json }
+  /** Enqueues a job in the same namespace. */
+  | ({ type: 'job'; queue: string; kind: string; payload?: Json } & Omit<JobOptions, 'namespace'>);
+
+export type JobAnswer =
+  /** The job has ended. Its effects commit with its end. */
+  | { status?: 'done'; effects?: JobEffect[] }
+  /** The job has failed, and gets no further attempt. */
+  | { status: 'failed'; error: string; effects?: JobEffect[] }
+  /** This attempt has failed, as after an exception. */
+  | { status: 'error'; error: string }
+  /** The job runs again after these seconds. This attempt does not count. */
+  | { status: 'later'; after: number | string };
+
+/** A function that runs a job. Without an answer, the job is done. After an exception, it runs again. */
+export type RunJob<Payload = unknown> = (call: JobCall<Payload>) => JobAnswer | void | Promise<JobAnswer | void>;
+
+/** Nodes read nine digits. */
+const SECONDS_MAX = 999_999_999;
+/** The database keeps no more of an error. */
+const ERROR_LENGTH_MAX = 2000;
+
+/** Returns JSON that PostgreSQL can read, which has no half of a character. */
+export function toStorable(value: unknown): string {
+  const escapes = /\\\\|\\ud[89a-f][0-9a-f]{2}/g;
+  return toJson(value).replace(escapes, (found) => (found.length === 2 ? found : '\ufffd'));
+}
+
+/** Returns a job as the nodes read it. */
+export function jobRow(kind: string, payload: Json | undefined, options: Omit<JobOptions, 'namespace'>) {
+  const { group, after, runAt, priority, key, once, ...others } = options;
+  const [unknown] = Object.keys(others);
+  if (unknown) {
+    const hint = 'use group, after, runAt, priority, key or once';
+    throw new WaxwingError('invalid', `a job has the unknown option '${unknown}'`, hint);
+  }
+  if (after !== undefined && !(typeof after === 'number' && after <= SECONDS_MAX)) {
+    throw new WaxwingError('invalid', `after is ${after}`, 'pass a number of seconds below 31 years');
+  }
+  if (runAt !== undefined && !Number.isFinite(runAt?.getTime?.())) {
+    throw new WaxwingError('invalid', 'runAt is no valid time', 'pass a Date');
+  }
+  if (priority !== undefined && priority !== (priority | 0)) {
+    throw new WaxwingError('invalid', `priority is ${priority}`, 'pass an integer of 32 bits');
+  }
+  for (const [name, value] of Object.entries({ kind, group, key, once })) {
+    // The text of an object is no identity: all jobs would have the same key.
+    if (value && typeof value === 'object') throw new WaxwingError('invalid', `${name} is an object`, 'pass a text');
+    checkNames(value ?? '');
+  }
+  return {
+    kind,
+    payload: payload === undefined ? {} : payload,
+    group: group?.toString(),
+    after: after && Math.round(Math.max(after, 0) * 1000) / 1000,
+    run_at: runAt?.toISOString(),
+    priority,
+    key: key?.toString(),
+    once: once?.toString(),
+  };
+}
+
+/** Runs a job, and returns the answer for the node. An exception fails only this attempt. */
+export async function runJob(call: JobCall, run: RunJob): Promise<JobAnswer> {
+  try {
+    const result = ((await run(call)) ?? {}) as { status?: string; error?: string; after?: unknown; effects?: JobEffect[] };
+    const { status, after } = result;
+    const effects = result.effects?.map(effectRow);
+    // A short function returns the result of its last call, which may have any status.
+    const answer =
+      status === 'failed' || status === 'error'
+        ? { status, error: errorText(result.error ?? status), effects }
+        : status === 'later'
+          ? { status, after }
+          : { status: 'done', effects };
+    return JSON.parse(toStorable(answer)) as JobAnswer;
+  } catch (error) {
+    console.error(`waxwing: ${call.id} (${call.kind}) has failed:`, error);
+    return { status: 'error', error: errorText(error) };
+  }
+}
+
+function effectRow(effect: JobEffect): object {
+  if (effect.type !== 'job') return effect;
+  const { type, queue, kind, payload, ...options } = effect;
+  return { type, queue, ...jobRow(kind, payload, options) };
+}
+
+function errorText(error: unknown): string {
+  return wellFormed(reasonOf(error).slice(0, ERROR_LENGTH_MAX)).replaceAll('\0', '\ufffd');
+}

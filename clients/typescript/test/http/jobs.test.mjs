@@ -1,0 +1,140 @@
+// Tests jobs without nodes, and the recipe with a node and PostgreSQL.
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { createHmac } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import pg from 'pg';
+import { enqueue, handler, http, liveHandler, publish, Routes } from 'waxwing-client';
+import { initialFile, startApp, startPostgres, until, unusedAddress, VECTORS } from '../nodes.mjs';
+
+const SECRET = VECTORS.means.handler_secret;
+const call = (kind) => ({ id: 'job_1', type: 'job', namespace: 'default', queue: 'mail', kind, attempt: 1, payload: {} });
+
+async function send(handle, calls) {
+  const [body, at] = [JSON.stringify(calls), Math.floor(Date.now() / 1000)];
+  const key = Buffer.from(SECRET.replace('whsec_', ''), 'base64');
+  const signature = createHmac('sha256', key).update(`1.${at}.${body}`).digest('base64');
+  const headers = { 'webhook-id': '1', 'webhook-timestamp': `${at}`, 'webhook-signature': `v1,${signature}` };
+  const response = await handle(new Request('http://127.0.0.1/', { method: 'POST', headers, body }));
+  assert.equal(response.status, 200);
+  return response.json();
+}
+
+test('each job gets its own answer', async (t) => {
+  const log = t.mock.method(console, 'error', () => {});
+  const message = { type: 'publish', topic: 'a', event: 'sent' };
+  const next = { type: 'job', queue: 'mail', kind: 'next' };
+  const cases = [
+    [() => {}, { status: 'done' }],
+    [() => ({ status: 202 }), { status: 'done' }],
+    [() => Promise.reject(new Error('no\0server')), { status: 'error', error: 'no\ufffdserver' }],
+    [() => ({ status: 'failed', error: 'no address' }), { status: 'failed', error: 'no address' }],
+    [() => ({ status: 'later', after: 30 }), { status: 'later', after: 30 }],
+    [
+      () => ({ effects: [message, { ...next, runAt: new Date(0) }] }),
+      { status: 'done', effects: [message, { ...next, payload: {}, run_at: '1970-01-01T00:00:00.000Z' }] },
+    ],
+  ];
+  const routes = cases.reduce((all, [run], at) => all.job('mail', `${at}`, run), new Routes());
+  const [calls, answers] = [cases.map((_, at) => call(`${at}`)), cases.map(([, answer]) => answer)];
+  for (const handle of [handler(SECRET, routes), liveHandler(routes, { app: VECTORS.value })]) {
+    assert.deepEqual(await send(handle, calls), answers);
+    assert.deepEqual(await Promise.all(calls.map((it) => send(handle, it))), answers);
+  }
+  assert.match(log.mock.calls[0].arguments[0], /job_1 \(2\) has failed/);
+});
+
+test('unknown kind and invalid effect are failed attempts', async (t) => {
+  t.mock.method(console, 'error', () => {});
+  const routes = new Routes().job('mail', 'big', () => ({ effects: [{ type: 'publish', payload: 1n }] }));
+  const answers = await send(handler(SECRET, routes), [call('other'), { ...call('big'), queue: 'q' }, call('big')]);
+  assert.deepEqual(answers.map(({ status }) => status), ['error', 'error', 'error']);
+  assert.match(answers[0].error, /add routes.job\('mail', 'other'/);
+  assert.match(answers[1].error, /add routes.job\('q', 'big'/);
+  assert.match(answers[2].error, /JSON can't hold/);
+  assert.throws(() => routes.job('welcome', () => {}), /write routes.job/);
+});
+
+test('wrong option is refused before the query', async () => {
+  const tx = { query: () => assert.fail('the transaction must stay usable') };
+  for (const [options, advice] of [
+    [{ delay: 5 }, /use group, after/],
+    [{ after: '5m' }, /number of seconds/],
+    [{ after: NaN }, /number of seconds/],
+    [{ runAt: new Date('noon') }, /pass a Date/],
+    [{ priority: 0.5 }, /an integer/],
+    [{ key: {} }, /pass a text/],
+    [{ namespace: '' }, /name of a tenant/],
+  ]) {
+    await assert.rejects(enqueue(tx, 'mail', 'welcome', {}, options), advice);
+  }
+  await assert.rejects(publish('room:1', 'said', {}), /pass the connection/);
+});
+
+test('driver may return rows, and keeps its errors', async () => {
+  assert.equal(await enqueue({ query: async () => [{ result: '7' }] }, 'mail', 'welcome'), 7);
+  const failing = (error) => publish({ query: () => Promise.reject(error) }, 'a', 'b');
+  const conflict = Object.assign(new Error('could not serialize'), { code: '40001' });
+  await assert.rejects(failing(conflict), (error) => error === conflict);
+  await assert.rejects(failing({ code: '3F000' }), /waxwing database migrate/);
+});
+
+test('unanswered request is not repeated', async (t) => {
+  const fetch = t.mock.fn(async () => new Response('', { status: 502 }));
+  await assert.rejects(http('http://127.0.0.1:7402', { app: '', fetch }).enqueue('mail', 'welcome'), /pass once/);
+  assert.equal(fetch.mock.callCount(), 1);
+});
+
+test('recipe runs only committed jobs', async (t) => {
+  const stops = [];
+  t.after(async () => {
+    for (const stop of stops.reverse()) await stop();
+  });
+  const database = await startPostgres();
+  stops.push(database.stop);
+  const address = await unusedAddress();
+  const cluster = await startApp(await initialFile(`http://${address}`), { flags: [`--database-url=${database.url}`] });
+  stops.push(cluster.stop);
+  const page = readFileSync(new URL('../../../../docs/recipes/node.md', import.meta.url), 'utf8');
+  const code = /`jobs.mjs`:\s*```js\n(.*?)^```$/ms.exec(page)[1].replaceAll('8000', address.split(':')[1]);
+  const server = spawn(process.execPath, ['--input-type=module', '--eval', code], {
+    cwd: fileURLToPath(new URL('../../', import.meta.url)),
+    env: { ...process.env, DATABASE_URL: database.url, WAXWING_APP: cluster.variable },
+  });
+  stops.push(() => server.kill());
+  let output = '';
+  for (const stream of [server.stdout, server.stderr]) stream.on('data', (data) => (output += data));
+  await until(() => `the server listens: ${output}`, () => output.includes('http://localhost'), 90);
+  const tx = new pg.Client(database.url);
+  await tx.connect();
+  stops.push(() => tx.end());
+  const rows = async (text, ...values) => (await tx.query({ text, values, rowMode: 'array' })).rows;
+  const waxwing = http({ app: cluster.variable, timeout: 60 });
+
+  const signUp = async (user) => (await fetch(`http://${address}/sign-up/${user}`, { method: 'POST' })).status;
+  await tx.query("INSERT INTO users VALUES ('eve')");
+  assert.deepEqual([await signUp('eve'), await signUp('ann')], [500, 204]);
+  const messages = async () => new Set((await waxwing.history('room:1')).messages.map((it) => `${it.event} ${it.json().user}`));
+  await until('ann is welcomed', async () => (await messages()).has('welcomed ann'), 90);
+  assert.deepEqual(await messages(), new Set(['joined ann', 'welcomed ann']));
+  assert.deepEqual(await rows('SELECT grp, status FROM waxwing.jobs'), [['acme', 'done']]);
+
+  const unknown = await waxwing.enqueue('mail', 'unknown', {}, { once: 'x' });
+  assert.equal(await enqueue(tx, 'mail', 'unknown', {}, { once: 'x' }), unknown);
+  const error = async () => (await rows('SELECT error FROM waxwing.jobs WHERE id = $1', unknown))[0][0];
+  await until('the unknown job fails', async () => /add routes.job/.test(await error()), 90);
+
+  const payload = ["it's", '\\ud83d', '\ud83d'];
+  const columns = "status, grp, priority, key, payload, due > now() + '50 min'";
+  for (const add of [(...all) => enqueue(tx, ...all), (...all) => waxwing.enqueue(...all)]) {
+    for (const delay of [{ after: 3600 }, { runAt: new Date(Date.now() + 3_600_000) }]) {
+      const id = await add('mail', 'welcome', payload, { group: 'g', priority: -2, key: 'k', ...delay });
+      const stored = await rows(`DELETE FROM waxwing.jobs WHERE id = $1 RETURNING ${columns}`, id);
+      assert.deepEqual(stored, [['scheduled', 'g', -2, 'k', ["it's", '\\ud83d', '\ufffd'], true]]);
+    }
+    await assert.rejects(add('mail', 'welcome', 'x'.repeat(300_000)), /and send its id/);
+    await assert.rejects(add('_mail', 'welcome'), { name: 'WaxwingError', message: /_mail/ });
+  }
+});
