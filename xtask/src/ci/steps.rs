@@ -158,7 +158,7 @@ const DEBIAN: &[Need] = &[
 
 /// The scripts that have type annotations and follow the rules of the Python client.
 const TYPED_SCRIPTS: &str = "scripts/nodes.py scripts/bench.py scripts/measurements \
-    scripts/postgres.py \
+    scripts/postgres.py scripts/database_faults.py scripts/database_run \
     scripts/cluster_checks.py scripts/deploy_nodes.py scripts/released_clients.py \
     scripts/deploy_generated.py scripts/web-clients/python_clients.py";
 
