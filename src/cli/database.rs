@@ -73,7 +73,7 @@ pub struct DatabaseArgs {
 
 #[derive(Debug, clap::Subcommand)]
 enum DatabaseCommand {
-    /// Create or upgrade the schema, and store the queues and cron entries of the application's file.
+    /// Create or upgrade the schema, and apply the queues and cron entries of the app file.
     Migrate(MigrateArgs),
     /// Drop the schema with all its jobs, messages and triggers.
     Remove {

@@ -40,7 +40,7 @@ enum CronCommand {
 struct SetArgs {
     /// Name of the entry.
     name: String,
-    /// Minute, hour, day, month and weekday, such as '0 3 * * *'. A sixth field in front has seconds.
+    /// Minute, hour, day, month and weekday, such as '0 3 * * *'. Seconds may stand in front.
     pattern: String,
     /// The time zone of the pattern, such as Europe/Berlin.
     #[arg(long, default_value = "UTC")]
