@@ -137,7 +137,25 @@ function quiet(second) {
   };
 }
 
-export const SCENES = { well, quiet, dead, crowd, namespace, many, names };
+const jobs = second => ({ ...well(second), has_database: true });
+
+export const SCENES = { well, quiet, dead, crowd, namespace, many, names, jobs };
+
+// The answer of /status/jobs, after an operator has retried the jobs with these ids.
+export function jobsOverview(retried) {
+  const failed = [[812, "welcome", "550 mailbox <img src=x> is unavailable"], [790, "<b onclick=x>", "x".repeat(1000)]]
+    .filter(([id]) => !retried.includes(id))
+    .map(([id, kind, error]) =>
+      ({ id, namespace: "shop", queue: "mail", kind, group: "acme", attempt: 20, error, ended: new Date(Date.now() - 90_000).toISOString() }));
+  const queue = (name, change) =>
+    ({ namespace: "shop", name, paused: false, pull: false, scheduled: 0, ready: 0, running: 0, failed: 0, oldest_seconds: null, ...change });
+  return {
+    dispatcher: "b", outbox: 0, outbox_oldest_seconds: null, scheduled: 0, ready: 10_003, running: 32, failed: failed.length, oldest_seconds: 250,
+    queues: [queue("reports", { paused: true, ready: 3, oldest_seconds: DAY }),
+      queue("mail", { ready: 10_000, running: 32, failed: failed.length, oldest_seconds: 250 }), queue("videos", { pull: true })],
+    failed_jobs: failed,
+  };
+}
 
 // What a developer sees, as in crates/status/src/developer.rs. The scene `names` has hostile names.
 export function ofDeveloper(scene) {

@@ -12,7 +12,7 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { SCENES, answer, ofDeveloper, past } from "./status-documents.mjs";
+import { SCENES, answer, jobsOverview, ofDeveloper, past } from "./status-documents.mjs";
 
 const FOLDER = new URL("../../crates/http/src/page/", import.meta.url);
 // The scene `key` accepts the first key. The second one may only publish.
@@ -69,6 +69,9 @@ class Mock {
   requests = [];
   started = Date.now();
   followed = 0;
+  // The ids of retried jobs, and whether requests for jobs fail.
+  retried = [];
+  isDatabaseDown = false;
   // Whether all streams are silent, as if the node hung.
   isSilent = false;
   // The documents of each path.
@@ -107,6 +110,15 @@ class Mock {
         { name: "b", receivers: 72, took_ms: 1.2, has_subscribers: true }, { name: "c", receivers: 0, took_ms: null, has_subscribers: false }] });
     } else if (route === "POST status/disconnect") {
       this.requests.push({ route, ...await body(request, ["session"]) });
+      json({});
+    } else if (route === "GET status/jobs") {
+      values(["namespace"]);
+      if (this.isDatabaseDown) throw new Failure(503, "database_down", "the database does not answer", "start PostgreSQL");
+      json(jobsOverview(this.retried));
+    } else if (route === "POST status/retry") {
+      const { namespace, id } = await body(request, ["namespace", "id"]);
+      if (namespace !== "shop") throw new Failure(404, "not_found", "there is no such job");
+      this.retried.push(id);
       json({});
     } else throw new Failure(404, "not_found", "this path does not exist");
   }

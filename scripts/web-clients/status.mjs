@@ -183,6 +183,21 @@ async function testPage(tests, mock, open) {
       { route: "POST status/disconnect", session }]);
   });
 
+  await run("a failed job shows its error, and can be retried", async () => {
+    const page = await open(`${mock.url}jobs/`, PHONE);
+    await page.locator("#jobs td", { hasText: "550 mailbox <img src=x>" }).waitFor();
+    assert.match(await page.locator("#jobs > p").first().textContent(), /^Node b dispatches.*waited 4\smin, in mail\./);
+    assert.equal(await page.locator("main img, main b[onclick]").count(), 0);
+    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "the page is too wide");
+    await page.getByRole("button", { name: "Retry job 812" }).click();
+    await page.locator("#retried", { hasText: "Job 812 runs again" }).waitFor();
+    await page.getByRole("button", { name: "Retry job 812" }).waitFor({ state: "detached" });
+    assert.deepEqual(mock.retried, [812]);
+    mock.isDatabaseDown = true;
+    await page.locator("#jobs", { hasText: "start PostgreSQL" }).waitFor();
+    await page.context().close();
+  });
+
   await run("a hidden tab requests nothing", async () => {
     const before = mock.streams.size;
     const page = await open(`${mock.url}well/`);

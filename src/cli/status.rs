@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use waxwing_status::{
-    HandlerStatus, HistoryStatus, LimitStatus, LiveStatus, LoadStatus, SessionsStatus,
-    StatusReport, TaskStatus,
+    DatabaseStatus, HandlerStatus, HistoryStatus, LimitStatus, LiveStatus, LoadStatus,
+    SessionsStatus, StatusReport, TaskStatus,
 };
 
 use super::Globals;
@@ -130,6 +130,9 @@ fn head(out: &mut String, report: &StatusReport) -> std::fmt::Result {
     write_load(out, &report.load)?;
     write_history(out, &report.history)?;
     write_live(out, report)?;
+    if let Some(database) = &report.database {
+        write_database(out, database)?;
+    }
     write!(
         out,
         "presence  {}, {}",
@@ -222,6 +225,36 @@ fn write_live(out: &mut String, report: &StatusReport) -> std::fmt::Result {
     )
 }
 
+/// Writes the database, its dispatcher, and what waits in it.
+fn write_database(out: &mut String, database: &DatabaseStatus) -> std::fmt::Result {
+    let state = match database.dispatcher.as_str() {
+        _ if !database.error_code.is_empty() => "failing".to_owned(),
+        _ if database.is_dispatcher => "this node dispatches".to_owned(),
+        "" => "no dispatcher is known".to_owned(),
+        node => format!("node {} dispatches", escape(node)),
+    };
+    writeln!(out, "database  {}, {state}", escape(&database.address))?;
+    let Some(backlog) = &database.backlog else { return Ok(()) };
+    let oldest = |age_s: f64| {
+        if age_s > 0.0 {
+            format!(" (the oldest for {})", age(seconds(age_s)))
+        } else {
+            String::new()
+        }
+    };
+    let rows = counted(backlog.outbox_rows, "message");
+    writeln!(out, "outbox    {rows} waiting{}", oldest(backlog.outbox_oldest_s))?;
+    writeln!(
+        out,
+        "jobs      {} ready{}, {} running, {} scheduled, {} failed",
+        thousands(backlog.ready_jobs),
+        oldest(backlog.ready_oldest_s),
+        thousands(backlog.running_jobs),
+        thousands(backlog.scheduled_jobs),
+        thousands(backlog.failed_jobs),
+    )
+}
+
 /// Whether at least four fifths of the limit are in use.
 fn is_near(limit: &LimitStatus) -> bool {
     let used = limit.used.unwrap_or(0);
@@ -230,7 +263,9 @@ fn is_near(limit: &LimitStatus) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use waxwing_status::{HistoryStatus, SessionsStatus, StatusReport};
+    use waxwing_status::{
+        BacklogStatus, DatabaseStatus, HistoryStatus, SessionsStatus, StatusReport,
+    };
 
     use super::draw;
 
@@ -250,6 +285,24 @@ mod tests {
         report.pubsub.gaps_total = 23;
         let lines =
             " 0 dropped\ngaps      23 reports to subscribers that messages may be missing\n";
+        assert!(draw(&report).contains(lines), "{}", draw(&report));
+    }
+
+    #[test]
+    fn database_is_shown_if_there_is_one() {
+        let mut report = StatusReport::default();
+        assert!(!draw(&report).contains("database"));
+        let backlog =
+            BacklogStatus { ready_jobs: 1_204, ready_oldest_s: 252.0, ..BacklogStatus::default() };
+        report.database = Some(DatabaseStatus {
+            address: "postgres://db/app".to_owned(),
+            dispatcher: "b".to_owned(),
+            backlog: Some(backlog),
+            ..DatabaseStatus::default()
+        });
+        let lines = "database  postgres://db/app, node b dispatches\n\
+            outbox    0 messages waiting\n\
+            jobs      1,204 ready (the oldest for 4m12s), 0 running, 0 scheduled, 0 failed\n";
         assert!(draw(&report).contains(lines), "{}", draw(&report));
     }
 

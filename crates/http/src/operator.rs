@@ -3,10 +3,11 @@
 //!
 //! | Path | Right |
 //! | --- | --- |
-//! | `GET /status/cluster`, `GET /status/why`, `POST /status/follow` | observe |
+//! | `GET /status/cluster`, `GET /status/why`, `GET /status/jobs`, `POST /status/follow` | observe |
 //! | `POST /status/test` | to publish to the topic |
-//! | `POST /status/disconnect` | to administer |
+//! | `POST /status/disconnect`, `POST /status/retry` | to administer |
 
+mod jobs;
 mod own_page;
 mod request;
 
@@ -38,14 +39,20 @@ use request::{
 /// The paths that read.
 pub(super) fn reading_routes() -> Router<Arc<HttpContext>> {
     use axum::routing::get;
-    Router::new().route("/status/cluster", get(cluster)).route("/status/why", get(why))
+    Router::new()
+        .route("/status/cluster", get(cluster))
+        .route("/status/why", get(why))
+        .route("/status/jobs", get(jobs::overview))
 }
 
 /// The paths that read, for connections over the limit. Only few such connections can exist, so
 /// they have no streams.
 pub(super) fn reserved_routes() -> Router<Arc<HttpContext>> {
     use axum::routing::get;
-    Router::new().route("/status/cluster", get(current_cluster)).route("/status/why", get(why))
+    Router::new()
+        .route("/status/cluster", get(current_cluster))
+        .route("/status/why", get(why))
+        .route("/status/jobs", get(jobs::overview))
 }
 
 /// The paths that change something.
@@ -55,6 +62,7 @@ pub(super) fn changing_routes() -> Router<Arc<HttpContext>> {
         .route("/status/test", post(send_test))
         .route("/status/follow", post(follow))
         .route("/status/disconnect", post(disconnect))
+        .route("/status/retry", post(jobs::retry))
 }
 
 /// Handles `GET /status/cluster?namespace=`. Returns an event stream if the client accepts one,

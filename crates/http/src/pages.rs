@@ -25,6 +25,8 @@ GET    /status/why                              why a client gets no messages; ?
 POST   /status/test                             publish a test message; {\"topic\"}
 POST   /status/follow                           record a topic's messages for 5 minutes; {\"namespace\",\"topic\"}
 POST   /status/disconnect                       end a session; {\"session\"}
+GET    /status/jobs                             queues and failed jobs; ?namespace=
+POST   /status/retry                            run a failed job again; {\"namespace\",\"id\"}
 GET    /metrics                                 metrics in the Prometheus text format
 GET    /healthz                                 200 if the process runs
 GET    /readyz                                  200 if this node accepts clients, else 503

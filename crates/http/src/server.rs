@@ -217,7 +217,7 @@ fn authenticate(authenticator: &Authenticator, request: &Request) -> Result<Auth
         headers.get(header::AUTHORIZATION).and_then(|credential| bearer(credential.as_bytes()));
     let authenticate = match request.uri().path() {
         "/status" | "/status/cluster" | "/status/why" | "/status/follow" | "/status/disconnect"
-        | "/metrics" => Authenticator::authenticate_operator,
+        | "/status/jobs" | "/status/retry" | "/metrics" => Authenticator::authenticate_operator,
         _ => Authenticator::authenticate,
     };
     Ok(authenticate(authenticator, super::FRONT, credential, requested.transpose()?)?)

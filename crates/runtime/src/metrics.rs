@@ -60,6 +60,12 @@ pub mod names {
     pub const HANDLER_LEAVES: &str = "waxwing_handler_leaves_waiting";
     pub const JOBS: &str = "waxwing_jobs_total";
     pub const OUTBOX_MESSAGES: &str = "waxwing_outbox_messages_total";
+    pub const DATABASE_FAILING: &str = "waxwing_database_failing";
+    pub const DISPATCHER: &str = "waxwing_dispatcher";
+    pub const OUTBOX_ROWS: &str = "waxwing_outbox_rows";
+    pub const OUTBOX_OLDEST: &str = "waxwing_outbox_oldest_seconds";
+    pub const JOBS_STORED: &str = "waxwing_jobs_stored";
+    pub const JOBS_OLDEST: &str = "waxwing_jobs_oldest_ready_seconds";
     pub const LIVE_PARTS: &str = "waxwing_live_parts";
     pub const LIVE_GROUPS: &str = "waxwing_live_groups";
     pub const LIVE_HTML_BYTES: &str = "waxwing_live_html_bytes";
@@ -324,6 +330,32 @@ pub const TABLE: &[Metric] = {
             Counter,
             &["reason"],
             "Messages of the outbox that this node has published, or has dropped because they are over a limit.",
+        ),
+        row(n::DATABASE_FAILING, Gauge, &[], "1 if this node has a database and can't use it."),
+        row(n::DISPATCHER, Gauge, &[], "1 if this node runs the jobs and publishes the outbox."),
+        row(
+            n::OUTBOX_ROWS,
+            Gauge,
+            &[],
+            "Rows in the outbox, up to 10,000. 0 except on the dispatcher.",
+        ),
+        row(
+            n::OUTBOX_OLDEST,
+            Gauge,
+            &[],
+            "Age of the oldest row in the outbox, in seconds. 0 except on the dispatcher.",
+        ),
+        row(
+            n::JOBS_STORED,
+            Gauge,
+            &["state"],
+            "Jobs that are scheduled, ready, running or failed, up to 10,000 for each queue. 0 except on the dispatcher.",
+        ),
+        row(
+            n::JOBS_OLDEST,
+            Gauge,
+            &[],
+            "Longest wait of a ready job in a queue that is not paused, in seconds. 0 except on the dispatcher.",
         ),
         row(n::LIVE_PARTS, Gauge, &[], "Parts of live pages that are joined on this node."),
         row(n::LIVE_GROUPS, Gauge, &[], "Groups of parts. The parts of a group share each render."),

@@ -83,6 +83,9 @@ problem_codes! {
     CONTROL_TWO_GROUPS = Error "control_two_groups",
         "The cluster has two Raft groups. Both have data, so they can't be merged.",
         "Save the data of both groups with `waxwing control backup FILE`. Then see [Merge two clusters](../operations.md#merge-two-clusters).";
+    DATABASE_FAILING = Error "database_failing",
+        "The node can't reach the database, or can't use it. The message has the reason. Jobs and the outbox wait unless another node can. Other messages are not affected.",
+        "Check that PostgreSQL runs, and that `database.url` is right. `waxwing status` has the step for this reason.";
     NOT_READY = Warning "not_ready",
         "The node is not ready for clients yet. The message has the reason.",
         "Wait a minute. Start the nodes that are missing.";
@@ -95,6 +98,15 @@ problem_codes! {
     HANDLER_FAILING = Warning "handler_failing",
         "A handler does not answer, or its answers are invalid. Web pages receive temporary errors, and live pages don't change.",
         "Run `waxwing handler` for this node. It shows what to do about the last failure.";
+    QUEUE_UNSERVED = Warning "queue_unserved",
+        "Jobs wait in a queue that has no handler, or whose handler is down.",
+        "Start the handler, or give the topic `jobs:QUEUE` one with `waxwing namespace rule`. If workers take the jobs themselves, run `waxwing queue set QUEUE --pull`.";
+    OUTBOX_LATE = Warning "outbox_late",
+        "A message has been in the database's outbox for 30 seconds or more.",
+        "Look at the end of the dispatcher's log. `waxwing status` names this node.";
+    TRANSACTION_LONG = Warning "transaction_long",
+        "A transaction in the database has been open for 5 minutes or more. PostgreSQL can't remove old rows meanwhile, so jobs become slower.",
+        "Look at its session in `pg_stat_activity`, and end it if it hangs. Jobs recover when the transaction ends.";
     MEMBERS_MISSING = Warning "members_missing",
         "The cluster has fewer live members than `cluster.expect`.",
         "Start the missing nodes. If one runs alone, run `waxwing join ADDRESS` on its host.";

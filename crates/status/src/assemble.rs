@@ -33,6 +33,7 @@ pub(super) fn assemble(inputs: &StatusInputs, problems: Vec<ProblemStatus>) -> S
         control: control(inputs),
         handlers: super::handlers::assemble(inputs),
         live: LiveStatus::of(&inputs.live),
+        database: super::database::assemble(inputs),
         load: inputs.load.iter().take(LOADS_MAX).map(load).collect(),
         limits: super::limits::rows(inputs),
         tasks: tasks(&inputs.tasks),

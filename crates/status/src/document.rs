@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::database::DatabaseStatus;
 use super::handlers::{HandlersStatus, LiveStatus};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -20,6 +21,9 @@ pub struct StatusReport {
     pub control: ControlStatus,
     pub handlers: HandlersStatus,
     pub live: LiveStatus,
+    /// `None` without a database.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub database: Option<DatabaseStatus>,
     /// The busiest namespaces, in descending order.
     pub load: Vec<LoadStatus>,
     pub limits: Vec<LimitStatus>,

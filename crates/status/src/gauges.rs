@@ -57,6 +57,9 @@ pub(super) fn set(inputs: &StatusInputs, report: &StatusReport) {
 
     set_history(&report.history);
     super::handlers::set_gauges(&report.handlers, report.live);
+    if let Some(database) = &report.database {
+        super::database::set_gauges(database);
+    }
 
     gauge!(names::PRESENCES).set(report.presence.presences as f64);
     gauge!(names::PRESENCES_ORPHANED).set(report.presence.orphaned as f64);

@@ -18,6 +18,8 @@ use waxwing_rights::key::KeyHash;
 use waxwing_router::{HistoryReport, RouterReport};
 use waxwing_runtime::supervise::{NamespaceLoad, TaskReport};
 
+use super::database::DatabaseInputs;
+
 /// Inputs that don't change while the node runs.
 #[derive(Debug, Clone)]
 pub struct NodeInputs {
@@ -87,6 +89,8 @@ pub(super) struct StatusInputs {
     pub sessions: SessionCounts,
     pub handlers: HandlersReport,
     pub live: LiveReport,
+    /// `None` without a database.
+    pub database: Option<DatabaseInputs>,
     pub limits: Arc<Limits>,
     pub tasks: Vec<TaskReport>,
     /// The busiest namespace first.

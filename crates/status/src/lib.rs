@@ -9,6 +9,7 @@
 
 mod actions;
 mod assemble;
+mod database;
 mod developer;
 mod document;
 mod follow;
@@ -30,6 +31,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 pub use actions::{TEST_EVENT, TestResult, TestedNode};
+use database::DatabaseInputs;
+pub use database::{BacklogStatus, DatabaseStatus};
 pub use developer::{Developer, Directory, PersonRow, TopicRow};
 pub use document::{
     AddressesStatus, ClusterStatus, ControlStatus, HistoryStatus, LimitStatus, LinkStatus,
@@ -277,6 +280,7 @@ impl StatusHandle {
             sessions: deps.broker.session_counts(),
             handlers: deps.handlers.report(),
             live: deps.live.report(),
+            database: deps.dispatcher.as_ref().map(DatabaseInputs::of),
             limits: deps.limits.get(),
             tasks: latest.map_or_else(|| deps.supervisor.report(), |latest| latest.tasks.clone()),
             load: deps.supervisor.load(),

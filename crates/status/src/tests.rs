@@ -1,6 +1,7 @@
 //! The report and the problems that given inputs result in.
 
 mod causes;
+mod database;
 mod hints;
 
 use std::collections::BTreeSet;
@@ -113,6 +114,7 @@ fn healthy() -> StatusInputs {
         sessions: SessionCounts { attached: 4, redis: 1, http: 1, web: 1, lingering: 1 },
         handlers: HandlersReport::default(),
         live: LiveReport::default(),
+        database: None,
         limits: Arc::new(Limits::default()),
         tasks: Vec::new(),
         load: Vec::new(),

@@ -344,6 +344,7 @@ function showCluster({ latest, past, pointer, showsAllNodes }) {
     part("past", "Last 5 minutes", figures(latest, past, pointer)),
     part("nodes", "Nodes", nodesTable(nodes, showsAllNodes)),
     part("problems", "Problems", problems.length > 0 && problemList(problems), "No problems"),
+    part("jobs", "Jobs", latest.has_database && jobsSection()),
   ];
   const halves = [
     part("refused", "Refused requests", counts(refused, REFUSED), `No refused requests ${refusalTime(namespace)}`),

@@ -26,6 +26,7 @@ async function watch() {
       if (signal.aborted) return;
       Object.assign(pageState, { latest, at: Date.now() });
       pageState.past.add(latest, pageState.at);
+      if (latest.has_database) watchJobs(signal);
       draw();
     });
   } catch (error) {
@@ -149,7 +150,8 @@ $("forget").addEventListener("click", () => {
 document.addEventListener("click", event => {
   const button = event.target.closest("[data-do]");
   if (!button) return;
-  if (button.dataset.do !== "all-nodes") act(button);
+  if (button.dataset.do === "retry") retryJob(button);
+  else if (button.dataset.do !== "all-nodes") act(button);
   else {
     pageState.showsAllNodes = true;
     draw();

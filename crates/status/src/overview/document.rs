@@ -43,6 +43,9 @@ pub struct Overview {
     pub live: LiveStatus,
     pub leases: LeasesRow,
     pub history: HistoryRow,
+    /// Whether `node` has a database, and so serves `GET /status/jobs`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_database: bool,
 }
 
 /// The state of the cluster in one sentence.

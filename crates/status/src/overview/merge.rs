@@ -94,6 +94,7 @@ pub(super) fn merge(collected: &OverviewInputs, view: &View) -> Overview {
         }),
         leases: merge_leases(&summaries, view),
         history: merge_history(&summaries, view),
+        has_database: report.database.is_some(),
         nodes,
         problems,
     }

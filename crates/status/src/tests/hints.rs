@@ -18,7 +18,7 @@ use waxwing_runtime::problem_codes::{self as codes, PROBLEM_CODES, ProblemCode};
 use waxwing_runtime::supervise::{TaskReport, TaskState};
 use waxwing_webhook::{HandlerFailure, HandlerReport, RequestError};
 
-use super::{healthy, load, name, set_links, set_state};
+use super::{database, healthy, load, name, set_links, set_state};
 use crate::inputs::{CertificateInputs, StatusInputs};
 use crate::problems::{self, DetectedProblem};
 
@@ -133,6 +133,9 @@ fn all() -> Vec<DetectedProblem> {
         found(|inputs| set_state(inputs, "a", MemberState::Joining)),
         found(|inputs| set_state(inputs, "a", MemberState::Draining)),
         found(|inputs| set_state(inputs, "c", MemberState::Down)),
+        found(|inputs| inputs.database = Some(database::failing())),
+        found(|inputs| inputs.database = Some(database::unserved())),
+        found(|inputs| inputs.database = Some(database::with_ages(60.0, 600.0))),
         certificate(13),
         certificate(-1),
         with_auth(AuthReport::default()),

@@ -1,0 +1,195 @@
+//! The database of jobs and the outbox: its part of the report, its gauges and its problems.
+//!
+//! Invariant: the figures are the last ones that the node has read. No report waits for the
+//! database.
+
+use metrics::gauge;
+use serde::{Deserialize, Serialize};
+use waxwing_database::{DatabaseError, Dispatcher, UnservedQueue};
+use waxwing_runtime::metrics::names;
+use waxwing_runtime::problem_codes as codes;
+
+use super::inputs::StatusInputs;
+use super::problems::{DetectedProblem, problem};
+use super::words::{argument, lasting};
+
+/// An outbox row is a problem from this age on. A new dispatcher takes over long before.
+const OUTBOX_LATE_S: f64 = 30.0;
+/// An open transaction is a problem from this age on.
+const TRANSACTION_LONG_S: f64 = 300.0;
+/// The maximum number of queues that are reported as problems.
+const UNSERVED_MAX: usize = 20;
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DatabaseStatus {
+    /// The address without its password.
+    pub address: String,
+    /// Why this node can't use the database. Empty if it can.
+    pub error: String,
+    /// The code of `error`.
+    pub error_code: String,
+    pub is_dispatcher: bool,
+    /// The name of the node that dispatches. Empty if this node knows none.
+    pub dispatcher: String,
+    /// Jobs whose result this node has yet to store.
+    pub calls: u64,
+    /// `None` if this node has no current figures.
+    pub backlog: Option<BacklogStatus>,
+}
+
+/// The rows in the database, of all namespaces. Counts end at 10,000, for jobs in each queue.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct BacklogStatus {
+    pub outbox_rows: u64,
+    /// 0 if the outbox is empty.
+    pub outbox_oldest_s: f64,
+    pub scheduled_jobs: u64,
+    pub ready_jobs: u64,
+    pub running_jobs: u64,
+    pub failed_jobs: u64,
+    /// The longest wait of a ready job, in queues that are not paused. 0 without such a job.
+    pub ready_oldest_s: f64,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct DatabaseInputs {
+    pub address: String,
+    pub error: Option<DatabaseError>,
+    pub is_dispatcher: bool,
+    pub calls: u64,
+    pub unserved: Vec<UnservedQueue>,
+    pub overview: Option<DatabaseOverview>,
+}
+
+/// The totals in the result of the SQL function `overview`.
+#[derive(Debug, Clone, Default, Deserialize)]
+pub(super) struct DatabaseOverview {
+    pub dispatcher: Option<String>,
+    pub outbox: u64,
+    pub outbox_oldest_seconds: Option<f64>,
+    pub scheduled: u64,
+    pub ready: u64,
+    pub running: u64,
+    pub failed: u64,
+    pub oldest_seconds: Option<f64>,
+    pub oldest_transaction: Option<OpenTransaction>,
+}
+
+#[derive(Debug, Clone, Copy, Deserialize)]
+pub(super) struct OpenTransaction {
+    pub pid: i64,
+    pub seconds: Option<f64>,
+}
+
+impl DatabaseInputs {
+    pub(super) fn of(dispatcher: &Dispatcher) -> Self {
+        let report = dispatcher.report();
+        Self {
+            address: dispatcher.address().to_string(),
+            overview: report.overview.and_then(|json| serde_json::from_str(&json).ok()),
+            error: report.error,
+            is_dispatcher: report.is_dispatcher,
+            calls: report.calls,
+            unserved: report.unserved.into_iter().take(UNSERVED_MAX).collect(),
+        }
+    }
+
+    /// Figures from before an error are out of date.
+    fn current_overview(&self) -> Option<&DatabaseOverview> {
+        self.overview.as_ref().filter(|_| self.error.is_none())
+    }
+}
+
+pub(super) fn assemble(inputs: &StatusInputs) -> Option<DatabaseStatus> {
+    let database = inputs.database.as_ref()?;
+    let (error, overview) = (database.error.as_ref(), database.current_overview());
+    let dispatcher = if database.is_dispatcher {
+        inputs.node.name.to_string()
+    } else {
+        overview.and_then(|overview| overview.dispatcher.clone()).unwrap_or_default()
+    };
+    Some(DatabaseStatus {
+        address: database.address.clone(),
+        error: error.map(|error| error.message.clone()).unwrap_or_default(),
+        error_code: error.map_or("", |error| error.code).to_owned(),
+        is_dispatcher: database.is_dispatcher,
+        dispatcher,
+        calls: database.calls,
+        backlog: overview.map(|overview| BacklogStatus {
+            outbox_rows: overview.outbox,
+            outbox_oldest_s: overview.outbox_oldest_seconds.unwrap_or(0.0).max(0.0),
+            scheduled_jobs: overview.scheduled,
+            ready_jobs: overview.ready,
+            running_jobs: overview.running,
+            failed_jobs: overview.failed,
+            ready_oldest_s: overview.oldest_seconds.unwrap_or(0.0).max(0.0),
+        }),
+    })
+}
+
+/// Only the dispatcher shows the backlog, so that a sum over all nodes counts each row once.
+pub(super) fn set_gauges(status: &DatabaseStatus) {
+    gauge!(names::DATABASE_FAILING).set(f64::from(u8::from(!status.error_code.is_empty())));
+    gauge!(names::DISPATCHER).set(f64::from(u8::from(status.is_dispatcher)));
+    let backlog = status.backlog.filter(|_| status.is_dispatcher).unwrap_or_default();
+    gauge!(names::OUTBOX_ROWS).set(backlog.outbox_rows as f64);
+    gauge!(names::OUTBOX_OLDEST).set(backlog.outbox_oldest_s);
+    gauge!(names::JOBS_OLDEST).set(backlog.ready_oldest_s);
+    for (state, jobs) in [
+        ("scheduled", backlog.scheduled_jobs),
+        ("ready", backlog.ready_jobs),
+        ("running", backlog.running_jobs),
+        ("failed", backlog.failed_jobs),
+    ] {
+        gauge!(names::JOBS_STORED, "state" => state).set(jobs as f64);
+    }
+}
+
+pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
+    let Some(database) = &inputs.database else { return };
+    if let Some(DatabaseError { code, message, hint }) = &database.error {
+        let message = format!("jobs and the outbox fail on this node: {message}");
+        all.push(problem(codes::DATABASE_FAILING, code, message, hint.as_str()));
+        return;
+    }
+    all.extend(database.unserved.iter().map(|queue| unserved(queue, inputs.auth.ignores_rules)));
+    let Some(overview) = &database.overview else { return };
+    if let Some(age) = overview.outbox_oldest_seconds.filter(|age| *age >= OUTBOX_LATE_S) {
+        let message = format!("a message has waited in the outbox for {}", lasting(age));
+        let hint = match &overview.dispatcher {
+            Some(node) => format!("look at the end of the log of node {node}, which dispatches"),
+            None => "look at the end of each node's log, because no node dispatches".to_owned(),
+        };
+        all.push(problem(codes::OUTBOX_LATE, "", message, hint));
+    }
+    if let Some(OpenTransaction { pid, seconds: Some(age) }) = overview.oldest_transaction
+        && age >= TRANSACTION_LONG_S
+    {
+        let message = format!(
+            "a transaction in the database has been open for {}, which slows jobs down",
+            lasting(age)
+        );
+        let hint = format!(
+            "look at its session, and end it if it hangs: `SELECT * FROM pg_stat_activity WHERE pid = {pid}`"
+        );
+        all.push(problem(codes::TRANSACTION_LONG, "", message, hint));
+    }
+}
+
+fn unserved(unserved: &UnservedQueue, ignores_rules: bool) -> DetectedProblem {
+    let UnservedQueue { namespace, queue, reason } = unserved;
+    let message = format!("jobs wait in the queue {queue} of the namespace {namespace}: {reason}");
+    let hint = if ignores_rules {
+        "start the nodes with an application's file that has a handler; without keys, they ignore rules".to_owned()
+    } else {
+        format!(
+            "check the handler, or set one: `waxwing namespace rule {} {} --handler URL --handler-secret-file FILE`",
+            argument(namespace, "NAMESPACE"),
+            argument(&format!("jobs:{queue}"), "jobs:QUEUE"),
+        )
+    };
+    let found = problem(codes::QUEUE_UNSERVED, &format!("{namespace} {queue}"), message, hint);
+    DetectedProblem { namespace: namespace.to_string(), ..found }
+}

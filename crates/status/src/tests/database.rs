@@ -1,0 +1,70 @@
+//! Tests of the report and the problems of a node with a database.
+
+use waxwing_database::{DatabaseError, UnservedQueue};
+
+use super::{codes, healthy, report};
+use crate::database::{DatabaseInputs, DatabaseOverview, OpenTransaction};
+use crate::inputs::StatusInputs;
+
+/// Node `b` dispatches. The oldest outbox row and the oldest transaction have these ages.
+pub(super) fn with_ages(outbox_s: f64, transaction_s: f64) -> DatabaseInputs {
+    let overview = DatabaseOverview {
+        dispatcher: Some("b".to_owned()),
+        outbox_oldest_seconds: Some(outbox_s),
+        failed: 3,
+        oldest_transaction: Some(OpenTransaction { pid: 77, seconds: Some(transaction_s) }),
+        ..DatabaseOverview::default()
+    };
+    DatabaseInputs { overview: Some(overview), ..DatabaseInputs::default() }
+}
+
+pub(super) fn unserved() -> DatabaseInputs {
+    let queue =
+        UnservedQueue { namespace: "shop".into(), queue: "mail".into(), reason: "down".into() };
+    DatabaseInputs { unserved: vec![queue], ..DatabaseInputs::default() }
+}
+
+/// The other inputs are from before the error.
+pub(super) fn failing() -> DatabaseInputs {
+    let (message, hint) = ("connection refused".into(), "start PostgreSQL".into());
+    let error = Some(DatabaseError { code: "database_down", message, hint });
+    DatabaseInputs { error, unserved: unserved().unserved, ..with_ages(1e3, 1e3) }
+}
+
+fn inputs(database: DatabaseInputs) -> StatusInputs {
+    StatusInputs { database: Some(database), ..healthy() }
+}
+
+#[test]
+fn database_faults_are_reported_as_their_problems() {
+    for (database, expected) in [
+        (DatabaseInputs::default(), &[][..]),
+        (with_ages(29.0, 299.0), &[]),
+        (with_ages(30.0, 0.0), &["warning outbox_late"]),
+        (with_ages(0.0, 300.0), &["warning transaction_long"]),
+        (unserved(), &["warning queue_unserved"]),
+        (failing(), &["error database_failing"]),
+    ] {
+        let inputs = inputs(database);
+        assert_eq!(codes(&inputs), expected);
+        assert_eq!(inputs.not_ready(), None);
+    }
+    for (ignores_rules, step) in [(false, "rule shop jobs:mail"), (true, "application's file")] {
+        let mut inputs = inputs(unserved());
+        inputs.auth.ignores_rules = ignores_rules;
+        let problem = report(&inputs).problems.remove(0);
+        assert!(problem.namespace == "shop" && problem.hint.contains(step), "{problem:?}");
+    }
+}
+
+#[test]
+fn report_has_only_current_figures() {
+    assert!(serde_json::to_value(report(&healthy())).unwrap().get("database").is_none());
+    let status = |database| report(&inputs(database)).database.unwrap();
+    let other = status(with_ages(2.0, 0.0));
+    assert_eq!((other.dispatcher.as_str(), other.backlog.unwrap().failed_jobs), ("b", 3));
+    let own = status(DatabaseInputs { is_dispatcher: true, ..with_ages(2.0, 0.0) });
+    assert_eq!(own.dispatcher, "a");
+    let failing = status(failing());
+    assert_eq!((failing.error_code.as_str(), failing.backlog), ("database_down", None));
+}

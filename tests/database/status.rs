@@ -1,0 +1,75 @@
+//! Tests of what operators see of the database.
+
+use cluster_tests::http;
+use cluster_tests::in_process::TestNode;
+use cluster_tests::postgres::{PASSWORD, Postgres};
+use cluster_tests::wait::{eventually, within};
+use serde_json::{Value, json};
+use waxwing_config::{Config, Secret};
+
+async fn send(node: &TestNode, line: &str, body: &str) -> (u16, Value) {
+    let headers = "content-type: application/json\r\n";
+    let request = http::request(node.bound().http.unwrap(), line, headers, body);
+    let response = within(line, request).await.unwrap();
+    assert!(!response.body.contains(PASSWORD), "{}", response.body);
+    (response.status, serde_json::from_str(&response.body).unwrap())
+}
+
+async fn until_status(node: &TestNode, what: &str, is_met: impl Fn(&Value) -> bool) -> Value {
+    eventually(what, async || {
+        let (_, status) = send(node, "GET /status", "").await;
+        let seen = json!([status["database"], status["problems"]]).to_string();
+        if is_met(&status) { Ok(status) } else { Err(seen) }
+    })
+    .await
+}
+
+fn has_problem(status: &Value, code: &str) -> bool {
+    status["problems"].as_array().unwrap().iter().any(|problem| problem["code"] == code)
+}
+
+#[tokio::test]
+async fn operator_sees_and_retries_a_failed_job() {
+    let mut postgres = Postgres::start().await;
+    let sql = postgres.connect().await;
+    let id = sql.text(r#"SELECT waxwing.enqueue('mail', 'hi', '"private"', namespace => 'shop')"#);
+    let id: u64 = id.await.parse().unwrap();
+    let answer = r#"{"status": "failed", "error": "no user"}"#;
+    sql.run("SELECT waxwing.queue_set('shop', 'mail', '{\"pull\": true}')").await;
+    let take = "waxwing.take('mail', 1, 'shop')";
+    sql.run(&format!("SELECT waxwing.finish(id, ticket, '{answer}') FROM {take}")).await;
+    sql.run("SELECT waxwing.queue_set('shop', 'mail', '{\"pull\": false}')").await;
+
+    let mut config = Config::for_test("a");
+    config.database.url = Some(Secret::new(postgres.url().into()));
+    let node = Box::pin(TestNode::ready(config)).await;
+    until_status(&node, "the status has the failed job", |status| {
+        status["database"]["dispatcher"] == "a" && status["database"]["backlog"]["failed_jobs"] == 1
+    })
+    .await;
+    assert_eq!(send(&node, "GET /status/cluster", "").await.1["has_database"], true);
+
+    for (namespace, error) in
+        [("", json!("no user")), ("shop", json!("no user")), ("x", json!(null))]
+    {
+        let (status, jobs) =
+            send(&node, &format!("GET /status/jobs?namespace={namespace}"), "").await;
+        assert_eq!((status, &jobs["failed_jobs"][0]["error"]), (200, &error), "{jobs}");
+        assert_eq!(jobs["queues"][0].is_null(), error.is_null(), "{jobs}");
+        assert!(!jobs.to_string().contains("private"), "{jobs}");
+    }
+    for (body, expected) in [
+        (json!({"id": id}), 400),
+        (json!({"namespace": "x", "id": id}), 404),
+        (json!({"namespace": "shop", "id": id}), 200),
+        (json!({"namespace": "shop", "id": id}), 409),
+    ] {
+        let (status, answer) = send(&node, "POST /status/retry", &body.to_string()).await;
+        assert_eq!(status, expected, "{body}: {answer}");
+    }
+    until_status(&node, "the queue lacks a handler", |it| has_problem(it, "queue_unserved")).await;
+
+    postgres.stop();
+    until_status(&node, "the database is down", |it| has_problem(it, "database_failing")).await;
+    assert_eq!(send(&node, "GET /status/jobs", "").await.1["error"]["code"], "database_down");
+}
