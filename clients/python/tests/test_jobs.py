@@ -108,6 +108,19 @@ def test_atomic_request_rolls_back_only_failed_jobs(monkeypatch: pytest.MonkeyPa
         assert cursor.fetchall() == [(1,), (3,)]
 
 
+def test_each_job_of_a_list_commits_by_itself(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(connection.settings_dict, "ATOMIC_REQUESTS", True)
+    with connection.cursor() as cursor:
+        cursor.execute("CREATE TABLE known (number int PRIMARY KEY)")
+        cursor.execute("INSERT INTO known VALUES (1), (3)")
+        cursor.execute("DROP TABLE IF EXISTS numbers")
+        column = "number int REFERENCES known DEFERRABLE INITIALLY DEFERRED"
+        cursor.execute(f"CREATE TABLE numbers ({column})")
+        answers = send([call("write", {"number": it}) for it in (1, 2, 3)])
+        assert [it["status"] for it in answers] == ["done", "error", "done"]
+        cursor.execute("DROP TABLE numbers")
+
+
 def test_other_database_sends_after_the_commit(fake: Fake) -> None:
     for user in (1, 2):
         with transaction.atomic():

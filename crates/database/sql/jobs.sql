@@ -96,6 +96,21 @@ BEGIN
     (job->>'priority')::integer, job->>'key', job->>'once');
 END $$;
 
+-- The queue's row, or else its template. All members are NULL without both.
+CREATE OR REPLACE FUNCTION waxwing._settings(in_namespace text, queue text)
+RETURNS waxwing.queues LANGUAGE plpgsql STABLE AS $$
+DECLARE
+  q waxwing.queues;
+BEGIN
+  SELECT * INTO q FROM waxwing.queues WHERE namespace = in_namespace AND name = queue;
+  IF NOT FOUND THEN
+    SELECT * INTO q FROM waxwing.queues
+    WHERE name = queue AND namespace LIKE '%*%' AND waxwing._matches(in_namespace, namespace)
+    ORDER BY length(namespace) DESC LIMIT 1;
+  END IF;
+  RETURN q;
+END $$;
+
 -- Returns the queue's row and locks it. A new one has the settings of its template.
 CREATE OR REPLACE FUNCTION waxwing._lock_queue(in_namespace text, queue text)
 RETURNS waxwing.queues LANGUAGE plpgsql AS $$
@@ -111,9 +126,7 @@ BEGIN
     INSERT INTO waxwing.queues
       (namespace, name, concurrency, group_limit, rate, timeout, attempts, calls, paused, pull)
     SELECT in_namespace, name, concurrency, group_limit, rate, timeout, attempts, calls, paused, pull
-    FROM waxwing.queues
-    WHERE name = queue AND namespace LIKE '%*%' AND waxwing._matches(in_namespace, namespace)
-    ORDER BY length(namespace) DESC LIMIT 1
+    FROM waxwing._settings(in_namespace, queue) WHERE name IS NOT NULL
     ON CONFLICT DO NOTHING;
     INSERT INTO waxwing.queues (namespace, name) VALUES (in_namespace, queue) ON CONFLICT DO NOTHING;
   END LOOP;
@@ -257,6 +270,12 @@ BEGIN
   END IF;
 END $$;
 
+CREATE OR REPLACE FUNCTION waxwing._answer_at_once(job waxwing.jobs, answer json)
+RETURNS void LANGUAGE plpgsql SET lock_timeout = '5ms' AS $$
+BEGIN
+  PERFORM waxwing._answer(job, answer);
+END $$;
+
 CREATE OR REPLACE FUNCTION waxwing.take(queue text, count integer DEFAULT 1, namespace text DEFAULT NULL)
 RETURNS TABLE (id bigint, ticket uuid, kind text, grp text, attempt integer, payload json)
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -288,7 +307,7 @@ BEGIN
   SELECT * INTO job FROM waxwing.jobs WHERE id = job_id AND ticket = job_ticket FOR UPDATE;
   IF NOT FOUND THEN
     PERFORM waxwing._refuse(409, format('the ticket for the job %s is not valid', job_id),
-      'the job has ended, or its time has; stop this attempt, and extend long jobs earlier');
+      'the job has ended or its ticket has expired; stop this attempt, and extend long jobs earlier');
   END IF;
   PERFORM waxwing._granted(job.namespace);
   RETURN job;
@@ -339,10 +358,25 @@ BEGIN
       ORDER BY due LIMIT 1000 FOR UPDATE SKIP LOCKED) ordered
   ) d WHERE j.id = d.id;
   GET DIAGNOSTICS moved = ROW_COUNT;
-  RETURN moved = 1000;
+  IF moved < 1000 THEN
+    RETURN false;
+  END IF;
+  -- Many jobs are due. The newest jobs of other groups don't wait for the group at the front.
+  SELECT * INTO job FROM waxwing.jobs WHERE status = 'scheduled' ORDER BY due LIMIT 1;
+  UPDATE waxwing.jobs j SET status = 'ready', turn = d.turn
+  FROM (
+    SELECT id, nextval('waxwing.turns') AS turn FROM (
+      SELECT * FROM (
+        SELECT id, namespace, queue, grp, due FROM waxwing.jobs
+        WHERE status = 'scheduled' AND due <= now() ORDER BY due DESC LIMIT 1000) newest
+      WHERE (namespace, queue, grp) <> (job.namespace, job.queue, job.grp) ORDER BY due, id) ordered
+  ) d WHERE j.id = (SELECT id FROM waxwing.jobs WHERE id = d.id AND status || '' = 'scheduled'
+    AND due <= now() FOR UPDATE SKIP LOCKED);
+  RETURN true;
 END $$;
 
--- Stores the results of calls.
+-- Stores the results of calls. Returns the tickets of those that must be stored again later, because
+-- an open transaction holds the `key` or `once` of an effect.
 --
 -- | outcome  | detail          | meaning                                           |
 -- | done     |                 | the answer is {"status":"done"}                   |
@@ -352,7 +386,7 @@ END $$;
 -- | down     | the reason      | no attempt; other jobs go first                   |
 -- | running  |                 | the node still waits for the answer               |
 CREATE OR REPLACE FUNCTION waxwing._store(ids bigint[], tickets uuid[], outcomes text[], details text[])
-RETURNS void LANGUAGE plpgsql AS $$
+RETURNS SETOF uuid LANGUAGE plpgsql AS $$
 DECLARE
   result record;
   job waxwing.jobs;
@@ -372,8 +406,11 @@ BEGIN
       PERFORM waxwing._fail_attempt(job, result.detail);
     ELSIF result.outcome = 'answer' THEN
       BEGIN
-        PERFORM waxwing._answer(job, result.detail::json);
-      EXCEPTION WHEN OTHERS THEN
+        PERFORM waxwing._answer_at_once(job, result.detail::json);
+      EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+        UPDATE waxwing.jobs SET due = clock_timestamp() + '15 s' WHERE id = job.id;
+        RETURN NEXT job.ticket;
+      WHEN OTHERS THEN
         GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
         PERFORM waxwing._fail_attempt(job,
           concat_ws('; ', 'the answer is invalid: ' || SQLERRM, nullif(hint, '')));
@@ -390,8 +427,11 @@ END $$;
 -- One step of the dispatcher. It stores results, and starts up to `slots` jobs from the offered
 -- queues. It then lists up to 64 queues with ready jobs that follow a given one.
 --
--- A row with an id is a job, and a row with only a queue is part of the list. A row without a
--- queue requests another sweep.
+-- | a row with     | is                                    |
+-- | an id          | a job                                 |
+-- | only a queue   | a part of the list                    |
+-- | only a ticket  | a result that must be stored again    |
+-- | nothing        | the request for another sweep         |
 CREATE OR REPLACE FUNCTION waxwing._round(
   me text, ids bigint[], tickets text[], outcomes text[], details text[], sweeps boolean,
   slots integer, namespaces text[], names text[], counts integer[],
@@ -407,7 +447,10 @@ DECLARE
   got integer;
 BEGIN
   IF cardinality(ids) > 0 THEN
-    PERFORM waxwing._store(ids, tickets::uuid[], outcomes, details);
+    FOR job_ticket IN SELECT waxwing._store(ids, tickets::uuid[], outcomes, details) LOOP
+      RETURN NEXT;
+    END LOOP;
+    job_ticket := NULL;
   ELSE
     -- If a crash loses this commit, the jobs start again.
     PERFORM set_config('synchronous_commit', 'off', true);
@@ -424,9 +467,9 @@ BEGIN
     EXIT WHEN slots <= 0;
     -- A lock would write to the disk in each idle round, and wait for the workers that pull.
     CONTINUE WHEN (SELECT grp FROM waxwing.jobs WHERE namespace = namespaces[i]
-        AND queue = names[i] AND status = 'ready' ORDER BY grp LIMIT 1) IS NULL
-      OR EXISTS (SELECT FROM waxwing.queues
-        WHERE namespace = namespaces[i] AND name = names[i] AND (pull OR paused));
+        AND queue = names[i] AND status = 'ready' ORDER BY grp LIMIT 1) IS NULL;
+    q := waxwing._settings(namespaces[i], names[i]);
+    CONTINUE WHEN q.pull OR q.paused;
     q := waxwing._lock_queue(namespaces[i], names[i]);
     CONTINUE WHEN q.pull;
     RETURN QUERY SELECT namespaces[i], names[i], j.id, j.ticket::text, j.kind,
@@ -447,11 +490,8 @@ BEGIN
     END IF;
     after_namespace := of_namespace;
     after_queue := of_queue;
-    SELECT * INTO q FROM waxwing.queues WHERE namespace = of_namespace AND name = of_queue;
-    IF NOT FOUND THEN
-      q := waxwing._lock_queue(of_namespace, of_queue);
-    END IF;
-    IF NOT (q.pull OR q.paused) THEN
+    q := waxwing._settings(of_namespace, of_queue);
+    IF (q.pull OR q.paused) IS NOT TRUE THEN
       got := got + 1;
       RETURN NEXT;
     END IF;

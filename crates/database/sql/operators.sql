@@ -50,12 +50,7 @@ RETURNS json LANGUAGE sql STABLE SET enable_seqscan = off SET jit = off AS $$
         WHERE j.queue = k.name COLLATE "C" AND j.namespace = k.namespace COLLATE "C"
           AND j.status = 'ready') AS oldest_seconds
     FROM waxwing._known_queues(in_namespace) k
-    LEFT JOIN LATERAL (
-      (SELECT * FROM waxwing.queues q WHERE q.namespace = k.namespace AND q.name = k.name)
-      UNION ALL
-      (SELECT * FROM waxwing.queues q WHERE q.name = k.name AND q.namespace LIKE '%*%'
-        AND waxwing._matches(k.namespace, q.namespace) ORDER BY length(q.namespace) DESC)
-      LIMIT 1) q ON true
+    CROSS JOIN waxwing._settings(k.namespace, k.name) q
     ORDER BY k.namespace, k.name
   ) listed
 $$;
@@ -96,7 +91,7 @@ BEGIN
 END $$;
 
 CREATE OR REPLACE FUNCTION waxwing.job_add(namespace text, queue text, jobs text)
-RETURNS json LANGUAGE plpgsql AS $$
+RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 BEGIN
   PERFORM waxwing._check_name('namespace', namespace), waxwing._check_name('queue', queue),
     waxwing._check_zero(jobs);
@@ -160,7 +155,7 @@ END $$;
 
 -- Makes a job ready. A failed one gets all its attempts again.
 CREATE OR REPLACE FUNCTION waxwing.job_retry(in_namespace text, job_id text)
-RETURNS json LANGUAGE plpgsql AS $$
+RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 DECLARE
   job json := waxwing.job_show(in_namespace, job_id);
 BEGIN
@@ -177,7 +172,7 @@ END $$;
 
 -- Deletes a job. A handler that runs it continues, but its result does not count.
 CREATE OR REPLACE FUNCTION waxwing.job_cancel(in_namespace text, job_id text)
-RETURNS json LANGUAGE plpgsql AS $$
+RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 DECLARE
   job json := waxwing.job_show(in_namespace, job_id);
 BEGIN
@@ -189,7 +184,7 @@ BEGIN
 END $$;
 
 CREATE OR REPLACE FUNCTION waxwing.job_take(namespace text, queue text, request text)
-RETURNS json LANGUAGE plpgsql AS $$
+RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 BEGIN
   PERFORM waxwing._check_members('the request', request::json, '{count}');
   RETURN json_build_object('jobs', array(
@@ -199,7 +194,7 @@ BEGIN
 END $$;
 
 CREATE OR REPLACE FUNCTION waxwing.job_extend(in_namespace text, job_id text, request text)
-RETURNS json LANGUAGE plpgsql AS $$
+RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 BEGIN
   PERFORM waxwing.job_show(in_namespace, job_id);
   PERFORM waxwing.extend(ltrim(job_id, 'job_')::bigint, (request::json->>'ticket')::uuid);
@@ -207,7 +202,7 @@ BEGIN
 END $$;
 
 CREATE OR REPLACE FUNCTION waxwing.job_finish(in_namespace text, job_id text, request text)
-RETURNS json LANGUAGE plpgsql AS $$
+RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 BEGIN
   PERFORM waxwing.job_show(in_namespace, job_id), waxwing._check_zero(request);
   PERFORM waxwing.finish(

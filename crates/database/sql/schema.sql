@@ -8,7 +8,7 @@
 DO $$
 BEGIN
   IF current_setting('server_version_num')::integer < 140000
-    OR current_setting('server_encoding') NOT IN ('UTF8', 'SQL_ASCII')
+    OR current_setting('server_encoding') <> 'UTF8'
   THEN
     RAISE EXCEPTION USING ERRCODE = 'WX409', MESSAGE = 'this database is not supported',
       HINT = 'use PostgreSQL 14 or later, with the encoding UTF8';
@@ -226,7 +226,7 @@ BEGIN
   END IF;
 END $$;
 
--- Makes `me` the dispatcher for 5 s, if it is that already or the role has been free for `wait` s.
+-- Makes `me` the dispatcher for 5 s, if `me` has the role or the role has been free for `wait` s.
 CREATE OR REPLACE FUNCTION waxwing._lead(me text, of_cluster text, wait float8)
 RETURNS boolean LANGUAGE plpgsql AS $$
 DECLARE

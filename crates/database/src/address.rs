@@ -39,7 +39,10 @@ impl Address {
             )
         };
         let (base, query) = url.split_once('?').unwrap_or((url, ""));
-        // With a second @, a part of the password would count as the host, which errors show.
+        // With another @, a part of the password would count as a name, which errors show.
+        if query.contains('@') && !base.contains('@') {
+            return Err(invalid());
+        }
         if base.matches('@').count() > 1 {
             return Err(invalid());
         }
@@ -62,6 +65,10 @@ impl Address {
             && let Ok(password) = std::env::var("PGPASSWORD")
         {
             config.password(password);
+        }
+        if config.get_hosts().len() > 1 {
+            // The driver waits forever for a paused server. So the next try must begin elsewhere.
+            config.load_balance_hosts(tokio_postgres::config::LoadBalanceHosts::Random);
         }
         if config.get_application_name().is_none() {
             config.application_name("waxwing");
@@ -123,6 +130,7 @@ mod tests {
             ("postgres://ann:x@canary@db/app", "%40"),
             ("postgres://ann:canary@db:port/app", "is invalid"),
             ("postgres://ann:x?canary=1@db/app", "is invalid"),
+            ("postgres://db/app?password=canary@db", "%40"),
             ("postgres:///app?password=canary", "has no host"),
             ("postgres://ann:canary@db/app?sslmode=on", "sslmode must be"),
             ("postgres://ann:canary@db/app?sslrootcert=/missing.pem", "/missing.pem"),

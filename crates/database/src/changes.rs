@@ -44,7 +44,8 @@ impl<'a> Change<'a> {
     pub(crate) fn messages(&self, payload_max: usize) -> serde_json::Result<Vec<Message<'a>>> {
         let read = |row: Option<&'a str>| -> serde_json::Result<_> {
             let columns: Option<Columns<'a>> = row.map(serde_json::from_str).transpose()?;
-            Ok(columns.and_then(|columns| Some((self.topic(&columns)?, columns))))
+            let Some(columns) = columns else { return Ok(None) };
+            Ok(self.topic(&columns)?.map(|topic| (topic, columns)))
         };
         let message = |topic: String, event, new: Option<&Columns<'a>>, old| {
             let mut payload = self.payload(new, old, self.too_large)?;
@@ -67,14 +68,20 @@ impl<'a> Change<'a> {
         }
     }
 
-    fn topic(&self, row: &Columns<'_>) -> Option<String> {
+    fn topic(&self, row: &Columns<'_>) -> serde_json::Result<Option<String>> {
         let (mut topic, mut rest) = (String::new(), self.template);
         while let Some(end) = rest.find('}') {
             if let Some((text, column)) = rest[..end].rsplit_once('{') {
-                let value = row.get(column)?.get();
+                let missing = || {
+                    serde::de::Error::custom(format!(
+                        "the table has no column {column}; call unwatch, and watch it again"
+                    ))
+                };
+                let value = row.get(column).ok_or_else::<serde_json::Error, _>(missing)?.get();
                 topic += text;
                 match serde_json::from_str::<Option<String>>(value) {
-                    Ok(text) => topic += &text?,
+                    Ok(Some(text)) => topic += &text,
+                    Ok(None) => return Ok(None),
                     Err(_) => topic += value,
                 }
             } else {
@@ -82,7 +89,7 @@ impl<'a> Change<'a> {
             }
             rest = &rest[end + 1..];
         }
-        Some(topic + rest)
+        Ok(Some(topic + rest))
     }
 
     fn payload(

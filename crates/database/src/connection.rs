@@ -14,6 +14,8 @@ use tokio_postgres::types::{ToSql, Type};
 use crate::{Address, DatabaseError};
 
 const CONNECTIONS_MAX: usize = 4;
+/// With several hosts, each try begins with a random one.
+const CONNECT_TRIES: u32 = 3;
 /// Time limit for getting a connection, and again for the answer.
 pub(crate) const CALL_TIME_MAX: Duration = Duration::from_secs(10);
 
@@ -72,7 +74,13 @@ impl Database {
     }
 
     pub(crate) async fn client(&self) -> Result<Client, DatabaseError> {
-        Ok(timeout(CALL_TIME_MAX, Box::pin(self.0.get())).await.map_err(|_| no_answer())??)
+        for _ in 0..CONNECT_TRIES {
+            if let Ok(client) = timeout(CALL_TIME_MAX / CONNECT_TRIES, Box::pin(self.0.get())).await
+            {
+                return Ok(client?);
+            }
+        }
+        Err(no_answer())
     }
 }
 

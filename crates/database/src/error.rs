@@ -54,6 +54,10 @@ impl From<tokio_postgres::Error> for DatabaseError {
             "WX409" => ("conflict", own_hint),
             "WX413" => ("payload_too_large", own_hint),
             "WXCLU" => ("database_of_other_cluster", own_hint),
+            "55P03" => {
+                let message = "an open transaction holds this job, its key or its queue";
+                return Self::new("conflict", message, "try again when the transaction has ended");
+            }
             "3F000" | "42883" | "42P01" => return Self::no_schema(),
             "28000" | "28P01" => {
                 ("database_login", "check the user and the password in the URL, and pg_hba.conf")

@@ -46,7 +46,7 @@ pub(crate) struct QueueName {
 }
 
 impl QueueName {
-    /// `None` for the row that requests another sweep.
+    /// `None` for a row without a queue.
     fn of(row: &Row) -> Option<Self> {
         Some(Self { namespace: row.get::<_, Option<String>>(0)?, queue: row.get(1) })
     }
@@ -81,6 +81,8 @@ struct Rounds {
     ended: mpsc::Sender<Ended>,
     running: HashSet<Ticket>,
     results: Vec<(Ticket, Outcome)>,
+    /// Results whose effects wait for a lock. They are stored again with the next extension.
+    postponed: Vec<(Ticket, Outcome)>,
     outages: HashMap<QueueName, Outage>,
     listed: Vec<QueueName>,
     /// The next list begins after this queue.
@@ -98,6 +100,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         ended,
         running: HashSet::new(),
         results: Vec::new(),
+        postponed: Vec::new(),
         outages: HashMap::new(),
         listed: Vec::new(),
         cursor: QueueName::default(),
@@ -135,7 +138,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
 
 impl Rounds {
     fn open(&self) -> usize {
-        self.running.len() + self.results.len()
+        self.running.len() + self.results.len() + self.postponed.len()
     }
 
     fn note_end(&mut self, Ended { name, outage, results }: Ended) {
@@ -194,11 +197,25 @@ impl Rounds {
     /// Returns whether the next round should follow at once.
     async fn round(&mut self) -> Result<bool, DatabaseError> {
         let (now, dispatches) = (self.shared.deps.clock.now(), self.shared.dispatches());
-        let slots = if dispatches { CALLS_MAX.saturating_sub(self.running.len()) } else { 0 };
+        let slots = if dispatches {
+            CALLS_MAX.saturating_sub(self.running.len() + self.postponed.len())
+        } else {
+            0
+        };
         let offers = self.offers(slots, now);
         let (sweeps, extends) = (now >= self.next_sweep, now >= self.next_extension);
+        if extends {
+            self.results.append(&mut self.postponed);
+        }
         let rows = self.call(&offers, slots, sweeps, extends).await?;
-        self.results.clear();
+        let is_job = |row: &Row| row.get::<_, Option<i64>>(2).is_some();
+        let unstored: HashSet<&str> = rows
+            .iter()
+            .filter(|row| !is_job(row))
+            .filter_map(|row| row.get::<_, Option<&str>>(3))
+            .collect();
+        let results = self.results.drain(..);
+        self.postponed.extend(results.filter(|(ticket, _)| unstored.contains(&*ticket.text)));
         if extends {
             self.next_extension = now + EXTEND_INTERVAL;
             self.outages.retain(|_, outage| now.since(outage.last_failure) < OUTAGE_TIME);
@@ -207,13 +224,13 @@ impl Rounds {
             self.next_sweep = now + POLL_MAX / 2;
         }
         let (mut has_more, mut listed) = (false, Vec::new());
-        let is_job = |row: &Row| row.get::<_, Option<i64>>(2).is_some();
         let of_one_queue = |one: &Row, next: &Row| {
             let text = |row, at| Row::get::<_, &str>(row, at);
             is_job(one) && is_job(next) && [0, 1].iter().all(|at| text(one, *at) == text(next, *at))
         };
         for rows in rows.chunk_by(of_one_queue) {
             match QueueName::of(&rows[0]) {
+                None if rows[0].get::<_, Option<&str>>(3).is_some() => {}
                 None => (has_more, self.next_sweep) = (true, now),
                 Some(name) if !is_job(&rows[0]) => listed.push(name),
                 Some(name) => {

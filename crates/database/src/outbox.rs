@@ -89,7 +89,12 @@ async fn publish(shared: &Shared, rows: &[Row]) -> bool {
         let batch = Messages::of_event(event, run.iter().map(|(_, it)| it.payload.as_bytes()));
         match broker.publish_for_database(namespace, topic, batch).await {
             Ok(publish) => enqueued.push(publish),
-            Err(error) => dropped.add(run.len(), namespace.as_str(), topic, error.to_string()),
+            Err(error) => dropped.add(
+                run.len(),
+                namespace.as_str(),
+                topic,
+                format!("{error}; {}", error.hint()),
+            ),
         }
     }
     let confirmed = join_all(enqueued.into_iter().map(EnqueuedPublish::confirmed)).await;
@@ -118,7 +123,9 @@ fn read<'a>(shared: &Shared, row: &'a Row) -> Result<(Namespace, Vec<Message<'a>
         None => {
             let payload = new.unwrap_or("null");
             if payload.len() > payload_max {
-                return Err(format!("the payload is over the limit of {payload_max} bytes"));
+                return Err(format!(
+                    "the payload has more than {payload_max} bytes; send less, or raise the limit"
+                ));
             }
             vec![Message { topic: topic.into(), event: row.get(3), payload: payload.into() }]
         }
@@ -148,6 +155,6 @@ impl Dropped {
     fn report(self) {
         let Self { count, first: Some((namespace, topic, why)) } = self else { return };
         metrics::counter!(names::OUTBOX_MESSAGES, "reason" => "dropped").increment(count as u64);
-        log::warn!(count, %namespace, %topic, "dropped messages of the outbox: {why}; change the message, or raise the limit");
+        log::warn!(count, %namespace, %topic, "dropped messages of the outbox: {why}");
     }
 }

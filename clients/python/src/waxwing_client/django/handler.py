@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Awaitable, Callable
+from contextlib import ExitStack
 from functools import wraps
 from inspect import isawaitable, iscoroutinefunction
 from typing import Any, cast
@@ -11,6 +12,7 @@ from typing import Any, cast
 from asgiref.sync import async_to_sync, sync_to_async
 from django.core.exceptions import ImproperlyConfigured
 from django.core.signals import got_request_exception
+from django.db import connections, transaction
 from django.http import HttpRequest, HttpResponse
 
 from ..errors import SettingError, WaxwingError
@@ -55,13 +57,30 @@ def handler(
         request = _read(http_request)
         if isinstance(request, HttpResponse):
             return request
-        answers = [
-            _own(it, request, http_request) if _is_own(it) else _finish(function(it))
-            for it in request.calls
-        ]
-        return _respond(request, answers)
+        with ExitStack() as stack:
+            if any(it.type != "job" for it in request.calls):
+                for alias, database in connections.settings.items():
+                    if database["ATOMIC_REQUESTS"] and alias not in set(non_atomic):
+                        stack.enter_context(transaction.atomic(alias))
+            answers = [
+                _own(it, request, http_request) if _is_own(it) else _finish(function(it))
+                for it in request.calls
+            ]
+            return _respond(request, answers)
 
+    non_atomic = _AllAliases(getattr(function, "_non_atomic_requests", ()))
+    vars(synchronous)["_non_atomic_requests"] = non_atomic
     return _exempt(synchronous)
+
+
+class _AllAliases(set[str]):
+    """Turns Django's `ATOMIC_REQUESTS` off for a view, because each job commits by itself.
+
+    The view opens the transactions for other calls, except for the members of this set.
+    """
+
+    def __contains__(self, alias: object) -> bool:
+        return True
 
 
 def _is_own(call: Call) -> bool:
