@@ -6,6 +6,7 @@ pub mod binary;
 pub mod figures;
 pub mod gate;
 pub mod ports;
+pub mod postgres;
 pub mod process;
 pub mod rng;
 pub mod wait;

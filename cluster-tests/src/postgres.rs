@@ -1,0 +1,311 @@
+//! A temporary PostgreSQL on loopback, and a client for it.
+//!
+//! A shell starts each server, and stops it when the shell's standard input closes. So no server
+//! remains if the test process is killed.
+
+use std::fs::{self, File};
+use std::net::SocketAddr;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::{Pid, Uid, User};
+use serde_json::Value;
+use tempfile::TempDir;
+use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
+use waxwing_runtime::supervise::{Shutdown, Supervisor, Task};
+
+use crate::ports::reserve_tcp;
+use crate::process::tail;
+use crate::wait::{eventually, within};
+
+/// The password of the superuser `postgres`.
+pub const PASSWORD: &str = "pw-7f3a9c";
+
+/// A server that stops waits for the clients that have not logged in yet.
+const SETTINGS: &str = "listen_addresses = '127.0.0.1'\nunix_socket_directories = ''\n\
+    fsync = off\nshared_buffers = 16MB\ndynamic_shared_memory_type = mmap\n\
+    authentication_timeout = 15s\n";
+
+#[derive(Debug)]
+pub struct Postgres {
+    /// Declared before `dir`, because fields are dropped in order.
+    server: Option<Server>,
+    address: SocketAddr,
+    paused: Vec<Pid>,
+    dir: TempDir,
+}
+
+impl Postgres {
+    /// Starts a server whose database `postgres` has the schema `waxwing`.
+    pub async fn start() -> Self {
+        let postgres = Self::start_empty().await;
+        postgres.load_schema().await;
+        postgres
+    }
+
+    /// Starts a server without the schema. Panics if PostgreSQL is not installed.
+    pub async fn start_empty() -> Self {
+        let dir = tempfile::Builder::new().prefix("waxwing-postgres-").tempdir();
+        let dir = dir.expect("create a directory");
+        let mut postgres = Self { server: None, address: reserve_tcp(), paused: Vec::new(), dir };
+        postgres.create_data();
+        postgres.restart().await;
+        postgres
+    }
+
+    pub async fn load_schema(&self) {
+        self.connect().await.run(&waxwing_database::migration_sql()).await;
+    }
+
+    pub const fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// The URL of the superuser.
+    pub fn url(&self) -> String {
+        self.url_of("postgres", PASSWORD)
+    }
+
+    pub fn url_of(&self, role: &str, password: &str) -> String {
+        format!("postgres://{role}:{password}@{}/postgres", self.address)
+    }
+
+    /// Connects as the superuser.
+    pub async fn connect(&self) -> Sql {
+        Sql::connect(&self.url()).await.expect("connect to PostgreSQL")
+    }
+
+    /// The server's data directory.
+    pub fn data(&self) -> PathBuf {
+        self.dir.path().join("data")
+    }
+
+    /// Writes a file into the data directory that only the server can read.
+    pub fn write_file(&self, name: &str, content: &str) -> PathBuf {
+        let path = self.data().join(name);
+        fs::write(&path, content).expect("write a file");
+        hand_over(&path);
+        path
+    }
+
+    /// Stops the server without a checkpoint, like a crash.
+    pub fn stop(&mut self) {
+        self.resume();
+        self.server = None;
+    }
+
+    /// Starts the server again on the same port, and waits until it accepts connections.
+    pub async fn restart(&mut self) {
+        self.stop();
+        let (log, port) = (self.dir.path().join("postgres.log"), self.address.port().to_string());
+        let data = self.data().display().to_string();
+        self.server = Some(Server::start(&program("postgres"), &["-D", &data, "-p", &port], &log));
+        eventually("PostgreSQL accepts connections", async || {
+            Sql::connect(&self.url()).await.map_err(|error| format!("{error}\n{}", tail(&log, 10)))
+        })
+        .await;
+    }
+
+    /// Sends SIGSTOP to the server and its sessions. Their connections stay open.
+    pub async fn pause(&mut self) {
+        let sql = self.connect().await;
+        let pid = |text: &str| Pid::from_raw(text.parse().expect("a process id"));
+        let file = fs::read_to_string(self.data().join("postmaster.pid")).expect("read the id");
+        let postmaster = pid(file.lines().next().unwrap_or_default());
+        kill(postmaster, Signal::SIGSTOP).expect("pause the server");
+        self.paused.push(postmaster);
+        let sessions = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'client backend'";
+        for session in sql.column(sessions).await.iter().map(|text| pid(text)) {
+            if kill(session, Signal::SIGSTOP).is_ok() {
+                self.paused.push(session);
+            }
+        }
+    }
+
+    pub fn resume(&mut self) {
+        for process in self.paused.drain(..) {
+            let _ = kill(process, Signal::SIGCONT);
+        }
+    }
+
+    /// Copies a data directory that is kept beside the test programs, because `initdb` is slow.
+    fn create_data(&self) {
+        let version = run(Command::new(program("initdb")).arg("--version"));
+        let version = version.split_whitespace().nth(2).unwrap_or_default();
+        let exe = std::env::current_exe().expect("get the path of this test");
+        let template = exe.with_file_name(format!("postgres-{version}"));
+        let lock = File::create(exe.with_file_name("postgres.lock")).expect("create the lock");
+        lock.lock().expect("lock the template");
+        let (data, complete) = (self.data(), template.join("complete"));
+        if complete.exists() {
+            run(Command::new("cp").arg("-R").arg(&template).arg(&data));
+        } else {
+            let password = self.dir.path().join("password");
+            fs::write(&password, PASSWORD).expect("write the password");
+            hand_over(self.dir.path());
+            run(unprivileged(&program("initdb"))
+                .args(["--username=postgres", "--auth=scram-sha-256", "--encoding=UTF8"])
+                .args(["--no-locale", "--no-sync", "--wal-segsize=1", "--pwfile"])
+                .args([&password, &data]));
+            let _ = fs::remove_dir_all(&template);
+            run(Command::new("cp").arg("-R").arg(&data).arg(&template));
+            fs::write(complete, "").expect("mark the template");
+        }
+        fs::write(data.join("postgresql.auto.conf"), SETTINGS).expect("write the settings");
+        hand_over(self.dir.path());
+    }
+}
+
+impl Drop for Postgres {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
+/// PostgreSQL or PgBouncer, until this value is dropped. Old PgBouncers ignore SIGQUIT.
+#[derive(Debug)]
+pub struct Server {
+    shell: Child,
+}
+
+impl Server {
+    pub fn start(program: &Path, args: &[&str], log: &Path) -> Self {
+        let script = "\"$@\" & read line; kill -CONT $!; kill -QUIT $!; kill $!; wait";
+        let log = File::options().create(true).append(true).open(log).expect("open the log");
+        let mut shell = unprivileged(Path::new("sh"));
+        shell.args(["-c", script, "sh"]).arg(program).args(args);
+        shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log);
+        // In its own group, the shell survives a signal to the group of the test.
+        Self { shell: shell.process_group(0).spawn().expect("start a shell") }
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        // This closes the standard input first.
+        let _ = self.shell.wait();
+    }
+}
+
+/// Finds a program of PostgreSQL, or `pgbouncer`. Panics with the command that installs it.
+pub fn program(name: &str) -> PathBuf {
+    let mut folders = Vec::new();
+    for parent in ["/usr/lib/postgresql", "/opt/homebrew/opt", "/usr/local/opt"] {
+        let entries = fs::read_dir(parent).into_iter().flatten().flatten();
+        folders.extend(entries.map(|entry| entry.path().join("bin")));
+    }
+    folders.sort_by(|a, b| b.cmp(a));
+    folders.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
+    folders.push(PathBuf::from("/usr/sbin"));
+    let found = folders.iter().map(|folder| folder.join(name)).find(|path| path.is_file());
+    found.unwrap_or_else(|| {
+        panic!(
+            "{name} is not installed; run `sudo apt-get install postgresql pgbouncer` \
+             or `brew install postgresql pgbouncer`"
+        )
+    })
+}
+
+/// The user that runs servers if the test runs as root, because they refuse to run as root.
+fn server_user() -> Option<User> {
+    let find = |name| User::from_name(name).ok().flatten();
+    let user = || find("postgres").or_else(|| find("nobody")).expect("the user nobody exists");
+    Uid::effective().is_root().then(user)
+}
+
+fn unprivileged(program: &Path) -> Command {
+    let mut command = Command::new(program);
+    command.current_dir("/").env("LC_ALL", "C");
+    if let Some(user) = server_user() {
+        command.uid(user.uid.as_raw()).gid(user.gid.as_raw());
+    }
+    command
+}
+
+/// Makes the server's user the only one with access to `path`.
+fn hand_over(path: &Path) {
+    run(Command::new("chmod").args(["-R", "go-rwx"]).arg(path));
+    if let Some(user) = server_user() {
+        run(Command::new("chown").args(["-R", &user.name]).arg(path));
+    }
+}
+
+fn run(command: &mut Command) -> String {
+    let output = command.output().unwrap_or_else(|error| panic!("run {command:?}: {error}"));
+    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+/// A session. A text may have several statements, and `BEGIN` lasts beyond its call.
+#[derive(Debug)]
+pub struct Sql {
+    pub client: Client,
+}
+
+impl Sql {
+    pub async fn connect(url: &str) -> Result<Self, String> {
+        let connected = within("PostgreSQL responds", tokio_postgres::connect(url, NoTls)).await;
+        let (client, connection) = connected.map_err(|error| describe(&error))?;
+        // The task ends with the client.
+        let task = Task::Client("postgres".to_owned());
+        Supervisor::new(Shutdown::new()).spawn(task, async move {
+            let _ = connection.await;
+        });
+        Ok(Self { client })
+    }
+
+    /// Returns the first column of all rows, with "" for NULL. An error has the form
+    /// `SQLSTATE: message; hint`.
+    pub async fn try_column(&self, sql: &str) -> Result<Vec<String>, String> {
+        let messages = within(sql, self.client.simple_query(sql)).await;
+        let first = |message: SimpleQueryMessage| match message {
+            SimpleQueryMessage::Row(row) => Some(row.get(0).unwrap_or_default().to_owned()),
+            _ => None,
+        };
+        Ok(messages.map_err(|error| describe(&error))?.into_iter().filter_map(first).collect())
+    }
+
+    pub async fn column(&self, sql: &str) -> Vec<String> {
+        self.try_column(sql).await.unwrap_or_else(|error| panic!("{sql:.300}: {error}"))
+    }
+
+    pub async fn run(&self, sql: &str) {
+        self.column(sql).await;
+    }
+
+    /// Returns the first column of the last row, or "" if there is no row.
+    pub async fn text(&self, sql: &str) -> String {
+        self.column(sql).await.pop().unwrap_or_default()
+    }
+
+    pub async fn json(&self, sql: &str) -> Value {
+        let text = self.text(sql).await;
+        serde_json::from_str(&text).unwrap_or_else(|error| panic!("{sql}: {error}: {text}"))
+    }
+
+    /// Returns the error of a statement that must fail.
+    pub async fn error(&self, sql: &str) -> String {
+        match self.try_column(sql).await {
+            Ok(rows) => panic!("{sql} succeeded with {rows:?}"),
+            Err(error) => error,
+        }
+    }
+
+    /// Waits until `text` returns `expected`.
+    pub async fn until(&self, sql: &str, expected: &str) {
+        eventually(&format!("{sql} returns {expected}"), async || match self.text(sql).await {
+            text if text == expected => Ok(()),
+            text => Err(text),
+        })
+        .await;
+    }
+}
+
+fn describe(error: &tokio_postgres::Error) -> String {
+    match error.as_db_error() {
+        Some(it) => format!("{}: {}; {}", it.code().code(), it.message(), it.hint().unwrap_or("")),
+        None => format!("{error:?}"),
+    }
+}
