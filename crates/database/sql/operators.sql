@@ -299,7 +299,7 @@ BEGIN
   EXECUTE format('GRANT USAGE ON SCHEMA waxwing TO %I', grantee);
   EXECUTE format('GRANT EXECUTE ON FUNCTION waxwing.publish, waxwing.enqueue, waxwing.take, '
     'waxwing.extend, waxwing.finish, waxwing.watch, waxwing.unwatch, waxwing.store_watch, '
-    'waxwing.delete_watches, waxwing.changed TO %I', grantee);
+    'waxwing.delete_watches, waxwing.read_change, waxwing.changed TO %I', grantee);
   RETURN '{}';
 END $$;
 

@@ -29,38 +29,51 @@ RETURNS text[] LANGUAGE sql IMMUTABLE AS $$
   SELECT array(SELECT found[1] FROM regexp_matches(topic, '\{([^{}]*)\}', 'g') found)
 $$;
 
--- The trigger of a watch. It parses no JSON, so no value of a row can make the write fail. The
--- argument counts only for the table that the watch was stored for.
+-- The first trigger of a watch. It has only the writer's rights, because `to_json` runs the casts
+-- of the table's owner. It reads no JSON, so no value of a row can make the write fail. The
+-- argument is the topic.
+CREATE OR REPLACE FUNCTION waxwing.read_change()
+RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+  new_row text := to_json(NEW);
+  old_row text := to_json(OLD);
+  too_large boolean := greatest(octet_length(new_row), octet_length(old_row)) > 1048576;
+  reduce text;
+BEGIN
+  IF too_large THEN
+    SELECT format('SELECT to_json(r.*) FROM (SELECT %s) r',
+      string_agg(format('($1).%I', attname), ','))
+    INTO reduce FROM pg_attribute
+    WHERE attrelid = TG_RELID AND (strpos(TG_ARGV[0], '{' || attname || '}') > 0 OR attnum IN (
+      SELECT unnest(indkey) FROM pg_index WHERE indrelid = TG_RELID AND indisprimary));
+    IF new_row IS NOT NULL THEN EXECUTE reduce INTO new_row USING NEW; END IF;
+    IF old_row IS NOT NULL THEN EXECUTE reduce INTO old_row USING OLD; END IF;
+  END IF;
+  -- JSON contains no unescaped control character. An assignment is faster than PERFORM.
+  reduce := set_config('waxwing.change', concat(new_row, chr(1), old_row, chr(1), too_large), true);
+  RETURN NULL;
+END $$;
+
+-- The second trigger of a watch. It clears the setting, because a writer may lack the right to read
+-- the row. The argument counts only for the table that the watch was stored for.
 CREATE OR REPLACE FUNCTION waxwing.changed()
 RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
+  parts text[] := string_to_array(current_setting('waxwing.change', true), chr(1), '');
+  cleared text := set_config('waxwing.change', '', true);
   w waxwing.watches;
-  new_row json;
-  old_row json;
-  too_large boolean;
-  reduce text;
 BEGIN
   SELECT * INTO w FROM waxwing.watches WHERE id = TG_ARGV[0]::bigint;
-  IF NOT FOUND OR TG_WHEN <> 'AFTER' THEN
+  IF NOT FOUND OR parts[3] IS NULL THEN
     RETURN NULL;
   ELSIF w.relation <> TG_RELID THEN
     IF w.relation NOT IN (SELECT pg_partition_ancestors(TG_RELID)) THEN
       RETURN NULL;
     END IF;
   END IF;
-  new_row := to_json(NEW);
-  old_row := to_json(OLD);
-  too_large := greatest(octet_length(new_row::text), octet_length(old_row::text)) > 1048576;
-  IF too_large THEN
-    SELECT format('SELECT to_json(r.*) FROM (SELECT %s) r', string_agg(format('($1).%I', attname), ','))
-    INTO reduce FROM pg_attribute
-    WHERE attrelid = TG_RELID AND attname = ANY (w.keys || waxwing._topic_columns(w.topic));
-    IF new_row IS NOT NULL THEN EXECUTE reduce INTO new_row USING NEW; END IF;
-    IF old_row IS NOT NULL THEN EXECUTE reduce INTO old_row USING OLD; END IF;
-  END IF;
   INSERT INTO waxwing.outbox (namespace, topic, event, payload, old, columns, keys, too_large, size)
-  VALUES (w.namespace, w.topic, lower(TG_OP), new_row, old_row, w.columns, w.keys, too_large,
-    coalesce(octet_length(new_row::text), 0) + coalesce(octet_length(old_row::text), 0));
+  VALUES (w.namespace, w.topic, lower(TG_OP), parts[1]::json, parts[2]::json, w.columns, w.keys,
+    parts[3]::boolean, coalesce(octet_length(parts[1]), 0) + coalesce(octet_length(parts[2]), 0));
   PERFORM waxwing._wake('outbox');
   RETURN NULL;
 END $$;
@@ -112,9 +125,12 @@ CREATE OR REPLACE FUNCTION waxwing.watch(
 ) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
   watch bigint := waxwing.store_watch(relation, topic, columns, namespace);
+  command text := 'CREATE OR REPLACE TRIGGER %I AFTER INSERT OR UPDATE OR DELETE ON %s '
+    'FOR EACH ROW EXECUTE FUNCTION waxwing.%I(%L)';
 BEGIN
-  EXECUTE format('CREATE OR REPLACE TRIGGER %I AFTER INSERT OR UPDATE OR DELETE ON %s '
-    'FOR EACH ROW EXECUTE FUNCTION waxwing.changed(%L)', 'waxwing_' || watch, relation, watch);
+  -- The triggers of a row run in the order of their names.
+  EXECUTE format(command, 'waxwing_' || watch || '_read', relation, 'read_change', topic);
+  EXECUTE format(command, 'waxwing_' || watch || '_store', relation, 'changed', watch);
 END $$;
 
 -- The half of `unwatch` that needs the rights of the schema's owner.
@@ -133,7 +149,8 @@ DECLARE
   watch bigint;
 BEGIN
   FOR watch IN SELECT waxwing.delete_watches(relation, topic) LOOP
-    EXECUTE format('DROP TRIGGER IF EXISTS %I ON %s', 'waxwing_' || watch, relation);
+    EXECUTE format('DROP TRIGGER IF EXISTS %I ON %s', 'waxwing_' || watch || '_read', relation);
+    EXECUTE format('DROP TRIGGER IF EXISTS %I ON %s', 'waxwing_' || watch || '_store', relation);
   END LOOP;
 END $$;
 
