@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
 use tokio_postgres::Config;
-use tokio_postgres::config::{Host, TargetSessionAttrs};
+use tokio_postgres::config::{Host, SslMode, TargetSessionAttrs};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::tls::TlsOptions;
@@ -16,9 +16,18 @@ const EXAMPLE: &str = "postgres://user:password@host:5432/database";
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(3);
 /// Time after which a connection to a host that has vanished ends.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
-/// Options that Prisma and Rails read, and that say nothing about the server.
-const FOREIGN_OPTIONS: [&str; 6] =
-    ["schema", "pgbouncer", "connection_limit", "pool_timeout", "pool", "encoding"];
+/// Options of Prisma, Rails and libpq that say nothing about the server.
+const FOREIGN_OPTIONS: [&str; 9] = [
+    "client_encoding",
+    "fallback_application_name",
+    "sslcompression",
+    "schema",
+    "pgbouncer",
+    "connection_limit",
+    "pool_timeout",
+    "pool",
+    "encoding",
+];
 
 #[derive(Clone)]
 pub struct Address {
@@ -46,17 +55,25 @@ impl Address {
         if base.matches('@').count() > 1 {
             return Err(invalid());
         }
-        let (mut tls, mut others) = (TlsOptions::default(), Vec::new());
+        let (mut tls, mut others) = (TlsOptions::from_environment(), Vec::new());
         for option in query.split('&').filter(|option| !option.is_empty()) {
             let (name, value) = option.split_once('=').ok_or_else(invalid)?;
             let value = percent_decode_str(value).decode_utf8().map_err(|_| invalid())?;
-            if !tls.set(name, &value) && !FOREIGN_OPTIONS.contains(&name) {
+            let is_ignored = FOREIGN_OPTIONS.contains(&name)
+                || matches!(option, "gssencmode=disable" | "gssencmode=prefer");
+            if !tls.set(name, &value) && !is_ignored {
                 others.push(option);
             }
         }
-        let mut config: Config =
-            format!("{base}?{}", others.join("&")).parse().map_err(|_| invalid())?;
-        if config.get_hosts().is_empty() && config.get_hostaddrs().is_empty() {
+        let mut config = read_config(base, &others).ok_or_else(invalid)?;
+        if config.get_hosts().is_empty() {
+            // TLS needs a name.
+            let names: Vec<_> = config.get_hostaddrs().iter().map(ToString::to_string).collect();
+            for name in names {
+                config.host(name);
+            }
+        }
+        if config.get_hosts().is_empty() {
             return Err(format!(
                 "the URL of the database has no host; write {EXAMPLE}, or add ?host=/var/run/postgresql"
             ));
@@ -81,8 +98,37 @@ impl Address {
             .tcp_user_timeout(SILENCE_MAX)
             .keepalives_idle(SILENCE_MAX)
             .ssl_mode(tls.mode()?);
+        if config.get_hostaddrs().is_empty()
+            && config.get_hosts().iter().all(|host| matches!(host, Host::Unix(_)))
+        {
+            config.ssl_mode(SslMode::Disable);
+        }
         Ok(Self { config, tls: tls.connector()? })
     }
+}
+
+/// The options `host` and `port` replace those before the path. tokio-postgres would add them.
+fn read_config(base: &str, options: &[&str]) -> Option<Config> {
+    let given = |name: &str| options.iter().find_map(|option| option.strip_prefix(name));
+    let (host, port) = (given("host="), given("port="));
+    if host.is_none() && port.is_none() {
+        return format!("{base}?{}", options.join("&")).parse().ok();
+    }
+    let start = base.find('@').map_or(base.find("//")? + 2, |at| at + 1);
+    let (before, rest) = base.split_at(start);
+    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let mut config: Config = format!("{before}{path}?{}", options.join("&")).parse().ok()?;
+    let replaced: Config = format!("postgres://{authority}").parse().ok()?;
+    for replaced in replaced.get_hosts().iter().filter(|_| host.is_none()) {
+        match replaced {
+            Host::Tcp(name) => config.host(name),
+            Host::Unix(path) => config.host_path(path),
+        };
+    }
+    for replaced in replaced.get_ports().iter().filter(|_| port.is_none()) {
+        config.port(*replaced);
+    }
+    Some(config)
 }
 
 impl fmt::Display for Address {
@@ -118,6 +164,9 @@ mod tests {
             ("postgres://ann:canary@db/app\r\n", "postgres://ann@db:5432/app"),
             ("postgresql://a:1,[::1]:2/app?password=canary", "postgres://a:1,[::1]:2/app"),
             ("postgres://db/app?sslmode=require&schema=public", "postgres://db:5432/app"),
+            ("postgres://ann:canary@db/app?port=1&ssl=true", "postgres://ann@db:1/app"),
+            ("postgres://db:1/app?host=/run&gssencmode=disable", "postgres:///run:1/app"),
+            ("postgres:///app?hostaddr=127.0.0.1", "postgres://127.0.0.1:5432/app"),
         ] {
             assert_eq!(format!("{:?}", Address::parse(url).unwrap()), shown);
         }

@@ -7,22 +7,30 @@
 //! | `require` | yes | with `sslrootcert` | no |
 //! | `verify-ca` | yes | yes | no |
 //! | `verify-full` | yes | yes | yes |
+//!
+//! The manual of PostgreSQL creates certificates that rustls refuses: self-signed authorities,
+//! names without `subjectAltName`, and version 1. The verifier accepts the first two. It accepts
+//! version 1 only with TLS 1.3, and if it checks no authority.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{
+    WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature_with_raw_key,
+};
 use rustls::server::ParsedCertificate;
-use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
+};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use tokio_postgres::config::SslMode;
 use tokio_postgres_rustls::MakeRustlsConnect;
 use waxwing_config::secrets::{read_private, read_public};
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct TlsOptions {
     mode: Option<String>,
     roots: Option<String>,
@@ -31,9 +39,21 @@ pub(crate) struct TlsOptions {
 }
 
 impl TlsOptions {
+    /// The defaults for options that the URL leaves out.
+    pub(crate) fn from_environment() -> Self {
+        let read = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
+        Self {
+            mode: read("PGSSLMODE"),
+            roots: read("PGSSLROOTCERT"),
+            certificate: read("PGSSLCERT"),
+            key: read("PGSSLKEY"),
+        }
+    }
+
     /// Returns false if the option does not concern TLS.
     pub(crate) fn set(&mut self, name: &str, value: &str) -> bool {
         let option = match name {
+            "ssl" if value == "true" => return self.set("sslmode", "require"),
             "sslmode" => &mut self.mode,
             "sslrootcert" => &mut self.roots,
             "sslcert" => &mut self.certificate,
@@ -67,10 +87,15 @@ impl TlsOptions {
 
     pub(crate) fn connector(&self) -> Result<MakeRustlsConnect, String> {
         let checks_name = self.checks_name();
+        let mut own = Vec::new();
         let trusted = match self.roots.as_deref() {
+            _ if self.mode.as_deref() == Some("disable") => None,
             None if !checks_name => None,
             None | Some("system") => Some(rustls_native_certs::load_native_certs().certs),
-            Some(path) => Some(certificates("sslrootcert", path)?),
+            Some(path) => {
+                own = certificates("sslrootcert", path)?;
+                Some(own.clone())
+            }
         };
         let roots = trusted.map(|trusted| {
             let mut roots = RootCertStore::empty();
@@ -85,6 +110,7 @@ impl TlsOptions {
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(Verifier {
                 roots,
+                own,
                 checks_name,
                 algorithms,
             }));
@@ -117,6 +143,8 @@ fn certificates(option: &str, path: &str) -> Result<Vec<CertificateDer<'static>>
 struct Verifier {
     /// `None` accepts any certificate.
     roots: Option<RootCertStore>,
+    /// The certificates in the file `sslrootcert`.
+    own: Vec<CertificateDer<'static>>,
     checks_name: bool,
     algorithms: WebPkiSupportedAlgorithms,
 }
@@ -132,8 +160,17 @@ impl ServerCertVerifier for Verifier {
     ) -> Result<ServerCertVerified, rustls::Error> {
         if let Some(roots) = &self.roots {
             let (parsed, all) = (ParsedCertificate::try_from(certificate)?, self.algorithms.all);
-            verify_server_cert_signed_by_trust_anchor(&parsed, roots, chain, now, all)?;
-            if self.checks_name {
+            match verify_server_cert_signed_by_trust_anchor(&parsed, roots, chain, now, all) {
+                // This error comes after the check of the dates, and has no variant in rustls.
+                Err(error)
+                    if format!("{error:?}").contains("CaUsedAsEndEntity")
+                        && self.own.iter().any(|own| own.as_ref() == certificate.as_ref()) => {}
+                result => result?,
+            }
+            let is_common_name = |it: &[u8]| {
+                !self.own.is_empty() && it.eq_ignore_ascii_case(name.to_str().as_bytes())
+            };
+            if self.checks_name && !only_name(certificate).is_some_and(is_common_name) {
                 verify_server_name(&parsed, name)?;
             }
         }
@@ -155,10 +192,55 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, certificate, signature, &self.algorithms)
+        let key = fields(certificate).nth(PUBLIC_KEY).ok_or(CertificateError::BadEncoding)?;
+        verify_tls13_signature_with_raw_key(message, &key.into(), signature, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.algorithms.supported_schemes()
     }
+}
+
+/// Positions in `fields`.
+const SUBJECT: usize = 4;
+const PUBLIC_KEY: usize = 5;
+/// Object identifiers in DER.
+const COMMON_NAME: &[u8] = &[6, 3, 85, 4, 3];
+const ALTERNATIVE_NAMES: &[u8] = &[6, 3, 85, 29, 17];
+
+/// Returns the common name of a certificate that has no alternative names.
+fn only_name(certificate: &[u8]) -> Option<&[u8]> {
+    if certificate.windows(ALTERNATIVE_NAMES.len()).any(|bytes| bytes == ALTERNATIVE_NAMES) {
+        return None;
+    }
+    let mut attributes = children(fields(certificate).nth(SUBJECT)?).flat_map(children);
+    let attribute = attributes.find(|it| children(it).next() == Some(COMMON_NAME))?;
+    Some(split(children(attribute).nth(1)?)?.0)
+}
+
+/// The fields of a certificate, without the optional version.
+fn fields(certificate: &[u8]) -> impl Iterator<Item = &[u8]> {
+    children(certificate).take(1).flat_map(children).skip_while(|field| field.starts_with(&[0xa0]))
+}
+
+/// The values inside a DER value, each with its header.
+fn children(value: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let mut rest = split(value).unwrap_or_default().0;
+    std::iter::from_fn(move || {
+        let (child, after) = rest.split_at(rest.len() - split(rest)?.1.len());
+        rest = after;
+        Some(child)
+    })
+}
+
+/// Returns the content of the first DER value, and the bytes after it.
+fn split(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+    let (length, rest) = match bytes {
+        [_, length @ ..=0x7f, rest @ ..] | [_, 0x81, length, rest @ ..] => {
+            (u16::from(*length), rest)
+        }
+        [_, 0x82, high, low, rest @ ..] => (u16::from_be_bytes([*high, *low]), rest),
+        _ => return None,
+    };
+    rest.split_at_checked(length.into())
 }
