@@ -1,0 +1,210 @@
+//! An application: its database, a node and a handler for the queues of the namespace `default`.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use cluster_tests::http;
+use cluster_tests::in_process::TestNode;
+use cluster_tests::postgres::{Postgres, Sql};
+use cluster_tests::sse::EventSource;
+use cluster_tests::wait::{eventually, within};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use tokio::sync::Semaphore;
+use waxwing_config::{Config, Secret};
+use waxwing_rights::AccessPolicy;
+use waxwing_rights::development::HANDLER_SECRET;
+use waxwing_rights::key::{KeyHash, RANDOM_LEN, generate};
+
+use crate::backend::Backend;
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Key {
+    Backend,
+    /// Serves only the queue `mail`.
+    Mailer,
+    /// Serves nothing.
+    Page,
+    /// Serves everything in the namespace `other`.
+    Other,
+}
+
+impl Key {
+    fn generate(self) -> (String, String) {
+        generate(&[self as u8 + 1; RANDOM_LEN])
+    }
+
+    fn entry(self) -> String {
+        let (namespace, serve) = match self {
+            Self::Backend => ("default", "'*'"),
+            Self::Mailer => ("default", "'jobs:mail'"),
+            Self::Page => ("default", ""),
+            Self::Other => ("other", "'*'"),
+        };
+        let (id, text) = self.generate();
+        let hash = KeyHash::of(text.as_bytes());
+        format!(
+            "[[key]]\nid = '{id}'\nnamespace = '{namespace}'\nhash = '{hash}'\n\
+             publish = ['*']\nsubscribe = ['*']\nserve = [{serve}]\n"
+        )
+    }
+
+    fn header(self) -> String {
+        format!("authorization: Bearer {}\r\n", self.generate().1)
+    }
+}
+
+/// A job's payload decides the answer. The nth call receives `answers[n]`, and otherwise `done`.
+/// A job of the kind `hold` waits for `release` first.
+pub(crate) struct Handler {
+    backend: Backend,
+    /// The bodies of the requests.
+    requests: Arc<Mutex<Vec<Value>>>,
+    releases: Arc<Semaphore>,
+}
+
+fn calls_in(body: &Value) -> &[Value] {
+    body.as_array().map_or(std::slice::from_ref(body), Vec::as_slice)
+}
+
+impl Handler {
+    pub(crate) fn start() -> Self {
+        let requests = Arc::<Mutex<Vec<Value>>>::default();
+        let releases = Arc::new(Semaphore::new(0));
+        let shared = (requests.clone(), releases.clone());
+        let backend = Backend::start(move |body: Value| {
+            let (requests, releases) = shared.clone();
+            let mut requests = requests.lock();
+            let answer = |call: &Value| {
+                let earlier =
+                    requests.iter().flat_map(calls_in).filter(|it| it["id"] == call["id"]);
+                let given = call["payload"]["answers"].get(earlier.count()).cloned();
+                given.unwrap_or_else(|| json!({"status": "done"}))
+            };
+            let response = match &body {
+                Value::Array(calls) => calls.iter().map(answer).collect(),
+                call => answer(call),
+            };
+            let waits = body["kind"] == "hold";
+            requests.push(body);
+            drop(requests);
+            async move {
+                if waits {
+                    releases.acquire().await.unwrap().forget();
+                }
+                (200, response)
+            }
+        });
+        Self { backend, requests, releases }
+    }
+
+    pub(crate) fn release(&self, count: usize) {
+        self.releases.add_permits(count);
+    }
+
+    pub(crate) fn requests(&self) -> Vec<Value> {
+        self.requests.lock().clone()
+    }
+
+    pub(crate) fn calls(&self, queue: &str) -> Vec<Value> {
+        let requests = self.requests.lock();
+        requests.iter().flat_map(calls_in).filter(|call| call["queue"] == queue).cloned().collect()
+    }
+
+    /// Waits for at least `count` calls of a queue, and returns this member of each.
+    pub(crate) async fn until(&self, queue: &str, count: usize, member: &str) -> Vec<Value> {
+        eventually(&format!("{count} calls of {queue} arrive"), async || match self.calls(queue) {
+            calls if calls.len() < count => Err(format!("{calls:?}")),
+            calls => Ok(calls.iter().map(|call| call[member].clone()).collect()),
+        })
+        .await
+    }
+
+    /// The settings of a node that calls this handler. Topics `history:*` have history.
+    pub(crate) fn config(&self, name: &str, database: &str) -> Config {
+        let keys = [Key::Backend, Key::Mailer, Key::Page, Key::Other].map(Key::entry).concat();
+        let file = format!(
+            "{keys}[[namespace]]\nname = 'other'\n\
+             [[namespace]]\nname = 'default'\nrule = [\n\
+             {{ pattern = 'jobs:*', join = 'handler', \
+                handler = {{ url = 'http://{}/waxwing', secret_file = 'secret' }} }},\n\
+             {{ pattern = 'history:*', history = '100 5m' }}]\n",
+            self.backend.address()
+        );
+        let access = AccessPolicy::parse(&file, &|_, _| Ok(HANDLER_SECRET.to_owned())).unwrap();
+        let mut config = Config::for_test(name);
+        config.security.access = Some(Arc::new(access));
+        config.listen.web = Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
+        config.database.url = Some(Secret::new(database.into()));
+        config
+    }
+}
+
+pub(crate) struct App {
+    pub(crate) node: TestNode,
+    pub(crate) handler: Handler,
+    /// A session of the schema's owner.
+    pub(crate) sql: Sql,
+    pub(crate) postgres: Postgres,
+}
+
+impl App {
+    pub(crate) async fn start() -> Self {
+        let postgres = Postgres::start().await;
+        let url = postgres.url();
+        Self::with(postgres, &url).await
+    }
+
+    /// Starts a node that reaches `postgres` through `url`, and waits until it is the dispatcher.
+    pub(crate) async fn with(postgres: Postgres, url: &str) -> Self {
+        let (handler, sql) = (Handler::start(), postgres.connect().await);
+        let node = Box::pin(TestNode::ready(handler.config("a", url))).await;
+        sql.until("SELECT waxwing.overview(NULL)->>'dispatcher'", "a").await;
+        Self { node, handler, sql, postgres }
+    }
+
+    pub(crate) async fn set_queue(&self, queue: &str, settings: Value) {
+        self.sql
+            .run(&format!("SELECT waxwing.queue_set('default', '{queue}', '{settings}')"))
+            .await;
+    }
+
+    /// Enqueues a job whose calls receive these answers, and returns its id.
+    pub(crate) async fn enqueue(&self, queue: &str, answers: Value) -> String {
+        let payload = json!({"answers": answers});
+        self.sql.text(&format!("SELECT waxwing.enqueue('{queue}', 'test', '{payload}')")).await
+    }
+
+    /// Waits until a job has this status, and returns the job.
+    pub(crate) async fn job(&self, id: &str, status: &str) -> Value {
+        let show = format!("SELECT waxwing.job_show(NULL, '{id}')");
+        eventually(&format!("the job {id} is {status}"), async || {
+            let job = self.sql.json(&show).await;
+            if job["status"] == status { Ok(job) } else { Err(job.to_string()) }
+        })
+        .await
+    }
+
+    pub(crate) async fn subscribe(&self, topics: &[&str]) -> EventSource {
+        let path = format!("/v1/events?topic={}", topics.join("&topic="));
+        let web = self.node.bound().web.unwrap();
+        let events = EventSource::open(web, &path, &Key::Backend.header()).await;
+        assert_eq!(events.status, 200);
+        events
+    }
+
+    /// Sends a request such as `GET /v1/jobs/1`. A body of `null` is left out.
+    pub(crate) async fn http(&self, key: Key, line: &str, body: Value) -> (u16, Value) {
+        let headers = key.header() + "content-type: application/json\r\n";
+        let body = if body.is_null() { String::new() } else { body.to_string() };
+        let request = http::request(self.node.bound().http.unwrap(), line, &headers, &body);
+        let response = within(line, request).await.unwrap();
+        (response.status, serde_json::from_str(&response.body).unwrap_or_default())
+    }
+}
+
+#[track_caller]
+pub(crate) fn assert_contains(text: impl std::fmt::Display, parts: &[&str]) {
+    let text = text.to_string();
+    assert!(parts.iter().all(|part| text.contains(part)), "expected {parts:?} in: {text}");
+}

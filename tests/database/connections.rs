@@ -1,0 +1,212 @@
+//! Tests of the connection to the database: wrong settings, TLS, PgBouncer and outages.
+
+use std::path::Path;
+use std::process::Command;
+
+use cluster_tests::cluster::{Cluster, Options};
+use cluster_tests::ports::reserve_tcp;
+use cluster_tests::postgres::{PASSWORD, Postgres, Server, program};
+use cluster_tests::wait::{eventually, until};
+use cluster_tests::{cli, http};
+use futures_util::FutureExt as _;
+use serde_json::{Value, json};
+use waxwing_database::{Address, Database};
+
+use crate::app::{App, Key, assert_contains};
+
+/// Returns whether a connection with this URL is encrypted, or the error.
+async fn connect(postgres: &Postgres, url: &str) -> Result<bool, String> {
+    let name = reserve_tcp().port();
+    let database = Database::new(&Address::parse(&format!("{url}&application_name={name}"))?);
+    database.json("queue_list", &[None]).await.map_err(|error| error.to_string())?;
+    let ssl = "SELECT ssl FROM pg_stat_ssl JOIN pg_stat_activity USING (pid)";
+    let sql = postgres.connect().await;
+    Ok(sql.text(&format!("{ssl} WHERE application_name = '{name}'")).await == "t")
+}
+
+#[tokio::test]
+async fn node_reports_unusable_database_without_password() {
+    let postgres = Postgres::start_empty().await;
+    let sql = postgres.connect().await;
+    let role = |password| format!("ALTER ROLE node LOGIN PASSWORD '{password}'");
+    sql.run(&format!("CREATE ROLE node; {}", role("other"))).await;
+    let url = postgres.url_of("node", "canary");
+    let cluster = Cluster::start(1, Options::with_flags(&["--database-url", &url])).await;
+    let node = cluster.node(0);
+    let add_job = async || {
+        let json = "content-type: application/json\r\n";
+        let line = "POST /v1/queues/q/jobs";
+        http::exchange(node.ports.http, line, json, r#"{"kind":"k"}"#).await
+    };
+    let reports = async |cause: &str, next_step: &str| {
+        until(&format!("the log has {cause}"), async || node.log_text().contains(cause)).await;
+        let (status, response) = add_job().await;
+        assert_eq!(status, 503, "{response}");
+        assert_contains(&response, &[cause, next_step]);
+        let all = format!("{response} {} {}", cluster.status(0).await.0, node.log_text());
+        assert!(!all.contains("canary"), "{all}");
+    };
+
+    reports("password authentication failed", "check the user and the password").await;
+    sql.run(&role("canary")).await;
+    reports("no current schema", "waxwing database migrate").await;
+    postgres.load_schema().await;
+    reports("permission denied", "the role that owns the schema").await;
+    sql.run("UPDATE waxwing.meta SET version = 9, lowest = 9; GRANT postgres TO node").await;
+    reports("the schema has version 9", "upgrade").await;
+    // This node can use a newer schema that allows it.
+    sql.run("UPDATE waxwing.meta SET lowest = 1, cluster = 'production'").await;
+    reports("belongs to the cluster production", "its own database").await;
+    sql.run("UPDATE waxwing.meta SET cluster = NULL").await;
+    until("the node accepts a job", async || add_job().await.0 == 200).await;
+    assert_eq!(sql.text("SELECT count(*) FROM waxwing.jobs").await, "1");
+
+    let output =
+        cli::run_async(&["start", "--database-url", "mysql://node:canary@localhost"]).await;
+    assert_ne!(output.code, 0);
+    assert_contains(&output.stderr, &["must look like postgres://"]);
+    assert!(!format!("{output:?}").contains("canary"), "{output:?}");
+}
+
+/// Creates `NAME.crt` and `NAME.key` for the common name `localhost`.
+fn create_certificate(dir: &Path, name: &str, signer: &str, options: &str) {
+    let script = format!(
+        "openssl req -new -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -keyout {name}.key \
+         -subj /O={name}/CN=localhost | openssl x509 -req -out {name}.crt {signer} {options}"
+    );
+    let output = Command::new("sh").args(["-c", &script]).current_dir(dir).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+}
+
+#[tokio::test]
+async fn sslmode_checks_what_libpq_checks() {
+    let mut postgres = Postgres::start().await;
+    let port = postgres.address().port();
+    let dir = tempfile::tempdir().unwrap();
+    let file = |name: &str| dir.path().join(name);
+    let url = |host: &str, mode: &str, root: &str| {
+        let base = format!("postgres://postgres:{PASSWORD}@{host}:{port}/postgres");
+        let path = file(root).with_extension("crt");
+        let root = if root.is_empty() { String::new() } else { path.display().to_string() };
+        let option = if root.is_empty() { "" } else { "&sslrootcert=" };
+        format!("{base}?hostaddr=127.0.0.1&sslmode={mode}{option}{root}")
+    };
+    assert_eq!(connect(&postgres, &url("localhost", "prefer", "")).await, Ok(false));
+    let error = connect(&postgres, &url("localhost", "require", "")).await.unwrap_err();
+    assert_contains(error, &["does not support TLS", "check sslmode"]);
+
+    std::fs::write(file("authority"), "basicConstraints = CA:TRUE").unwrap();
+    std::fs::write(file("names"), "subjectAltName = IP:127.0.0.1").unwrap();
+    let signed = "-CA ca.crt -CAkey ca.key -set_serial 1";
+    for (name, signer, options) in [
+        ("ca", "-signkey ca.key", "-extfile authority"),
+        ("other", "-signkey other.key", "-extfile authority"),
+        ("expired", "-signkey expired.key", "-extfile authority -days 0"),
+        ("named", signed, "-extfile names"),
+        ("version1", signed, ""),
+    ] {
+        create_certificate(dir.path(), name, signer, options);
+    }
+    postgres.connect().await.run("ALTER SYSTEM SET ssl = on").await;
+    let mut served = "";
+    for (certificate, host, mode, root, expected) in [
+        ("named", "localhost", "disable", "", Ok(false)),
+        ("named", "localhost", "prefer", "", Ok(true)),
+        ("named", "localhost", "require&channel_binding=require", "", Ok(true)),
+        ("named", "localhost", "require", "other", Err("sslrootcert")),
+        ("named", "localhost", "verify-ca", "", Err("add sslrootcert")),
+        ("named", "localhost", "verify-ca", "missing", Err("missing.crt")),
+        ("named", "localhost", "verify-ca", "other", Err("sslrootcert")),
+        ("named", "localhost", "verify-ca", "ca", Ok(true)),
+        ("named", "localhost", "verify-full", "ca", Err("not valid for name")),
+        ("named", "127.0.0.1", "verify-full", "", Err("sslrootcert")),
+        ("named", "127.0.0.1", "verify-full", "ca", Ok(true)),
+        ("ca", "localhost", "verify-full", "ca", Ok(true)),
+        ("ca", "127.0.0.1", "verify-full", "ca", Err("not valid for name")),
+        ("ca", "localhost", "verify-ca", "other", Err("sslrootcert")),
+        ("version1", "localhost", "require", "", Ok(true)),
+        ("expired", "localhost", "verify-ca", "expired", Err("expired")),
+    ] {
+        if std::mem::replace(&mut served, certificate) != certificate {
+            for ending in ["crt", "key"] {
+                let text = std::fs::read_to_string(file(certificate).with_extension(ending));
+                postgres.write_file(&format!("server.{ending}"), &text.unwrap());
+            }
+            postgres.restart().await;
+        }
+        let url = url(host, mode, root);
+        // The last certificate is valid during the second in which it was created.
+        eventually(&format!("{certificate} with {url} gives {expected:?}"), async || {
+            match (connect(&postgres, &url).await, expected) {
+                (Ok(is_encrypted), Ok(expected)) if is_encrypted == expected => Ok(()),
+                (Err(error), Err(part)) if error.contains(part) => Ok(()),
+                (result, _) if certificate == "expired" => Err(format!("{result:?}")),
+                (result, _) => panic!("{certificate} with {url}: {result:?}, not {expected:?}"),
+            }
+        })
+        .await;
+    }
+}
+
+#[tokio::test]
+async fn pgbouncer_in_transaction_mode_works() {
+    let postgres = Postgres::start().await;
+    let (port, address) = (postgres.address().port(), reserve_tcp());
+    let users = postgres.write_file("users", &format!("\"postgres\" \"{PASSWORD}\"\n"));
+    let settings = format!(
+        "[databases]\npostgres = host=127.0.0.1 port={port}\n[pgbouncer]\n\
+         listen_addr = 127.0.0.1\nlisten_port = {}\nunix_socket_dir =\nauth_type = scram-sha-256\n\
+         auth_file = {}\npool_mode = transaction\ndefault_pool_size = 2\nserver_round_robin = 1\n",
+        address.port(),
+        users.display()
+    );
+    let settings = postgres.write_file("pgbouncer.ini", &settings).display().to_string();
+    let log = postgres.data().join("pgbouncer.log");
+    let _pgbouncer = Server::start(&program("pgbouncer"), &[&settings], &log);
+    let url = format!("postgres://postgres:{PASSWORD}@{address}/postgres");
+    let app = Box::pin(App::with(postgres, &url)).await;
+
+    let mut events = app.subscribe(&["page"]).await;
+    let effects = json!([{"type": "publish", "topic": "page", "event": "ready"}]);
+    let job =
+        json!({"kind": "k", "payload": {"answers": [{"status": "done", "effects": effects}]}});
+    for _ in 0..5 {
+        assert_eq!(app.http(Key::Backend, "POST /v1/queues/q/jobs", job.clone()).await.0, 200);
+        events.expect_event("ready").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn failed_database_delays_no_ordinary_publish() {
+    let mut app = App::start().await;
+    let (add, job) = ("POST /v1/queues/q/jobs", json!({"kind": "k"}));
+    let publishes = async |app: &App| {
+        let mut events = app.subscribe(&["room"]).await;
+        let line = "POST /v1/topics/room/publish?confirm=cluster";
+        assert_eq!(app.http(Key::Backend, line, json!(1)).await.0, 200);
+        assert_eq!(events.expect_event("message").await, 1);
+    };
+    let held = app.sql.text("SELECT waxwing.enqueue('held', 'hold')").await;
+    app.handler.until("held", 1, "id").await;
+
+    // The publish overtakes a request that waits for the database.
+    app.postgres.pause().await;
+    tokio::select! {
+        biased;
+        response = app.http(Key::Backend, add, job.clone()).boxed_local() => panic!("{response:?}"),
+        () = publishes(&app).boxed_local() => {}
+    }
+
+    app.postgres.stop();
+    let (status, error) = app.http(Key::Backend, add, job).await;
+    assert_eq!((status, &error["error"]["code"]), (503, &json!("database_down")));
+    publishes(&app).await;
+
+    // The node stores the result that it has received during the outage.
+    app.handler.release(2);
+    app.postgres.restart().await;
+    app.sql = app.postgres.connect().await;
+    app.job(&held, "done").await;
+    let id = app.enqueue("q", Value::Null).await;
+    app.job(&id, "done").await;
+}

@@ -1,0 +1,16 @@
+//! Tests with a real PostgreSQL. Each test starts its own server.
+
+#![allow(clippy::unwrap_used, reason = "a failure ends the test")]
+
+mod app;
+#[expect(dead_code, reason = "the tests of the target `node` use the rest")]
+#[path = "../node/backend.rs"]
+mod backend;
+mod commands;
+mod connections;
+mod grants;
+mod http;
+mod jobs;
+mod limits;
+mod outbox;
+mod status;

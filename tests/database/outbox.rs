@@ -1,0 +1,101 @@
+//! Tests of `waxwing.publish` and `waxwing.watch`.
+
+use serde_json::{Value, json};
+
+use crate::app::{App, Key, assert_contains};
+
+#[tokio::test]
+async fn only_committed_messages_are_published() {
+    let app = App::start().await;
+    let mut events = app.subscribe(&["room"]).await;
+    let publish = |event: &str| format!("SELECT waxwing.publish('room', '{event}', '{{\"n\":1}}')");
+
+    // The first row commits last, and an open transaction delays no other.
+    let slow = app.postgres.connect().await;
+    slow.run(&format!("BEGIN; {}", publish("slow"))).await;
+    app.sql.run(&format!("BEGIN; {}; ROLLBACK", publish("lost"))).await;
+    app.sql.run(&format!("{}; {}", publish("first"), publish("second"))).await;
+    assert_eq!(events.expect_event("first").await, json!({"n": 1}));
+    events.expect_event("second").await;
+    slow.run("COMMIT").await;
+    events.expect_event("slow").await;
+
+    // The dispatcher polls, and a message that it can't publish blocks no other.
+    app.sql.run("SET waxwing.notify = off").await;
+    let bad = "INSERT INTO waxwing.outbox (namespace, topic, event, payload, size) \
+               VALUES ('no such namespace', '', '', '1', 1)";
+    app.sql.run(&format!("{bad}; {}", publish("polled"))).await;
+    events.expect_event("polled").await;
+    app.sql.until("SELECT count(*) FROM waxwing.outbox", "0").await;
+
+    for (arguments, expected) in [
+        ("'', 'e'", ["WX400", "topic has 0 bytes"]),
+        ("'room', 'phx_close'", ["WX400", "use another name"]),
+        ("'room', 'e', to_json(repeat('x', 262144))", ["WX413", "send its id"]),
+        (r#"'room', 'e', '"\u0000"'"#, ["WX400", "base64"]),
+        ("'room', 'e', namespace => '_internal'", ["WX400", "do not begin with _"]),
+    ] {
+        let error = app.sql.error(&format!("SELECT waxwing.publish({arguments})")).await;
+        assert_contains(error, &expected);
+    }
+}
+
+#[tokio::test]
+async fn watch_publishes_changed_rows() {
+    let app = App::start().await;
+    let sql = &app.sql;
+    sql.run(
+        "CREATE TABLE orders (id int PRIMARY KEY, shop text, status text, secret text, doc json);
+         SELECT waxwing.watch('orders', 'history:{shop}', '{id,status}')",
+    )
+    .await;
+    let (mut a, mut b) = (app.subscribe(&["history:a"]).await, app.subscribe(&["history:b"]).await);
+    let row = |id: u32, status: &str| json!({"id": id, "status": status});
+    let change = |event: Value| [event["new"].clone(), event["old"].clone()];
+
+    sql.run("BEGIN; INSERT INTO orders VALUES (9, 'a', 'lost'); ROLLBACK").await;
+    sql.run("INSERT INTO orders VALUES (1, 'a', 'new', 'hidden')").await;
+    assert_eq!(change(a.expect_event("insert").await), [row(1, "new"), Value::Null]);
+    sql.run("UPDATE orders SET status = 'paid'").await;
+    assert_eq!(change(a.expect_event("update").await), [row(1, "paid"), row(1, "new")]);
+
+    // Neither topic receives the values that the row had in the other.
+    sql.run("UPDATE orders SET shop = 'b', status = 'moved'").await;
+    assert_eq!(change(a.expect_event("delete").await), [Value::Null, row(1, "paid")]);
+    assert_eq!(change(b.expect_event("insert").await), [row(1, "moved"), Value::Null]);
+    sql.run("DELETE FROM orders").await;
+    assert_eq!(change(b.expect_event("delete").await), [Value::Null, row(1, "moved")]);
+
+    let (_, history) =
+        app.http(Key::Backend, "GET /v1/topics/history:a/history", Value::Null).await;
+    let kept: Vec<_> =
+        history["messages"].as_array().unwrap().iter().map(|m| &m["event"]).collect();
+    assert_eq!(kept, ["insert", "update", "delete"]);
+
+    sql.run("INSERT INTO orders VALUES (2, 'a', repeat('x', 1100000))").await;
+    let large = a.expect_event("insert").await;
+    assert_eq!([&large["too_large"], &large["new"]], [&json!(true), &json!({"id": 2})]);
+
+    sql.run(
+        r#"INSERT INTO orders VALUES (3, NULL, 'no topic'), (4, repeat('x', 2000), 'long');
+               INSERT INTO orders VALUES (5, 'a', 'zero', '', '{"text": "\u0000"}')"#,
+    )
+    .await;
+    assert_eq!(a.expect_event("insert").await["new"], row(5, "zero"));
+
+    sql.run(
+        "SELECT waxwing.unwatch('orders');
+         INSERT INTO orders VALUES (6, 'a', 'unwatched');
+         CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
+         SELECT waxwing.watch('parts', 'history:a');
+         CREATE TABLE part PARTITION OF parts DEFAULT;
+         INSERT INTO parts VALUES (7)",
+    )
+    .await;
+    assert_eq!(a.expect_event("insert").await["new"], json!({"id": 7}));
+    let triggers = "SELECT count(*) FROM pg_trigger WHERE tgrelid = 'orders'::regclass";
+    assert_eq!(sql.text(triggers).await, "0");
+
+    let error = sql.error("SELECT waxwing.watch('orders', 'orders:{tenant}')").await;
+    assert_contains(error, &["WX400", "no column 'tenant'"]);
+}
