@@ -10,10 +10,12 @@ mod app;
 mod balancer;
 mod buttons;
 mod cluster;
+mod database;
 mod keys;
 mod logs;
 pub(super) mod open;
 mod plan;
+mod postgres;
 mod probe;
 mod process;
 mod table;
@@ -42,12 +44,15 @@ use app::AppFile;
 use balancer::Balancer;
 use buttons::Buttons;
 use cluster::{Cluster, Environment};
+use database::DevDatabase;
 use keys::Key;
 use logs::Logs;
 use plan::{NODES_MAX, Plan};
 
 const NODES: u16 = 3;
 const BASE_PORT: u16 = 7400;
+/// Distance of the port for PostgreSQL from the first port. No node uses it.
+const DATABASE_PORT_OFFSET: u16 = 5;
 /// Time in which all nodes must become ready after the start.
 const READY_TIME_MAX: Duration = Duration::from_secs(20);
 /// Time between two checks of the nodes.
@@ -85,6 +90,10 @@ pub struct DevArgs {
     /// Ignore waxwing.app.toml, so that clients need no key
     #[arg(long, conflicts_with = "app_file")]
     no_app_file: bool,
+    /// Use PostgreSQL for jobs and messages from SQL, and create the schema. Without a URL, start a
+    /// server of this machine on the first port + 5, with its data in .waxwing/
+    #[arg(long, value_name = "URL")]
+    database: Option<Option<String>>,
 }
 
 fn handler(text: &str) -> Result<String, String> {
@@ -111,6 +120,12 @@ pub(super) async fn run(args: &DevArgs) -> anyhow::Result<()> {
     if let Some((first, last)) = plan.open_ports() {
         print_notice(format_args!("{}", open::warning(first, last, app.is_some())));
     }
+    let mut database = None;
+    if let Some(url) = &args.database {
+        let port = args.base_port.saturating_add(DATABASE_PORT_OFFSET);
+        let open = DevDatabase::open(url.as_deref(), port, app.as_ref().map(AppFile::apps));
+        database = Some(Box::pin(open).await?);
+    }
     let logs = Logs::create().context("make a directory for the logs")?;
     if let Some(url) = &args.handler {
         let secret = development::HANDLER_SECRET;
@@ -118,12 +133,17 @@ pub(super) async fn run(args: &DevArgs) -> anyhow::Result<()> {
     }
     let supervisor = Supervisor::new(Shutdown::new());
     let of_app = app.as_ref().map(|app| app.variables(logs.path())).transpose()?;
-    let environment =
-        Environment { dev_token: random_token()?, of_app: of_app.unwrap_or_default() };
+    let mut variables = of_app.unwrap_or_default();
+    variables.extend(database.as_ref().map(DevDatabase::variable));
+    let environment = Environment { dev_token: random_token()?, variables };
     let mut cluster = Cluster::start(plan, logs, environment, &supervisor, Clock::new())?;
-    let outcome = serve(&mut cluster, app.as_mut(), pages, &supervisor).await;
+    let outcome =
+        Box::pin(serve(&mut cluster, app.as_mut(), database.as_mut(), pages, &supervisor)).await;
     supervisor.shutdown().cancel();
     let failed = cluster.end().await;
+    if let Some(database) = database {
+        database.close().await;
+    }
     let keep = outcome.is_err() || failed.is_some();
     if keep {
         print_notice(format_args!("logs are kept in {}", cluster.logs().path().display()));
@@ -158,6 +178,7 @@ fn random_token() -> anyhow::Result<String> {
 async fn serve(
     cluster: &mut Cluster,
     mut app: Option<&mut AppFile>,
+    mut database: Option<&mut DevDatabase>,
     pages: TcpListener,
     supervisor: &Supervisor,
 ) -> anyhow::Result<()> {
@@ -190,14 +211,18 @@ async fn serve(
                 let mut messages = cluster.refresh().await;
                 if let Some(app) = app.as_mut().filter(|_| up) {
                     messages.extend(app.check(cluster));
+                    if let (Some(database), Some(apps)) = (&database, app.take_changed()) {
+                        messages.extend(database.apply(apps).await);
+                    }
                 }
+                messages.extend(database.as_deref_mut().and_then(DevDatabase::check));
                 messages
             }
             Some(act) = clicks.recv() => cluster.act(act).await,
             line = input.recv(), if input_open => match line {
                 Some(Input::Line(line)) => match keys::parse(&line, cluster.size()) {
                     Ok(Key::Quit) => return Ok(()),
-                    Ok(Key::Show) => show(cluster, app.as_deref())?,
+                    Ok(Key::Show) => show(cluster, app.as_deref(), database.as_deref())?,
                     Ok(Key::Help) => vec![keys::HELP.to_owned()],
                     Ok(Key::Act(act)) => cluster.act(act).await,
                     Err(message) => vec![message],
@@ -220,7 +245,7 @@ async fn serve(
             }
             if cluster.all_ready() {
                 up = true;
-                print_notices(&show(cluster, app.as_deref())?);
+                print_notices(&show(cluster, app.as_deref(), database.as_deref())?);
                 print_notice(format_args!("{}", keys::HELP));
             }
         }
@@ -228,7 +253,11 @@ async fn serve(
 }
 
 /// Prints the table. Returns messages about the application's file.
-fn show(cluster: &Cluster, app: Option<&AppFile>) -> io::Result<Vec<String>> {
+fn show(
+    cluster: &Cluster,
+    app: Option<&AppFile>,
+    database: Option<&DevDatabase>,
+) -> io::Result<Vec<String>> {
     let now_s = Clock::new().unix_ms() / 1_000;
     let claims =
         development::claims(development::ISSUER, "developer", now_s + TOKEN_LASTS.as_secs());
@@ -241,6 +270,9 @@ fn show(cluster: &Cluster, app: Option<&AppFile>) -> io::Result<Vec<String>> {
         has_app: app.is_some(),
     };
     output::line(&table::render(&cluster.rows(), hints))?;
+    if let Some(database) = database {
+        output::line(&format!("database: {}", database.shown_url()))?;
+    }
     Ok(app.map(|app| app.describe(cluster.plan())).unwrap_or_default())
 }
 

@@ -36,6 +36,8 @@ pub(super) struct AppFile {
     secret: ClusterSecret,
     /// The apps that the nodes have.
     apps: Apps,
+    /// Whether `apps` has changed since the last call of `take_changed`.
+    is_changed: bool,
     seen: FileStates,
     save: Save,
 }
@@ -67,7 +69,24 @@ impl AppFile {
             .map_err(|_| anyhow!("{DEV_SECRET} is too short or is public; {next}"))?;
         let seen = FileStates::of([path.to_owned(), env_path]);
         let apps = read(path).map_err(anyhow::Error::msg)?;
-        Ok(Self { path: path.to_owned(), secret_text, secret, apps, seen, save: Save::Reported })
+        Ok(Self {
+            path: path.to_owned(),
+            secret_text,
+            secret,
+            apps,
+            is_changed: false,
+            seen,
+            save: Save::Reported,
+        })
+    }
+
+    pub(super) const fn apps(&self) -> &Apps {
+        &self.apps
+    }
+
+    /// Returns the apps once after the nodes have applied a saved file.
+    pub(super) fn take_changed(&mut self) -> Option<&Apps> {
+        std::mem::take(&mut self.is_changed).then_some(&self.apps)
     }
 
     /// The environment of the nodes. Creates the files of the demo in `dir`.
@@ -101,7 +120,7 @@ impl AppFile {
                 }
                 Reload::Refused(log) => Some(log),
                 Reload::Applied => {
-                    self.apps = apps;
+                    (self.apps, self.is_changed) = (apps, true);
                     return self.describe(cluster.plan());
                 }
             },
@@ -206,7 +225,7 @@ fn write_demo_file(dir: &Path, apps: &Apps) -> anyhow::Result<()> {
 }
 
 /// Replaces the file in one step, because a node may read it at any time.
-fn write_private(path: &Path, text: &str) -> anyhow::Result<()> {
+pub(super) fn write_private(path: &Path, text: &str) -> anyhow::Result<()> {
     let new = path.with_extension("new");
     let write = || {
         let mut file =

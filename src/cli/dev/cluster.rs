@@ -30,7 +30,7 @@ const NOT_RELOADED: &str = "settings read again have errors";
 /// The environment of the nodes. It holds secrets.
 pub(super) struct Environment {
     pub(super) dev_token: String,
-    pub(super) of_app: Vec<(&'static str, OsString)>,
+    pub(super) variables: Vec<(&'static str, OsString)>,
 }
 
 /// How far the nodes are after `Cluster::reload`.
@@ -269,7 +269,7 @@ impl Cluster {
             _ => self.plan.nodes[i].web,
         };
         let flags = self.plan.flags(i, web, &dial, first_start);
-        let mut variables = self.environment.of_app.clone();
+        let mut variables = self.environment.variables.clone();
         variables.push(("WAXWING_DEV_TOKEN", self.dev_token().into()));
         // Rules and removed users survive the death of all nodes, as in production.
         let data_dir = self.logs.path().join(self.name(i).to_string());

@@ -35,6 +35,7 @@ pub(in crate::cli) async fn run_in_place_of(settings: &[String]) -> anyhow::Resu
         handler: None,
         app_file: None,
         no_app_file: true,
+        database: None,
     };
     super::run(&args).await
 }
