@@ -8,6 +8,7 @@ mod app;
 mod backend;
 mod commands;
 mod connections;
+mod dev;
 mod grants;
 mod http;
 mod jobs;
