@@ -133,10 +133,13 @@ async fn locked_key_blocks_no_other_job() {
     open.run("BEGIN; SELECT waxwing.enqueue('next', 'k', key => 'locked')").await;
     let effect = json!({"type": "job", "queue": "next", "kind": "k", "key": "locked"});
     let answer = json!({"status": "done", "effects": [effect]});
-    let blocked = app.enqueue("first", json!(vec![answer; 10])).await;
-    app.sql.until("SELECT count(*) FROM pg_locks WHERE NOT granted", "1").await;
-    let other = app.enqueue("other", Value::Null).await;
-    app.job(&other, "done").await;
+    let blocked = app.enqueue("first", json!([answer])).await;
+    app.handler.until("first", 1, "id").await;
+    for _ in 0..3 {
+        let other = app.enqueue("other", Value::Null).await;
+        app.job(&other, "done").await;
+    }
+    app.job(&blocked, "running").await;
     open.run("ROLLBACK").await;
     app.job(&blocked, "done").await;
     assert_eq!(app.handler.until("next", 1, "kind").await, ["k"]);
