@@ -11,6 +11,7 @@ mod connections;
 mod dev;
 mod grants;
 mod http;
+mod isolation;
 mod jobs;
 mod limits;
 mod outbox;

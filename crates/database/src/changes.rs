@@ -115,6 +115,14 @@ mod tests {
     use super::Change;
 
     #[test]
+    fn missing_column_of_a_topic_is_an_error() {
+        let (new, keys) = (Some(r#"{"renamed":1}"#), Vec::new());
+        let change =
+            Change { template: "t:{id}", new, old: None, columns: None, keys, too_large: false };
+        assert!(change.messages(50).unwrap_err().to_string().contains("no column id"));
+    }
+
+    #[test]
     fn topics_receive_only_their_rows_and_columns() {
         let (a, b) = (r#"{"id":1,"team":"a","n":"x"}"#, r#"{"id":1,"team":7,"n":"\u0000"}"#);
         let (none, long) = (r#"{"id":1,"team":null}"#, r#"{"id":1,"team":"a","n":"0123456789"}"#);

@@ -175,7 +175,7 @@ impl Rounds {
             let is_listed = self.listed.contains(&name);
             let Some(handler) = self.handler(&name) else {
                 if is_listed {
-                    let reason = "the queue has no handler; give its app a handler, add a rule with one for its topic jobs:QUEUE, or let workers pull";
+                    let reason = "the queue has no handler";
                     self.shared.note_unserved(&name, reason);
                 }
                 continue;
