@@ -188,7 +188,7 @@ BEGIN
     WITH started AS (
       UPDATE waxwing.jobs j
       SET status = 'running', attempt = j.attempt + 1, due = clock_timestamp() + held, key = NULL,
-        ticket = gen_random_uuid()
+        ticket = gen_random_uuid(), ready_since = j.due
       WHERE j.id = ANY (array(
         SELECT oldest.id FROM unnest(groups, rooms) g (name, room), LATERAL (
           SELECT id FROM waxwing.jobs
@@ -342,7 +342,7 @@ BEGIN
     IF (SELECT pull FROM waxwing.queues WHERE namespace = job.namespace AND name = job.queue) THEN
       PERFORM waxwing._fail_attempt(job, 'the worker has not finished or extended the job in time');
     ELSE
-      UPDATE waxwing.jobs SET status = 'ready', ticket = NULL, attempt = attempt - 1
+      UPDATE waxwing.jobs SET status = 'ready', ticket = NULL, attempt = attempt - 1, due = ready_since
       WHERE id = job.id;
     END IF;
   END LOOP;
@@ -416,8 +416,8 @@ BEGIN
           concat_ws('; ', 'the answer is invalid: ' || SQLERRM, nullif(hint, '')));
       END;
     ELSE
-      UPDATE waxwing.jobs SET status = 'ready', ticket = NULL, attempt = attempt - 1, due = now(),
-        error = coalesce(result.detail, error),
+      UPDATE waxwing.jobs SET status = 'ready', ticket = NULL, attempt = attempt - 1,
+        due = ready_since, error = coalesce(result.detail, error),
         turn = CASE result.outcome WHEN 'down' THEN nextval('waxwing.turns') ELSE turn END
       WHERE id = job.id;
     END IF;

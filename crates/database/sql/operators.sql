@@ -127,7 +127,7 @@ BEGIN
       'use one of: ' || array_to_string(statuses, ', '));
   END IF;
   RETURN to_json(array(
-    SELECT waxwing._job_json(newest.job, false)
+    SELECT waxwing._job_json(newest.job, false)::jsonb - 'payload'
     FROM waxwing._known_queues(in_namespace) k, unnest(statuses) s, LATERAL (
       SELECT j AS job, j.id FROM waxwing.jobs j
       WHERE j.queue = k.name COLLATE "C" AND j.namespace = k.namespace COLLATE "C"

@@ -66,6 +66,8 @@ CREATE TABLE IF NOT EXISTS waxwing.jobs (
   priority integer NOT NULL DEFAULT 0,
   turn bigint NOT NULL DEFAULT nextval('waxwing.turns'),
   due timestamptz NOT NULL DEFAULT clock_timestamp(),
+  -- The `due` before the last start. A job gets it back if the start does not count.
+  ready_since timestamptz,
   attempt integer NOT NULL DEFAULT 0,
   ticket uuid,
   kind text NOT NULL,
