@@ -260,9 +260,10 @@ impl Rounds {
         let running = self.running.iter().filter(|_| extends);
         let ended = self.results.iter().map(|(ticket, outcome)| (ticket, outcome.columns()));
         let all = ended.chain(running.map(|ticket| (ticket, Outcome::Running.columns())));
-        let (ids, tickets, outcomes, details): (Vec<i64>, Vec<&str>, Vec<&str>, Vec<Option<&str>>) =
-            all.map(|(ticket, (outcome, detail))| (ticket.job, &*ticket.text, outcome, detail))
-                .collect();
+        let (all, columns): (Vec<&Ticket>, Vec<_>) = all.unzip();
+        let (ids, tickets): (Vec<i64>, Vec<&str>) =
+            all.iter().map(|it| (it.job, &*it.text)).unzip();
+        let (outcomes, details): (Vec<&str>, Vec<Option<&str>>) = columns.into_iter().unzip();
         let (namespaces, queues, counts): (Vec<&str>, Vec<&str>, Vec<i32>) = (offers.iter())
             .map(|Offer { name, count, .. }| (&*name.namespace, &*name.queue, *count as i32))
             .collect();

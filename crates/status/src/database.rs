@@ -191,5 +191,5 @@ fn unserved(unserved: &UnservedQueue, ignores_rules: bool) -> DetectedProblem {
         )
     };
     let found = problem(codes::QUEUE_UNSERVED, &format!("{namespace} {queue}"), message, hint);
-    DetectedProblem { namespace: namespace.to_string(), ..found }
+    DetectedProblem { namespace: namespace.clone(), ..found }
 }

@@ -34,12 +34,15 @@ async fn three_nodes_link_in_both_directions() {
         assert!(report.iter().all(|row| row.state == LinkState::Up && row.problem.is_none()));
         for other in nodes.iter().filter(|other| other.name() != node.name()) {
             let other = other.name();
-            assert!(node.directory.saw(other.as_str(), LinkEvidence::Up));
-            assert_eq!(node.recorder.count(other.as_str(), IN, &Event::Up { had_epoch: false }), 1);
-            assert_eq!(
-                node.recorder.count(other.as_str(), OUT, &Event::Up { had_epoch: false }),
-                1
-            );
+            // The report shows a link before the directory and the handler learn of it.
+            eventually("each has learned of the link once", || {
+                let ups = [IN, OUT].map(|way| {
+                    node.recorder.count(other.as_str(), way, &Event::Up { had_epoch: false })
+                });
+                (node.directory.saw(other.as_str(), LinkEvidence::Up) && ups == [1, 1])
+                    .then_some(())
+            })
+            .await;
         }
     }
     for node in nodes {
