@@ -12,7 +12,7 @@ cd "$(dirname "$0")/.."
 
 python=${PYTHON:-python3}
 examples=../../examples/python
-"$python" -m ruff format --check . "$examples"
-"$python" -m ruff check . "$examples"
+"$python" -m ruff format --check . "$examples" ../../examples/state
+"$python" -m ruff check . "$examples" ../../examples/state
 "$python" -m mypy src tests scripts "$examples"/*.py
 "$python" -m pytest -q

@@ -25,6 +25,7 @@ page from the source.
 SECTIONS = {
     "waxwing_client.http": "http.py",
     "waxwing_client.handlers": "handlers.py",
+    "waxwing_client.state": "state.py",
     "waxwing_client.django": "django/__init__.py",
     "waxwing_client.django.testing": "django/testing.py",
     "Template tags": "django/templatetags/waxwing.py",
@@ -34,7 +35,7 @@ SECTIONS = {
 }
 #: Results and base classes, which applications don't import.
 UNLISTED = {
-    "http.py": [("model.py", "History")],
+    "http.py": [("model.py", it) for it in ("History", "EventReply", "StoredState")],
     "__init__.py": [("subscription.py", "EventStream")],
 }
 
@@ -69,7 +70,7 @@ def _items(path: Path) -> list[tuple[Path, Item]]:
         if isinstance(it, ast.Assign) and ast.unparse(it.targets[0]) == "__all__"
     )
     return [
-        _find(path.with_name(f"{it.module}.py"), alias.name)
+        _find(path.parents[it.level - 1] / f"{it.module}.py", alias.name)
         for it in ast.walk(module)
         if isinstance(it, ast.ImportFrom) and it.level
         for alias in it.names
@@ -87,7 +88,9 @@ def _rows(item: Item, source: list[str]) -> Iterator[tuple[str, str]]:
     if not isinstance(item, ast.ClassDef):
         yield _signature(item.name, item), text
         return
-    methods = {it.name: it for it in item.body if isinstance(it, Function)}
+    methods: dict[str, Function] = {}
+    for method in (it for it in item.body if isinstance(it, Function)):
+        methods.setdefault(method.name, method)  # A property comes before its setter.
     fields = {}
     for field in (it for it in ast.walk(item) if isinstance(it, ast.AnnAssign | ast.Assign)):
         target = field.target if isinstance(field, ast.AnnAssign) else field.targets[0]
@@ -96,7 +99,7 @@ def _rows(item: Item, source: list[str]) -> Iterator[tuple[str, str]]:
         comment = [line[3:] for line in takewhile(lambda line: line.startswith("#: "), above)]
         if name[0] != "_" and comment:
             text += f"\n- `{name}`: {' '.join(reversed(comment))}"
-        if field in item.body and item.name not in ("Live", "FormData"):
+        if field in item.body and item.name not in ("Live", "FormData", "StateTopic"):
             fields[name] = field
     if item.name in ("Http", "Cluster", "LivePage", "Refused"):  # Applications create these.
         yield f"{item.name}({_arguments(methods['__init__'])})", text

@@ -1,4 +1,4 @@
-"""A job as the nodes and the SQL functions read it."""
+"""Jobs and events as the nodes and the SQL functions read them."""
 
 from __future__ import annotations
 
@@ -11,6 +11,8 @@ from .model import Identifier, identifier
 
 #: Nodes read nine digits.
 _SECONDS_MAX = 999_999_999
+#: The database keeps no more of an error.
+_ERROR_LENGTH_MAX = 2000
 
 
 def seconds(after: float | timedelta) -> float:
@@ -19,6 +21,17 @@ def seconds(after: float | timedelta) -> float:
     if not isinstance(value, (int, float)) or not value <= _SECONDS_MAX:
         raise SettingError("after", f"it is {after!r}; pass seconds or a timedelta below 31 years")
     return round(max(value, 0), 3)
+
+
+def error_text(error: str) -> str:
+    """Return an error as the database can store it."""
+    return error[:_ERROR_LENGTH_MAX].replace("\0", "\ufffd")
+
+
+def event_row(event: str, payload: object, **names: Identifier | None) -> dict[str, Any]:
+    """Return an event for a topic with state, with a copy of the payload."""
+    row = {"event": event, "payload": {} if payload is None else loads(dumps(payload))}
+    return row | {name: identifier(name, it) for name, it in names.items() if it is not None}
 
 
 def job_row(

@@ -86,11 +86,13 @@ class Transport:
         *,
         repeatable: bool = True,
         patience: float = 0.0,
+        final: str | None = None,
     ) -> Any:
         """Return the JSON value of the answer.
 
         If a request is not `repeatable`, it is sent again only if no node can have carried it out.
-        `patience` is for requests whose answer may take longer than the timeout.
+        `patience` is for requests whose answer may take longer than the timeout. After an error
+        with the code `final`, the request is not sent again.
         """
         _check_path(path)
         all_headers = {**self._headers, **(headers or {})}
@@ -104,7 +106,7 @@ class Transport:
                 connection.set_timeout(max(_left(until if repeatable else end), patience))
                 try:
                     response = _response(connection)
-                    return _value(address, response, response.read(), repeatable)
+                    return _value(address, response, response.read(), repeatable, final)
                 except (OSError, HTTPException) as error:
                     if repeatable or not is_sent or is_unprocessed(error):
                         raise Unreached(error) from error
@@ -237,13 +239,19 @@ def _response(connection: Connection) -> HTTPResponse:
         raise SilentError from error
 
 
-def _value(address: Address, response: HTTPResponse, answer: bytes, repeatable: bool = True) -> Any:
+def _value(
+    address: Address,
+    response: HTTPResponse,
+    answer: bytes,
+    repeatable: bool = True,
+    final: str | None = None,
+) -> Any:
     """Return the JSON value of an answer, or raise its error."""
     if response.status >= 300:
         error = refusal(address, response.status, response.getheader("Retry-After"), answer)
         if not repeatable and not error.code and response.status in (502, 503, 504):
             raise unknown_behind_proxy(error)
-        if response.status == 503 and error.code != "outcome_unknown":
+        if response.status == 503 and error.code not in ("outcome_unknown", final):
             raise Unreached(error)
         raise error
     try:

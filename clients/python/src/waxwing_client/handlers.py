@@ -21,12 +21,15 @@ import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from inspect import isawaitable
-from typing import Any, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from ._app import COPY, VARIABLE, find_app
 from ._json import DEPTH_MAX, dumps, loads_flat, objects_of, utf8
 from ._pattern import matches
 from .errors import SettingError, WaxwingError
+
+if TYPE_CHECKING:
+    from .state import StateTopic
 
 Answer = Mapping[str, Any] | None
 Effect = dict[str, Any]
@@ -38,15 +41,15 @@ _UNREADABLE = f"the payload has more than {DEPTH_MAX} levels, or a number with t
 
 @dataclass(frozen=True)
 class Call:
-    """What a page does: it joins a topic, sends an event, or has left. A job is a call, too."""
+    """What a page does: it joins a topic, sends an event, or has left. Jobs and timers, too."""
 
-    type: Literal["join", "event", "leave", "job"]
+    type: Literal["join", "event", "leave", "job", "timer"]
     #: Stays the same when a node repeats the call.
     id: str
     topic: str
     #: The tenant. Two tenants can have topics and users with the same name.
     namespace: str
-    #: Identifies the page, also after a reload.
+    #: Identifies the page, also after a reload. Empty if the call is not from a page.
     client: str
     #: When the node created the call, in milliseconds since 1970.
     time: int
@@ -66,11 +69,18 @@ class Call:
     #: In a job: its name in the queue. A job has no `topic` and no `client`.
     kind: str = ""
     group: str = ""
-    #: In a job: the number of this attempt, from 1.
+    #: In a job or a topic with state: the number of this attempt, from 1.
     attempt: int = 0
+    #: In a topic with state: the stored JSON, or None.
+    state: Any = None
+    #: Rises with each stored state, from 0. None if the topic's rule has no `state`.
+    version: int | None = None
+    #: In an event from another topic: that topic.
+    from_topic: str | None = None
 
 
 _Decide = TypeVar("_Decide", bound=Callable[[Call], Answer | Awaitable[Answer]])
+_Topic = TypeVar("_Topic", bound="type[StateTopic]")
 
 
 class Routes:
@@ -95,6 +105,14 @@ class Routes:
         """Decorate the function for pages that have left these topics."""
         return self._route("leave", pattern, "*")
 
+    def state(self, topic: _Topic) -> _Topic:
+        """Pass all calls for the pattern of a `StateTopic` to this class: `routes.state(Meter)`."""
+        if not topic._pattern:
+            raise TypeError(f'write class {topic.__name__}(StateTopic, pattern="NAME:*")')
+        for type in ("join", "event", "leave", "timer"):
+            self._route(type, topic._pattern, "*")(topic._answer)
+        return topic
+
     def __call__(self, call: Call) -> Any:
         """Return the answer to a call. It is awaitable if its function is asynchronous."""
         for type, pattern, event, function in self._routes:
@@ -105,6 +123,10 @@ class Routes:
         if call.type == "job":
             hint = 'use @job in Django, or answer calls of the type job with {"status": "done"}'
             return {"status": "error", "error": f"Routes runs no jobs; {hint}"}
+        if call.version is not None and not call.client:
+            # A refusal would drop the event, and its sender may read no reply.
+            hint = "define a StateTopic in topics.py of a Django app, or pass it to Routes.state"
+            return {"status": "failed", "error": f"the topic has no route; {hint}"}
         return refuse("no_route", f"the handler has no route for this {call.type}")
 
     def _route(self, type: str, pattern: str, event: str) -> Callable[[_Decide], _Decide]:
@@ -126,8 +148,8 @@ def _checked(call: Call, answer: object) -> object:
 
     if isawaitable(answer):
         return later(answer)
-    # Nodes read no answer to a leave, and JSON may not hold the result of a short function.
-    if call.type == "leave":
+    # Only a topic with state reads the answer to a leave. JSON may not hold other results.
+    if call.type == "leave" and (call.version is None or not isinstance(answer, Mapping)):
         return None
     if answer is None or isinstance(answer, Mapping):
         return answer
@@ -258,4 +280,7 @@ def _call(row: dict[str, Any]) -> Call:
     elif row.get("type") == "job":
         values |= {name: row[name] for name in ("queue", "kind", "group", "attempt")}
         values |= {"topic": "", "client": ""}
+    elif "version" in row:
+        values |= {name: row[name] for name in ("state", "version", "attempt") if name in row}
+        values |= {"client": row.get("client") or "", "from_topic": row.get("from")}
     return Call(**values, payload=payload, returns=row.get("returns", False))

@@ -25,18 +25,30 @@ from . import tokens
 from ._app import COPY, VARIABLE, find_app
 from ._connection import Address
 from ._faults import error_of_node
-from ._jobs import job_row
+from ._jobs import event_row, job_row
 from ._json import dumps, utf8
 from ._options import File, check_namespace, check_tenant, find_key, pinned_ca, tls_context
 from ._transport import Transport
 from ._watch import Presences, people_of, read_list, watch
 from .errors import SettingError, WaxwingError
-from .model import History, Identifier, Message, Person, Published, encode, identifier
+from .model import (
+    EventReply,
+    History,
+    Identifier,
+    Message,
+    Person,
+    Published,
+    StoredState,
+    encode,
+    identifier,
+)
 
 Confirm = Literal["none", "node", "cluster"]
 
 #: Nodes wait 8 s for the messages that other nodes keep, and 10 s for a removal.
 _HISTORY_SECONDS, _REMOVE_SECONDS = 10.0, 15.0
+#: Nodes wait 9 s for the reply to an event.
+_EVENT_SECONDS = 15.0
 _JSON = {"Content-Type": "application/json"}
 #: A longer topic or event name travels in the body of a publish.
 _NAME_LENGTH_MAX = 3 << 10
@@ -213,17 +225,62 @@ class Http:
             key=key,
             once=once,
         )
-        path, headers = f"/v1/queues/{_quote(queue)}/jobs", _JSON | _tenant(namespace)
+        return self._add_job(queue, row, namespace)
+
+    def send_event(
+        self,
+        topic: str,
+        event: str,
+        payload: object = None,
+        *,
+        user: Identifier | None = None,
+        once: Identifier | None = None,
+        wait: bool = True,
+        namespace: str | None = None,
+    ) -> EventReply:
+        """Send an event with a JSON payload to a topic with state, and return the handler's reply.
+
+        It waits up to 9 seconds, or with `wait=False` only until the event is stored.
+
+        After `outcome_unknown` or `database_down`, the event may count. `once` makes a repeat safe:
+        for 24 hours, an event with the same value only receives the first reply.
+        """
+        return self._add_event(
+            topic, event_row(event, payload, user=user, once=once), wait, namespace
+        )
+
+    def read_state(self, topic: str, *, namespace: str | None = None) -> StoredState:
+        """Return the state of a topic."""
+        answer = self._transport.request("GET", f"{_topic(topic)}/state", None, _tenant(namespace))
+        return StoredState(answer["state"], answer["version"])
+
+    def delete_state(self, topic: str, *, namespace: str | None = None) -> None:
+        """Delete the state of a topic, its timers and its waiting events."""
+        self._transport.request("DELETE", f"{_topic(topic)}/state", None, _tenant(namespace))
+
+    def _add_job(self, queue: str, row: dict[str, Any], namespace: str | None) -> int:
+        return int(self._store("job", f"/v1/queues/{_quote(queue)}/jobs", row, namespace)["id"])
+
+    def _add_event(
+        self, topic: str, row: dict[str, Any], wait: bool, namespace: str | None
+    ) -> EventReply:
+        path = f"{_topic(topic)}/events{'' if wait else '?wait=false'}"
+        # The database may have stored the event before it failed.
+        final = None if "once" in row else "database_down"
+        it = self._store("event", path, row, namespace, patience=_EVENT_SECONDS, final=final)
+        return EventReply(it["id"], it["status"], it.get("response") or {}, it.get("version"))
+
+    def _store(
+        self, what: str, path: str, row: object, namespace: str | None, **options: Any
+    ) -> Any:
+        body, headers = utf8(dumps(row)), _JSON | _tenant(namespace)
         try:
-            answer = self._transport.request(
-                "POST", path, utf8(dumps(row)), headers, repeatable=False
-            )
+            return self._transport.request("POST", path, body, headers, repeatable=False, **options)
         except WaxwingError as error:
             if error.code != "outcome_unknown":
                 raise
-            text, hint = "the job may or may not be enqueued", "pass once=, and repeat the call"
+            text, hint = f"the {what} may or may not be enqueued", "pass once=, and repeat the call"
             raise WaxwingError(text, code=error.code, hint=hint) from error
-        return int(answer["id"])
 
     def who(self, topic: str, *, namespace: str | None = None) -> list[Person]:
         """Return who is present in a topic, ordered by key."""

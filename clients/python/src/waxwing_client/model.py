@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any
+from typing import Any, Literal
 from uuid import UUID
 
 from ._json import dumps, is_lazy_text, loads, loads_flat, utf8
@@ -93,6 +93,29 @@ class History:
     #: Whether no message is missing. Otherwise, `reason` has the cause.
     recovered: bool
     reason: str = ""
+
+
+@dataclass(frozen=True)
+class EventReply:
+    """The reply to an event for a topic with state."""
+
+    id: int
+    #: `ok`, `error` after a refusal, or `waiting` if the event is stored and has no answer yet.
+    status: Literal["ok", "error", "waiting"]
+    #: What the handler has returned. A refusal has `reason` and `message`.
+    response: Mapping[str, Any] = field(default_factory=dict)
+    #: The version of the state after the event. None while the event waits.
+    version: int | None = None
+
+
+@dataclass(frozen=True)
+class StoredState:
+    """The state of a topic."""
+
+    #: A JSON value, or None.
+    state: Any
+    #: Rises with each stored state. 0: the topic has none.
+    version: int
 
 
 @dataclass(frozen=True)

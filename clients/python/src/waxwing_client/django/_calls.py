@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
-from enum import Enum
 from inspect import Parameter, iscoroutinefunction, signature
 from typing import Any, get_type_hints
 
@@ -19,8 +18,8 @@ from django.db import connections, transaction
 from django.http import Http404, QueryDict
 from django.utils import timezone, translation
 
-from .._json import dumps, loads
-from ._convert import convert, takes_list
+from .._convert import convert, plain, takes_list
+from .._json import dumps
 from .client import setting
 from .form import FormData
 from .part import Live, Refused, annotations_of, find, is_event, is_reserved
@@ -35,20 +34,29 @@ _TOPICS_MAX = 32
 
 def answer(call: Json) -> Json:
     """Return the answer to a call, which may be a refusal."""
+    return answer_or_refuse(lambda: run(_class_of(call), call))
+
+
+def _class_of(call: Json) -> type[Live]:
+    cls = find(call["name"])
+    if cls is None:
+        raise Refused("unknown_part", "no class has this name; define it in live.py of an app")
     try:
-        cls = find(call["name"])
-        if cls is None:
-            raise Refused("unknown_part", "no class has this name; define it in live.py of an app")
-        try:
-            read_args(cls, call["args"])
-        except ValueError as error:  # The page is from before a deployment, and reloads.
-            raise Refused("unknown_part", str(error)) from None
+        read_args(cls, call["args"])
+    except ValueError as error:  # The page is from before a deployment, and reloads.
+        raise Refused("unknown_part", str(error)) from None
+    return cls
+
+
+def answer_or_refuse(function: Callable[[], Json]) -> Json:
+    """Return the answer of a function, or the refusal that it raises."""
+    try:
         with ExitStack() as stack:
             # A call that fails must neither commit nor abort the view's transaction.
             for it in connections.all():
                 if it.settings_dict["ATOMIC_REQUESTS"]:
                     stack.enter_context(transaction.atomic(it.alias))
-            return run(cls, call)
+            return function()
     except Refused as error:
         response = {"reason": error.code, "message": str(error)}
     # As in Django's error pages, users don't see the texts of these exceptions.
@@ -129,19 +137,6 @@ def dump_state(cls: type[Live], values: Mapping[str, Any]) -> Json:
         except (ValueError, TypeError) as error:
             raise TypeError(f"the state {cls._name}.{name} can't be stored: {error}") from None
     return state
-
-
-def plain(value: Any) -> Any:
-    """Return the value as it is after JSON."""
-    if isinstance(value, FormData):
-        return value._dump()
-    if isinstance(value, Enum):
-        return plain(value.value)
-    if isinstance(value, Mapping):
-        return {str(plain(name)): plain(it) for name, it in value.items()}
-    if isinstance(value, (list, tuple)):
-        return [plain(it) for it in value]
-    return value if type(value) in (str, int, bool) else loads(dumps(value))
 
 
 @contextmanager

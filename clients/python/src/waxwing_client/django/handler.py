@@ -1,4 +1,4 @@
-"""A view for handler calls, also for those of live parts and jobs."""
+"""A view for handler calls, also for those of live parts, jobs and topics with state."""
 
 from __future__ import annotations
 
@@ -20,6 +20,8 @@ from ..handlers import Answer, Call, Request, Routes, read
 from ._calls import answer as answer_live
 from .client import setting
 from .jobs import answer as answer_job
+from .topics import answer as answer_topic
+from .topics import has_class
 
 View = Callable[[HttpRequest], Any]
 
@@ -27,7 +29,7 @@ View = Callable[[HttpRequest], Any]
 def handler(
     function: Callable[[Call], Answer] | Callable[[Call], Awaitable[Answer]] | None = None,
 ) -> View:
-    """Make the view that answers the nodes. It serves all live parts and jobs.
+    """Make the view that answers the nodes. It serves all live parts, jobs and `StateTopic`s.
 
         urlpatterns = [path("waxwing", handler(routes))]
 
@@ -85,11 +87,13 @@ class _AllAliases(set[str]):
 
 def _is_own(call: Call) -> bool:
     """Whether this package answers the call, and not the application's routes."""
-    return bool(call.live) or call.type == "job"
+    return bool(call.live) or call.type == "job" or has_class(call)
 
 
 def _own(call: Call, request: Request, http_request: HttpRequest) -> Answer:
-    return _live(call.live, request, http_request) if call.live else answer_job(call, http_request)
+    if call.live:
+        return _live(call.live, request, http_request)
+    return (answer_job if call.type == "job" else answer_topic)(call, http_request)
 
 
 def _live(call: dict[str, Any], request: Request, http_request: HttpRequest) -> Answer:

@@ -24,7 +24,7 @@ from django.http import HttpRequest
 from django.utils.asyncio import async_unsafe
 from django.utils.module_loading import autodiscover_modules
 
-from .._jobs import job_row, seconds
+from .._jobs import error_text, job_row, seconds
 from .._json import dumps, loads
 from ..errors import WaxwingError
 from ..handlers import Answer, Call, Effect
@@ -36,8 +36,6 @@ from .publish import log, publishing_to, tenant_of
 _ENQUEUE = """SELECT waxwing.enqueue(%s::text, %s::text, %s::text::json, %s::text,
   greatest(%s::timestamptz, clock_timestamp() + %s::float8 * interval '1 s'),
   %s::integer, %s::text, %s::text, %s::text)"""
-#: The database keeps no more of an error.
-_ERROR_LENGTH_MAX = 2000
 
 #: The jobs by queue and kind.
 _jobs: dict[tuple[str, str], Job] = {}
@@ -163,7 +161,7 @@ def done(*effects: Effect) -> Outcome:
 
 def failed(error: str, *effects: Effect) -> Outcome:
     """End a job as failed, without a further attempt."""
-    return Outcome({"status": "failed", "error": _storable(str(error)), "effects": list(effects)})
+    return Outcome({"status": "failed", "error": error_text(str(error)), "effects": list(effects)})
 
 
 def later(after: float | timedelta) -> Outcome:
@@ -191,7 +189,7 @@ def answer(call: Call, request: HttpRequest) -> Answer:
     except Exception as error:
         got_request_exception.send(sender=None, request=request)
         logging.getLogger("django.request").exception("%s (%s) failed", call.id, call.kind)
-        return {"status": "error", "error": _storable(f"{type(error).__name__}: {error}")}
+        return {"status": "error", "error": error_text(f"{type(error).__name__}: {error}")}
     finally:
         _call.reset(before)
 
@@ -219,10 +217,6 @@ def _run(call: Call) -> Answer:
 
 async def _wait(pending: Awaitable[Any]) -> Any:
     return await pending
-
-
-def _storable(error: str) -> str:
-    return error[:_ERROR_LENGTH_MAX].replace("\0", "\ufffd")
 
 
 @cache

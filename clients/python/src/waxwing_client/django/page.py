@@ -14,9 +14,10 @@ from django.utils import timezone, translation
 from django.utils.html import format_html
 from django.utils.safestring import SafeString, mark_safe
 
+from .._convert import plain
 from .._options import check_tenant
 from ..errors import WaxwingError
-from ._calls import LANGUAGE, ZONE, create, dump_state, plain, read_args, run, state_of
+from ._calls import LANGUAGE, ZONE, create, dump_state, read_args, run, state_of
 from .client import client
 from .part import Live, Refused, find
 from .token import user_of

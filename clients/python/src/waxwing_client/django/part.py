@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import cache
-from typing import Any, ClassVar, TypeVar, get_origin, get_type_hints
+from typing import Any, ClassVar, get_origin, get_type_hints
 
 from django.core.exceptions import ImproperlyConfigured
 from django.shortcuts import resolve_url
@@ -14,35 +14,12 @@ from django.utils.functional import Promise
 from django.utils.http import urlencode
 from django.utils.module_loading import autodiscover_modules
 
-from ..errors import WaxwingError
-
-_Method = TypeVar("_Method", bound=Callable[..., Any])
+from ..state import Refused as Refused
+from ..state import event as event
 
 _SETTINGS = {"template", "topics", "track", "shared", "page_title"}
 #: The classes with each name, by their paths.
 _classes: dict[str, dict[str, type[Live]]] = {}
-
-
-class Refused(WaxwingError):
-    """Raise it to refuse an event: `Refused("sold_out", "No ticket is left")`.
-
-    The state stays, and the page receives the event `waxwing:error` with the reason. In a render,
-    it ends the part. `PermissionDenied` has the reason `forbidden`, and `Http404` has `not_found`.
-    """
-
-    def __init__(self, reason: str, message: str = "") -> None:
-        super().__init__(message or reason, code=reason)
-
-
-def event(method: _Method) -> _Method:
-    """Let pages call a method of a `Live`, as in `phx-click="add"`.
-
-    Parameters receive the `phx-value-*` of their names, converted to their annotations. A missing
-    or wrong value is refused with the reason `bad_argument`. The parameter `form` receives a
-    `FormData`, and `payload` all that the page has sent. A returned dict is the reply to a hook.
-    """
-    vars(method).update(is_live_event=True, alters_data=True)  # Templates can't call it.
-    return method
 
 
 class Live:

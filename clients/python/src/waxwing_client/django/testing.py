@@ -10,9 +10,10 @@ from typing import Any
 from django.http import HttpRequest, HttpResponse, QueryDict
 from django.test import TestCase
 
+from .._convert import plain
 from .._json import dumps, loads
 from ..testing.fake import Fake
-from ._calls import answer, plain
+from ._calls import answer
 from .client import _current, use
 from .page import render_live
 from .part import Live, Refused

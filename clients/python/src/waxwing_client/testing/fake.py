@@ -3,16 +3,27 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from datetime import datetime, timedelta
+from copy import deepcopy
+from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, cast
 
-from .._jobs import job_row
+from .._jobs import event_row, seconds
 from .._options import check_tenant
 from ..errors import WaxwingError
 from ..http import Confirm, Http
-from ..model import History, Identifier, Message, Person, Published, identifier
+from ..model import (
+    EventReply,
+    History,
+    Identifier,
+    Message,
+    Person,
+    Published,
+    StoredState,
+    identifier,
+)
 from .memory import Memory
 from .nodes import ISSUER, SECRET
+from .states import States
 
 if TYPE_CHECKING:
     from ..client import Client
@@ -26,6 +37,9 @@ class Fake(Http):
         assert fake.messages[0].text == "hello"
 
     All topics have history. Presences stay until `absent` or `remove`, whatever their `ttl` is.
+
+    Events run at once in each `StateTopic` that the test has imported, and so do the events that
+    they send. An exception in a method reaches the test. `messages` and `jobs` have the effects.
     """
 
     def __init__(self) -> None:
@@ -34,6 +48,7 @@ class Fake(Http):
         self._memories: dict[str, Memory] = {}
         #: What was enqueued: `queue`, `kind`, `payload`, `namespace` and the options. No job runs.
         self.jobs: list[dict[str, Any]] = []
+        self._states = States(self)
 
     @property
     def messages(self) -> list[Message]:
@@ -80,32 +95,69 @@ class Fake(Http):
             for it in messages
         ]
 
-    def enqueue(
+    def read_state(self, topic: str, *, namespace: str | None = None) -> StoredState:
+        return deepcopy(self._states.read(_name(namespace), topic))
+
+    def delete_state(self, topic: str, *, namespace: str | None = None) -> None:
+        self._states.delete(_name(namespace), topic)
+
+    def page_event(
         self,
-        queue: str,
-        kind: str,
+        topic: str,
+        event: str,
         payload: object = None,
         *,
-        group: Identifier | None = None,
-        after: float | timedelta | None = None,
-        run_at: datetime | None = None,
-        priority: int | None = None,
-        key: Identifier | None = None,
-        once: Identifier | None = None,
+        user: Identifier | None = None,
         namespace: str | None = None,
-    ) -> int:
-        row = job_row(
-            kind,
-            payload,
-            group=group,
-            after=after,
-            run_at=run_at,
-            priority=priority,
-            key=key,
-            once=once,
-        )
+    ) -> EventReply:
+        """Send an event to a `StateTopic` as a page of this user."""
+        return self._page("event", topic, event_row(event, payload, user=user), namespace)
+
+    def page_join(
+        self,
+        topic: str,
+        payload: object = None,
+        *,
+        user: Identifier | None = None,
+        namespace: str | None = None,
+    ) -> EventReply:
+        """Call `on_join` of a `StateTopic` for a page of this user."""
+        return self._page("join", topic, event_row("", payload, user=user), namespace)
+
+    def page_leave(
+        self, topic: str, *, user: Identifier | None = None, namespace: str | None = None
+    ) -> None:
+        """Call `on_leave` of a `StateTopic` for a page of this user."""
+        self._page("leave", topic, event_row("", None, user=user), namespace)
+
+    @property
+    def now(self) -> datetime:
+        """The clock of topics with state. Set it at the start, and move it with `advance`."""
+        return self._states.now
+
+    @now.setter
+    def now(self, time: datetime) -> None:
+        self._states.now = time.astimezone(timezone.utc)
+
+    def advance(self, by: float | timedelta) -> None:
+        """Move the clock by these seconds, and run each timer that is due at its own time."""
+        self._states.advance(seconds(by))
+
+    def _page(
+        self, type: str, topic: str, row: dict[str, Any], namespace: str | None
+    ) -> EventReply:
+        page = {"type": type, "client": f"page-{row.get('user', '')}"}
+        return self._states.send(_name(namespace), topic, row | page)
+
+    def _add_job(self, queue: str, row: dict[str, Any], namespace: str | None) -> int:
         self.jobs.append({"queue": queue, "namespace": namespace or "default", **row})
         return len(self.jobs)
+
+    def _add_event(
+        self, topic: str, row: dict[str, Any], wait: bool, namespace: str | None
+    ) -> EventReply:
+        reply = self._states.send(_name(namespace), topic, row)
+        return reply if wait else EventReply(reply.id, "waiting")
 
     def who(self, topic: str, *, namespace: str | None = None) -> list[Person]:
         return self._memory(namespace).people(topic)
@@ -153,5 +205,8 @@ class Fake(Http):
         return []
 
     def _memory(self, namespace: str | None) -> Memory:
-        name = "default" if namespace is None else check_tenant(namespace)
-        return self._memories.setdefault(name, Memory())
+        return self._memories.setdefault(_name(namespace), Memory())
+
+
+def _name(namespace: str | None) -> str:
+    return "default" if namespace is None else check_tenant(namespace)

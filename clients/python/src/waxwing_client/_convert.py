@@ -1,9 +1,10 @@
-"""Converts JSON and the texts of pages to the types of annotations."""
+"""Converts JSON and the texts of pages to the types of annotations, and back."""
 
 from __future__ import annotations
 
 import math
 import re
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from datetime import date, datetime, time
@@ -13,7 +14,7 @@ from types import NoneType, UnionType
 from typing import Any, Literal, Union, get_args, get_origin, is_typeddict
 from uuid import UUID
 
-from .form import FormData
+from ._json import dumps, loads
 
 _BOOLEANS = {"true": True, "on": True, "1": True, "false": False, "off": False, "0": False}
 
@@ -38,16 +39,35 @@ def convert(value: Any, kind: Any) -> Any:
         if isinstance(value, dict):
             key, item = parameters or (str, Any)
             return {convert(name, key): convert(it, item) for name, it in value.items()}
-    elif kind is FormData:
-        return FormData._load(value)
+    elif _is_form(kind):
+        return kind._load(value)
     elif kind not in _READERS:
-        raise TypeError(f"a live part can't read the type {kind}; use {_TYPES}")
+        raise TypeError(f"state and arguments can't have the type {kind}; use {_TYPES}")
     elif type(value) is kind and kind is not float:
         return value
     elif isinstance(value, str) or (type(value) in (int, float) and kind in (int, float, Decimal)):
         with suppress(ValueError, LookupError, ArithmeticError):
             return _READERS[kind](str(value))
     raise ValueError(f"{value!r:.40} is no {kind.__name__ if origin is kind else kind}")
+
+
+def plain(value: Any) -> Any:
+    """Return the value as it is after JSON."""
+    if _is_form(type(value)):
+        return value._dump()
+    if isinstance(value, Enum):
+        return plain(value.value)
+    if isinstance(value, Mapping):
+        return {str(plain(name)): plain(it) for name, it in value.items()}
+    if isinstance(value, (list, tuple)):
+        return [plain(it) for it in value]
+    return value if type(value) in (str, int, bool) else loads(dumps(value))
+
+
+def _is_form(kind: Any) -> bool:
+    """Whether the type is `FormData`, which only Django projects import."""
+    form = sys.modules.get(f"{__package__}.django.form")
+    return form is not None and isinstance(kind, type) and issubclass(kind, form.FormData)
 
 
 def takes_list(kind: Any) -> bool:
