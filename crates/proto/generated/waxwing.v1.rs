@@ -3519,6 +3519,10 @@ pub struct TopicRule {
     /// all matching rules: false.
     #[prost(bool, optional, tag = "8")]
     pub client_presence_keys: ::core::option::Option<bool>,
+    /// Each topic has a state in the database, and its handler receives one event at a time. Absent in
+    /// all matching rules: false.
+    #[prost(bool, optional, tag = "9")]
+    pub state: ::core::option::Option<bool>,
 }
 /// A backend that nodes call over HTTP. An absent setting stays as it is.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4211,7 +4215,7 @@ pub mod control_client {
         }
         /// Sets or removes the rule of a namespace for one pattern of topics. The response comes when all
         /// live nodes apply the rules, or after 5 s. Fails with FAILED_PRECONDITION and the code
-        /// "old_members" if a node runs an earlier version that has no rules, or no `history_events`.
+        /// "old_members" if a node runs an earlier version that lacks rules, `history_events` or `state`.
         pub async fn set_topic_rule(
             &mut self,
             request: impl tonic::IntoRequest<super::SetTopicRuleRequest>,
@@ -4559,7 +4563,7 @@ pub mod control_server {
         >;
         /// Sets or removes the rule of a namespace for one pattern of topics. The response comes when all
         /// live nodes apply the rules, or after 5 s. Fails with FAILED_PRECONDITION and the code
-        /// "old_members" if a node runs an earlier version that has no rules, or no `history_events`.
+        /// "old_members" if a node runs an earlier version that lacks rules, `history_events` or `state`.
         async fn set_topic_rule(
             &self,
             request: tonic::Request<super::SetTopicRuleRequest>,

@@ -264,7 +264,8 @@ impl Reader<'_> {
 
 /// Checks a rule, and gives it the app's handler if it needs one.
 fn rule(mut rule: RawTopicRule, url: Option<&str>) -> Result<RawTopicRule, String> {
-    if matches!(rule.join, Some(JoinRule::Handler | JoinRule::Live)) || rule.handler.is_some() {
+    let decides_joins = matches!(rule.join, Some(JoinRule::Handler | JoinRule::Live));
+    if decides_joins || rule.state == Some(true) || rule.handler.is_some() {
         let error = |what: &str| format!("rule {:?}: {what}", rule.pattern);
         let handler = rule.handler.get_or_insert_default();
         if handler.url.is_some() || handler.secret_file.is_some() {

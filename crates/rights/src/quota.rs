@@ -173,7 +173,11 @@ impl RawQuota {
         let rules = if self.rule.is_empty() {
             None
         } else {
-            Some(Arc::new(TopicRules::new(self.rule.clone()).map_err(|what| error(&what))?))
+            let rules = TopicRules::new(self.rule.clone()).map_err(|what| error(&what))?;
+            if files.is_some() {
+                rules.check_state_handlers().map_err(|what| error(&what))?;
+            }
+            Some(Arc::new(rules))
         };
         Ok((self.name.into(), Quota { rules, ..limits }))
     }

@@ -1,5 +1,5 @@
 //! Rules for the topics of a namespace: who may join, which events clients may send, which handler
-//! answers them, and which messages are kept.
+//! answers them, whether they have a state, and which messages are kept.
 //!
 //! Each setting of a topic has its own rule. If several rules match, the strictest `join` counts.
 //! For every other setting, the rule with the longest fixed beginning counts, and then the first.
@@ -83,6 +83,9 @@ pub struct RawTopicRule {
     /// Subscribers first receive the newest message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latest: Option<bool>,
+    /// Each topic has a state in the database, and its handler receives one event at a time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state: Option<bool>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub handler: Option<RawHandler>,
 }
@@ -284,6 +287,17 @@ impl TopicRules {
         self.0.iter().any(|rule| rule.handler.is_some())
     }
 
+    /// Returns an error if a rule has `state`, and none of its topics has a handler.
+    pub(super) fn check_state_handlers(&self) -> Result<(), String> {
+        let lacks_handler = |rule: &&RawTopicRule| {
+            let mut of_handlers = self.raw().filter(|other| other.handler.is_some());
+            !of_handlers.any(|other| intersects(other.pattern.as_bytes(), rule.pattern.as_bytes()))
+        };
+        let lacking = self.raw().filter(|raw| raw.state == Some(true)).find(lacks_handler);
+        let what = "state needs a handler; add handler = { url = \"...\", secret_file = \"...\" }";
+        lacking.map_or(Ok(()), |rule| Err(format!("rule {:?}: {what}", rule.pattern)))
+    }
+
     fn of<'a>(&'a self, topic: &'a [u8]) -> impl Iterator<Item = &'a RawTopicRule> {
         self.raw().filter(move |raw| matches(raw.pattern.as_bytes(), topic))
     }
@@ -296,6 +310,11 @@ impl TopicRules {
     /// Whether clients choose the keys of their presences in the topic.
     pub fn client_presence_keys(&self, topic: &[u8]) -> bool {
         self.of(topic).find_map(|raw| raw.client_presence_keys).unwrap_or(false)
+    }
+
+    /// Whether the topic has a state in the database.
+    pub fn has_state(&self, topic: &[u8]) -> bool {
+        self.of(topic).find_map(|raw| raw.state).unwrap_or(false)
     }
 
     /// Who may subscribe to the pattern. The strictest topic that it can match decides. The HTML of
@@ -496,6 +515,17 @@ mod tests {
         assert_eq!(rules.history_events(b"room:1"), Some(&["chat".to_owned()][..]));
         assert_eq!(rules.history_events(b"room:all"), None);
         assert_eq!(rules.history_events(b"lobby"), None);
+    }
+
+    #[test]
+    fn longest_fixed_beginning_decides_state() {
+        let with = |pattern, state| RawTopicRule { state, ..rule(pattern, None, None) };
+        let rules =
+            vec![with("game:*", Some(true)), with("game:old*", Some(false)), with("game:1", None)];
+        let rules = TopicRules::new(rules).unwrap();
+        for (topic, expected) in [("game:1", true), ("game:old1", false), ("lobby", false)] {
+            assert_eq!(rules.has_state(topic.as_bytes()), expected, "{topic}");
+        }
     }
 
     #[test]

@@ -62,10 +62,14 @@ pub(super) struct RuleArgs {
     /// Send the newest message to new subscribers first.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     latest: Option<bool>,
+    /// Keep a state for each topic in the database. The handler receives it with each event, one
+    /// event at a time.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
+    state: Option<bool>,
     #[command(flatten)]
     of_handler: HandlerArgs,
     /// Remove the rule for this pattern.
-    #[arg(long, conflicts_with_all = ["join", "client_events", "client_presence_keys", "history", "history_events", "latest", "HandlerArgs"])]
+    #[arg(long, conflicts_with_all = ["join", "client_events", "client_presence_keys", "history", "history_events", "latest", "state", "HandlerArgs"])]
     remove: bool,
 }
 
@@ -157,6 +161,7 @@ impl RuleArgs {
             history: self.history.clone(),
             history_events: self.history_events.clone(),
             latest: self.latest,
+            state: self.state,
             handler: self.of_handler.read()?,
         })
     }
@@ -166,7 +171,7 @@ pub(super) async fn run(args: &RuleArgs, globals: &Globals) -> anyhow::Result<()
     let rule = args.rule()?;
     let nothing = v1::TopicRule { pattern: args.pattern.clone(), ..v1::TopicRule::default() };
     if !args.remove && rule == nothing {
-        let what = "nothing to set; add --join, --client-events, --client-presence-keys, --history, --history-events, --latest, --handler or --remove";
+        let what = "nothing to set; add --join, --client-events, --client-presence-keys, --history, --history-events, --latest, --state, --handler or --remove";
         return Err(Usage(what.to_owned()).into());
     }
     let control = Control::connect(globals).await?;
@@ -184,6 +189,8 @@ pub(super) async fn run(args: &RuleArgs, globals: &Globals) -> anyhow::Result<()
     };
     let ignored = if args.history_events.is_some() && lacks(|it| it.history_events.is_some()) {
         Some("--history-events")
+    } else if args.state.is_some() && lacks(|it| it.state.is_some()) {
+        Some("--state")
     } else {
         let given = args.client_presence_keys.map(|_| "--client-presence-keys");
         given.filter(|_| lacks(|it| it.client_presence_keys.is_some()))
@@ -209,8 +216,10 @@ pub(super) async fn run(args: &RuleArgs, globals: &Globals) -> anyhow::Result<()
         print_notice(globals, &text);
     }
     for pattern in without_handler(&rules) {
+        let is_closed = rules.iter().any(|rule| rule.pattern == pattern && closes(rule));
+        let what = if is_closed { "pages can't join" } else { "no event changes the state of" };
         let text = format!(
-            "warning: pages can't join the topics of {pattern} that have no handler; to set one: \
+            "warning: {what} the topics of {pattern} that have no handler; to set one: \
              waxwing namespace rule {} '{pattern}' --handler URL --handler-secret-file FILE",
             row.name
         );
@@ -250,7 +259,11 @@ fn kept_client_events(namespace: &str, rules: &[RawTopicRule], changed: &str) ->
     all.iter().map(describe).collect()
 }
 
-/// The patterns with `join = handler` or `join = live` that have topics without a handler.
+fn closes(rule: &RawTopicRule) -> bool {
+    matches!(rule.join, Some(JoinRule::Handler | JoinRule::Live))
+}
+
+/// The patterns with `join = handler`, `join = live` or `state` that have topics without a handler.
 fn without_handler(rules: &[RawTopicRule]) -> impl Iterator<Item = &str> {
     let has_handler = |rule: &RawTopicRule| {
         let url = rule.handler.as_ref().and_then(|handler| handler.url.as_deref());
@@ -260,9 +273,8 @@ fn without_handler(rules: &[RawTopicRule]) -> impl Iterator<Item = &str> {
         let mut of_handlers = rules.iter().filter(|rule| has_handler(rule));
         of_handlers.any(|rule| covers(rule.pattern.as_bytes(), pattern.as_bytes()))
     };
-    let closed =
-        rules.iter().filter(|it| matches!(it.join, Some(JoinRule::Handler | JoinRule::Live)));
-    closed.map(|rule| &*rule.pattern).filter(move |pattern| !is_served(pattern))
+    let needing = rules.iter().filter(|rule| closes(rule) || rule.state == Some(true));
+    needing.map(|rule| &*rule.pattern).filter(move |pattern| !is_served(pattern))
 }
 
 /// A rule in one line.
@@ -277,9 +289,10 @@ pub(super) fn describe(rule: &RawTopicRule) -> String {
     let kept = rule.history_events.as_deref().map(|names| list("history", names));
     let history = rule.history.as_ref().map(|history| format!("history {history}"));
     let latest = rule.latest.map(|latest| format!("latest {latest}"));
+    let state = rule.state.map(|state| format!("state {state}"));
     let handler = rule.handler.as_ref().and_then(|handler| handler.url.as_ref());
     let handler = handler.map(|url| format!("handler {url}"));
-    let settings = [join, events, keys, history, kept, latest, handler];
+    let settings = [join, events, keys, history, kept, latest, state, handler];
     let settings: Vec<String> = settings.into_iter().flatten().collect();
     format!("{}: {}", rule.pattern, settings.join(", "))
 }
@@ -318,8 +331,11 @@ mod tests {
             rule("lv:*", Some(JoinRule::Live), None),
             rule("lobby", Some(JoinRule::Token), None),
             rule("club", Some(JoinRule::Handler), Some("")),
+            RawTopicRule { state: Some(true), ..rule("game:*", None, None) },
+            RawTopicRule { state: Some(false), ..rule("old:*", None, None) },
         ];
-        assert_eq!(without_handler(&rules).collect::<Vec<_>>(), ["room:*", "lv:*", "club"]);
+        let found: Vec<&str> = without_handler(&rules).collect();
+        assert_eq!(found, ["room:*", "lv:*", "club", "game:*"]);
     }
 
     #[test]
@@ -360,6 +376,9 @@ mod tests {
                 "acme x --join handler --handler http://localhost:8000/waxwing",
                 Ok("x: join handler, handler http://localhost:8000/waxwing"),
             ),
+            ("acme x --state", Ok("x: state true")),
+            ("acme x --state false", Ok("x: state false")),
+            ("acme x --state --remove", Err(())),
             ("acme x --handler localhost:8000", Err(())),
             ("acme x --history forever", Err(())),
             ("acme room:* --client-events a,,b", Err(())),

@@ -118,7 +118,7 @@ async fn history_keeps_only_the_named_events() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn earlier_version_in_cluster_prevents_history_events() {
+async fn earlier_version_in_cluster_prevents_newer_settings() {
     let (cluster, key) = cluster().await;
     let b = cluster.node("b");
     let refused = async {
@@ -133,4 +133,24 @@ async fn earlier_version_in_cluster_prevents_history_events() {
     let refused = within("the rule is refused", refused).await;
     assert_eq!(code(&refused), "old_members");
     assert!(refused.message().contains("earlier version: b;"), "{refused:?}");
+
+    // A version that has `history_events` can still lack `state`.
+    let mut control = ControlClient::new(Caller::with_key(&key).service(&b).await);
+    let mut set_state = async |state| {
+        let old = RaftMembership { format: 3, ..b.membership().me().control.unwrap() };
+        b.membership().set_control(old);
+        let rule = Some(v1::TopicRule { pattern: "game".to_owned(), state, ..Default::default() });
+        let namespace = "default".to_owned();
+        control.set_topic_rule(v1::SetTopicRuleRequest { namespace, rule, remove: false }).await
+    };
+    let refused = async {
+        loop {
+            if let Err(refused) = set_state(Some(true)).await {
+                return refused;
+            }
+        }
+    };
+    let refused = within("the rule with state is refused", refused).await;
+    assert_eq!(code(&refused), "old_members");
+    assert!(refused.message().contains("state: the Raft group"), "{refused:?}");
 }

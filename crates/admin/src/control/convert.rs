@@ -83,6 +83,7 @@ fn topic_rule(rule: RawTopicRule) -> v1::TopicRule {
         history: rule.history,
         history_events: rule.history_events.map(|names| v1::ClientEvents { names }),
         latest: rule.latest,
+        state: rule.state,
         handler: rule.handler.map(topic_handler),
     }
 }
@@ -119,6 +120,7 @@ pub fn raw_topic_rule(rule: v1::TopicRule) -> RawTopicRule {
         history: rule.history,
         history_events: rule.history_events.map(|events| events.names),
         latest: rule.latest,
+        state: rule.state,
         handler: rule.handler.map(raw_handler),
     }
 }

@@ -37,6 +37,11 @@ pub(super) async fn set_topic_rule(
             status(Code::FailedPrecondition, "old_members", format!("history_events: {why}"))
         })?;
     }
+    if rule.state == Some(true) && !remove {
+        deps.control.check_topic_state().map_err(|why| {
+            status(Code::FailedPrecondition, "old_members", format!("state: {why}"))
+        })?;
+    }
     let is_overridden = deps.broker.authenticator().overrides_namespace(&namespace);
     let revision = change_field(deps, &by, |state| {
         if state.namespace(&namespace).is_none() {

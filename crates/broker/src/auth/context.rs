@@ -269,6 +269,11 @@ impl AuthContext {
         }
     }
 
+    /// Whether a rule gives the topic a state.
+    pub fn has_state(&self, topic: &str) -> bool {
+        self.rules().is_some_and(|rules| rules.has_state(topic.as_bytes()))
+    }
+
     /// The handler that renders the part in this channel. `None` without `join = live`.
     pub fn live_handler(&self, channel: &str) -> Option<Arc<Handler>> {
         let rules = self.rules().filter(|it| it.join(channel.as_bytes()) == JoinRule::Live)?;

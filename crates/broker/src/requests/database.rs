@@ -1,14 +1,18 @@
 //! What jobs and the outbox need: rights, handlers, and publishes without a client.
 //!
-//! Invariant: a queue has the rights and the handler of the topic `jobs:QUEUE`.
+//! Invariant: a queue has the rights and the handler of the topic `jobs:QUEUE`, unless its name
+//! begins with `_`.
 
 use std::sync::Arc;
 
 use waxwing_base::types::Namespace;
+use waxwing_base::types::topic::TOPIC_LEN_CEILING;
+use waxwing_config::limits::PAYLOAD_CEILING;
 use waxwing_pubsub::Messages;
 use waxwing_rights::{Handler, Right};
-use waxwing_router::{Confirm, DeliveryScope, EnqueuedPublish};
+use waxwing_router::{Confirm, DeliveryScope, EnqueuedPublish, Publish};
 
+use super::internal::INTERNAL;
 use crate::{AuthContext, Authenticator, Broker, BrokerError};
 
 fn topic_of(queue: &str) -> String {
@@ -16,9 +20,16 @@ fn topic_of(queue: &str) -> String {
 }
 
 impl AuthContext {
-    /// Whether the client may add, read and run the jobs of a queue in its namespace.
+    /// Whether the client may add, read and run the jobs of a queue in its namespace. A queue
+    /// that begins with `_` has the events of many topics, and needs the right for all topics.
     pub fn may_use_queue(&self, queue: &str) -> Result<(), BrokerError> {
-        self.may_serve(self.namespace(), Some(&topic_of(queue)))
+        let topic = (!queue.starts_with('_')).then(|| topic_of(queue));
+        self.may_serve(self.namespace(), topic.as_deref())
+    }
+
+    /// Whether the client may send events to a topic as a backend, and read and delete its state.
+    pub fn may_use_state(&self, topic: &str) -> Result<(), BrokerError> {
+        self.may_serve(self.namespace(), Some(topic))
     }
 
     /// Fails for the token of a page, which may use no queue.
@@ -33,11 +44,21 @@ impl Authenticator {
         let of_rule = self.topic_handler(namespace, &topic_of(queue));
         of_rule.or_else(|| self.policy()?.app_handler(namespace.as_str()))
     }
+
+    /// The handler of a topic with state. `None` if the topic has no state, or no handler.
+    pub fn state_handler(&self, namespace: &Namespace, topic: &str) -> Option<Arc<Handler>> {
+        let quota = self.policy()?.first_quota(namespace)?;
+        let rules = quota.rules.as_ref().filter(|rules| rules.has_state(topic.as_bytes()))?;
+        rules.handler(topic.as_bytes()).cloned()
+    }
 }
 
 impl Broker {
     /// The largest payload of a message in this namespace.
     pub fn payload_max(&self, namespace: &Namespace) -> usize {
+        if namespace.as_str() == INTERNAL {
+            return PAYLOAD_CEILING;
+        }
         let quota = self.authenticator().policy().and_then(|policy| policy.first_quota(namespace));
         let of_node = self.shared.limits.get().payload;
         quota.and_then(|quota| quota.payload).map_or(of_node, |max| max.min(of_node))
@@ -51,10 +72,15 @@ impl Broker {
         topic: &str,
         messages: Messages,
     ) -> Result<EnqueuedPublish, BrokerError> {
-        let auth = AuthContext::anonymous(namespace.clone());
-        let mut publish =
-            self.checked(&auth, topic, messages, DeliveryScope::Cluster, Confirm::Cluster)?;
-        let router = &self.shared.router;
+        let (router, reach, confirm) = (&self.shared.router, DeliveryScope::Cluster, Confirm::Cluster);
+        let mut publish = if namespace.as_str() == INTERNAL {
+            // The limits of clients don't apply.
+            let topic = router.hasher().topic(namespace, topic, TOPIC_LEN_CEILING)?;
+            Publish { topic, messages, exclude: None, reach, confirm, history: None }
+        } else {
+            let auth = AuthContext::anonymous(namespace.clone());
+            self.checked(&auth, topic, messages, reach, confirm)?
+        };
         publish.history = router.kept_messages(&publish.topic, &publish.messages, None);
         Ok(router.enqueue(publish, self.shared.clock.now()).await?)
     }

@@ -26,6 +26,7 @@ const CLIENT_PRESENCE_KEYS: &str = "client_presence_keys";
 const HISTORY: &str = "history";
 const HISTORY_EVENTS: &str = "history_events";
 const LATEST: &str = "latest";
+const STATE: &str = "state";
 const HANDLER: &str = "handler";
 
 // The members of `HANDLER`.
@@ -66,6 +67,7 @@ impl StoredRules {
             history,
             history_events,
             latest,
+            state,
             handler,
         } = change;
         let at = self.0.iter().position(|rule| is_for(rule, pattern)).unwrap_or_else(|| {
@@ -90,6 +92,9 @@ impl StoredRules {
         }
         if let Some(latest) = latest {
             rule.insert(LATEST.to_owned(), (*latest).into());
+        }
+        if let Some(state) = state {
+            rule.insert(STATE.to_owned(), (*state).into());
         }
         handler.as_ref().map_or(Ok(()), |handler| set_handler(rule, handler))
     }
@@ -168,6 +173,7 @@ fn rule(stored: &Map<String, Value>) -> RawTopicRule {
             .get(HISTORY_EVENTS)
             .and_then(|events| Some(events.as_array()?.iter().filter_map(text).collect())),
         latest: stored.get(LATEST).and_then(Value::as_bool),
+        state: stored.get(STATE).and_then(Value::as_bool),
         handler: stored.get(HANDLER).map(handler_of).filter(|raw| Handler::new(raw).is_ok()),
     }
 }
@@ -235,6 +241,7 @@ mod tests {
         let mut rule = RawTopicRule { history, latest: Some(true), ..change("a", None, None) };
         rule.history_events = Some(vec!["chat".to_owned()]);
         rule.client_presence_keys = Some(true);
+        rule.state = Some(true);
         rules.set(&rule).unwrap();
         assert_eq!(rules.rules(), [rule.clone()]);
         rule.history = Some("forever".to_owned());

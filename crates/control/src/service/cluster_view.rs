@@ -15,7 +15,7 @@ use super::super::raft::bootstrap::{GroupInfo, LiveMember};
 use super::super::raft::group_config::{MemberHealth, ObservedMember};
 use super::super::raft::leader_tasks::Members;
 use super::super::raft::types::{RaftId, RaftMember};
-use super::formats::HISTORY_EVENTS_FORMAT;
+use super::formats::TOPIC_STATE_FORMAT;
 
 #[derive(Debug)]
 pub struct ClusterView {
@@ -53,7 +53,7 @@ impl ClusterView {
             written: group.written,
             continues: group.continues.map(|continues| continues.0),
         });
-        let format = Kind::State.newest().max(HISTORY_EVENTS_FORMAT);
+        let format = Kind::State.newest().max(TOPIC_STATE_FORMAT);
         self.membership.set_control(RaftMembership { id, durable, group, format });
     }
 

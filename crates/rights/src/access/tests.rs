@@ -137,6 +137,20 @@ fn handler_reads_its_secret_from_a_file() {
 }
 
 #[test]
+fn rule_with_state_needs_a_handler() {
+    let with_state = |pattern: &str| {
+        format!("{HANDLER_RULE}[[namespace.rule]]\npattern = \"{pattern}\"\nstate = true\n")
+    };
+    let parse = |text: &str| AccessPolicy::parse(text, &|_, _| Ok(HANDLER_SECRET.to_owned()));
+    let digest = |text: &str| parse(text).unwrap().quotas().rules_digest();
+    let valid = with_state("room:1*");
+    assert_ne!(digest(&valid), digest(&valid.replace("state = true", "")));
+    assert_eq!(AccessPolicy::rows(&valid), Ok(Vec::new()));
+    let errors = parse(&with_state("game:*")).unwrap_err();
+    assert!(errors[0].1.contains("rule \"game:*\": state needs a handler"), "{errors:?}");
+}
+
+#[test]
 fn errors_name_the_field_and_the_right_form() {
     let namespace = "[[namespace]]\nname = \"a\"\n";
     let key = entry("a", "one", "");

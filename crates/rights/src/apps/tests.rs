@@ -203,3 +203,15 @@ fn access_file_may_not_reuse_names_of_apps() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn rule_with_state_uses_the_handler_of_its_app() {
+    let rule = "[[app.rule]]\npattern = \"game:*\"\nstate = true\n";
+    let parse = |text: String| Apps::parse(&text, Some(&variable));
+    let apps = parse(format!("[[app]]\nname = \"a\"\nhandler = \"${{SHOP_URL}}\"\n{rule}"));
+    let rules = apps.unwrap().iter().next().unwrap().quota.rules.clone().unwrap();
+    assert!(rules.has_state(b"game:1") && rules.handler(b"game:1").is_some());
+    assert_eq!(rules.join(b"game:1"), JoinRule::Token);
+    let errors = parse(format!("[[app]]\nname = \"a\"\n{rule}")).unwrap_err();
+    assert!(errors[0].1.contains("the app has no handler"), "{errors:?}");
+}
