@@ -65,6 +65,10 @@ struct TestArgs {
     /// What the page sends with the join or the event.
     #[arg(long, value_name = "JSON", default_value = "{}", value_parser = payload)]
     payload: String,
+    /// The state of the topic, as for a rule with --state; null if it has none yet. With --live,
+    /// the state of the part.
+    #[arg(long, value_name = "JSON", value_parser = payload)]
+    state: Option<String>,
     /// Number of calls in the request. If it is more than 1, the request is a list, as for a rule
     /// with --handler-calls.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=i64::from(CALLS_MAX)))]
@@ -186,6 +190,7 @@ async fn test(args: TestArgs, globals: &Globals) -> anyhow::Result<()> {
         user: args.user,
         event: args.event,
         payload: args.payload,
+        state: args.state,
     };
     let result = sample.send(&handler, &transport).await;
     if globals.wants_json() {
@@ -199,6 +204,9 @@ async fn test(args: TestArgs, globals: &Globals) -> anyhow::Result<()> {
             meanings.dedup();
             for meaning in meanings {
                 line(&format!("meaning  {}", escape_line(&meaning)))?;
+            }
+            if sample.state.is_some() {
+                line(&format!("body     {}", start_of(&result.body)))?;
             }
         } else if !result.body.is_empty() {
             line(&format!("answer   {}", start_of(&result.body)))?;
@@ -240,6 +248,8 @@ fn explain(sample: &Sample, answer: &Answer) -> String {
     };
     // The node ignores the effects of a refused join.
     let has_effects = answer.is_ok || sample.event.is_some();
+    // With a state, the body shows the effects, which include jobs and timers.
+    let has_effects = has_effects && sample.state.is_none();
     let effects = match answer.messages.len() + answer.effects.len() {
         effects if has_effects && effects > 0 => {
             format!("; the node would carry out {}", counted(effects as u64, "effect"))

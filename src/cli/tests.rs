@@ -150,7 +150,7 @@ fn valid_arguments_are_accepted_and_others_rejected() {
         ("handler test http://localhost/ --live A --form a=1", false),
         ("handler test http://localhost/ --live A --topic t", false),
         ("handler test http://localhost/ --live A --args [1]", false),
-        ("handler test http://localhost/ --state {}", false),
+        ("handler test http://localhost/ --state {}", true),
         ("handler test localhost:8000 --secret-file f", false),
         ("namespace", false),
         ("key create --publish a b --file f", true),

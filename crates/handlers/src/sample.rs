@@ -9,7 +9,7 @@ use waxwing_rights::Handler;
 use waxwing_runtime::supervise::Clock;
 use waxwing_webhook::{Call, Request, RequestError, Transport};
 
-use super::answer::{Answer, ignored_members, parse};
+use super::answer::{Answer, ignored_members, parse, split_answers};
 use super::call::{Channel, Participant, Purpose};
 
 /// A call of a client that does not exist.
@@ -21,6 +21,8 @@ pub struct Sample {
     /// The name of an event. `None` for a `join`.
     pub event: Option<String>,
     pub payload: String,
+    /// The state of the topic, as JSON. `None` for a topic without state.
+    pub state: Option<String>,
 }
 
 #[derive(Debug)]
@@ -46,7 +48,7 @@ impl Sample {
         let clock = Clock::new();
         let epoch = clock.unix_ms();
         let call = |participant: &Participant, purpose: Purpose<'_>| {
-            participant.call(Some(epoch), purpose, clock.unix_ms())
+            self.with_state(participant.call(Some(epoch), purpose, clock.unix_ms()))
         };
         let payload = self.payload.as_bytes();
         let purpose = match &self.event {
@@ -59,9 +61,17 @@ impl Sample {
         let received = transport.send(request.clone()).await;
         let took = clock.now().since(Time::ZERO);
         let body = received.clone().unwrap_or_default();
-        let ignored = ignored_members(&body);
-        let answers = received
-            .and_then(|body| parse(&body, &calls, calls.len() > 1).map_err(RequestError::Invalid));
+        let mut ignored = ignored_members(&body);
+        let answers = received.and_then(|body| {
+            let read = if self.state.is_some() && self.event.is_some() {
+                ignored.retain(|name| name != "state" && !name.starts_with("effects."));
+                let values = split_answers(&body, calls.len(), calls.len() > 1);
+                values.and_then(|values| values.into_iter().map(Answer::read_for_state).collect())
+            } else {
+                parse(&body, &calls, calls.len() > 1)
+            };
+            read.map_err(RequestError::Invalid)
+        });
 
         let accepted = answers.iter().flatten().map(|answer| answer.is_ok && self.event.is_none());
         let leaving = clients.iter().zip(accepted).filter(|(_, is_accepted)| *is_accepted);
@@ -73,6 +83,16 @@ impl Sample {
         };
         let request = String::from_utf8_lossy(&request.body).into_owned();
         SampleResult { request, body, answers, ignored, took, leave_failure }
+    }
+
+    fn with_state(&self, call: Call) -> Call {
+        let Some((state, members)) = self.state.as_deref().zip(call.body.strip_suffix('}')) else {
+            return call;
+        };
+        let version = u8::from(state.trim() != "null");
+        let attempt = if call.kind == "join" { "" } else { r#","attempt":1"# };
+        let body = format!(r#"{members}{attempt},"state":{state},"version":{version}}}"#);
+        Call { body: body.into(), ..call }
     }
 
     fn participant(&self) -> Participant {
@@ -139,7 +159,19 @@ mod tests {
             user: Some("ann".to_owned()),
             event: event.map(str::to_owned),
             payload: r#"{"x":1}"#.to_owned(),
+            state: None,
         }
+    }
+
+    #[tokio::test]
+    async fn event_with_state_may_set_a_timer() {
+        let answer = r#"{"state":2,"effects":[{"type":"timer","event":"end","after":5}]}"#;
+        let backend = Backend { answer: Ok(answer), calls: Mutex::default() };
+        let sample = Sample { state: Some("1".to_owned()), ..sample(Some("add")) };
+        let result = sample.send(&handler(1), &backend).await;
+        assert!(result.answers.is_ok() && result.ignored.is_empty(), "{result:?}");
+        let calls = backend.calls.into_inner();
+        assert_eq!((&calls[0]["state"], &calls[0]["version"]), (&1.into(), &1.into()));
     }
 
     #[tokio::test]

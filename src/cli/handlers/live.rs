@@ -21,9 +21,6 @@ pub(super) struct PartArgs {
     /// The args of the part.
     #[arg(long, value_name = "JSON", default_value = "{}", value_parser = object, requires = "live")]
     args: String,
-    /// The state of the part.
-    #[arg(long, value_name = "JSON", default_value = "{}", value_parser = object, requires = "live")]
-    state: String,
     /// Submit a form with the event, such as 'title=Milk&count=2'.
     #[arg(long, value_name = "FIELDS", requires_all = ["live", "event"], conflicts_with = "payload")]
     form: Option<String>,
@@ -36,7 +33,9 @@ fn object(text: &str) -> Result<String, String> {
 
 /// `None` without `--live`.
 pub(super) fn sample(test: &TestArgs, globals: &Globals) -> anyhow::Result<Option<Sample>> {
-    let PartArgs { live: Some(name), args, state, form } = &test.part else { return Ok(None) };
+    let PartArgs { live: Some(name), args, form } = &test.part else { return Ok(None) };
+    let state = object(test.state.as_deref().unwrap_or("{}"));
+    let state = state.map_err(|what| Usage(format!("--state {what}")))?;
     let sent = match (&test.event, form) {
         (Some(event), Some(form)) => Some(json!({ "type": "form", "event": event, "value": form })),
         (Some(event), None) => {
@@ -50,7 +49,7 @@ pub(super) fn sample(test: &TestArgs, globals: &Globals) -> anyhow::Result<Optio
         namespace: globals.namespace.clone().unwrap_or_default(),
         name: name.clone(),
         args: args.clone(),
-        state: state.clone(),
+        state,
         user: test.user.clone(),
         event: event.map_err(|error| Usage(error.to_string()))?,
     }))
