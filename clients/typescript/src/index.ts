@@ -13,7 +13,7 @@ export type { History, Http, HttpOptions, HttpPublishOptions, NewMessage, Tenant
 export { Routes } from './http/routes.js';
 export { literal, token } from './http/token.js';
 export type { TokenOptions } from './http/token.js';
-export type { JobAnswer, JobCall, JobEffect, JobOptions, RunJob } from './jobs.js';
+export type { JobAnswer, JobCall, JobEffect, JobOptions, RunJob, SendEffect } from './jobs.js';
 export { html, rawHtml } from './live/html.js';
 export type { Html } from './live/html.js';
 export { live, liveHandler, liveScript } from './live/live.js';
@@ -30,8 +30,14 @@ export type { ConnectOptions } from './node/settings.js';
 export type { Subscription } from './node/subscription.js';
 export type { Tracked } from './node/tracked.js';
 export type { RemoveOptions } from './removal.js';
-export { enqueue, publish } from './sql.js';
+export { enqueue, publish, send } from './sql.js';
 export type { Transaction } from './sql.js';
+export type { HttpSendOptions, SendOptions, SentEvent } from './state.js';
+export type { StateAnswer, StateCall, StateEffect } from './state.js';
+export type { StatefulDefinition, StatefulEvent, StatefulJoin } from './stateful/model.js';
+export { stateful } from './stateful/stateful.js';
+export type { Stateful } from './stateful/stateful.js';
+export type { TestTopic } from './stateful/testing.js';
 
 /**
  * Connects over gRPC, learns the addresses of the other nodes, and stays connected. With the variable

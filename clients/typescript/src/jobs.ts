@@ -42,21 +42,32 @@ export type JobEffect =
   /** Enqueues a job in the same namespace. */
   | ({ type: 'job'; queue: string; kind: string; payload?: Json } & Omit<JobOptions, 'namespace'>);
 
-export type JobAnswer =
+/** Sends an event to a topic with state. Jobs and topics with state have this effect. */
+export interface SendEffect {
+  type: 'send';
+  topic: string;
+  event: string;
+  payload?: Json;
+  /** The event is ignored while an event with this value is kept. */
+  once?: string;
+}
+
+export type JobAnswer<AnyJobEffect = JobEffect> =
   /** The job has ended. Its effects commit with its end. */
-  | { status?: 'done'; effects?: JobEffect[] }
+  | { status?: 'done'; effects?: AnyJobEffect[] }
   /** The job has failed, and gets no further attempt. */
-  | { status: 'failed'; error: string; effects?: JobEffect[] }
+  | { status: 'failed'; error: string; effects?: AnyJobEffect[] }
   /** This attempt has failed, as after an exception. */
   | { status: 'error'; error: string }
   /** The job runs again after these seconds. This attempt does not count. */
   | { status: 'later'; after: number | string };
 
 /** A function that runs a job. Without an answer, the job is done. After an exception, it runs again. */
-export type RunJob<Payload = unknown> = (call: JobCall<Payload>) => JobAnswer | void | Promise<JobAnswer | void>;
+export type RunJob<Payload = unknown> = (call: JobCall<Payload>) =>
+  JobAnswer<JobEffect | SendEffect> | void | Promise<JobAnswer<JobEffect | SendEffect> | void>;
 
 /** Nodes read nine digits. */
-const SECONDS_MAX = 999_999_999;
+export const SECONDS_MAX = 999_999_999;
 /** The database keeps no more of an error. */
 const ERROR_LENGTH_MAX = 2000;
 
@@ -126,6 +137,6 @@ function effectRow(effect: JobEffect): object {
   return { type, queue, ...jobRow(kind, payload, options) };
 }
 
-function errorText(error: unknown): string {
+export function errorText(error: unknown): string {
   return wellFormed(reasonOf(error).slice(0, ERROR_LENGTH_MAX)).replaceAll('\0', '\ufffd');
 }

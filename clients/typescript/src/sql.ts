@@ -1,9 +1,10 @@
-// Jobs and messages that commit with the application's transaction in PostgreSQL.
+// Jobs, messages and events that commit with the application's transaction in PostgreSQL.
 import { WaxwingError } from './errors.js';
 import { checkNames, reasonOf } from './input.js';
 import { jobRow, toStorable, type JobOptions } from './jobs.js';
 import { checkTenant } from './key.js';
 import type { Json } from './model.js';
+import { eventRow, type SendOptions } from './state.js';
 
 /**
  * The connection of a transaction, such as a client of `pg`. With a pool, each call commits at once.
@@ -19,6 +20,8 @@ const ENQUEUE = `SELECT waxwing.enqueue($1::text, $2::text, $3::text::json, $4::
   greatest($5::timestamptz, clock_timestamp() + $6::float8 * interval '1 s'),
   $7::integer, $8::text, $9::text, $10::text)::text AS result`;
 const PUBLISH = 'SELECT waxwing.publish($1::text, $2::text, $3::text::json, $4::text)::text AS result';
+const SEND = `SELECT waxwing.send($1::text, $2::text, $3::text::json, $4::text,
+  $5::text)::text AS result`;
 const CODES: Record<string, string> = { WX400: 'invalid', WX403: 'forbidden', WX413: 'payload_too_large' };
 const NO_SCHEMA = '3F000';
 
@@ -53,6 +56,24 @@ export async function publish(
 ): Promise<void> {
   checkNames(topic, event);
   await select(tx, PUBLISH, [topic, event, toStorable(payload), checkTenant(namespace)]);
+}
+
+/**
+ * Sends an event to a topic with state if and only if the transaction commits. Returns its id.
+ *
+ *     await send(tx, 'meter:acme', 'used', { units: 3 });
+ */
+export async function send(
+  tx: Transaction,
+  topic: string,
+  event: string,
+  payload?: Json,
+  { namespace, once, ...others }: SendOptions = {},
+): Promise<number> {
+  checkNames(topic);
+  const row = eventRow(event, payload, { once }, others);
+  const values = [topic, event, toStorable(row.payload), row.once, checkTenant(namespace)];
+  return Number(await select(tx, SEND, values));
 }
 
 async function select(tx: Transaction, text: string, values: (string | number | undefined)[]): Promise<unknown> {

@@ -1,8 +1,10 @@
 import { findApp, SET_APP } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { toJson } from '../input.js';
+import { errorText } from '../jobs.js';
 import { encode, type Json } from '../model.js';
 import { runtime } from '../runtime.js';
+import type { StateAnswer, StateCall } from '../state.js';
 
 /** What a page does: it joins a topic, sends an event, or has left. */
 export interface Call {
@@ -48,10 +50,16 @@ export interface Answer {
   effects?: Effect[];
 }
 
-/** A function that answers a call. */
-export type Decide = (call: Call) => Answer | void | Promise<Answer | void>;
+/**
+ * A function that receives a `Call`, and returns an `Answer`. If its parameter has the type
+ * `StateCall`, it returns a `StateAnswer`.
+ */
+export type Decide<Received = Call> = (call: Received) =>
+  AnswerTo<Received> | void | Promise<AnswerTo<Received> | void>;
 
-type Row = Call & { data?: string };
+type AnswerTo<Received> = Received extends StateCall<infer State> ? StateAnswer<State> : Answer;
+
+type Row = Call & { data?: string; version?: number };
 
 /** Older requests are refused, because they may be recorded copies. */
 const AGE_SECONDS_MAX = 300;
@@ -93,15 +101,19 @@ export async function respond(
 
 /**
  * A list has the calls of several pages, so a call that fails is refused alone. The request fails if
- * all calls fail, or if a `leave` does, which the node then repeats.
+ * all calls fail, or if a `leave` does, which the node then repeats. A refusal would end the event
+ * of a topic with state, so such an event gets a failed attempt.
  */
 async function answerList(rows: Row[], answer: (row: Row) => Promise<string>): Promise<string> {
   const results = await Promise.allSettled(rows.map(answer));
   const haveAllFailed = results.every(({ status }) => status === 'rejected');
   const answers = results.map((result, at) => {
     if (result.status === 'fulfilled') return result.value;
-    if (haveAllFailed || rows[at]!.type === 'leave') throw result.reason;
+    const { type, version } = rows[at]!;
+    const isStored = version !== undefined && type !== 'join';
+    if (!isStored && (haveAllFailed || type === 'leave')) throw result.reason;
     console.error('waxwing: the handler has failed:', result.reason);
+    if (isStored) return toJson({ status: 'failed', error: errorText(result.reason) });
     return toJson({ ...refuse('handler_failed', 'the handler has failed'), retry: true });
   });
   return `[${answers.join(',')}]`;

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AppOptions } from '../app.js';
 import { WaxwingError } from '../errors.js';
-import { readSecret, respond, type Decide } from './calls.js';
+import { readSecret, respond, type Call, type Decide } from './calls.js';
 import type { Routes } from './routes.js';
 
 /** Anyone can send a request, and its signature is checked only after the last byte. */
@@ -9,9 +9,9 @@ const BODY_BYTES_MAX = 64 << 20;
 const TOO_LONG = { status: 413, json: '{"error":"the request is longer than 64 MiB"}' };
 
 /** Routes or one function for all calls, after a secret of your own if `WAXWING_APP` does not have it. */
-export type HandlerArguments =
-  | [routes: Routes | Decide, options?: AppOptions]
-  | [secret: string | undefined, routes: Routes | Decide];
+export type HandlerArguments<Received = Call> =
+  | [routes: Routes | Decide<Received>, options?: AppOptions]
+  | [secret: string | undefined, routes: Routes | Decide<Received>];
 
 /**
  * Returns a handler for frameworks with the Fetch API, such as a route of Next.js. Nodes call it when
@@ -19,7 +19,9 @@ export type HandlerArguments =
  *
  *     export const POST = handler(routes);
  */
-export function handler(...args: HandlerArguments): (request: Request) => Promise<Response> {
+export function handler<Received = Call>(
+  ...args: HandlerArguments<Received>
+): (request: Request) => Promise<Response> {
   const { readKey, decide } = readArguments(args);
   return async (request) => {
     const body = await collect(chunksOf(request));
@@ -36,8 +38,8 @@ export function handler(...args: HandlerArguments): (request: Request) => Promis
  *
  *     app.post('/waxwing', expressHandler(routes));
  */
-export function expressHandler(
-  ...args: HandlerArguments
+export function expressHandler<Received = Call>(
+  ...args: HandlerArguments<Received>
 ): (request: IncomingMessage, response: ServerResponse, next?: (error: unknown) => void) => void {
   const { readKey, decide } = readArguments(args);
   const key = readKey();
@@ -56,7 +58,9 @@ export function expressHandler(
   };
 }
 
-function readArguments([first, second]: HandlerArguments): { readKey: () => Uint8Array; decide: Decide } {
+function readArguments<Received>(
+  [first, second]: HandlerArguments<Received>,
+): { readKey: () => Uint8Array; decide: Decide } {
   const hasSecret = !first || typeof first === 'string';
   const routes = (hasSecret ? second : first) as Routes | Decide;
   return {

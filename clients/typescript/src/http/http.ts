@@ -8,6 +8,7 @@ import type { Data, Json, Person, Presence, Published } from '../model.js';
 import type { Send } from '../node/pinned.js';
 import { removal, type RemoveOptions } from '../removal.js';
 import { runtime } from '../runtime.js';
+import { eventRow, type HttpSendOptions, type SentEvent } from '../state.js';
 import { Requests } from './requests.js';
 import { token, type TokenOptions } from './token.js';
 
@@ -57,6 +58,7 @@ export interface History {
 
 const HISTORY_SECONDS = 10; // a node waits up to 8 s for the messages of others
 const REMOVE_SECONDS = 15; // and up to 10 s for a removal
+const SEND_SECONDS = 15; // and up to 9 s for the answer to a stored event
 const CONNECT_SECONDS_MAX = 60;
 /** No setting allows more. A node does not read much larger requests to their end, so its answer can be lost. */
 const BYTES_MAX = { payload: 6 << 20, metadata: 64 << 10 };
@@ -199,6 +201,49 @@ export class Http {
       if (!(error instanceof WaxwingError) || error.code !== 'outcome_unknown') throw error;
       throw new WaxwingError(error.code, 'the job may or may not be enqueued', 'pass once, and repeat the call');
     }
+  }
+
+  /**
+   * Sends an event to a topic with state, and returns the handler's answer. A refusal is a result
+   * with the status `error`. After an error with the code `outcome_unknown` or `database_down`, the
+   * event may count. The option `once` makes a repeat safe.
+   */
+  async send(
+    topic: string,
+    event: string,
+    payload?: Json,
+    { namespace, wait = true, user, once, ...others }: HttpSendOptions = {},
+  ): Promise<SentEvent> {
+    const path = `${pathOf(topic)}/events${wait ? '' : '?wait=false'}`;
+    const request = {
+      method: 'POST',
+      namespace,
+      headers: { 'content-type': 'application/json' },
+      body: checkSize('payload', toStorable(eventRow(event, payload, { user, once }, others))),
+      isRepeatable: false,
+      doubtfulCode: once ? undefined : 'database_down',
+      patience: wait ? SEND_SECONDS : 0,
+    };
+    try {
+      return await this.requests.json<SentEvent>(path, 'status', request);
+    } catch (error) {
+      if (!(error instanceof WaxwingError) || error.code !== 'outcome_unknown') throw error;
+      const text = 'the event may or may not be stored';
+      throw new WaxwingError(error.code, text, 'pass once, and repeat the call');
+    }
+  }
+
+  /** Returns the state of a topic. A topic without a stored state has `null` and the version 0. */
+  async state<State = Json>(
+    topic: string,
+    { namespace }: TenantOptions = {},
+  ): Promise<{ state: State | null; version: number }> {
+    return this.requests.json(`${pathOf(topic)}/state`, 'version', { namespace });
+  }
+
+  /** Deletes the state of a topic, with its timers and its waiting events. */
+  async deleteState(topic: string, { namespace }: TenantOptions = {}): Promise<void> {
+    await this.requests.json(`${pathOf(topic)}/state`, undefined, { method: 'DELETE', namespace });
   }
 
   /** Returns who is present in a topic. */

@@ -18,6 +18,8 @@ interface Init {
   body?: string | Uint8Array;
   /** Whether another node may receive the request if this one does not answer. */
   isRepeatable?: boolean;
+  /** The code of an error after which the request may have counted, so no node receives it again. */
+  doubtfulCode?: string;
   /** Seconds that the answer may take, if this is longer than the time limit of the client. */
   patience?: number;
 }
@@ -55,7 +57,7 @@ export class Requests {
       const text = `path and query are longer than ${PATH_MAX} bytes`;
       throw new WaxwingError('uri_too_long', text, 'shorten the topic, key, id or position');
     }
-    const { isRepeatable = true, patience = 0, namespace, headers, ...rest } = init;
+    const { isRepeatable = true, patience = 0, doubtfulCode, namespace, headers, ...rest } = init;
     const request = { ...rest, headers: { ...this.#headers, ...tenantHeader(namespace), ...headers } };
     const start = Date.now();
     const retry = isRepeatable || start < this.outageUntil ? 0 : Math.min(RETRY_MS, this.timeout * 500);
@@ -69,7 +71,9 @@ export class Requests {
             this.outageUntil = 0;
             return parseAnswer(text, member) as T;
           }
-          failures.set(address, unaccepted(address, response, text, isRepeatable));
+          const error = unaccepted(address, response, text, isRepeatable);
+          if (error.code === doubtfulCode) throw error;
+          failures.set(address, error);
         } catch (error) {
           if (error instanceof WaxwingError) throw error;
           if (!isRepeatable && wasSent(error)) throw unknownOutcome(address, error);

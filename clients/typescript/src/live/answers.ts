@@ -79,13 +79,17 @@ async function runEvent(part: Definition, call: LiveCall, context: Context, answ
     redirect: (to) => redirect(answer, to),
   });
   if (isRefusal(result)) return refusalOf(result);
-  // Other results are ignored: `({ state, payload }) => (state.a = payload)` returns a user's JSON.
-  const { state } = context;
-  const isNew = isObject(result) && ![state, ...Object.values(state)].includes(result);
-  const names = isNew && toJson(state) === before ? Object.keys(result) : [];
-  if (names.length === 0 || !names.every((it) => Object.hasOwn(state, it))) return undefined;
+  if (!returnsState(result, context.state, before)) return undefined;
   const text = `the event '${call.event}' of the part '${call.name}' has returned a new state`;
   throw new WaxwingError('invalid', text, 'change `state` in place, and return nothing');
+}
+
+/** Whether an event has returned a new state instead of changing `state`, which was `before`. */
+export function returnsState(result: unknown, state: Values, before: string): boolean {
+  // Other results are ignored: `({ state, payload }) => (state.a = payload)` returns a user's JSON.
+  const isNew = isObject(result) && ![state, ...Object.values(state)].includes(result);
+  const names = isNew && toJson(state) === before ? Object.keys(result) : [];
+  return names.length > 0 && names.every((it) => Object.hasOwn(state, it));
 }
 
 function redirect(answer: LiveAnswer, to: string): void {
@@ -155,7 +159,7 @@ export function isObject(value: unknown): value is Values {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-function isRefusal(result: unknown): result is LiveAnswer {
+export function isRefusal(result: unknown): result is LiveAnswer {
   return isObject(result) && result.status === 'error' && isObject(result.response);
 }
 
@@ -164,8 +168,8 @@ function refusalOf({ response }: LiveAnswer): LiveAnswer {
 }
 
 /** Turns a refusal into an error with its reason as the code, where no node receives it. */
-export function accepted(name: string, answer: LiveAnswer): LiveAnswer {
+export function accepted(name: string, answer: LiveAnswer, noun = 'part'): LiveAnswer {
   if (answer.status !== 'error') return answer;
   const { reason = 'refused', message } = answer.response as Record<string, string | undefined>;
-  throw new WaxwingError(reason, `the part '${name}' has refused: ${reason}`, message);
+  throw new WaxwingError(reason, `the ${noun} '${name}' has refused: ${reason}`, message);
 }

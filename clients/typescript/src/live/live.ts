@@ -2,6 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { findApp, SET_APP, toBase64Url, type App, type AppOptions } from '../app.js';
 import { WaxwingError } from '../errors.js';
+import { matches } from '../glob.js';
 import { refuse, type Decide } from '../http/calls.js';
 import { expressHandler, handler } from '../http/handler.js';
 import { Routes } from '../http/routes.js';
@@ -9,6 +10,8 @@ import { token } from '../http/token.js';
 import { checkNames, TOKEN_LENGTH_MAX, toJson } from '../input.js';
 import { encode, type Json } from '../model.js';
 import { runtime } from '../runtime.js';
+import type { StateCall } from '../state.js';
+import type { Stateful } from '../stateful/stateful.js';
 import { accepted, answerCall, checkState, checkTopic, completeState } from './answers.js';
 import { copy, isObject, type Definition, type Values } from './answers.js';
 import { html, rawHtml, type Html } from './html.js';
@@ -34,6 +37,7 @@ export interface LiveHandler {
 }
 
 type AnyPart = Pick<LivePart<never, never>, 'definition'>;
+type AnyStateful = Pick<Stateful<never>, 'pattern' | 'answer'>;
 type Next = (error: unknown) => void;
 
 const MEMBERS = ['state', 'events', 'url', 'render', 'title', 'topics', 'track', 'shared'];
@@ -80,14 +84,18 @@ export function liveScript(options: AppOptions = {}): Html {
 }
 
 /**
- * Returns the route that nodes call. It takes parts, optionally `Routes` for the other calls, and
- * optionally `{ app }`. It checks the signature of the bytes, so put it before `express.json()`.
+ * Returns the route that nodes call. It takes parts, topics with state, optionally `Routes` for the
+ * other calls, and optionally `{ app }`. It checks the signature of the bytes, so put it before
+ * `express.json()`.
  *
  *     app.post('/waxwing', liveHandler(counter, dashboard, routes));
  *     export const POST = liveHandler(counter);
  */
-export function liveHandler(...parts: (AnyPart | Routes | Decide | AppOptions)[]): LiveHandler {
+export function liveHandler(
+  ...parts: (AnyPart | AnyStateful | Routes | Decide | AppOptions)[]
+): LiveHandler {
   const definitions = new Map<string, Definition>();
+  const topics: AnyStateful[] = [];
   let others: Routes | Decide | undefined;
   let options: AppOptions = {};
   for (const item of parts) {
@@ -96,18 +104,24 @@ export function liveHandler(...parts: (AnyPart | Routes | Decide | AppOptions)[]
         throw new WaxwingError('invalid', `two parts have the name '${item.name}'`, 'rename one');
       }
       definitions.set(item.name, item.definition as Definition);
+    } else if (isObject(item) && 'pattern' in item && 'answer' in item && !('decide' in item)) {
+      topics.push(item as unknown as AnyStateful);
     } else if (!others && (typeof item === 'function' || (isObject(item) && 'decide' in item))) {
       others = item as Routes | Decide;
     } else if (isObject(item) && Object.keys(item).every((name) => name === 'app')) {
       options = item;
     } else {
-      const text = 'liveHandler takes results of live(), and at most one Routes';
+      const text = 'liveHandler takes results of live() and stateful(), and at most one Routes';
       throw new WaxwingError('invalid', text, 'write liveHandler(counter, board, routes)');
     }
   }
   const routes = others ?? new Routes();
   const decide: Decide = (call) => {
     if (!call.type.startsWith('live_')) {
+      // The first pattern that matches decides.
+      const topic = topics.find((it) => matches(it.pattern, call.topic ?? ''));
+      const answer = topic?.answer(call as StateCall);
+      if (answer) return answer as ReturnType<Decide>;
       return typeof routes === 'function' ? routes(call) : routes.decide(call);
     }
     const liveCall = call as unknown as LiveCall;
