@@ -31,6 +31,7 @@ from measurements import (
     presence,
     raft,
     scale,
+    state,
     status,
     throughput,
 )
@@ -89,6 +90,8 @@ def command_line() -> argparse.ArgumentParser:
     add("live", live.measure, viewers=5_000, seconds=5.0, rounds=9)
     sizes = {"jobs": 30_000, "samples": 30, "backlog": 1_000_000, "groups": 1}
     add("jobs", jobs.measure, jobs.PARTS, **sizes, seconds=1.5, rounds=3)
+    sizes = {"events": 30_000, "topics": 1_000, "senders": 100}
+    add("state", state.measure, state.PARTS, **sizes, seconds=3.0, rounds=3)
     add("cost", cost.compare_builds, rate=100_000, seconds=3.0, rounds=9).add_argument(
         "before", metavar="BEFORE", type=Path, help="the program before the change"
     )

@@ -1,5 +1,5 @@
-// One turn of `cargo xtask bench jobs`. Reads its options as JSON from the standard input, and
-// prints its figures as JSON. scripts/measurements/jobs.py starts the servers.
+// One turn of `cargo xtask bench jobs` or `bench state`. Reads its options as JSON from the
+// standard input, and prints its figures as JSON. scripts/measurements/jobs.py starts the servers.
 
 import { performance } from 'node:perf_hooks';
 import { json } from 'node:stream/consumers';
@@ -86,7 +86,34 @@ async function backlog(system, options) {
   return { one, all, rate: await rate(system, { ...options, jobs: left / 2 }) };
 }
 
+async function waiting(system, options) {
+  await fill(system, options);
+  return { rate: await rate(system, options) };
+}
+
+/** Each sender waits for a reply before its next event. Returns the rate and the times. */
+async function replies(system, { senders, groups = 1, seconds, pauses }) {
+  const stop = await system.work(() => {});
+  const all = (send) => Promise.all(Array.from({ length: senders }, (_, at) => send(at % groups)));
+  for (let sample = 0; sample < WARM_UP_SAMPLES; sample += 1) await all(system.send);
+  const milliseconds = [];
+  const began = performance.now();
+  const passed = () => (performance.now() - began) / 1000;
+  await all(async (topic) => {
+    // Percentiles need two samples.
+    while (passed() < seconds || milliseconds.length < 2) {
+      if (pauses) await sleep(10 + 20 * Math.random());
+      const sent = performance.now();
+      await system.send(topic);
+      milliseconds.push(performance.now() - sent);
+    }
+  });
+  const figures = { milliseconds, rate: milliseconds.length / passed() };
+  await stop();
+  return figures;
+}
+
 const options = await json(process.stdin);
 const system = await SYSTEMS[options.system](options);
-const figures = await { speed, backlog }[options.part](system, options);
+const figures = await { speed, backlog, waiting, replies }[options.part](system, options);
 process.stdout.write(JSON.stringify(figures), () => process.exit());

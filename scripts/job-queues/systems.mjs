@@ -1,12 +1,14 @@
-// The job queues that run.mjs measures. Each runs 32 empty jobs at a time, and has these functions:
+// The job queues that run.mjs measures. Most run 32 empty jobs at a time. Their functions are:
 //
 //   add()        enqueues one job; missing if a worker polls, because its interval decides the time
 //   fill(count)  enqueues many jobs
 //   work(ran)    calls ran() for each job, and returns a function that stops the work
+//   send(topic)  sends an event and waits for its reply; only for topics with state
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer } from 'node:http';
+import { Agent, createServer, request as httpRequest } from 'node:http';
+import { json } from 'node:stream/consumers';
 
 import pg from 'pg';
 
@@ -18,7 +20,7 @@ async function inThousands(count, job, addAll) {
   }
 }
 
-async function graphileWorker({ url }, worker) {
+async function graphileWorker({ url }, worker, concurrency = SLOTS) {
   const { Logger, makeWorkerUtils, run } = await import('graphile-worker');
   const logger = new Logger(() => (level, text) => level === 'error' && console.error(text));
   const options = { connectionString: url, logger, maxPoolSize: SLOTS };
@@ -30,7 +32,7 @@ async function graphileWorker({ url }, worker) {
     async work(ran) {
       const runner = await run({
         ...options,
-        concurrency: SLOTS,
+        concurrency,
         noHandleSignals: true,
         preset: { worker },
         taskList: { empty: () => ran() },
@@ -81,9 +83,10 @@ function isSigned(key, headers, body) {
   return Math.abs(Date.now() / 1000 - time) < 300 && signatures.some(isRight);
 }
 
-async function waxwingQueue({ url, groups = 1 }, settings) {
+async function waxwingQueue({ url, groups = 1 }, settings, queue = 'bench') {
   const pool = new pg.Pool({ connectionString: url });
-  const set = (values) => pool.query("SELECT waxwing.queue_set('default', 'bench', $1)", [values]);
+  const update = "SELECT waxwing.queue_set('default', $1, $2)";
+  const set = (values) => pool.query(update, [queue, values]);
   await set({ concurrency: SLOTS, ...settings });
   // This writes the same rows as waxwing.enqueue, in a quarter of the time.
   const insert = `INSERT INTO waxwing.jobs (namespace, queue, grp, status, kind, payload)
@@ -92,14 +95,9 @@ async function waxwingQueue({ url, groups = 1 }, settings) {
   return { pool, set, fill: (count) => pool.query(insert, [count, groups]) };
 }
 
-async function waxwingHandler(options, calls) {
-  const { pool, set, fill } = await waxwingQueue(options, { calls, paused: true });
+/** Starts a handler that checks signatures, and answers each call with `answer(call)`. */
+async function serve(options, answer) {
   const key = Buffer.from(options.secret.replace('whsec_', ''), 'base64');
-  let listener;
-  const answer = (call) => {
-    listener(call.group);
-    return { status: 'done' };
-  };
   const server = createServer((request, response) => {
     const chunks = [];
     request.on('data', (chunk) => chunks.push(chunk));
@@ -112,6 +110,15 @@ async function waxwingHandler(options, calls) {
     });
   });
   await once(server.listen(options.port, '127.0.0.1'), 'listening');
+}
+
+async function waxwingHandler(options, calls) {
+  const { pool, set, fill } = await waxwingQueue(options, { calls, paused: true });
+  let listener;
+  await serve(options, (call) => {
+    listener(call.group);
+    return { status: 'done' };
+  });
   return {
     add: (group = '') => pool.query("SELECT waxwing.enqueue('bench', 'empty', '{}', $1)", [group]),
     fill,
@@ -119,6 +126,40 @@ async function waxwingHandler(options, calls) {
       listener = ran;
       await set({ concurrency, paused: false });
       return () => set({ paused: true });
+    },
+  };
+}
+
+/** Topics whose state counts their events. Each event stands for a job. */
+async function waxwingState(options) {
+  const { pool, set } = await waxwingQueue(options, { paused: true }, '_state:bench');
+  const counts = new Map();
+  let listener;
+  await serve(options, ({ topic, state }) => {
+    const count = (counts.get(topic) ?? 0) + 1;
+    if ((state?.count ?? 0) + 1 !== count) throw new Error(`${topic} skips or repeats an event`);
+    counts.set(topic, count);
+    listener();
+    return { state: { count }, response: { count } };
+  });
+  const insert = `SELECT count(waxwing.send('bench:' || n % $2, 'add'))
+    FROM generate_series(1, $1::integer) n`;
+  const headers = { authorization: `Bearer ${options.key}`, 'content-type': 'application/json' };
+  const post = { method: 'POST', headers, agent: new Agent({ keepAlive: true }) };
+  return {
+    fill: (count) => pool.query(insert, [count, options.groups ?? 1]),
+    async work(ran) {
+      listener = ran;
+      await set({ paused: false });
+      return () => set({ paused: true });
+    },
+    async send(topic) {
+      const request = httpRequest(`http://${options.http}/v1/topics/bench:${topic}/events`, post);
+      const [response] = await once(request.end('{"event":"add"}'), 'response');
+      const reply = await json(response);
+      if (reply.status !== 'ok' || reply.response.count !== reply.version) {
+        throw new Error(`an event has a wrong reply: ${JSON.stringify(reply)}`);
+      }
     },
   };
 }
@@ -151,9 +192,12 @@ const BATCHING = { localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobB
 export const SYSTEMS = {
   graphile: (options) => graphileWorker(options, {}),
   'graphile-batches': (options) => graphileWorker(options, BATCHING),
+  'graphile-serial': (options) => graphileWorker(options, {}, 1),
   'pg-boss': pgBoss,
   bullmq: bullMq,
   calls: (options) => waxwingHandler(options, 1),
   lists: (options) => waxwingHandler(options, SLOTS),
   take: waxwingPull,
+  events: waxwingState,
+  'event-lists': waxwingState, // the rule allows the lists
 };

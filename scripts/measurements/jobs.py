@@ -41,6 +41,18 @@ name = "default"
 pattern = "jobs:*"
 handler = {{ url = "http://127.0.0.1:{port}/", secret_file = "secret" }}
 """
+STATE_RULE = """
+[[namespace]]
+name = "default"
+
+[[namespace.rule]]
+pattern = "bench:*"
+state = true
+handler = {{ url = "http://127.0.0.1:{port}/", secret_file = "secret", calls = {calls} }}
+"""
+#: The systems of `bench state`, and the most calls in one request.
+STATE_CALLS = {"events": 1, "event-lists": 32}
+QUEUES = ("graphile-worker", "pg-boss", "bullmq")
 
 
 def output(*command: object) -> str:
@@ -50,7 +62,7 @@ def output(*command: object) -> str:
     return done.stdout.strip()
 
 
-def prepare(needs_redis: bool) -> str:
+def prepare(needs_redis: bool, queues: Sequence[str] = QUEUES) -> str:
     """Installs the npm packages. Returns the versions of the workers' software."""
     node = output("node", "--version") if shutil.which("node") else "v0.0"
     if [int(part) for part in node[1:].split(".")[:2]] < [22, 18]:
@@ -60,7 +72,7 @@ def prepare(needs_redis: bool) -> str:
     output("npm", "ci", "--no-audit", "--no-fund", "--prefer-offline")
     packages = json.loads((FOLDER / "package-lock.json").read_text())["packages"]
     versions = [f"Node.js {node[1:]}"]
-    for name in ("graphile-worker", "pg-boss", "bullmq"):
+    for name in queues:
         versions.append(f"{name} {packages[f'node_modules/{name}']['version']}")
     if needs_redis:
         versions.append("Redis " + output("redis-server", "--version").split()[2].lstrip("v="))
@@ -80,8 +92,8 @@ def redis(port: int) -> Iterator[None]:
 
 
 @contextmanager
-def waxwing(program: Path, url: str, port: int) -> Iterator[str]:
-    """A node whose jobs go to a handler at `port`. Yields the handler's secret."""
+def waxwing(program: Path, url: str, rule: str) -> Iterator[dict[str, str]]:
+    """A node with this rule. Yields the handler's secret, the node's HTTP address and a key."""
     secret = "whsec_" + base64.b64encode(secrets.token_bytes(32)).decode()
     run(program, "database", "migrate", "--database", url)
     with temporary_nodes(1) as (node,):
@@ -89,10 +101,10 @@ def waxwing(program: Path, url: str, port: int) -> Iterator[str]:
         secret_file.touch(0o600)
         secret_file.write_text(secret)
         node.key = run(program, "-q", "key", "create", "--file", access, "--admin").strip()
-        access.write_text(access.read_text() + RULE.format(port=port))
+        access.write_text(access.read_text() + rule)
         node.start(program, "--access-file", access, "--database-url", url)
         node.wait_ready()
-        yield secret
+        yield {"secret": secret, "http": node.http, "key": node.key}
 
 
 def turn(program: Path, server: Postgres, system: str, **options: object) -> Any:
@@ -102,7 +114,10 @@ def turn(program: Path, server: Postgres, system: str, **options: object) -> Any
         server.sql("CREATE DATABASE bench")
         stack.callback(server.sql, "DROP DATABASE bench WITH (FORCE)")
         if system in OURS:
-            options["secret"] = stack.enter_context(waxwing(program, url, port))
+            options |= stack.enter_context(waxwing(program, url, RULE.format(port=port)))
+        elif system in STATE_CALLS:
+            rule = STATE_RULE.format(port=port, calls=STATE_CALLS[system])
+            options |= stack.enter_context(waxwing(program, url, rule))
         elif system == "bullmq":
             stack.enter_context(redis(port))
         done = subprocess.run(
