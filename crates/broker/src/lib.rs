@@ -44,6 +44,7 @@ pub use lease_sessions::LeaseSessionGuard;
 pub use lease_sessions::reports::report;
 pub use removal::{RemoveError, RemoveFailure, RemoveRequest};
 pub use requests::changes::TopicChanges;
+pub use requests::internal::InternalSubscription;
 pub use requests::client_events::ClientEvent;
 pub use requests::history::HistoryDeletion;
 pub use requests::name_steps::NameSteps;

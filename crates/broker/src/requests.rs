@@ -5,6 +5,7 @@ pub(crate) mod changes;
 pub(crate) mod client_events;
 mod database;
 pub(crate) mod history;
+pub(crate) mod internal;
 pub(crate) mod name_steps;
 pub(crate) mod presence;
 pub(crate) mod presence_info;

@@ -111,6 +111,12 @@ BEGIN
   RETURN q;
 END $$;
 
+-- The default number of attempts.
+CREATE OR REPLACE FUNCTION waxwing._attempts(queue text) RETURNS integer LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN CASE WHEN waxwing._is_state(queue) THEN 5 ELSE 20 END;
+END $$;
+
 -- Returns the queue's row and locks it. A new one has the settings of its template.
 CREATE OR REPLACE FUNCTION waxwing._lock_queue(in_namespace text, queue text)
 RETURNS waxwing.queues LANGUAGE plpgsql AS $$
@@ -128,20 +134,26 @@ BEGIN
     SELECT in_namespace, name, concurrency, group_limit, rate, timeout, attempts, calls, paused, pull
     FROM waxwing._settings(in_namespace, queue) WHERE name IS NOT NULL
     ON CONFLICT DO NOTHING;
-    INSERT INTO waxwing.queues (namespace, name) VALUES (in_namespace, queue) ON CONFLICT DO NOTHING;
+    INSERT INTO waxwing.queues (namespace, name, attempts)
+    VALUES (in_namespace, queue, waxwing._attempts(queue)) ON CONFLICT DO NOTHING;
   END LOOP;
 END $$;
 
 -- Starts up to `wanted` jobs of a locked queue. The groups after `last_group` go first, and share
--- the free slots equally.
+-- the free slots equally. A timer keeps its key, so that an answer can cancel it until it is done.
 CREATE OR REPLACE FUNCTION waxwing._take(q waxwing.queues, wanted integer, held interval)
 RETURNS SETOF waxwing.jobs LANGUAGE plpgsql AS $$
 DECLARE
   current text COLLATE "C" := q.last_group;
   served text COLLATE "C" := q.last_group;
-  visited text[];
+  is_state boolean := waxwing._is_state(q.name);
+  first text COLLATE "C";
+  following text COLLATE "C";
+  laps integer;
+  blocked integer := 0;
   groups text[];
   rooms integer[];
+  ids bigint[];
   busy jsonb;
   locked text[] := '{}';
   free integer;
@@ -149,6 +161,9 @@ DECLARE
   got integer;
   total integer := 0;
 BEGIN
+  IF is_state THEN
+    q.group_limit := 1;
+  END IF;
   IF q.rate IS NOT NULL THEN
     -- The bucket holds enough for the time between two polls.
     q.tokens := least(1 + q.rate / 5,
@@ -164,18 +179,32 @@ BEGIN
       SELECT grp, count(*) AS running FROM waxwing.jobs
       WHERE queue = q.name AND namespace = q.namespace AND status = 'running' GROUP BY grp
     ) r;
-    visited := '{}';
+    first := NULL;
+    laps := 0;
     groups := '{}';
     rooms := '{}';
     WHILE cardinality(groups) < free LOOP
-      current := coalesce(
+      following := coalesce(
         (SELECT grp FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
           AND status = 'ready' AND grp > current ORDER BY grp LIMIT 1),
         (SELECT grp FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
           AND status = 'ready' ORDER BY grp LIMIT 1));
-      EXIT WHEN current IS NULL OR current = ANY (visited);
-      visited := visited || current;
+      laps := laps + (first IS NOT NULL AND following <= current)::integer;
+      EXIT WHEN following IS NULL OR laps > 1 OR laps = 1 AND following >= first;
+      current := following;
+      first := coalesce(first, current);
       room := coalesce(q.group_limit - coalesce((busy->>current)::integer, 0), free);
+      IF is_state AND room > 0 THEN
+        IF EXISTS (SELECT FROM waxwing.jobs
+          WHERE namespace = q.namespace AND grp = current AND status || '' = 'held')
+        THEN
+          -- The next round continues behind many blocked topics.
+          blocked := blocked + 1;
+          served := CASE WHEN blocked >= 200 THEN current ELSE served END;
+          EXIT WHEN blocked >= 200;
+          CONTINUE;
+        END IF;
+      END IF;
       IF room > 0 AND current <> ALL (locked) THEN
         groups := groups || current;
         rooms := rooms || room;
@@ -184,50 +213,72 @@ BEGIN
     EXIT WHEN cardinality(groups) = 0;
     current := groups[cardinality(groups)];
     served := current;
-    RETURN QUERY
-    WITH started AS (
-      UPDATE waxwing.jobs j
-      SET status = 'running', attempt = j.attempt + 1, due = clock_timestamp() + held, key = NULL,
-        ticket = gen_random_uuid(), ready_since = j.due
-      WHERE j.id = ANY (array(
+    IF is_state THEN
+      -- A topic whose first event is locked starts no other one.
+      ids := array(
+        SELECT unlocked.id FROM unnest(groups) g (name), LATERAL (
+          SELECT id FROM waxwing.jobs
+          WHERE namespace = q.namespace AND queue = q.name AND status = 'ready'
+            AND grp = g.name COLLATE "C"
+          ORDER BY priority, turn LIMIT 1
+        ) oldest, LATERAL (
+          SELECT id FROM waxwing.jobs WHERE id = oldest.id AND status || '' = 'ready'
+          FOR UPDATE SKIP LOCKED
+        ) unlocked);
+    ELSE
+      ids := array(
         SELECT oldest.id FROM unnest(groups, rooms) g (name, room), LATERAL (
           SELECT id FROM waxwing.jobs
           WHERE namespace = q.namespace AND queue = q.name AND status = 'ready'
             AND grp = g.name COLLATE "C"
           ORDER BY priority, turn LIMIT least(g.room, free / cardinality(groups))
           FOR UPDATE SKIP LOCKED
-        ) oldest))
+        ) oldest);
+    END IF;
+    RETURN QUERY
+    WITH started AS (
+      UPDATE waxwing.jobs j
+      SET status = 'running', attempt = j.attempt + 1, due = clock_timestamp() + held,
+        key = CASE WHEN is_state THEN j.key END, ticket = gen_random_uuid(), ready_since = j.due
+      WHERE j.id = ANY (ids)
       RETURNING j.*
     )
     SELECT * FROM started ORDER BY priority, turn;
     GET DIAGNOSTICS got = ROW_COUNT;
     total := total + got;
-    EXIT WHEN got = free;
+    EXIT WHEN got = free OR blocked >= 200;
     -- Open transactions have locked all jobs of these groups.
     IF got = 0 THEN
       locked := locked || groups;
     END IF;
   END LOOP;
-  IF total > 0 AND (q.rate IS NOT NULL OR served <> q.last_group) THEN
+  IF total > 0 AND q.rate IS NOT NULL OR served <> q.last_group THEN
     UPDATE waxwing.queues
     SET last_group = served, tokens = greatest(0, q.tokens - total), tokens_at = q.tokens_at
     WHERE namespace = q.namespace AND name = q.name;
   END IF;
 END $$;
 
--- Ends a failed attempt. The job runs again after 2^attempt seconds, if it has attempts left.
-CREATE OR REPLACE FUNCTION waxwing._fail_attempt(job waxwing.jobs, reason text)
-RETURNS void LANGUAGE plpgsql AS $$
+DROP FUNCTION IF EXISTS waxwing._fail_attempt(waxwing.jobs, text);
+
+-- Ends a failed attempt. The job runs again after 2^attempt seconds, if it has attempts left. The
+-- event of a page has only one.
+CREATE OR REPLACE FUNCTION waxwing._fail_attempt(
+  job waxwing.jobs, reason text, is_final boolean DEFAULT false
+) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-  is_last boolean := job.attempt >=
+  is_last boolean := is_final OR job.expires IS NOT NULL OR job.attempt >=
     (SELECT attempts FROM waxwing.queues WHERE namespace = job.namespace AND name = job.queue);
 BEGIN
   UPDATE waxwing.jobs
-  SET ticket = NULL, error = left(reason, 2000),
-    status = CASE WHEN is_last THEN 'failed' ELSE 'scheduled' END,
+  SET ticket = NULL, error = left(reason, 2000), reply_to = NULL, expires = NULL,
+    key = CASE WHEN NOT is_last THEN key END,
+    status = CASE WHEN is_last THEN 'failed' WHEN waxwing._is_state(queue) THEN 'held'
+      ELSE 'scheduled' END,
     due = clock_timestamp() + CASE WHEN is_last THEN interval '14 days'
       ELSE least(3600, 2 ^ least(attempt, 12) * (1 + random() / 4)) * interval '1 s' END
   WHERE id = job.id;
+  PERFORM waxwing._reply(job, 'failure', '"failed"');
 END $$;
 
 -- Stores the answer for a running job that is locked. Raises an error for an invalid answer.
@@ -260,8 +311,10 @@ BEGIN
           job.namespace, effect->>'topic', effect->>'event', coalesce(effect->'payload', '{}'));
       ELSIF effect->>'type' = 'job' THEN
         PERFORM waxwing._enqueue_json(job.namespace, effect->>'queue', effect, '{type,queue}');
+      ELSIF effect->>'type' = 'send' THEN
+        PERFORM waxwing._send_effect(job, effect, NULL);
       ELSE
-        PERFORM waxwing._refuse(400, 'an effect has an unknown type', 'use publish or job');
+        PERFORM waxwing._refuse(400, 'an effect has an unknown type', 'use publish, job or send');
       END IF;
     END LOOP;
   ELSE
@@ -346,6 +399,7 @@ BEGIN
       WHERE id = job.id;
     END IF;
   END LOOP;
+  PERFORM waxwing._sweep_events();
   DELETE FROM waxwing.jobs WHERE id = ANY (array(
     SELECT old.id FROM unnest('{done,failed}'::text[]) s, LATERAL (
       SELECT id FROM waxwing.jobs
@@ -375,15 +429,22 @@ BEGIN
   RETURN true;
 END $$;
 
+-- How long a ticket lasts without an extension. An abandoned event blocks its topic meanwhile.
+CREATE OR REPLACE FUNCTION waxwing._ticket_time(queue text)
+RETURNS interval LANGUAGE plpgsql IMMUTABLE AS $$
+BEGIN
+  RETURN CASE WHEN waxwing._is_state(queue) THEN interval '6 s' ELSE '15 s' END;
+END $$;
+
 -- Stores the results of calls. Returns the tickets of those that must be stored again later, because
 -- an open transaction holds the `key` or `once` of an effect.
 --
 -- | outcome  | detail          | meaning                                           |
 -- | done     |                 | the answer is {"status":"done"}                   |
--- | answer   | the answer      |                                                   |
+-- | answer   | the answer      | for an event, see `_answer_event`                 |
 -- | error    | the reason      | a failed attempt                                  |
 -- | unsent   | reason, or NULL | no attempt; the job keeps its turn                |
--- | down     | the reason      | no attempt; other jobs go first                   |
+-- | down     | the reason      | no attempt; a job loses its turn, an event not    |
 -- | running  |                 | the node still waits for the answer               |
 CREATE OR REPLACE FUNCTION waxwing._store(ids bigint[], tickets uuid[], outcomes text[], details text[])
 RETURNS SETOF uuid LANGUAGE plpgsql AS $$
@@ -401,28 +462,40 @@ BEGIN
     SELECT * INTO job FROM waxwing.jobs WHERE id = result.id AND ticket = result.ticket FOR UPDATE;
     CONTINUE WHEN NOT FOUND;
     IF result.outcome = 'running' THEN
-      UPDATE waxwing.jobs SET due = clock_timestamp() + '15 s' WHERE id = job.id;
+      UPDATE waxwing.jobs SET due = clock_timestamp() + waxwing._ticket_time(queue)
+      WHERE id = job.id;
     ELSIF result.outcome = 'error' THEN
       PERFORM waxwing._fail_attempt(job, result.detail);
     ELSIF result.outcome = 'answer' THEN
       BEGIN
-        PERFORM waxwing._answer_at_once(job, result.detail::json);
+        IF waxwing._is_state(job.queue) THEN
+          PERFORM waxwing._answer_event(job, result.detail::json);
+        ELSE
+          PERFORM waxwing._answer_at_once(job, result.detail::json);
+        END IF;
       EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
         UPDATE waxwing.jobs SET due = clock_timestamp() + '15 s' WHERE id = job.id;
         RETURN NEXT job.ticket;
       WHEN OTHERS THEN
         GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
         PERFORM waxwing._fail_attempt(job,
-          concat_ws('; ', 'the answer is invalid: ' || SQLERRM, nullif(hint, '')));
+          concat_ws('; ', 'the answer is invalid: ' || SQLERRM, nullif(hint, '')),
+          SQLSTATE = 'WX508');
       END;
+    ELSIF job.expires IS NOT NULL THEN
+      PERFORM waxwing._drop_event(job, CASE result.outcome WHEN 'unsent' THEN 'down' ELSE 'failed' END);
     ELSE
       UPDATE waxwing.jobs SET status = 'ready', ticket = NULL, attempt = attempt - 1,
         due = ready_since, error = coalesce(result.detail, error),
-        turn = CASE result.outcome WHEN 'down' THEN nextval('waxwing.turns') ELSE turn END
+        turn = CASE WHEN result.outcome = 'down' AND NOT waxwing._is_state(queue)
+          THEN nextval('waxwing.turns') ELSE turn END
       WHERE id = job.id;
     END IF;
   END LOOP;
 END $$;
+
+DROP FUNCTION IF EXISTS waxwing._round(
+  text, bigint[], text[], text[], text[], boolean, integer, text[], text[], integer[], text, text);
 
 -- One step of the dispatcher. It stores results, and starts up to `slots` jobs from the offered
 -- queues. It then lists up to 64 queues with ready jobs that follow a given one.
@@ -432,20 +505,29 @@ END $$;
 -- | only a queue   | a part of the list                    |
 -- | only a ticket  | a result that must be stored again    |
 -- | nothing        | the request for another sweep         |
+--
+-- An event has a version, and the last members of its call as payload. A node of version 1 passes
+-- no `node_version`, and receives no events.
 CREATE OR REPLACE FUNCTION waxwing._round(
   me text, ids bigint[], tickets text[], outcomes text[], details text[], sweeps boolean,
   slots integer, namespaces text[], names text[], counts integer[],
-  after_namespace text, after_queue text
+  after_namespace text, after_queue text, node_version integer DEFAULT 1
 ) RETURNS TABLE (
   of_namespace text, of_queue text, job_id bigint, job_ticket text, job_kind text, job_group text,
-  job_attempt integer, job_payload text, queue_timeout float8, queue_calls integer
+  job_attempt integer, job_payload text, queue_timeout float8, queue_calls integer,
+  state_version bigint, is_of_page boolean
 ) LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_mergejoin = off SET enable_hashjoin = off
 SET lock_timeout = '2s' AS $$
 DECLARE
   q waxwing.queues;
+  taken waxwing.jobs[];
   got integer;
 BEGIN
+  IF node_version > 1 THEN
+    -- The node wakes its own tasks.
+    PERFORM set_config('waxwing.notify', 'off', true);
+  END IF;
   IF cardinality(ids) > 0 THEN
     FOR job_ticket IN SELECT waxwing._store(ids, tickets::uuid[], outcomes, details) LOOP
       RETURN NEXT;
@@ -472,11 +554,24 @@ BEGIN
     CONTINUE WHEN q.pull OR q.paused;
     q := waxwing._lock_queue(namespaces[i], names[i]);
     CONTINUE WHEN q.pull;
-    RETURN QUERY SELECT namespaces[i], names[i], j.id, j.ticket::text, j.kind,
-      j.grp COLLATE "default", j.attempt, j.payload::text, q.timeout, q.calls
-    FROM waxwing._take(q, least(slots, counts[i]), '15 s') j;
-    GET DIAGNOSTICS got = ROW_COUNT;
-    slots := slots - got;
+    taken := array(
+      SELECT j FROM waxwing._take(q, least(slots, counts[i]), waxwing._ticket_time(q.name)) j);
+    slots := slots - cardinality(taken);
+    IF waxwing._is_state(q.name) THEN
+      -- This statement follows the take, so it sees the state that the last event has stored.
+      RETURN QUERY SELECT namespaces[i], names[i], j.id, j.ticket::text, j.kind,
+        j.grp COLLATE "default", j.attempt,
+        format('"time":%s,"state":%s,"version":%s,%s',
+          floor(extract(epoch FROM clock_timestamp()) * 1000), coalesce(s.state, 'null'),
+          coalesce(s.version, 0), substr(j.payload::text, 2)) COLLATE "default",
+        q.timeout, q.calls, coalesce(s.version, 0), j.expires IS NOT NULL
+      FROM unnest(taken) j
+      LEFT JOIN waxwing.states s ON s.namespace = j.namespace AND s.topic = j.grp;
+    ELSE
+      RETURN QUERY SELECT namespaces[i], names[i], j.id, j.ticket::text, j.kind,
+        j.grp COLLATE "default", j.attempt, j.payload::text, q.timeout, q.calls, NULL::bigint, false
+      FROM unnest(taken) j;
+    END IF;
   END LOOP;
   got := 0;
   WHILE got < 64 LOOP
@@ -491,7 +586,7 @@ BEGIN
     after_namespace := of_namespace;
     after_queue := of_queue;
     q := waxwing._settings(of_namespace, of_queue);
-    IF (q.pull OR q.paused) IS NOT TRUE THEN
+    IF (q.pull OR q.paused) IS NOT TRUE AND (node_version > 1 OR NOT waxwing._is_state(of_queue)) THEN
       got := got + 1;
       RETURN NEXT;
     END IF;

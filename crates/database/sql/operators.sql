@@ -40,7 +40,8 @@ CREATE OR REPLACE FUNCTION waxwing.queue_list(in_namespace text)
 RETURNS json LANGUAGE sql STABLE SET enable_seqscan = off SET jit = off AS $$
   SELECT coalesce(json_agg(listed), '[]') FROM (
     SELECT k.namespace, k.name, coalesce(q.concurrency, 32) AS concurrency, q.group_limit, q.rate,
-      coalesce(q.timeout, 30) AS timeout, coalesce(q.attempts, 20) AS attempts, q.calls,
+      coalesce(q.timeout, 30) AS timeout, q.calls,
+      coalesce(q.attempts, waxwing._attempts(k.name)) AS attempts,
       coalesce(q.paused, false) AS paused, coalesce(q.pull, false) AS pull,
       waxwing._count(k.namespace, k.name, 'scheduled') AS scheduled,
       waxwing._count(k.namespace, k.name, 'ready') AS ready,
@@ -72,15 +73,18 @@ DECLARE
   s json := settings;
 BEGIN
   PERFORM waxwing._check_name('namespace', replace(in_namespace, '*', 'x')),
-    waxwing._check_name('queue', queue), waxwing._check_members('the queue', s,
-      '{name,concurrency,group_limit,rate,timeout,attempts,calls,paused,pull}');
+    waxwing._check_name('queue', regexp_replace(queue, '^_state:', 'x')),
+    waxwing._check_members('the queue', s, CASE WHEN waxwing._is_state(queue)
+      THEN '{name,concurrency,rate,attempts,calls,paused}'::text[]
+      ELSE '{name,concurrency,group_limit,rate,timeout,attempts,calls,paused,pull}' END);
   PERFORM waxwing._lock_queue(in_namespace, queue);
   UPDATE waxwing.queues SET
     concurrency = coalesce(waxwing._setting(s, 'concurrency', concurrency, 1, 10000), 32),
     group_limit = waxwing._setting(s, 'group_limit', group_limit, 1, 10000),
     rate = waxwing._setting(s, 'rate', rate, 0.00001, 1000000),
     timeout = coalesce(waxwing._setting(s, 'timeout', timeout, 1, 900), 30),
-    attempts = coalesce(waxwing._setting(s, 'attempts', attempts, 1, 1000), 20),
+    attempts = coalesce(waxwing._setting(s, 'attempts', attempts, 1, 1000),
+      waxwing._attempts(queue)),
     calls = waxwing._setting(s, 'calls', calls, 1, 100),
     paused = CASE WHEN s->'paused' IS NULL THEN paused ELSE (s->>'paused')::boolean IS TRUE END,
     pull = CASE WHEN s->'pull' IS NULL THEN pull ELSE (s->>'pull')::boolean IS TRUE END
@@ -108,10 +112,11 @@ RETURNS json LANGUAGE sql STABLE AS $$
   SELECT json_build_object('id', j.id, 'namespace', j.namespace, 'queue', j.queue, 'kind', j.kind,
     'group', j.grp, 'status', j.status, 'priority', j.priority, 'attempt', j.attempt,
     'key', j.key, 'once', j.once, 'error', j.error, 'created', waxwing._time(j.created),
-    'run_at', CASE WHEN j.status IN ('scheduled', 'ready') THEN waxwing._time(j.due) END,
+    'run_at', CASE WHEN j.status IN ('scheduled', 'ready', 'held') THEN waxwing._time(j.due) END,
     'ended', waxwing._time(j.due - CASE j.status
       WHEN 'done' THEN interval '24 h' WHEN 'failed' THEN interval '14 days' END),
-    'payload', CASE WHEN with_payload THEN j.payload END)
+    'payload', CASE WHEN with_payload THEN j.payload END,
+    'reply', CASE WHEN with_payload THEN j.reply END)
 $$;
 
 -- The newest jobs, without their payloads.
@@ -119,7 +124,7 @@ CREATE OR REPLACE FUNCTION waxwing.job_list(
   in_namespace text, in_queue text, with_status text, most text
 ) RETURNS json LANGUAGE plpgsql STABLE SET enable_seqscan = off SET jit = off AS $$
 DECLARE
-  statuses text[] := '{scheduled,ready,running,done,failed}';
+  statuses text[] := '{scheduled,ready,running,held,done,failed}';
   count integer := least(coalesce(most::integer, 50), 1000);
 BEGIN
   IF with_status <> ALL (statuses) THEN
@@ -127,7 +132,7 @@ BEGIN
       'use one of: ' || array_to_string(statuses, ', '));
   END IF;
   RETURN to_json(array(
-    SELECT waxwing._job_json(newest.job, false)::jsonb - 'payload'
+    SELECT waxwing._job_json(newest.job, false)::jsonb - 'payload' - 'reply'
     FROM waxwing._known_queues(in_namespace) k, unnest(statuses) s, LATERAL (
       SELECT j AS job, j.id FROM waxwing.jobs j
       WHERE j.queue = k.name COLLATE "C" AND j.namespace = k.namespace COLLATE "C"
@@ -142,9 +147,9 @@ RETURNS json LANGUAGE plpgsql AS $$
 DECLARE
   job waxwing.jobs;
 BEGIN
-  IF job_id ~ '^(job_)?[0-9]{1,18}$' THEN
+  IF job_id ~ '^(job_|event_)?[0-9]{1,18}$' THEN
     SELECT * INTO job FROM waxwing.jobs
-    WHERE id = ltrim(job_id, 'job_')::bigint AND namespace = coalesce(in_namespace, namespace);
+    WHERE id = ltrim(job_id, 'job_event')::bigint AND namespace = coalesce(in_namespace, namespace);
   END IF;
   IF job.id IS NULL THEN
     PERFORM waxwing._refuse(404, format('there is no job %L', left(job_id, 40)),
@@ -159,9 +164,10 @@ RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 DECLARE
   job json := waxwing.job_show(in_namespace, job_id);
 BEGIN
-  UPDATE waxwing.jobs SET status = 'ready', due = now(), turn = nextval('waxwing.turns'),
+  UPDATE waxwing.jobs SET status = 'ready', due = now(),
+    turn = CASE status WHEN 'held' THEN turn ELSE nextval('waxwing.turns') END,
     attempt = CASE status WHEN 'failed' THEN 0 ELSE attempt END
-  WHERE id = ltrim(job_id, 'job_')::bigint AND status IN ('failed', 'scheduled');
+  WHERE id = ltrim(job_id, 'job_event')::bigint AND status IN ('failed', 'scheduled', 'held');
   IF NOT FOUND THEN
     PERFORM waxwing._refuse(409, format('the job %s is neither failed nor scheduled', job_id),
       'look at it with: waxwing job show ' || job_id);
@@ -176,7 +182,7 @@ RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 DECLARE
   job json := waxwing.job_show(in_namespace, job_id);
 BEGIN
-  DELETE FROM waxwing.jobs WHERE id = ltrim(job_id, 'job_')::bigint AND status <> 'done';
+  DELETE FROM waxwing.jobs WHERE id = ltrim(job_id, 'job_event')::bigint AND status <> 'done';
   IF NOT FOUND THEN
     PERFORM waxwing._refuse(409, format('the job %s is done', job_id), 'nothing is left to cancel');
   END IF;
@@ -197,7 +203,7 @@ CREATE OR REPLACE FUNCTION waxwing.job_extend(in_namespace text, job_id text, re
 RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 BEGIN
   PERFORM waxwing.job_show(in_namespace, job_id);
-  PERFORM waxwing.extend(ltrim(job_id, 'job_')::bigint, (request::json->>'ticket')::uuid);
+  PERFORM waxwing.extend(ltrim(job_id, 'job_event')::bigint, (request::json->>'ticket')::uuid);
   RETURN '{}';
 END $$;
 
@@ -206,7 +212,14 @@ RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 BEGIN
   PERFORM waxwing.job_show(in_namespace, job_id), waxwing._check_zero(request);
   PERFORM waxwing.finish(
-    ltrim(job_id, 'job_')::bigint, (request::json->>'ticket')::uuid, request::json);
+    ltrim(job_id, 'job_event')::bigint, (request::json->>'ticket')::uuid, request::json);
+  -- The right to a queue includes no right to a topic with state.
+  IF request::json->>'status' IN ('done', 'failed') AND EXISTS (
+    SELECT FROM json_array_elements((request::json->>'effects')::json) e WHERE e->>'type' = 'send'
+  ) THEN
+    PERFORM waxwing._refuse(403, 'a worker cannot use the effect send over HTTP',
+      'post the event to /v1/topics/TOPIC/events with once, and then finish the job');
+  END IF;
   RETURN '{}';
 END $$;
 
@@ -299,7 +312,7 @@ BEGIN
   EXECUTE format('GRANT USAGE ON SCHEMA waxwing TO %I', grantee);
   EXECUTE format('GRANT EXECUTE ON FUNCTION waxwing.publish, waxwing.enqueue, waxwing.take, '
     'waxwing.extend, waxwing.finish, waxwing.watch, waxwing.unwatch, waxwing.store_watch, '
-    'waxwing.delete_watches, waxwing.read_change, waxwing.changed TO %I', grantee);
+    'waxwing.delete_watches, waxwing.read_change, waxwing.changed, waxwing.send TO %I', grantee);
   RETURN '{}';
 END $$;
 
@@ -325,6 +338,15 @@ RETURNS json LANGUAGE sql SET jit = off AS $$
     'oldest_seconds', (SELECT max(oldest) FROM queues WHERE q->>'paused' = 'false'),
     'queues', array(SELECT q FROM queues ORDER BY oldest DESC NULLS LAST, q->>'name' LIMIT 200),
     'failed_jobs', waxwing.job_list(in_namespace, NULL, 'failed', '20'),
+    'states', (SELECT count(*) FROM (SELECT FROM waxwing.states
+      WHERE namespace = coalesce(in_namespace, namespace) LIMIT 10000) s),
+    'blocked', (SELECT count(*) FROM waxwing.jobs
+      WHERE status = 'held' AND namespace = coalesce(in_namespace, namespace)),
+    'blocked_topics', array(
+      SELECT json_build_object('namespace', namespace, 'topic', grp, 'id', id, 'event', kind,
+        'attempt', attempt, 'error', error, 'run_at', waxwing._time(due))
+      FROM waxwing.jobs WHERE status = 'held' AND namespace = coalesce(in_namespace, namespace)
+      ORDER BY attempt DESC, id LIMIT 20),
     'oldest_transaction', (
       SELECT json_build_object('pid', pid, 'seconds', round(extract(epoch FROM now() - xact_start)))
       FROM pg_stat_activity
@@ -335,3 +357,10 @@ RETURNS json LANGUAGE sql SET jit = off AS $$
 $$;
 
 REVOKE ALL ON ALL FUNCTIONS IN SCHEMA waxwing FROM PUBLIC;
+
+-- Roles with a grant also get the functions that this version adds.
+DO $$
+BEGIN
+  PERFORM waxwing.allow(g.role, to_json(g.namespaces)::text)
+  FROM waxwing.grants g JOIN pg_roles r ON r.rolname = g.role;
+END $$;

@@ -6,11 +6,8 @@
 CREATE OR REPLACE FUNCTION waxwing._publish(namespace text, topic text, event text, payload json)
 RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-  PERFORM waxwing._check_text('topic', topic, 1, 1024), waxwing._check_text('event', event, 1, 255),
+  PERFORM waxwing._check_text('topic', topic, 1, 1024), waxwing._check_event(event),
     waxwing._check_payload(payload);
-  IF event ~ '^\s*(phx_|presence_|chan_reply_)' THEN
-    PERFORM waxwing._refuse(400, format('the event %L is reserved', event), 'use another name');
-  END IF;
   payload := coalesce(payload, 'null');
   INSERT INTO waxwing.outbox (namespace, topic, event, payload, size)
   VALUES (namespace, topic, event, payload, octet_length(payload::text));

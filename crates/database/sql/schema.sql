@@ -1,4 +1,4 @@
--- Version 1 of the schema: the tables, and the checks that all functions share.
+-- Version 2 of the schema: the tables, and the checks that all functions share.
 --
 -- Invariants:
 --
@@ -15,7 +15,19 @@ BEGIN
   END IF;
 END $$;
 
+-- This is shorter than PostgreSQL's `deadlock_timeout`. So the migration gives way, and not the
+-- application.
+SET LOCAL lock_timeout = '800ms';
+
 CREATE SCHEMA IF NOT EXISTS waxwing;
+
+-- Rounds lock this table before they write to others.
+DO $$
+BEGIN
+  IF to_regclass('waxwing.jobs') IS NOT NULL THEN
+    LOCK waxwing.jobs;
+  END IF;
+END $$;
 
 -- One row. `lowest` is the oldest version whose nodes can use this schema.
 CREATE TABLE IF NOT EXISTS waxwing.meta (
@@ -27,7 +39,8 @@ CREATE TABLE IF NOT EXISTS waxwing.meta (
   dispatcher text,
   until timestamptz
 ) WITH (fillfactor = 20);
-INSERT INTO waxwing.meta (version, lowest) VALUES (1, 1) ON CONFLICT DO NOTHING;
+INSERT INTO waxwing.meta (version, lowest) VALUES (2, 1)
+ON CONFLICT (one) DO UPDATE SET version = 2;
 
 CREATE TABLE IF NOT EXISTS waxwing.grants (role name PRIMARY KEY, namespaces text[] NOT NULL);
 
@@ -56,6 +69,7 @@ CREATE SEQUENCE IF NOT EXISTS waxwing.turns;
 -- | scheduled    | when the job becomes ready    |
 -- | ready        | since when the job is ready   |
 -- | running      | when its ticket ends          |
+-- | held         | when the event starts again   |
 -- | done, failed | when the job is deleted       |
 CREATE TABLE IF NOT EXISTS waxwing.jobs (
   id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
@@ -85,6 +99,27 @@ CREATE UNIQUE INDEX IF NOT EXISTS jobs_key ON waxwing.jobs (namespace, queue, gr
   WHERE key IS NOT NULL;
 CREATE UNIQUE INDEX IF NOT EXISTS jobs_once ON waxwing.jobs (namespace, queue, grp, once)
   WHERE once IS NOT NULL;
+
+-- For the events of topics with state:
+--
+-- | budget   | how many further events it may cause without a pause; NULL is 1,000 |
+-- | reply_to | the node that waits for it                                          |
+-- | expires  | when the event of a page is dropped, unless it has started          |
+-- | reply    | the reply to a done event with `once`                               |
+ALTER TABLE waxwing.jobs ADD IF NOT EXISTS budget integer, ADD IF NOT EXISTS reply_to text,
+  ADD IF NOT EXISTS expires timestamptz, ADD IF NOT EXISTS reply json;
+-- A query with `status || ''` can use no other index of the status, whatever the statistics are.
+CREATE INDEX IF NOT EXISTS jobs_held ON waxwing.jobs (namespace, grp) WHERE status || '' = 'held';
+CREATE INDEX IF NOT EXISTS jobs_expiring ON waxwing.jobs (expires) WHERE expires IS NOT NULL;
+
+CREATE TABLE IF NOT EXISTS waxwing.states (
+  namespace text COLLATE "C" NOT NULL,
+  topic text COLLATE "C" NOT NULL,
+  version bigint NOT NULL,
+  state json NOT NULL,
+  changed timestamptz NOT NULL,
+  PRIMARY KEY (namespace, topic)
+) WITH (fillfactor = 70);
 
 -- The dispatcher computes a missing `next_at`. `app` is set for entries of the application's file.
 CREATE TABLE IF NOT EXISTS waxwing.crons (
@@ -160,6 +195,14 @@ BEGIN
     PERFORM waxwing._refuse(400,
       format('the %s has %s bytes', what, coalesce(octet_length(value), 0)),
       format('give it %s to %s bytes', shortest, longest));
+  END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._check_event(event text) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM waxwing._check_text('event', event, 1, 255);
+  IF event ~ '^\s*(phx_|presence_|chan_reply_)' THEN
+    PERFORM waxwing._refuse(400, format('the event %L is reserved', event), 'use another name');
   END IF;
 END $$;
 

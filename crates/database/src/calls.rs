@@ -1,5 +1,5 @@
-//! The calls for jobs, and what their answers mean. `waxwing._answer` reads the members of an
-//! answer, so that handlers and workers that pull have the same rules.
+//! The calls for jobs and events, and what their answers mean. `waxwing._answer` reads the members
+//! of a job's answer, so that handlers and workers that pull have the same rules.
 
 use std::time::Duration;
 
@@ -8,7 +8,8 @@ use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use tokio_postgres::Row;
-use waxwing_handlers::split_answers;
+use waxwing_handlers::{Answer, split_answers};
+use waxwing_pubsub::web::is_reserved;
 use waxwing_webhook::{Call, RequestError};
 
 /// A job that this node has started.
@@ -16,6 +17,11 @@ use waxwing_webhook::{Call, RequestError};
 pub(crate) struct Ticket {
     pub(crate) job: i64,
     pub(crate) text: String,
+    /// Present for an event: the version of the state in its call.
+    pub(crate) version: Option<i64>,
+    /// A page has given its event a reserved name. Many handlers publish under the name that they
+    /// have received.
+    has_reserved_name: bool,
 }
 
 /// A row of the table above `waxwing._store`.
@@ -23,6 +29,8 @@ pub(crate) struct Ticket {
 pub(crate) enum Outcome {
     Done,
     Answer(String),
+    /// The argument of `waxwing._answer_event`.
+    Event(String),
     Error(String),
     Unsent(String),
     Down(String),
@@ -33,7 +41,7 @@ impl Outcome {
     pub(crate) fn columns(&self) -> (&'static str, Option<&str>) {
         match self {
             Self::Done => ("done", None),
-            Self::Answer(answer) => ("answer", Some(answer)),
+            Self::Answer(answer) | Self::Event(answer) => ("answer", Some(answer)),
             Self::Error(reason) => ("error", Some(reason)),
             Self::Unsent(reason) => ("unsent", Some(reason)),
             Self::Down(reason) => ("down", Some(reason)),
@@ -44,7 +52,7 @@ impl Outcome {
     /// The label in metrics.
     pub(crate) fn label(&self) -> &'static str {
         match self {
-            Self::Done => "done",
+            Self::Done | Self::Event(_) => "done",
             Self::Answer(answer) => match serde_json::from_str::<Head<'_>>(answer) {
                 Ok(Head { status: "done", .. }) => "done",
                 Ok(Head { status: "failed", .. }) => "failed",
@@ -64,16 +72,26 @@ struct Head<'a> {
     effects: Option<&'a RawValue>,
 }
 
-/// Reads a row of `waxwing._round` that is a job.
+/// Reads a row of `waxwing._round` that is a job or an event.
 pub(crate) fn call_of(row: &Row, now_ms: u64) -> (Ticket, Call) {
     let (job, attempt, payload): (i64, i32, &str) = (row.get(2), row.get(6), row.get(7));
     let [namespace, queue, kind, group] = [0, 1, 4, 5].map(|at| Value::String(row.get(at)));
-    let body = format!(
-        r#"{{"id":"job_{job}","type":"job","time":{now_ms},"namespace":{namespace},"queue":{queue},"kind":{kind},"group":{group},"attempt":{attempt},"payload":{payload}}}"#
-    );
-    let call =
-        Call { id: format!("job_{job}").into(), kind: "job", body: body.into(), needs_body: true };
-    (Ticket { job, text: row.get(3) }, call)
+    let version: Option<i64> = row.get(10);
+    let (label, body) = if version.is_some() {
+        let body = format!(
+            r#"{{"id":"event_{job}","namespace":{namespace},"topic":{group},"attempt":{attempt},{payload}"#
+        );
+        ("event", body)
+    } else {
+        let body = format!(
+            r#"{{"id":"job_{job}","type":"job","time":{now_ms},"namespace":{namespace},"queue":{queue},"kind":{kind},"group":{group},"attempt":{attempt},"payload":{payload}}}"#
+        );
+        ("job", body)
+    };
+    let id = format!("{label}_{job}").into();
+    let call = Call { id, kind: label, body: body.into(), needs_body: true };
+    let has_reserved_name = row.get(11) && is_reserved(row.get(4));
+    (Ticket { job, text: row.get(3), version, has_reserved_name }, call)
 }
 
 /// The time limit and the length of lists of the job's queue.
@@ -84,11 +102,12 @@ pub(crate) fn settings_of(row: &Row) -> (Duration, Option<usize>) {
 
 /// Why the handler is down, if the error shows that. A timeout concerns only its jobs.
 pub(crate) fn outage(error: &RequestError) -> Option<String> {
-    (error.is_down() && !matches!(error, RequestError::TimedOut(_))).then(|| describe(error))
+    (error.is_down() && !matches!(error, RequestError::TimedOut(_))).then(|| describe(error, false))
 }
 
-fn describe(error: &RequestError) -> String {
+fn describe(error: &RequestError, is_job: bool) -> String {
     let advice = match error {
+        _ if !is_job => error.advice(),
         RequestError::TimedOut(_) => "raise the timeout of the queue, or let workers pull its jobs",
         RequestError::Invalid(_) => r#"check the address, and answer {"status": "done"}"#,
         other => other.advice(),
@@ -97,14 +116,34 @@ fn describe(error: &RequestError) -> String {
     format!("{error}; {advice}").replace('\0', "")
 }
 
+fn of_event(answer: &RawValue, version: i64, ticket: &Ticket) -> Outcome {
+    #[derive(Deserialize)]
+    struct Failure {
+        status: String,
+        error: String,
+    }
+    let publishes_reserved = |read: &Answer| read.messages.iter().any(|it| is_reserved(&it.event));
+    match Answer::read_for_state(answer) {
+        Ok(read) if ticket.has_reserved_name && publishes_reserved(&read) => Outcome::Error(
+            "the page's event has a reserved name; publish it under another one".to_owned(),
+        ),
+        Ok(_) => Outcome::Event(format!(r#"{{"version":{version},"answer":{answer}}}"#)),
+        Err(what) => Outcome::Error(match serde_json::from_str(answer.get()) {
+            Ok(Failure { status, error }) if status == "failed" => error.replace('\0', ""),
+            _ => describe(&RequestError::Invalid(what), false),
+        }),
+    }
+}
+
 /// One outcome for each call of a request. `was_down` refers to the time before the request.
 pub(crate) fn outcomes(
     answer: &Result<Bytes, RequestError>,
-    calls: usize,
+    tickets: &[Ticket],
     is_list: bool,
     was_down: bool,
 ) -> Vec<Outcome> {
-    let read = |answer: &RawValue| match serde_json::from_str(answer.get()) {
+    let (calls, is_job) = (tickets.len(), tickets.iter().all(|it| it.version.is_none()));
+    let of_job = |answer: &RawValue| match serde_json::from_str(answer.get()) {
         Ok(Head { status: "done", effects })
             if answer.get().starts_with('{') && effects.is_none_or(|it| it.get() == "[]") =>
         {
@@ -112,15 +151,18 @@ pub(crate) fn outcomes(
         }
         _ => Outcome::Answer(answer.get().to_owned()),
     };
+    let read = |(answer, ticket): (&RawValue, &Ticket)| {
+        ticket.version.map_or_else(|| of_job(answer), |version| of_event(answer, version, ticket))
+    };
     let body = answer.as_ref().map_err(Clone::clone);
     let failure = match body
         .and_then(|body| split_answers(body, calls, is_list).map_err(RequestError::Invalid))
     {
-        Ok(answers) => return answers.into_iter().map(read).collect(),
-        Err(error @ RequestError::Unreachable(_)) => Outcome::Unsent(describe(&error)),
+        Ok(answers) => return answers.into_iter().zip(tickets).map(read).collect(),
+        Err(error @ RequestError::Unreachable(_)) => Outcome::Unsent(describe(&error, is_job)),
         Err(error) => match outage(&error) {
             Some(reason) if was_down => Outcome::Down(reason),
-            _ => Outcome::Error(describe(&error)),
+            _ => Outcome::Error(describe(&error, is_job)),
         },
     };
     vec![failure; calls]
@@ -132,10 +174,12 @@ mod tests {
 
     use waxwing_webhook::RequestError;
 
-    use super::outcomes;
+    use super::{Ticket, outcomes};
 
     #[test]
     fn only_requests_to_working_handlers_count_as_attempts() {
+        let tickets =
+            [Ticket { job: 1, text: String::new(), version: None, has_reserved_name: false }];
         let body = |text: &'static str| Ok(text.into());
         for (answer, was_down, expected) in [
             (body(r#"{"status": "done", "effects": []}"#), false, "done"),
@@ -150,7 +194,7 @@ mod tests {
             (Err(RequestError::TimedOut(Duration::ZERO)), true, "error"),
         ] {
             assert_eq!(
-                outcomes(&answer, 1, false, was_down)[0].columns().0,
+                outcomes(&answer, &tickets, false, was_down)[0].columns().0,
                 expected,
                 "{answer:?}"
             );

@@ -45,7 +45,7 @@ impl Database {
         arguments: &[Option<&str>],
     ) -> Result<String, DatabaseError> {
         if arguments.iter().flatten().any(|text| text.contains('\0')) {
-            return Err(DatabaseError::new("invalid", "a value has a zero byte", "remove it"));
+            return Err(DatabaseError::zero_byte());
         }
         let places: Vec<String> = (1..=arguments.len()).map(|at| format!("${at}")).collect();
         let sql = format!("SELECT waxwing.{function}({})::text", places.join(", "));

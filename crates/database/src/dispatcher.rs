@@ -23,8 +23,9 @@ use waxwing_runtime::supervise::{Clock, Supervisor, Task};
 use waxwing_webhook::{Transport, random_id};
 
 use crate::connection::{Argument, CALL_TIME_MAX};
+use crate::events::Events;
 use crate::jobs::QueueName;
-use crate::{Address, Database, DatabaseError, cron, jobs, outbox};
+use crate::{Address, Database, DatabaseError, cron, events, jobs, outbox};
 
 /// As in `waxwing._lead`.
 const ROLE_TIME: Duration = Duration::from_secs(5);
@@ -53,7 +54,7 @@ pub struct DispatcherDeps {
 
 /// This node's use of the database, whether or not it has the role. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Dispatcher(Arc<Shared>);
+pub struct Dispatcher(pub(crate) Arc<Shared>);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DispatcherReport {
@@ -82,6 +83,7 @@ pub(crate) struct Shared {
     /// The connections of the dispatcher's tasks. Requests of clients can't use them up.
     pub(crate) database: Database,
     for_requests: Database,
+    pub(crate) events: Events,
     pub(crate) new_jobs: Notify,
     pub(crate) new_messages: Notify,
     /// Locked while published messages are still in the outbox.
@@ -109,6 +111,7 @@ impl Dispatcher {
             database: Database::new(&deps.address),
             for_requests: Database::new(&deps.address),
             deps,
+            events: Events::default(),
             new_jobs: Notify::new(),
             new_messages: Notify::new(),
             publishing: tokio::sync::Mutex::default(),
@@ -122,6 +125,7 @@ impl Dispatcher {
         spawn(&shared, "upkeep", upkeep);
         spawn(&shared, "jobs", jobs::run);
         spawn(&shared, "outbox", outbox::run);
+        spawn(&shared, "events", events::run);
         Self(shared)
     }
 

@@ -29,6 +29,10 @@ impl DatabaseError {
         Self::new("database_down", format!("cannot use the database: {why}"), hint)
     }
 
+    pub(crate) fn zero_byte() -> Self {
+        Self::new("invalid", "a value has a zero byte", "remove it")
+    }
+
     pub(crate) fn no_schema() -> Self {
         Self::new("database_schema", "the database has no current schema waxwing", MIGRATE)
     }
@@ -45,14 +49,21 @@ impl From<tokio_postgres::Error> for DatabaseError {
             let cause = error.source().map(|cause| format!(": {cause}")).unwrap_or_default();
             return Self::down(&format!("{error}{cause}"));
         };
-        let message: String = refusal.message().chars().take(300).collect();
-        let own_hint = refusal.hint().unwrap_or_default();
-        let (code, hint) = match refusal.code().code() {
+        Self::of_state(refusal.code().code(), refusal.message(), refusal.hint().unwrap_or_default())
+    }
+}
+
+impl DatabaseError {
+    /// The error for an SQLSTATE.
+    pub(crate) fn of_state(state: &str, message: &str, own_hint: &str) -> Self {
+        let message: String = message.chars().take(300).collect();
+        let (code, hint) = match state {
             "WX400" => ("invalid", own_hint),
             "WX403" => ("forbidden", own_hint),
             "WX404" => ("not_found", own_hint),
             "WX409" => ("conflict", own_hint),
             "WX413" => ("payload_too_large", own_hint),
+            "WX429" => ("busy", own_hint),
             "WXCLU" => ("database_of_other_cluster", own_hint),
             "55P03" => {
                 let message = "an open transaction holds this job, its key or its queue";

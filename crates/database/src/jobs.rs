@@ -1,4 +1,4 @@
-//! Runs jobs in rounds. A round stores all waiting results, and starts jobs for the free slots.
+//! Runs jobs and events in rounds. A round stores all waiting results, and fills the free slots.
 //!
 //! The database lists the queues with ready jobs. The next round *offers* those that have a working
 //! handler. So a job that can't be sent keeps its place and its `key`.
@@ -24,6 +24,7 @@ use crate::DatabaseError;
 use crate::calls::{Outcome, Ticket, call_of, outage, outcomes, settings_of};
 use crate::connection::Argument;
 use crate::dispatcher::{POLL_MAX, POLL_MIN, RETRY_PAUSE, Shared};
+use crate::schema::VERSION;
 
 const CALLS_MAX: usize = 1_024;
 /// As in `waxwing._round`.
@@ -32,12 +33,14 @@ const LISTED_MAX: usize = 64;
 const RECENT_MAX: usize = 4;
 /// A list of calls grows only up to this size, which common web servers accept.
 const LIST_BYTES_MAX: usize = 512 << 10;
-/// A third of the time for which the database holds a job.
-const EXTEND_INTERVAL: Duration = Duration::from_secs(5);
+/// A third of the time for which the database holds an event.
+const EXTEND_INTERVAL: Duration = Duration::from_secs(2);
 /// The health of a queue's handler is dropped if it has had no failure for this time.
 const OUTAGE_TIME: Duration = Duration::from_secs(60);
 const ROUND: &str =
-    "SELECT * FROM waxwing._round($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)";
+    "SELECT * FROM waxwing._round($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)";
+const NO_STATE: &str = "no rule gives this topic a state and a handler; set state = true in its \
+                        rule in waxwing.app.toml; without that file: waxwing namespace rule --state";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct QueueName {
@@ -46,6 +49,11 @@ pub(crate) struct QueueName {
 }
 
 impl QueueName {
+    /// As `waxwing._is_state`.
+    fn is_state(&self) -> bool {
+        self.queue.starts_with("_state:")
+    }
+
     /// `None` for a row without a queue.
     fn of(row: &Row) -> Option<Self> {
         Some(Self { namespace: row.get::<_, Option<String>>(0)?, queue: row.get(1) })
@@ -55,7 +63,8 @@ impl QueueName {
 #[derive(Debug)]
 struct Offer {
     name: QueueName,
-    handler: Arc<Handler>,
+    /// `None` for events, whose handlers depend on their topics.
+    handler: Option<Arc<Handler>>,
     count: usize,
 }
 
@@ -173,13 +182,14 @@ impl Rounds {
         let (share, mut offers) = (slots.div_ceil(self.listed.len().max(1)), Vec::new());
         for name in names {
             let is_listed = self.listed.contains(&name);
-            let Some(handler) = self.handler(&name) else {
+            let handler = if name.is_state() { None } else { self.handler(&name) };
+            if handler.is_none() && !name.is_state() {
                 if is_listed {
                     let reason = "the queue has no handler";
                     self.shared.note_unserved(&name, reason);
                 }
                 continue;
-            };
+            }
             match self.outages.get_mut(&name).filter(|outage| outage.health.is_down()) {
                 None => offers.push(Offer { name, handler, count: share }),
                 Some(outage) if is_listed => {
@@ -208,6 +218,10 @@ impl Rounds {
             self.results.append(&mut self.postponed);
         }
         let rows = self.call(&offers, slots, sweeps, extends).await?;
+        // Results can add messages and replies.
+        if self.results.iter().any(|(_, outcome)| *outcome != Outcome::Done) {
+            self.shared.new_messages.notify_one();
+        }
         let is_job = |row: &Row| row.get::<_, Option<i64>>(2).is_some();
         let unstored: HashSet<&str> = rows
             .iter()
@@ -236,7 +250,7 @@ impl Rounds {
                 Some(name) => {
                     if let Some(offer) = offers.iter().find(|offer| offer.name == name) {
                         self.start(offer, rows);
-                        has_more |= rows.len() == offer.count;
+                        has_more |= rows.len() == offer.count || !self.results.is_empty();
                     }
                 }
             }
@@ -268,7 +282,7 @@ impl Rounds {
             .map(|Offer { name, count, .. }| (&*name.namespace, &*name.queue, *count as i32))
             .collect();
         let slots = slots as i32;
-        let arguments: [Argument<'_>; 12] = [
+        let arguments: [Argument<'_>; 13] = [
             (&self.shared.me, Type::TEXT),
             (&ids, Type::INT8_ARRAY),
             (&tickets, Type::TEXT_ARRAY),
@@ -281,6 +295,7 @@ impl Rounds {
             (&counts, Type::INT4_ARRAY),
             (&self.cursor.namespace, Type::TEXT),
             (&self.cursor.queue, Type::TEXT),
+            (&VERSION, Type::INT4),
         ];
         self.shared.database.rows(ROUND, &arguments).await
     }
@@ -292,10 +307,35 @@ impl Rounds {
         if self.recent.len() > RECENT_MAX {
             self.recent.pop_front();
         }
-        let (timeout, list_len) = settings_of(&rows[0]);
-        let list_len = list_len.unwrap_or(offer.handler.calls());
+        if let Some(handler) = &offer.handler {
+            return self.send_all(&offer.name, handler, rows.iter());
+        }
+        let authenticator = self.shared.deps.broker.authenticator();
+        let namespace = Namespace::parse(&offer.name.namespace).ok();
+        let handler_of = |row: &Row| authenticator.state_handler(namespace.as_ref()?, row.get(5));
+        let events: Vec<_> = rows.iter().map(|row| (handler_of(row), row)).collect();
+        for events in events.chunk_by(|one, next| one.0 == next.0) {
+            let rows = events.iter().map(|(_, row)| *row);
+            match &events[0].0 {
+                Some(handler) => self.send_all(&offer.name, handler, rows),
+                None => (self.results)
+                    .extend(rows.map(|row| (call_of(row, 0).0, Outcome::Error(NO_STATE.into())))),
+            }
+        }
+    }
+
+    fn send_all<'a>(
+        &mut self,
+        name: &QueueName,
+        handler: &Arc<Handler>,
+        rows: impl Iterator<Item = &'a Row>,
+    ) {
+        let mut rows = rows.peekable();
+        let Some((timeout, list_len)) = rows.peek().map(|row| settings_of(row)) else { return };
+        let timeout = if name.is_state() { handler.timeout() } else { timeout };
+        let list_len = list_len.unwrap_or(handler.calls());
         let now_ms = self.shared.deps.clock.unix_ms();
-        let mut jobs = rows.iter().map(|row| call_of(row, now_ms)).peekable();
+        let mut jobs = rows.map(|row| call_of(row, now_ms)).peekable();
         while let Some((ticket, call)) = jobs.next() {
             let (mut bytes, mut tickets, mut calls) = (call.body.len(), vec![ticket], vec![call]);
             while let Some((ticket, call)) = jobs.next_if(|(_, call): &(Ticket, Call)| {
@@ -305,8 +345,8 @@ impl Rounds {
                 tickets.push(ticket);
                 calls.push(call);
             }
-            let request = Request::of(offer.handler.clone(), &calls, now_ms, list_len > 1);
-            self.send(&offer.name, Request { timeout, ..request }, tickets, list_len > 1);
+            let request = Request::of(handler.clone(), &calls, now_ms, list_len > 1);
+            self.send(name, Request { timeout, ..request }, tickets, list_len > 1);
         }
     }
 
@@ -317,7 +357,7 @@ impl Rounds {
         let (sent, shutdown) = (deps.transport.send(request), deps.supervisor.shutdown().clone());
         deps.supervisor.spawn_unlisted(Task::HandlerCalls, async move {
             let Some(answer) = shutdown.run_until_cancelled(sent).await else { return };
-            let outcomes = outcomes(&answer, tickets.len(), is_list, was_down);
+            let outcomes = outcomes(&answer, &tickets, is_list, was_down);
             let results = tickets.into_iter().zip(outcomes).collect();
             let outage = answer.as_ref().err().and_then(outage);
             // Without a receiver, the tickets end and the jobs run again.

@@ -1,10 +1,11 @@
-//! Jobs and the outbox, in the application's PostgreSQL. The logic is in the functions of `sql/`.
+//! Jobs, state and the outbox, in the application's PostgreSQL. The logic is in `sql/`.
 //! One node, the *dispatcher*, calls handlers and publishes.
 //!
 //! - `address` and `tls` read a URL as libpq does. `connection` calls the functions, and `schema`
 //!   installs them.
 //! - `dispatcher` holds the role and starts the other tasks: `jobs` with its `calls`, `outbox` with
 //!   its `changes`, and `cron` with its `schedule`.
+//! - `events` runs on each node. It stores the events of topics with state, and waits for replies.
 //!
 //! Invariants:
 //!
@@ -18,6 +19,7 @@ mod connection;
 mod cron;
 mod dispatcher;
 mod error;
+mod events;
 mod jobs;
 mod outbox;
 mod schedule;
@@ -28,5 +30,6 @@ pub use address::Address;
 pub use connection::Database;
 pub use dispatcher::{Dispatcher, DispatcherDeps, DispatcherReport, UnservedQueue};
 pub use error::DatabaseError;
+pub use events::SentEvent;
 pub use schedule::Schedule;
 pub use schema::migration_sql;

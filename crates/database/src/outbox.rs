@@ -116,7 +116,7 @@ async fn publish(shared: &Shared, rows: &[Row]) -> bool {
 }
 
 fn read<'a>(shared: &Shared, row: &'a Row) -> Result<(Namespace, Vec<Message<'a>>), String> {
-    let namespace = Namespace::parse(row.get(1)).map_err(|bad| bad.to_string())?;
+    let namespace = Namespace::parse_internal(row.get(1)).map_err(|bad| bad.to_string())?;
     let (topic, new): (&str, Option<&str>) = (row.get(2), row.get(4));
     let payload_max = shared.deps.broker.payload_max(&namespace);
     let messages = match row.get::<_, Option<Vec<&str>>>(7) {

@@ -3,19 +3,28 @@
 //! Invariant: a migration only adds, and never replaces the functions of a newer version. So nodes
 //! of two versions can share a schema.
 
+use std::time::Duration;
+
+use tokio::time::sleep;
+use tokio_postgres::error::SqlState;
+
 use crate::{Database, DatabaseError};
 
-const VERSION: i32 = 1;
-const FILES: [&str; 4] = [
+pub(crate) const VERSION: i32 = 2;
+const FILES: [&str; 5] = [
     include_str!("../sql/schema.sql"),
     include_str!("../sql/jobs.sql"),
     include_str!("../sql/outbox.sql"),
+    include_str!("../sql/state.sql"),
     include_str!("../sql/operators.sql"),
 ];
 /// Makes migrations wait for each other.
 const LOCK: &str = "SELECT pg_advisory_xact_lock(7400);";
+/// A migration gives way to open transactions after less than a second, and then tries again.
+const TRIES: u32 = 10;
+const PAUSE: Duration = Duration::from_millis(500);
 
-/// The statements that create the schema. They must run in one transaction.
+/// The statements that create or upgrade the schema. They must run in one transaction.
 pub fn migration_sql() -> String {
     format!("{LOCK}\n\n{}", FILES.join("\n"))
 }
@@ -23,13 +32,19 @@ pub fn migration_sql() -> String {
 impl Database {
     /// Returns whether the schema has changed.
     pub async fn migrate(&self) -> Result<bool, DatabaseError> {
-        match self.check_schema().await {
-            Err(error) if error == DatabaseError::no_schema() => {
-                self.client().await?.batch_execute(&migration_sql()).await?;
-                Ok(true)
+        for _ in 0..TRIES {
+            match self.check_schema().await {
+                Err(error) if error == DatabaseError::no_schema() => {}
+                checked => return checked.map(|()| false),
             }
-            checked => checked.map(|()| false),
+            match self.client().await?.batch_execute(&migration_sql()).await {
+                Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => {}
+                migrated => return Ok(migrated.map(|()| true)?),
+            }
+            sleep(PAUSE).await;
         }
+        let message = "an open transaction uses the tables of the schema waxwing";
+        Err(DatabaseError::new("conflict", message, "try again when it has ended"))
     }
 
     /// Deletes the schema with all jobs and messages, and the triggers of all watches.

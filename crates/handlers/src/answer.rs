@@ -146,6 +146,15 @@ fn json(text: &[u8]) -> Result<&RawValue, String> {
 impl Answer {
     /// An error completes the sentence "the answer …".
     pub fn read(value: &RawValue) -> Result<Self, String> {
+        Self::read_with(value, false)
+    }
+
+    /// Like `read`, but skips the effects `job`, `send` and `timer`, which the database reads.
+    pub fn read_for_state(value: &RawValue) -> Result<Self, String> {
+        Self::read_with(value, true)
+    }
+
+    fn read_with(value: &RawValue, has_state: bool) -> Result<Self, String> {
         let RawAnswer { status, response, retry, effects } = object(value)?;
         let is_ok = match status.map(RawValue::get) {
             None | Some(r#""ok""#) => true,
@@ -174,12 +183,14 @@ impl Answer {
         let mut answer =
             Self { is_ok, may_retry, response, messages: Vec::new(), effects: Vec::new() };
         for (number, effect) in (1..).zip(effects) {
-            answer.add(effect).map_err(|what| format!("is invalid: effect {number} {what}"))?;
+            answer
+                .add(effect, has_state)
+                .map_err(|what| format!("is invalid: effect {number} {what}"))?;
         }
         Ok(answer)
     }
 
-    fn add(&mut self, effect: &RawValue) -> Result<(), &'static str> {
+    fn add(&mut self, effect: &RawValue, has_state: bool) -> Result<(), &'static str> {
         let RawEffect { r#type, event, topic, payload } = object(effect)?;
         let text = payload.map_or(EMPTY, RawValue::get);
         let payload = Bytes::copy_from_slice(text.as_bytes());
@@ -196,6 +207,13 @@ impl Answer {
             }
             Some(r#""track""#) => return Err("needs an object as payload"),
             Some(r#""close""#) => self.effects.push(ClientEffect::Close),
+            Some(r#""job""# | r#""send""# | r#""timer""#) if has_state => {}
+            Some(r#""job""# | r#""send""# | r#""timer""#) => {
+                return Err("is only for the events of a topic with the rule state");
+            }
+            _ if has_state => {
+                return Err("needs publish, push, track, close, job, send or timer as type");
+            }
             _ => return Err("needs publish, push, track or close as type"),
         }
         Ok(())

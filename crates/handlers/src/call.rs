@@ -18,6 +18,8 @@ use waxwing_base::types::{Namespace, SessionId};
 use waxwing_broker::AuthContext;
 use waxwing_webhook::{Call, call_id, random_id};
 
+use crate::state::merged;
+
 /// One client in one topic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Channel {
@@ -55,12 +57,16 @@ pub(super) enum Purpose<'a> {
 }
 
 #[derive(Serialize)]
-struct CallBody<'a> {
+struct Envelope<'a> {
     id: &'a str,
     r#type: &'static str,
     time: u64,
     namespace: &'a str,
     topic: &'a str,
+}
+
+#[derive(Serialize)]
+struct Members<'a> {
     client: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     epoch: Option<u64>,
@@ -89,8 +95,25 @@ impl Participant {
 
     /// A call about this client.
     pub(super) fn call(&self, epoch: Option<u64>, purpose: Purpose<'_>, at_ms: u64) -> Call {
+        let (channel, kind) = (&self.channel, purpose.kind());
+        let id = match purpose {
+            Purpose::Event { .. } | Purpose::BinaryEvent { .. } => random_id(kind),
+            Purpose::Join { .. } | Purpose::Leave => stable_id(kind, channel, epoch),
+        };
+        let (namespace, topic) = (channel.namespace.as_str(), &*channel.topic);
+        let envelope = Envelope { id: &id, r#type: kind, time: at_ms, namespace, topic };
+        let envelope = serde_json::to_string(&envelope).expect("texts can be encoded");
+        let body = merged(&envelope, &self.members(epoch, purpose));
+        Call { id, kind, body: body.into(), needs_body: purpose != Purpose::Leave }
+    }
+
+    /// A call for a `StateStore`.
+    pub(super) fn stored_call(&self, epoch: Option<u64>, purpose: Purpose<'_>) -> String {
+        merged(&format!(r#"{{"type":"{}"}}"#, purpose.kind()), &self.members(epoch, purpose))
+    }
+
+    fn members(&self, epoch: Option<u64>, purpose: Purpose<'_>) -> String {
         let Self { channel, user, info } = self;
-        let kind = purpose.kind();
         let (event, sent, returns) = match purpose {
             Purpose::Join { payload, returns } => (None, Some(payload), Some(returns)),
             Purpose::Event { event, payload } | Purpose::BinaryEvent { event, payload } => {
@@ -98,20 +121,11 @@ impl Participant {
             }
             Purpose::Leave => (None, None, None),
         };
-        let id = match purpose {
-            Purpose::Event { .. } | Purpose::BinaryEvent { .. } => random_id(kind),
-            Purpose::Join { .. } | Purpose::Leave => stable_id(kind, channel, epoch),
-        };
         let json = sent.filter(|_| !matches!(purpose, Purpose::BinaryEvent { .. }));
         let payload: Option<&RawValue> = json.and_then(|json| serde_json::from_slice(json).ok());
         let without_token = payload.filter(|_| event.is_none()).and_then(without_token);
         let info = info.as_deref().filter(|_| sent.is_some());
-        let members = CallBody {
-            id: &id,
-            r#type: kind,
-            time: at_ms,
-            namespace: channel.namespace.as_str(),
-            topic: &channel.topic,
+        let members = Members {
             client: channel.client.to_string(),
             epoch,
             user: user.as_deref(),
@@ -121,8 +135,7 @@ impl Participant {
             data: sent.filter(|_| payload.is_none()).map(|sent| STANDARD.encode(sent)),
             returns,
         };
-        let body = serde_json::to_string(&members).expect("texts and JSON can be encoded");
-        Call { id, kind, body: body.into(), needs_body: purpose != Purpose::Leave }
+        serde_json::to_string(&members).expect("texts and JSON can be encoded")
     }
 }
 

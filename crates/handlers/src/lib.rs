@@ -7,6 +7,7 @@
 //! - `call` and `answer` are the JSON that nodes and handlers exchange. `waxwing_webhook` sends it
 //!   as `protocol` describes.
 //! - `effects` publishes the messages in answers.
+//! - `state` passes the calls of topics with state to the database.
 //! - `stays` sends each `leave`, also for clients of nodes that have died.
 //!
 //! Invariants:
@@ -22,12 +23,15 @@ mod effects;
 pub mod fuzz;
 mod protocol;
 mod sample;
+mod state;
 mod stays;
 
 use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use serde_json::value::RawValue;
 
 pub use answer::{Answer, ClientEffect, PublishEffect, split_answers};
@@ -35,6 +39,7 @@ pub use call::{Channel, Participant};
 pub use effects::{PublishOnDrop, Publisher};
 pub use protocol::HandlerError;
 pub use sample::{Sample, SampleResult};
+pub use state::StateStore;
 pub use stays::{LastLeaves, Stay};
 
 use call::Purpose;
@@ -61,6 +66,8 @@ pub struct HandlersDeps {
     pub router: RouterHandle,
     pub replicator: ReplicatorHandle,
     pub membership: MembershipHandle,
+    /// `None` without a database.
+    pub states: Option<Arc<dyn StateStore>>,
     pub limits: LimitsHandle,
     pub supervisor: Supervisor,
     pub clock: Clock,
@@ -136,6 +143,7 @@ impl Handlers {
             limits: deps.limits.clone(),
             clock: deps.clock,
             backends: backends.clone(),
+            states: deps.states.clone(),
         });
         let (of_task, shutdown) = (stays.clone(), deps.supervisor.shutdown().clone());
         deps.supervisor
@@ -154,7 +162,11 @@ impl Handlers {
     ) -> impl Future<Output = Result<Accepted, NotAccepted>> + Send + use<> {
         let (stay, returns) = self.0.stays.begin(participant);
         let purpose = Purpose::Join { payload, returns };
-        let answered = self.call(handler, participant, Some(stay.epoch()), purpose, None);
+        let answered = if auth.has_state(&participant.channel.topic) {
+            self.join_with_state(handler, participant, stay.epoch(), purpose).left_future()
+        } else {
+            self.call(handler, participant, Some(stay.epoch()), purpose, None).right_future()
+        };
         let publisher = self.publisher(auth, participant.channel.topic.clone());
         async move {
             let GuardedAnswer { answer, guard } = match answered.await {
@@ -197,9 +209,16 @@ impl Handlers {
             Purpose::Event { event, payload }
         };
         let topic = participant.channel.topic.clone();
+        if auth.has_state(&topic) {
+            let call = participant.stored_call(epoch, purpose);
+            let sent = self.states().map(|states| states.event(&participant.channel, call));
+            // A drain waits for the reply.
+            let counted = self.0.open_calls.clone();
+            return async move { sent?.await.inspect(|_| drop(counted)) }.left_future();
+        }
         let publisher = Some(Publisher { topic, ..self.publisher_for(auth, event) });
         let answered = self.call(handler, participant, epoch, purpose, publisher);
-        async move { answered.await.map(|answered| answered.answer) }
+        async move { answered.await.map(|answered| answered.answer) }.right_future()
     }
 
     /// The publisher for the answer to an event. The event counts as an open call while it exists.
@@ -238,6 +257,27 @@ impl Handlers {
         let channel = participant.channel.clone();
         let backend = self.0.backends.of(&channel.namespace, handler.url());
         backend.call(handler, channel, call, publisher)
+    }
+
+    fn states(&self) -> Result<&Arc<dyn StateStore>, HandlerError> {
+        self.0.deps.states.as_ref().ok_or(HandlerError::NoDatabase)
+    }
+
+    fn join_with_state(
+        &self,
+        handler: &Arc<Handler>,
+        participant: &Participant,
+        epoch: u64,
+        purpose: Purpose<'_>,
+    ) -> BoxFuture<'static, Result<GuardedAnswer<ChannelCalls>, HandlerError>> {
+        let mut call = participant.call(Some(epoch), purpose, self.0.deps.clock.unix_ms());
+        let (channel, handler) = (participant.channel.clone(), handler.clone());
+        let state = self.states().map(|states| states.read(&channel));
+        let backend = self.0.backends.of(&channel.namespace, handler.url());
+        Box::pin(async move {
+            call.body = state::merged(&call.body, &state?.await?).into();
+            backend.call(&handler, channel, call, None).await
+        })
     }
 
     /// A publisher without messages.

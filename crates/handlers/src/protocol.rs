@@ -45,7 +45,8 @@ impl Protocol for ChannelCalls {
     }
 }
 
-/// Why a client receives no answer from a handler. It may try again, except after `Publish`.
+/// Why a client receives no answer from a handler. It may try again, except after `Publish` and
+/// `Refused`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HandlerError {
     /// Too many calls wait, or this one has waited too long. The handler has not received it.
@@ -60,6 +61,14 @@ pub enum HandlerError {
     /// The handler has answered, but the node can't publish a message of the answer.
     #[error(transparent)]
     Publish(BrokerError),
+    #[error("this topic has a state, but the node has no database; set database.url")]
+    NoDatabase,
+    /// The event may have been stored.
+    #[error("the database of this topic does not answer; try again")]
+    DatabaseDown,
+    /// The database can't store this event.
+    #[error("{message}")]
+    Refused { code: &'static str, message: Box<str> },
 }
 
 impl From<CallError> for HandlerError {
@@ -80,6 +89,9 @@ impl HandlerError {
             Self::Down => "handler_down",
             Self::NoAnswer => "handler_no_answer",
             Self::Publish(error) => error.code(),
+            Self::NoDatabase => "no_database",
+            Self::DatabaseDown => "database_down",
+            Self::Refused { code, .. } => code,
         }
     }
 

@@ -49,9 +49,9 @@ use waxwing_router::RouterHandle;
 use waxwing_runtime::supervise::Clock;
 use waxwing_webhook::Backends;
 
-use super::Handlers;
 use super::call::{Channel, Participant};
 use super::protocol::ChannelCalls;
+use super::{Handlers, StateStore};
 use record::{Location, Record};
 pub use stop::LastLeaves;
 use table::{Knowledge, Table};
@@ -73,6 +73,7 @@ pub(super) struct StaysDeps {
     pub(super) limits: LimitsHandle,
     pub(super) clock: Clock,
     pub(super) backends: Arc<Backends<ChannelCalls>>,
+    pub(super) states: Option<Arc<dyn StateStore>>,
 }
 
 /// Cheap to clone.

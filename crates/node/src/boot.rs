@@ -138,7 +138,20 @@ pub(super) async fn start(
     let web_authenticator = broker.authenticator().for_pages();
     broker.start_removals(control.handle(), links.handle());
     let transport = || Arc::new(HttpTransport::new(config.security.handler_networks.clone()));
+    let dispatcher = database.map(|address| {
+        Dispatcher::start(DispatcherDeps {
+            address,
+            cluster: config.cluster.name.clone(),
+            transport: transport(),
+            broker: broker.clone(),
+            router: router.clone(),
+            membership: membership.clone(),
+            supervisor: supervisor.clone(),
+            clock,
+        })
+    });
     let handlers = Handlers::start(HandlersDeps {
+        states: dispatcher.clone().map(|dispatcher| Arc::new(dispatcher) as _),
         transport: transport(),
         authenticator: web_authenticator.clone(),
         broker: broker.clone(),
@@ -156,18 +169,6 @@ pub(super) async fn start(
         limits: limits.clone(),
         supervisor: supervisor.clone(),
         clock,
-    });
-    let dispatcher = database.map(|address| {
-        Dispatcher::start(DispatcherDeps {
-            address,
-            cluster: config.cluster.name.clone(),
-            transport: transport(),
-            broker: broker.clone(),
-            router: router.clone(),
-            membership: membership.clone(),
-            supervisor: supervisor.clone(),
-            clock,
-        })
     });
     let status = StatusHandle::new(StatusDeps {
         node: NodeInputs::of(&config),

@@ -63,7 +63,10 @@ impl Broker {
     }
 }
 
-fn subscribe(shared: &BrokerInner, topic: &Topic) -> (Arc<Mailbox>, InactiveSubscriptions) {
+pub(super) fn subscribe(
+    shared: &BrokerInner,
+    topic: &Topic,
+) -> (Arc<Mailbox>, InactiveSubscriptions) {
     // No session has this id, so no publish excludes the mailbox.
     let mailbox = shared.router.open_mailbox(SessionId([0; 16]), Copies::One);
     mailbox.allow_bursts();

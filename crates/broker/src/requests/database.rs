@@ -72,7 +72,8 @@ impl Broker {
         topic: &str,
         messages: Messages,
     ) -> Result<EnqueuedPublish, BrokerError> {
-        let (router, reach, confirm) = (&self.shared.router, DeliveryScope::Cluster, Confirm::Cluster);
+        let (router, reach, confirm) =
+            (&self.shared.router, DeliveryScope::Cluster, Confirm::Cluster);
         let mut publish = if namespace.as_str() == INTERNAL {
             // The limits of clients don't apply.
             let topic = router.hasher().topic(namespace, topic, TOPIC_LEN_CEILING)?;

@@ -8,6 +8,7 @@ use waxwing_runtime::supervise::Shutdown;
 
 use super::Stays;
 use super::table::{DueAction, Leave};
+use crate::HandlerError;
 use crate::call::{Participant, Purpose};
 
 /// Largest number of calls without an answer.
@@ -105,6 +106,15 @@ impl Stays {
         let participant = Participant { channel: channel.clone(), user: user.clone(), info: None };
         let first_ms = deps.clock.unix_ms().saturating_sub(passed.as_millis() as u64);
         let call = participant.call(Some(*epoch), Purpose::Leave, first_ms);
+        let has_state =
+            deps.authenticator.state_handler(&channel.namespace, &channel.topic).is_some();
+        if let Some(states) = deps.states.as_ref().filter(|_| has_state) {
+            let stored = participant.stored_call(Some(*epoch), Purpose::Leave);
+            return match states.leave(channel, stored, &call.id).await {
+                Ok(()) | Err(HandlerError::Refused { .. }) => Ok(()),
+                Err(_) => Err(Time::ZERO),
+            };
+        }
         let backend = deps.backends.of(&channel.namespace, handler.url());
         let answered = backend.call(&handler, participant.channel, call, None).await;
         answered.map(drop).map_err(|_| backend.retry_at())

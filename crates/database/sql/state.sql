@@ -1,0 +1,360 @@
+-- Topics with state. An event is a job whose group is its topic. Its payload has the members of its
+-- call. A timer is a scheduled event with its name as `key`.
+--
+-- Invariants:
+--
+-- - A topic starts no event while another one is running or held.
+-- - The new state, the effects, the reply and the end of an event commit together.
+
+CREATE OR REPLACE FUNCTION waxwing._is_state(queue text) RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
+  SELECT starts_with(queue, '_state:')
+$$;
+
+CREATE OR REPLACE FUNCTION waxwing._queue_of(topic text) RETURNS text LANGUAGE sql IMMUTABLE AS $$
+  SELECT '_state:' || coalesce(substring(topic FROM '^([A-Za-z0-9._-]{1,57}):'), '')
+$$;
+
+-- The members of a call. `others` are further ones, each with a comma before it.
+CREATE OR REPLACE FUNCTION waxwing._call(type text, event text, payload json, others text)
+RETURNS json LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM waxwing._check_event(event), waxwing._check_payload(payload);
+  RETURN format('{"type":"%s","event":%s,"payload":%s%s}',
+    type, to_json(event), coalesce(payload, 'null'), others);
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._send(
+  in_namespace text, topic text, call json, with_once text,
+  with_budget integer DEFAULT NULL, replies_to text DEFAULT NULL, starts_by timestamptz DEFAULT NULL
+) RETURNS bigint LANGUAGE plpgsql AS $$
+DECLARE
+  in_queue text := waxwing._queue_of(topic);
+  event bigint;
+BEGIN
+  PERFORM waxwing._check_text('topic', topic, 1, 1024), waxwing._check_zero(call::text),
+    waxwing._check_text('value of once', with_once, 0, 1024);
+  -- The call of a page does not come from `_call`.
+  IF octet_length(call::text) > 262144 THEN
+    PERFORM waxwing._check_payload(coalesce(call->'payload', call->'data'));
+  END IF;
+  WHILE event IS NULL LOOP
+    INSERT INTO waxwing.jobs
+      (namespace, queue, grp, status, kind, payload, once, budget, reply_to, expires)
+    VALUES (in_namespace, in_queue, topic, 'ready', coalesce(call->>'event', call->>'type'), call,
+      with_once, with_budget, replies_to, starts_by)
+    ON CONFLICT (namespace, queue, grp, once) WHERE once IS NOT NULL DO NOTHING
+    RETURNING id INTO event;
+    IF event IS NULL THEN
+      SELECT id INTO event FROM waxwing.jobs
+      WHERE namespace = in_namespace AND queue = in_queue AND grp = topic AND once = with_once;
+    END IF;
+  END LOOP;
+  PERFORM waxwing._wake('jobs');
+  RETURN event;
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.send(
+  topic text, event text, payload json DEFAULT '{}', once text DEFAULT NULL,
+  namespace text DEFAULT NULL
+) RETURNS bigint LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+  RETURN waxwing._send(
+    waxwing._granted(namespace), topic, waxwing._call('event', event, payload, ''), once);
+END $$;
+
+-- Sends the event of an HTTP request or of the command line.
+CREATE OR REPLACE FUNCTION waxwing._send_request(
+  namespace text, topic text, request text, reply_to text
+) RETURNS bigint LANGUAGE plpgsql AS $$
+DECLARE
+  r json := request;
+BEGIN
+  PERFORM waxwing._check_name('namespace', namespace), waxwing._check_zero(request);
+  PERFORM waxwing._check_members('the event', r, '{event,payload,user,once}');
+  PERFORM waxwing._check_text('user', r->>'user', 0, 1024);
+  RETURN waxwing._send(namespace, topic, waxwing._call('event', r->>'event',
+    coalesce(r->'payload', '{}'), ',"user":' || to_json(r->>'user')), r->>'once', NULL, reply_to);
+END $$;
+
+-- Stores the events that a node has received, and returns one row for each. A body is a request, or
+-- the members of a call. Only the event of a page has seconds within which it must start.
+CREATE OR REPLACE FUNCTION waxwing._send_all(
+  namespaces text[], topics text[], bodies text[], are_requests boolean[], onces text[],
+  replies_to text[], seconds float8[]
+) RETURNS TABLE (
+  event_id bigint, will_reply boolean, earlier_reply text, error_state text, error_text text,
+  error_hint text
+) LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+SET plan_cache_mode = force_generic_plan SET lock_timeout = '200ms' AS $$
+DECLARE
+  job waxwing.jobs;
+BEGIN
+  FOR i IN 1..cardinality(topics) LOOP
+    BEGIN
+      IF seconds[i] IS NOT NULL AND EXISTS (
+        SELECT FROM waxwing.jobs WHERE namespace = namespaces[i] AND status = 'ready'
+          AND queue = waxwing._queue_of(topics[i]) AND grp = topics[i]
+        ORDER BY priority, turn OFFSET 999
+      ) THEN
+        PERFORM waxwing._refuse(429, '1,000 events of this topic wait', 'try again');
+      END IF;
+      event_id := CASE WHEN are_requests[i]
+        THEN waxwing._send_request(namespaces[i], topics[i], bodies[i], replies_to[i])
+        ELSE waxwing._send(namespaces[i], topics[i], bodies[i]::json, onces[i], NULL, replies_to[i],
+          clock_timestamp() + seconds[i] * interval '1 s') END;
+      SELECT * INTO job FROM waxwing.jobs WHERE id = event_id;
+      IF job.status = 'failed' AND are_requests[i] THEN
+        PERFORM waxwing._refuse(409, 'the first event with this value of once has failed',
+          'look at it with: waxwing job show ' || job.id);
+      END IF;
+      will_reply := (job.reply_to = replies_to[i]) IS TRUE;
+      earlier_reply := job.reply;
+      error_state := NULL;
+    EXCEPTION WHEN OTHERS THEN
+      GET STACKED DIAGNOSTICS
+        error_state = RETURNED_SQLSTATE, error_text = MESSAGE_TEXT, error_hint = PG_EXCEPTION_HINT;
+      -- An open transaction may hold the `once` of many events.
+      PERFORM set_config('lock_timeout', '2ms', true) WHERE error_state = '55P03';
+    END;
+    RETURN NEXT;
+  END LOOP;
+END $$;
+
+-- Sends a JSON object to the node that waits for this event. `reply_to` has the node's topic and its
+-- number for the event. The reply follows the messages of the answer in the outbox.
+CREATE OR REPLACE FUNCTION waxwing._reply(job waxwing.jobs, member text, value text)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF job.reply_to IS NOT NULL THEN
+    INSERT INTO waxwing.outbox (namespace, topic, event, payload, size)
+    VALUES ('_waxwing', split_part(job.reply_to, ' ', 1), 'reply',
+      format('{"number":%s,"%s":%s}', split_part(job.reply_to, ' ', 2), member, value)::json,
+      octet_length(value));
+  END IF;
+END $$;
+
+-- Deletes the event of a page, which has changed nothing.
+CREATE OR REPLACE FUNCTION waxwing._drop_event(job waxwing.jobs, failure text)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  -- A crash must not bring the event back after its page has received the reply.
+  SET LOCAL synchronous_commit TO DEFAULT;
+  DELETE FROM waxwing.jobs WHERE id = job.id;
+  PERFORM waxwing._reply(job, 'failure', to_json(failure)::text);
+END $$;
+
+-- Reads the time of a timer. NULL cancels it.
+CREATE OR REPLACE FUNCTION waxwing._timer_due(effect json) RETURNS timestamptz LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM waxwing._check_members('the timer', effect, '{type,event,payload,after,run_at}');
+  IF effect->>'run_at' IS NOT NULL THEN
+    IF effect->>'after' IS NOT NULL THEN
+      PERFORM waxwing._refuse(400, 'the timer has both after and run_at', 'remove one of them');
+    ELSIF effect->>'run_at' !~* '^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:[\d.]+)?(Z|[+-]\d\d(:?\d\d)?)$' THEN
+      PERFORM waxwing._refuse(400, format('run_at is %L', left(effect->>'run_at', 40)),
+        'give a time with its zone, such as "2030-01-31T12:00:00Z"');
+    END IF;
+    RETURN effect->>'run_at';
+  ELSIF effect->'after' IS NULL THEN
+    PERFORM waxwing._refuse(400, 'the timer has neither after nor run_at',
+      'add one of them, or "after": null to cancel the timer');
+  END IF;
+  RETURN CASE WHEN json_typeof(effect->'after') <> 'null'
+    THEN clock_timestamp() + waxwing._after(effect->>'after') END;
+END $$;
+
+-- Whether the effect causes an event without a pause. Only such events can form a busy loop.
+CREATE OR REPLACE FUNCTION waxwing._is_immediate(effect json) RETURNS boolean LANGUAGE plpgsql AS $$
+DECLARE
+  soon timestamptz := clock_timestamp() + '100 ms';
+BEGIN
+  RETURN CASE effect->>'type' WHEN 'send' THEN true
+    WHEN 'timer' THEN (waxwing._timer_due(effect) < soon) IS TRUE ELSE false END;
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._set_timer(job waxwing.jobs, effect json, with_budget integer)
+RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  name text := effect->>'event';
+  call json := waxwing._call('timer', name, coalesce(effect->'payload', '{}'), '');
+  fires timestamptz := waxwing._timer_due(effect);
+BEGIN
+  DELETE FROM waxwing.jobs
+  WHERE namespace = job.namespace AND queue = job.queue AND grp = job.grp AND key = name;
+  IF fires IS NULL THEN
+    RETURN;
+  ELSIF NOT FOUND AND EXISTS (
+    SELECT FROM waxwing.jobs
+    WHERE namespace = job.namespace AND queue = job.queue AND grp = job.grp AND key IS NOT NULL
+    ORDER BY key OFFSET 99
+  ) THEN
+    PERFORM waxwing._refuse(400, 'the topic would have more than 100 timers',
+      'keep the times in the state, and set one timer for the earliest');
+  END IF;
+  INSERT INTO waxwing.jobs (namespace, queue, grp, status, due, kind, payload, key, budget)
+  VALUES (job.namespace, job.queue, job.grp, 'scheduled', greatest(fires, now()), name, call, name,
+    with_budget);
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._send_effect(job waxwing.jobs, effect json, budget integer)
+RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  own_topic text := CASE WHEN waxwing._is_state(job.queue) THEN job.grp END;
+BEGIN
+  PERFORM waxwing._check_members('the effect send', effect, '{type,topic,event,payload,once}');
+  PERFORM waxwing._send(job.namespace, coalesce(effect->>'topic', own_topic), waxwing._call(
+      'event', effect->>'event', coalesce(effect->'payload', '{}'), ',"from":' || to_json(own_topic)),
+    effect->>'once', budget);
+END $$;
+
+-- Stores the answer for a running event that is locked. `result` has the `version` of the call, and
+-- the `answer`, whose status, response and effects for pages the node has checked.
+CREATE OR REPLACE FUNCTION waxwing._answer_event(job waxwing.jobs, result json)
+RETURNS void LANGUAGE plpgsql SET lock_timeout = '5ms' AS $$
+DECLARE
+  answer json;
+  new_state json;
+  effects json[];
+  effect json;
+  for_page json[] := '{}';
+  stored bigint;
+  share integer;
+  summary text;
+BEGIN
+  PERFORM waxwing._check_zero(result::text);
+  answer := result->'answer';
+  new_state := answer->'state';
+  SELECT version INTO stored FROM waxwing.states
+  WHERE namespace = job.namespace AND topic = job.grp FOR UPDATE;
+  stored := coalesce(stored, 0);
+  IF stored <> (result->>'version')::bigint THEN
+    -- An operator has deleted the state meanwhile.
+    UPDATE waxwing.jobs SET status = 'ready', ticket = NULL, attempt = attempt - 1, due = ready_since
+    WHERE id = job.id;
+    RETURN;
+  ELSIF json_typeof(new_state) = 'null' THEN
+    DELETE FROM waxwing.states WHERE namespace = job.namespace AND topic = job.grp;
+    stored := 0;
+  ELSIF octet_length(new_state::text) > 262144 THEN
+    PERFORM waxwing._refuse(413,
+      format('the state has %s bytes, and the limit is 256 KiB', octet_length(new_state::text)),
+      'store the data in a table, or divide it among several topics');
+  ELSIF new_state IS NOT NULL THEN
+    stored := stored + 1;
+    INSERT INTO waxwing.states VALUES (job.namespace, job.grp, stored, new_state, clock_timestamp())
+    ON CONFLICT (namespace, topic) DO UPDATE
+    SET version = stored, state = new_state, changed = excluded.changed;
+  END IF;
+  summary := format('{"status":"%s","response":%s,"version":%s',
+    coalesce(answer->>'status', 'ok'), coalesce(answer->>'response', '{}'), stored);
+  IF job.once IS NULL THEN
+    DELETE FROM waxwing.jobs WHERE id = job.id;
+  ELSE
+    UPDATE waxwing.jobs SET status = 'done', ticket = NULL, error = NULL, due = now() + '24 h',
+      reply_to = NULL, reply = (summary || '}')::json
+    WHERE id = job.id;
+  END IF;
+  IF answer->>'effects' <> '[]' THEN
+    effects := array(SELECT json_array_elements((answer->>'effects')::json));
+    SELECT coalesce(job.budget, 1000) / count(*) - 1 INTO share
+    FROM unnest(effects) e WHERE waxwing._is_immediate(e) HAVING count(*) > 0;
+    IF share < 0 THEN
+      PERFORM waxwing._refuse(508, 'events cause further events without end, and the limit is 1,000',
+        'end the chain of send and timer effects, or continue it with a timer of 100 ms or more');
+    END IF;
+    FOREACH effect IN ARRAY effects LOOP
+      CASE effect->>'type'
+      WHEN 'publish' THEN
+        PERFORM waxwing._publish(job.namespace, coalesce(effect->>'topic', job.grp),
+          effect->>'event', coalesce(effect->'payload', '{}'));
+      WHEN 'job' THEN
+        PERFORM waxwing._enqueue_json(job.namespace, effect->>'queue', effect, '{type,queue}');
+      WHEN 'send' THEN
+        PERFORM waxwing._send_effect(job, effect, share);
+      WHEN 'timer' THEN
+        PERFORM waxwing._set_timer(job, effect,
+          CASE WHEN waxwing._is_immediate(effect) THEN coalesce(share, 0) END);
+      ELSE
+        for_page := for_page || effect;
+      END CASE;
+    END LOOP;
+  END IF;
+  PERFORM waxwing._reply(job, 'answer', summary ||
+    CASE WHEN job.expires IS NULL THEN '' ELSE ',"effects":' || to_json(for_page) END || '}');
+END $$;
+
+-- Makes held events ready, which keep their turn. Drops the events of pages that are too late.
+CREATE OR REPLACE FUNCTION waxwing._sweep_events() RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  job waxwing.jobs;
+BEGIN
+  UPDATE waxwing.jobs SET status = 'ready' WHERE id = ANY (array(
+    SELECT id FROM waxwing.jobs WHERE status = 'held' AND due <= now()
+    ORDER BY due LIMIT 1000 FOR UPDATE SKIP LOCKED));
+  FOR job IN SELECT * FROM waxwing.jobs WHERE status || '' = 'ready' AND expires <= now()
+    ORDER BY expires LIMIT 5000 FOR UPDATE SKIP LOCKED
+  LOOP
+    PERFORM waxwing._drop_event(job, CASE WHEN job.ready_since IS NULL THEN 'busy' ELSE 'failed' END);
+  END LOOP;
+END $$;
+
+-- The following functions are for operators, like those in operators.sql.
+
+CREATE OR REPLACE FUNCTION waxwing.state_read(in_namespace text, of_topic text)
+RETURNS json LANGUAGE sql STABLE AS $$
+  SELECT format('{"state":%s,"version":%s}', coalesce(s.state, 'null'), coalesce(s.version, 0))::json
+  FROM (SELECT) one LEFT JOIN waxwing.states s ON s.namespace = in_namespace AND s.topic = of_topic
+$$;
+
+CREATE OR REPLACE FUNCTION waxwing.state_send(namespace text, topic text, request text)
+RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
+BEGIN
+  RETURN json_build_object('id', waxwing._send_request(namespace, topic, request, NULL));
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.state_show(in_namespace text, of_topic text)
+RETURNS json LANGUAGE plpgsql STABLE SET jit = off AS $$
+DECLARE
+  in_queue text := waxwing._queue_of(of_topic);
+  s waxwing.states;
+BEGIN
+  SELECT * INTO s FROM waxwing.states WHERE namespace = in_namespace AND topic = of_topic;
+  RETURN json_build_object('namespace', in_namespace, 'topic', of_topic,
+    'version', coalesce(s.version, 0), 'state', s.state, 'changed', waxwing._time(s.changed),
+    'waiting', (SELECT count(*) FROM (SELECT FROM waxwing.jobs WHERE status = 'ready'
+      AND namespace = in_namespace AND queue = in_queue AND grp = of_topic LIMIT 10000) j),
+    'timers', array(SELECT json_build_object('event', kind, 'run_at', waxwing._time(due))
+      FROM waxwing.jobs WHERE key IS NOT NULL AND status || '' = 'scheduled'
+        AND namespace = in_namespace AND queue = in_queue AND grp = of_topic ORDER BY due),
+    'blocked', (SELECT waxwing._job_json(j, false) FROM waxwing.jobs j
+      WHERE status || '' = 'held' AND namespace = in_namespace AND grp = of_topic LIMIT 1),
+    'failed', array(SELECT waxwing._job_json(j, false) FROM waxwing.jobs j WHERE status = 'failed'
+      AND namespace = in_namespace AND queue = in_queue AND grp = of_topic
+      ORDER BY due DESC LIMIT 5));
+END $$;
+
+-- Deletes the state, the timers and the events that are not done. The answer to a running event
+-- does not count.
+CREATE OR REPLACE FUNCTION waxwing.state_delete(in_namespace text, of_topic text)
+RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
+DECLARE
+  in_queue text := waxwing._queue_of(of_topic);
+  ids bigint[];
+  job waxwing.jobs;
+  events integer := 0;
+BEGIN
+  -- An answer that is being stored can add events, so repeat until none is left.
+  FOR pass IN 1..100 LOOP
+    ids := array(SELECT id FROM waxwing.jobs
+      WHERE (key IS NOT NULL OR status = 'ready' OR status || '' = 'held' OR status = 'running'
+          OR status = 'failed')
+        AND namespace = in_namespace AND queue = in_queue AND grp = of_topic);
+    EXIT WHEN ids = '{}';
+    FOR job IN DELETE FROM waxwing.jobs WHERE id = ANY (ids) RETURNING * LOOP
+      events := events + 1;
+      PERFORM waxwing._reply(job, 'failure', '"failed"');
+    END LOOP;
+  END LOOP;
+  DELETE FROM waxwing.states WHERE namespace = in_namespace AND topic = of_topic;
+  RETURN json_build_object('deleted', FOUND, 'events', events);
+END $$;

@@ -1,0 +1,322 @@
+//! Stores the events that this node receives for topics with state, and waits for their replies.
+//!
+//! One task stores all waiting events with one statement. A reply travels through the outbox to an
+//! internal topic of this node.
+//!
+//! Invariants:
+//!
+//! - Events are stored in the order in which the node has received them.
+//! - `Busy` and `Down` mean that the event has changed nothing, and never will.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::time::timeout;
+use tokio_postgres::Row;
+use tokio_postgres::types::Type;
+use waxwing_base::types::{Namespace, Time};
+use waxwing_handlers::{Answer, Channel, HandlerError, StateStore};
+
+use crate::connection::Argument;
+use crate::dispatcher::Shared;
+use crate::{DatabaseError, Dispatcher};
+
+/// Clients stop waiting after 10 s.
+const REPLY_WITHIN: Duration = Duration::from_secs(9);
+/// The event of a page is dropped if it has not started after this time.
+const START_WITHIN: Duration = Duration::from_secs(4);
+/// Limits for the events that are not stored yet.
+const WAITING_MAX: usize = 10_000;
+const WAITING_BYTES_MAX: usize = 64 << 20;
+/// Each event is a subtransaction, and PostgreSQL gets slower with more than 64 of them.
+const BATCH_MAX: usize = 60;
+const SEND_ALL: &str = "SELECT * FROM waxwing._send_all($1, $2, $3, $4, $5, $6, $7)";
+
+/// An event that is stored.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SentEvent {
+    pub id: i64,
+    /// A JSON object with `status`, `response` and `version`. `None` while the event waits.
+    pub reply: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Source {
+    Page,
+    /// A `leave`, with the id of its call.
+    Leave(String),
+    Request,
+}
+
+#[derive(Debug)]
+struct Unstored {
+    namespace: Namespace,
+    topic: String,
+    body: String,
+    source: Source,
+    reply_to: Option<String>,
+    since: Time,
+    stored: oneshot::Sender<Result<Stored, DatabaseError>>,
+    _room: OwnedSemaphorePermit,
+}
+
+#[derive(Debug)]
+struct Stored {
+    event: SentEvent,
+    /// False if the event repeats the `once` of an earlier one.
+    will_reply: bool,
+}
+
+/// What `waxwing._reply` sends.
+#[derive(Debug, Deserialize)]
+struct Reply {
+    number: u64,
+    answer: Option<Box<RawValue>>,
+    failure: Option<String>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Events {
+    unstored: mpsc::Sender<Unstored>,
+    to_store: tokio::sync::Mutex<mpsc::Receiver<Unstored>>,
+    room: Arc<Semaphore>,
+    next_number: AtomicU64,
+    waiters: Mutex<HashMap<u64, oneshot::Sender<Reply>>>,
+}
+
+/// Waits for the reply to one event.
+#[derive(Debug)]
+struct Waiter {
+    shared: Arc<Shared>,
+    number: u64,
+    reply: oneshot::Receiver<Reply>,
+}
+
+impl Default for Events {
+    fn default() -> Self {
+        let (unstored, to_store) = mpsc::channel(WAITING_MAX);
+        Self {
+            unstored,
+            to_store: to_store.into(),
+            room: Arc::new(Semaphore::new(WAITING_BYTES_MAX)),
+            next_number: AtomicU64::new(0),
+            waiters: Mutex::default(),
+        }
+    }
+}
+
+impl Waiter {
+    fn new(shared: &Arc<Shared>) -> Self {
+        let number = shared.events.next_number.fetch_add(1, Ordering::Relaxed);
+        let (sender, reply) = oneshot::channel();
+        shared.events.waiters.lock().insert(number, sender);
+        Self { shared: shared.clone(), number, reply }
+    }
+}
+
+impl Drop for Waiter {
+    fn drop(&mut self) {
+        self.shared.events.waiters.lock().remove(&self.number);
+    }
+}
+
+fn reply_topic(shared: &Shared) -> String {
+    format!("replies:{}", shared.me)
+}
+
+fn busy() -> DatabaseError {
+    DatabaseError::new("busy", "too many events wait for the database", "try again")
+}
+
+impl Dispatcher {
+    /// Sends the event of a backend. `request` is a JSON object, as for `waxwing.state_send`.
+    pub async fn send_event(
+        &self,
+        namespace: &Namespace,
+        topic: &str,
+        request: &str,
+        waits: bool,
+    ) -> Result<SentEvent, DatabaseError> {
+        let sent = self.send(namespace, topic, request.to_owned(), Source::Request, waits);
+        let (event, reply) = sent.await?;
+        let answer = reply.and_then(|reply| reply.answer).map(|answer| answer.get().to_owned());
+        Ok(SentEvent { reply: answer.or(event.reply), ..event })
+    }
+
+    /// A JSON object with `state` and `version`.
+    pub async fn read_state(
+        &self,
+        namespace: &Namespace,
+        topic: &str,
+    ) -> Result<String, DatabaseError> {
+        self.database()?.json("state_read", &[Some(namespace.as_str()), Some(topic)]).await
+    }
+
+    /// The event gets its place in the order at once, and is stored even if the future is dropped.
+    fn send(
+        &self,
+        namespace: &Namespace,
+        topic: &str,
+        body: String,
+        source: Source,
+        waits: bool,
+    ) -> impl Future<Output = Result<(SentEvent, Option<Reply>), DatabaseError>> + Send + use<>
+    {
+        let (shared, clock) = (&self.0, self.0.deps.clock);
+        let (since, waiter) = (clock.now(), waits.then(|| Waiter::new(shared)));
+        let reply_to = waiter.as_ref().map(|it| format!("{} {}", reply_topic(shared), it.number));
+        let (stored, is_stored) = oneshot::channel();
+        let queued = self.database().and_then(|_| {
+            // PostgreSQL would refuse the complete batch.
+            if topic.contains('\0') || body.contains('\0') {
+                return Err(DatabaseError::zero_byte());
+            }
+            let bytes = u32::try_from(body.len() + topic.len()).map_err(|_| busy())?;
+            let room = shared.events.room.clone().try_acquire_many_owned(bytes);
+            let (namespace, topic, _room) =
+                (namespace.clone(), topic.to_owned(), room.map_err(|_| busy())?);
+            let event = Unstored { namespace, topic, body, source, reply_to, since, stored, _room };
+            shared.events.unstored.try_send(event).map_err(|_| busy())
+        });
+        async move {
+            queued?;
+            let left = || (since + REPLY_WITHIN).since(clock.now());
+            let Ok(Ok(stored)) = timeout(left(), is_stored).await else {
+                return Err(DatabaseError::down("it has not confirmed the event in time"));
+            };
+            let Stored { event, will_reply } = stored?;
+            let Some(mut waiter) = waiter.filter(|_| will_reply) else { return Ok((event, None)) };
+            Ok((event, timeout(left(), &mut waiter.reply).await.ok().and_then(Result::ok)))
+        }
+    }
+}
+
+/// Pages don't learn the details of the database.
+impl From<DatabaseError> for HandlerError {
+    fn from(error: DatabaseError) -> Self {
+        match error.code {
+            "busy" | "conflict" => Self::Busy,
+            code if error.is_refusal() => Self::Refused { code, message: error.to_string().into() },
+            _ => Self::DatabaseDown,
+        }
+    }
+}
+
+impl StateStore for Dispatcher {
+    fn read(&self, channel: &Channel) -> BoxFuture<'static, Result<String, HandlerError>> {
+        let (this, Channel { namespace, topic, .. }) = (self.clone(), channel.clone());
+        Box::pin(async move {
+            let read = timeout(START_WITHIN / 2, this.read_state(&namespace, &topic)).await;
+            Ok(read.map_err(|_| HandlerError::DatabaseDown)??)
+        })
+    }
+
+    fn event(
+        &self,
+        channel: &Channel,
+        call: String,
+    ) -> BoxFuture<'static, Result<Answer, HandlerError>> {
+        let sent = self.send(&channel.namespace, &channel.topic, call, Source::Page, true);
+        Box::pin(async move {
+            let Reply { answer, failure, .. } = sent.await?.1.ok_or(HandlerError::NoAnswer)?;
+            match (answer, failure.as_deref()) {
+                (Some(answer), _) => Answer::read(&answer).map_err(|_| HandlerError::NoAnswer),
+                (None, Some("busy")) => Err(HandlerError::Busy),
+                (None, Some("down")) => Err(HandlerError::Down),
+                (None, _) => Err(HandlerError::NoAnswer),
+            }
+        })
+    }
+
+    fn leave(
+        &self,
+        channel: &Channel,
+        call: String,
+        id: &str,
+    ) -> BoxFuture<'static, Result<(), HandlerError>> {
+        let source = Source::Leave(id.to_owned());
+        let sent = self.send(&channel.namespace, &channel.topic, call, source, false);
+        Box::pin(async move { Ok(sent.await.map(drop)?) })
+    }
+}
+
+/// Stores the events, and passes the replies on.
+pub(crate) async fn run(shared: Arc<Shared>) {
+    // No event is stored before its reply can arrive.
+    let mut replies = shared.deps.broker.subscribe_internal(&reply_topic(&shared)).await;
+    let receiving = async {
+        loop {
+            // After a gap, the waiters reach their time limit.
+            for batch in replies.next().await.into_iter().flatten() {
+                for (payload, _) in batch.messages().iter() {
+                    if let Ok(reply) = serde_json::from_slice::<Reply>(payload)
+                        && let Some(waiter) = shared.events.waiters.lock().remove(&reply.number)
+                    {
+                        let _ = waiter.send(reply);
+                    }
+                }
+            }
+        }
+    };
+    let storing = async {
+        let (mut to_store, mut batch) = (shared.events.to_store.lock().await, Vec::new());
+        while to_store.recv_many(&mut batch, BATCH_MAX).await > 0 {
+            store(&shared, std::mem::take(&mut batch)).await;
+        }
+    };
+    tokio::select! {
+        () = receiving => {}
+        () = storing => {}
+    }
+}
+
+async fn store(shared: &Shared, batch: Vec<Unstored>) {
+    let now = shared.deps.clock.now();
+    let (late, batch): (Vec<_>, Vec<_>) =
+        batch.into_iter().partition(|event| now.since(event.since) >= START_WITHIN);
+    for event in late {
+        let _ = event.stored.send(Err(busy()));
+    }
+    if batch.is_empty() {
+        return;
+    }
+    let texts = |of: fn(&Unstored) -> Option<&str>| batch.iter().map(of).collect::<Vec<_>>();
+    let namespaces = texts(|it| Some(it.namespace.as_str()));
+    let (topics, bodies) = (texts(|it| Some(&it.topic)), texts(|it| Some(&it.body)));
+    let onces = texts(|it| if let Source::Leave(id) = &it.source { Some(id) } else { None });
+    let replies_to = texts(|it| it.reply_to.as_deref());
+    let are_requests: Vec<bool> = batch.iter().map(|it| it.source == Source::Request).collect();
+    let left = |it: &Unstored| (it.since + START_WITHIN).since(now).as_secs_f64();
+    let seconds: Vec<_> =
+        batch.iter().map(|it| (it.source == Source::Page).then(|| left(it))).collect();
+    let arguments: [Argument<'_>; 7] = [
+        (&namespaces, Type::TEXT_ARRAY),
+        (&topics, Type::TEXT_ARRAY),
+        (&bodies, Type::TEXT_ARRAY),
+        (&are_requests, Type::BOOL_ARRAY),
+        (&onces, Type::TEXT_ARRAY),
+        (&replies_to, Type::TEXT_ARRAY),
+        (&seconds, Type::FLOAT8_ARRAY),
+    ];
+    let rows = shared.database.rows(SEND_ALL, &arguments).await;
+    shared.new_jobs.notify_one();
+    for (at, event) in batch.into_iter().enumerate() {
+        let stored = rows.as_ref().map_err(Clone::clone).and_then(|rows| read(&rows[at]));
+        let _ = event.stored.send(stored);
+    }
+}
+
+/// Reads a row of `waxwing._send_all`.
+fn read(row: &Row) -> Result<Stored, DatabaseError> {
+    if let Some(state) = row.get(3) {
+        return Err(DatabaseError::of_state(state, row.get(4), row.get(5)));
+    }
+    Ok(Stored { event: SentEvent { id: row.get(0), reply: row.get(2) }, will_reply: row.get(1) })
+}
