@@ -156,6 +156,8 @@ pub enum Command {
     Job(database::JobArgs),
     /// List, set and remove the entries that add jobs at fixed times.
     Cron(database::CronArgs),
+    /// Show or delete the state of a topic, or send an event to it.
+    State(database::StateArgs),
     /// Measure a running cluster, and check messages for loss and order.
     Bench(bench::BenchArgs),
     /// Show topics that have subscribers.
@@ -248,6 +250,7 @@ pub async fn run(cli: Cli) -> ExitCode {
         Command::Queue(args) => args.run(globals).await,
         Command::Job(args) => args.run(globals).await,
         Command::Cron(args) => args.run(globals).await,
+        Command::State(args) => args.run(globals).await,
         Command::Bench(args) => bench::run(args, globals).await,
         Command::Topics(args) => topics::run(args, globals).await,
         Command::Sessions(args) => sessions::run(args, globals).await,

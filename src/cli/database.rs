@@ -4,6 +4,7 @@ mod cron;
 mod job;
 mod queue;
 mod rows;
+mod state;
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -24,6 +25,7 @@ pub(super) use cron::CronArgs;
 use cron::Preview;
 pub(super) use job::JobArgs;
 pub(super) use queue::QueueArgs;
+pub(super) use state::StateArgs;
 
 /// The file in which `waxwing dev --database` leaves its URL.
 pub(super) const URL_FILE: &str = ".waxwing/database-url";
@@ -75,9 +77,9 @@ pub struct DatabaseArgs {
 enum DatabaseCommand {
     /// Create or upgrade the schema, and apply the queues and cron entries of the app file.
     Migrate(MigrateArgs),
-    /// Drop the schema with all its jobs, messages and triggers.
+    /// Drop the schema with all its jobs, messages, states and triggers.
     Remove {
-        /// Do not ask for confirmation if jobs or messages wait.
+        /// Do not ask for confirmation if jobs or messages wait, or a topic has state.
         #[arg(long)]
         yes: bool,
     },
@@ -103,10 +105,14 @@ struct MigrateArgs {
 #[derive(Default, Deserialize)]
 struct Overview {
     namespace: String,
+    dispatcher: Option<String>,
     outbox: u64,
     scheduled: u64,
     ready: u64,
     running: u64,
+    /// Missing in an older schema.
+    #[serde(default)]
+    states: u64,
 }
 
 /// A call of an SQL function that follows the migration.
@@ -256,9 +262,13 @@ async fn remove(database: &Database, yes: bool, globals: &Globals) -> anyhow::Re
             other => other?,
         };
         let jobs = waiting.scheduled + waiting.ready + waiting.running;
-        if jobs + waiting.outbox > 0 {
+        if jobs + waiting.outbox + waiting.states > 0 {
             let (jobs, messages) = (counted(jobs, "job"), counted(waiting.outbox, "message"));
-            confirm(&format!("delete at least {jobs} and {messages} that wait"), false)?;
+            let mut what = format!("delete at least {jobs} and {messages} that wait");
+            if waiting.states > 0 {
+                what = format!("{what}, and the state of {}", counted(waiting.states, "topic"));
+            }
+            confirm(&what, false)?;
         }
     }
     database.remove().await?;

@@ -13,7 +13,7 @@ use axum::{Extension, Router};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use waxwing_broker::AuthContext;
-use waxwing_database::{Database, DatabaseError};
+use waxwing_database::{Database, DatabaseError, Dispatcher};
 use waxwing_front::json::json_response;
 
 use super::body::{self, Bound};
@@ -95,17 +95,23 @@ async fn permitted_job(
     #[derive(Deserialize)]
     struct Job {
         queue: String,
+        group: Option<String>,
     }
     auth.may_use_queues()?;
     let id = name_in(uri)?;
     let job = call(context, auth, "job_show", &[&id]).await?;
-    let Job { queue } = body::parse_json(job.as_bytes(), JOB)?;
-    auth.may_use_queue(&queue)?;
+    let Job { queue, group } = body::parse_json(job.as_bytes(), JOB)?;
+    if queue.starts_with("_state:") {
+        // The job is an event, and its group is its topic.
+        auth.may_use_state(&group.unwrap_or_default())?;
+    } else {
+        auth.may_use_queue(&queue)?;
+    }
     Ok(id)
 }
 
 /// Returns the body, which is one JSON value without space around it. An empty one is `{}`.
-async fn read(
+pub(super) async fn read(
     context: &HttpContext,
     request: Request<Body>,
     example: &'static str,
@@ -122,7 +128,7 @@ async fn read(
     Ok(body::parse_json::<Box<RawValue>>(json, example)?.get().to_owned())
 }
 
-async fn call(
+pub(super) async fn call(
     context: &HttpContext,
     auth: &AuthContext,
     function: &'static str,
@@ -134,18 +140,22 @@ async fn call(
     Ok(context.database()?.json(function, &all).await?)
 }
 
-fn respond(json: String) -> Response {
+pub(super) fn respond(json: String) -> Response {
     json_response(Ok(json.into_bytes()))
 }
 
 impl HttpContext {
     pub(super) fn database(&self) -> Result<&Database, ApiError> {
+        Ok(self.dispatcher()?.database()?)
+    }
+
+    pub(super) fn dispatcher(&self) -> Result<&Dispatcher, ApiError> {
         let Some(dispatcher) = &self.dispatcher else {
             let (message, hint) =
                 ("this node has no database", "set database.url, or run: waxwing dev --database");
             return Err(ApiError::new(StatusCode::NOT_IMPLEMENTED, "no_database", message, hint));
         };
-        Ok(dispatcher.database()?)
+        Ok(dispatcher)
     }
 }
 

@@ -22,6 +22,7 @@ mod presence;
 mod publish;
 mod remove;
 mod server;
+mod state;
 mod topics;
 
 use std::sync::Arc;
@@ -122,6 +123,7 @@ impl HttpFront {
 
 fn routes(context: Arc<HttpContext>) -> Router {
     use axum::routing::{get, post};
+    let with_state = axum::middleware::from_fn_with_state(context.clone(), state::serve);
     Router::new()
         .route("/", get(pages::index))
         .route("/status", get(pages::status))
@@ -133,7 +135,7 @@ fn routes(context: Arc<HttpContext>) -> Router {
         .merge(operator::reading_routes())
         .merge(operator::changing_routes())
         .merge(developer::routes())
-        .merge(topics::routes())
+        .merge(topics::routes().route_layer(with_state))
         .merge(jobs::routes())
         .fallback(pages::not_found)
         .method_not_allowed_fallback(pages::method_not_allowed)

@@ -39,6 +39,9 @@ DELETE /v1/topics/{topic}/presence/{key}/{id}   remove a presence
 GET    /v1/topics/{topic}/history               list kept messages; ?since=&limit=
 DELETE /v1/topics/{topic}/history[/{id}]        delete all kept messages, or one
 DELETE /v1/history?user={user}                  delete the kept messages of a user
+POST   /v1/topics/{topic}/events                send {\"event\",\"payload\"} to a topic with state; ?wait=false
+GET    /v1/topics/{topic}/state                 read the state of a topic
+DELETE /v1/topics/{topic}/state                 delete the state, timers and waiting events
 POST   /v1/remove                               remove a user from one topic or all; {\"user\",\"topic\"}
 
 - The header Waxwing-Event names the event of a published body. Messages in an array can have

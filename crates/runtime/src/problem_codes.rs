@@ -99,8 +99,11 @@ problem_codes! {
         "A handler does not answer, or its answers are invalid. Web pages receive temporary errors, and live pages don't change.",
         "Run `waxwing handler` for this node. It shows what to do about the last failure.";
     QUEUE_UNSERVED = Warning "queue_unserved",
-        "Jobs wait in a queue that has no handler, or whose handler is down.",
-        "Start the handler, or give the topic `jobs:QUEUE` one with `waxwing namespace rule`. If workers take the jobs themselves, run `waxwing queue set QUEUE --pull`.";
+        "Jobs or events wait in a queue that has no handler, or whose handler is down.",
+        "Start the handler, or give the topic `jobs:QUEUE` one with `waxwing namespace rule`. If workers take the jobs themselves, run `waxwing queue set QUEUE --pull`. A queue `_state:PREFIX` has the events of topics with state, and uses their handler.";
+    TOPIC_BLOCKED = Warning "topic_blocked",
+        "An event of a topic with state has failed, and waits for its next attempt. The topic's later events wait behind it.",
+        "Run `waxwing state show TOPIC` for the error. Correct the handler and run `waxwing job retry ID`, or drop the event with `waxwing job cancel ID`.";
     OUTBOX_LATE = Warning "outbox_late",
         "A message has been in the database's outbox for 30 seconds or more.",
         "Look at the end of the dispatcher's log. `waxwing status` names this node.";

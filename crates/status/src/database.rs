@@ -11,7 +11,7 @@ use waxwing_runtime::problem_codes as codes;
 
 use super::inputs::StatusInputs;
 use super::problems::{DetectedProblem, problem};
-use super::words::{argument, lasting};
+use super::words::{argument, first_words, lasting, quoted};
 
 /// An outbox row is a problem from this age on. A new dispatcher takes over long before.
 const OUTBOX_LATE_S: f64 = 30.0;
@@ -75,6 +75,36 @@ pub(super) struct DatabaseOverview {
     pub failed: u64,
     pub oldest_seconds: Option<f64>,
     pub oldest_transaction: Option<OpenTransaction>,
+    #[serde(default)]
+    pub blocked_topics: Vec<BlockedTopic>,
+}
+
+/// A topic with state whose first event has failed, and waits for its next attempt.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub(super) struct BlockedTopic {
+    pub namespace: String,
+    /// The members of a job have other names.
+    #[serde(alias = "group")]
+    pub topic: String,
+    pub id: u64,
+    #[serde(alias = "kind")]
+    pub event: String,
+    pub error: Option<String>,
+}
+
+impl BlockedTopic {
+    /// The end of a sentence about the topic.
+    pub(super) fn cause(&self) -> String {
+        // A hint follows the semicolon. `show_command` prints all of the error.
+        let error = self.error.as_deref().and_then(|error| error.split("; ").next());
+        let error = first_words(error.unwrap_or("no error is stored"), 16);
+        format!("is blocked, because its event {} fails: {error}", quoted(&self.event))
+    }
+
+    pub(super) fn show_command(&self) -> String {
+        let (topic, namespace) = (argument(&self.topic, "TOPIC"), &self.namespace);
+        format!("waxwing state show {topic} -n {}", argument(namespace, "NAMESPACE"))
+    }
 }
 
 #[derive(Debug, Clone, Copy, Deserialize)]
@@ -156,6 +186,7 @@ pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>
     }
     all.extend(database.unserved.iter().map(|queue| unserved(queue, inputs.auth.ignores_rules)));
     let Some(overview) = &database.overview else { return };
+    all.extend(overview.blocked_topics.iter().map(blocked));
     if let Some(age) = overview.outbox_oldest_seconds.filter(|age| *age >= OUTBOX_LATE_S) {
         let message = format!("a message has waited in the outbox for {}", lasting(age));
         let hint = match &overview.dispatcher {
@@ -178,10 +209,31 @@ pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>
     }
 }
 
+fn blocked(blocked: &BlockedTopic) -> DetectedProblem {
+    let BlockedTopic { namespace, topic, id, .. } = blocked;
+    let message =
+        format!("the topic {} of the namespace {namespace} {}", quoted(topic), blocked.cause());
+    let hint = format!(
+        "run `{}` and correct the handler, or drop the event: `waxwing job cancel {id}`",
+        blocked.show_command()
+    );
+    let found = problem(codes::TOPIC_BLOCKED, &format!("{namespace} {topic}"), message, hint);
+    DetectedProblem { namespace: namespace.clone(), ..found }
+}
+
 fn unserved(unserved: &UnservedQueue, ignores_rules: bool) -> DetectedProblem {
     let UnservedQueue { namespace, queue, reason } = unserved;
-    let message = format!("jobs wait in the queue {queue} of the namespace {namespace}: {reason}");
-    let hint = if ignores_rules {
+    let has_events = queue.starts_with("_state:");
+    let what = if has_events { "events of topics with state" } else { "jobs" };
+    let message =
+        format!("{what} wait in the queue {queue} of the namespace {namespace}: {reason}");
+    let hint = if has_events {
+        format!(
+            "start the handler of these topics; to see them, run: `waxwing job list {} -n {}`",
+            argument(queue, "QUEUE"),
+            argument(namespace, "NAMESPACE"),
+        )
+    } else if ignores_rules {
         "start the nodes with an application's file that has a handler; without keys, they ignore rules".to_owned()
     } else {
         format!(

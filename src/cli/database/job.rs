@@ -12,7 +12,7 @@ use super::{Source, filter, namespace};
 use crate::cli::Globals;
 use crate::cli::output::{Mark, Object, escape_line, json, line, object, print_notice};
 
-const STATUSES: [&str; 5] = ["scheduled", "ready", "running", "done", "failed"];
+const STATUSES: [&str; 6] = ["scheduled", "ready", "running", "held", "done", "failed"];
 /// The characters of an error that a list shows.
 const ERROR_LEN_MAX: usize = 60;
 
@@ -45,7 +45,7 @@ enum JobCommand {
     },
     /// Show a job with its payload and its last error.
     Show(Id),
-    /// Run a failed or scheduled job at once. A failed job gets all its attempts again.
+    /// Run a failed, held or scheduled job at once. A failed job gets all its attempts again.
     Retry(Id),
     /// Delete a job. A handler that runs it continues, but its result does not count.
     Cancel(Id),
@@ -135,13 +135,18 @@ fn list(jobs: &str, globals: &Globals) -> anyhow::Result<()> {
         {
             error.replace_range(end.., "...");
         }
-        (cells, if job.cell("status") == "failed" { Mark::Bad } else { Mark::Plain })
+        let mark = match job.cell("status").as_str() {
+            "failed" => Mark::Bad,
+            "held" => Mark::Warn,
+            _ => Mark::Plain,
+        };
+        (cells, mark)
     })
 }
 
 fn show(job: &Row) -> anyhow::Result<()> {
     let names = "id namespace queue kind group status priority attempt key once created run_at \
-                 ended error payload";
+                 ended error payload reply";
     for name in names.split(' ') {
         if let Some(value) = job.get(name) {
             line(&format!("{:<11}{}", name.replace('_', " "), escape_line(&value)))?;

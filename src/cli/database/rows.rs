@@ -25,6 +25,11 @@ impl Row {
         text.filter(|text| !text.is_empty())
     }
 
+    /// A member as JSON. A missing one is `null`.
+    pub(super) fn json(&self, name: &str) -> String {
+        compact(self.0.get(name).map_or("null", |raw| raw.get()))
+    }
+
     pub(super) fn cell(&self, name: &str) -> String {
         self.get(name).unwrap_or_else(|| "-".to_owned())
     }

@@ -3,7 +3,7 @@
 use waxwing_database::{DatabaseError, UnservedQueue};
 
 use super::{codes, healthy, report};
-use crate::database::{DatabaseInputs, DatabaseOverview, OpenTransaction};
+use crate::database::{BlockedTopic, DatabaseInputs, DatabaseOverview, OpenTransaction};
 use crate::inputs::StatusInputs;
 
 /// Node `b` dispatches. The oldest outbox row and the oldest transaction have these ages.
@@ -22,6 +22,12 @@ pub(super) fn unserved() -> DatabaseInputs {
     let queue =
         UnservedQueue { namespace: "shop".into(), queue: "mail".into(), reason: "down".into() };
     DatabaseInputs { unserved: vec![queue], ..DatabaseInputs::default() }
+}
+
+pub(super) fn blocked() -> DatabaseInputs {
+    let blocked_topics = vec![BlockedTopic::default()];
+    let overview = DatabaseOverview { blocked_topics, ..DatabaseOverview::default() };
+    DatabaseInputs { overview: Some(overview), ..DatabaseInputs::default() }
 }
 
 /// The other inputs are from before the error.
@@ -43,6 +49,7 @@ fn database_faults_are_reported_as_their_problems() {
         (with_ages(30.0, 0.0), &["warning outbox_late"]),
         (with_ages(0.0, 300.0), &["warning transaction_long"]),
         (unserved(), &["warning queue_unserved"]),
+        (blocked(), &["warning topic_blocked"]),
         (failing(), &["error database_failing"]),
     ] {
         let inputs = inputs(database);

@@ -135,6 +135,7 @@ fn all() -> Vec<DetectedProblem> {
         found(|inputs| set_state(inputs, "c", MemberState::Down)),
         found(|inputs| inputs.database = Some(database::failing())),
         found(|inputs| inputs.database = Some(database::unserved())),
+        found(|inputs| inputs.database = Some(database::blocked())),
         found(|inputs| inputs.database = Some(database::with_ages(60.0, 600.0))),
         certificate(13),
         certificate(-1),

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use serde::Deserialize;
 use waxwing_base::types::Namespace;
 use waxwing_broker::View;
 use waxwing_membership::MemberState;
@@ -17,12 +18,15 @@ use super::facts::{
 use super::question::{self, About, Kind, Reading};
 use super::{messages, similar};
 use crate::StatusHandle;
+use crate::database::BlockedTopic;
 use crate::peers::{Call, Reply};
 
 /// How long a node may take for each of the two calls.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 /// How long reading kept messages may take.
 const HISTORY_MAX: Duration = Duration::from_secs(1);
+/// How long reading a topic with state may take.
+const DATABASE_MAX: Duration = Duration::from_secs(2);
 /// Kept messages of a topic in an answer.
 const KEPT_MAX: u32 = 20;
 /// Topics whose kept messages are read.
@@ -93,7 +97,9 @@ impl StatusHandle {
                 None => Vec::new(),
             }
         };
-        let (kept, similar) = tokio::join!(self.kept_messages(&topics), similar);
+        let blocked = join_all(about.topics.iter().map(|name| self.blocked(name)));
+        let (kept, similar, blocked) = tokio::join!(self.kept_messages(&topics), similar, blocked);
+        let blocked = blocked.into_iter().flatten().next();
         let present_in = match &*about.client {
             client if !is_known && !client.is_empty() => self.present_in(client, &about.topics),
             _ => String::new(),
@@ -109,7 +115,23 @@ impl StatusHandle {
             other_name,
             present_in,
             app_file,
+            blocked,
         }
+    }
+
+    /// Reads from the database whether an event blocks a topic with state.
+    async fn blocked(&self, name: &TopicName) -> Option<BlockedTopic> {
+        #[derive(Deserialize)]
+        struct Shown {
+            blocked: Option<BlockedTopic>,
+        }
+        let deps = &self.shared.deps;
+        let database = deps.dispatcher.as_ref()?.database().ok()?;
+        let namespace = Namespace::parse(&name.namespace).ok()?;
+        deps.broker.authenticator().state_handler(&namespace, &name.topic)?;
+        let arguments = [Some(name.namespace.as_str()), Some(name.topic.as_str())];
+        let read = tokio::time::timeout(DATABASE_MAX, database.json("state_show", &arguments));
+        serde_json::from_str::<Shown>(&read.await.ok()?.ok()?).ok()?.blocked
     }
 
     /// The first of these topics with a presence of this key.

@@ -38,7 +38,7 @@ pub struct Cause {
 }
 
 /// All codes, the strongest cause first.
-pub(super) const CODES: [&str; 22] = [
+pub(super) const CODES: [&str; 23] = [
     "node_down",
     "link_down",
     "clock",
@@ -48,6 +48,7 @@ pub(super) const CODES: [&str; 22] = [
     "live_part",
     "right",
     "topic_off",
+    "topic_blocked",
     "handler_down",
     "handler_refused",
     "limit",
@@ -64,7 +65,7 @@ pub(super) const CODES: [&str; 22] = [
 ];
 
 /// In the order of `CODES`. The last rule is about other clients, so it explains less.
-const RULES: [fn(&Facts) -> Option<Cause>; 22] = [
+const RULES: [fn(&Facts) -> Option<Cause>; 23] = [
     cluster::node_down,
     cluster::link_down,
     credentials::clock,
@@ -75,6 +76,7 @@ const RULES: [fn(&Facts) -> Option<Cause>; 22] = [
     live::backend,
     joins::right,
     joins::topic_off,
+    topics::blocked,
     joins::handler_down,
     joins::handler_refused,
     joins::limit,

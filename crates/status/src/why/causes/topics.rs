@@ -12,6 +12,14 @@ const REFUSED_S: f64 = 600.0;
 /// After following a topic for less, the answer does not report that it has no messages.
 const QUIET_S: u64 = 10;
 
+/// A failing event keeps the later events of a topic with state waiting.
+pub(super) fn blocked(facts: &Facts) -> Option<Cause> {
+    let blocked = facts.blocked.as_ref()?;
+    let text = format!("{} {}.", facts.topic(), blocked.cause());
+    let step = format!("Look at the event, and correct the handler: {}", blocked.show_command());
+    Some(Cause::error("topic_blocked", text, step))
+}
+
 /// The topic has no subscribers.
 pub(super) fn no_subscribers(facts: &Facts) -> Option<Cause> {
     if facts.has_client() || facts.subscriptions() > 0 || facts.silent().next().is_some() {

@@ -6,6 +6,7 @@ use super::{
     about_topic, back, broken_link, client, ended, gone, healthy, inside, outside, refused,
     refused_part, topic, with_part, with_working_part,
 };
+use crate::database::BlockedTopic;
 use crate::why::causes::{CODES, find};
 use crate::why::facts::{AccessRow, Facts, MessageRow};
 
@@ -168,6 +169,15 @@ const TROUBLES: &[(&str, &str, Change, Change)] = &[
             refused(it, "join", "topic_off");
         },
         inside,
+    ),
+    (
+        "topic_blocked",
+        "`room:7` is blocked, because its event `move` fails: status 500.",
+        |it| {
+            let (event, error) = ("move".to_owned(), Some("status 500".to_owned()));
+            it.blocked = Some(BlockedTopic { event, error, ..BlockedTopic::default() });
+        },
+        |it| it.blocked = None,
     ),
     (
         "handler_refused",
