@@ -1,4 +1,4 @@
-//! An application: its database, a node and a handler for the queues of the namespace `default`.
+//! An application: its database, a node and a handler for the namespace `default`.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -12,8 +12,9 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 use waxwing_config::{Config, Secret};
+use waxwing_node::NodeHandle;
 use waxwing_rights::AccessPolicy;
-use waxwing_rights::development::HANDLER_SECRET;
+use waxwing_rights::development::{HANDLER_SECRET, SECRET};
 use waxwing_rights::key::{KeyHash, RANDOM_LEN, generate};
 
 use crate::backend::Backend;
@@ -54,8 +55,9 @@ impl Key {
     }
 }
 
-/// A job's payload decides the answer. The nth call receives `answers[n]`, and otherwise `done`.
-/// A job of the kind `hold` waits for `release` first.
+/// The payload decides the answer. The nth call receives `answers[n]`, and otherwise that of
+/// `usual_answer`. A job or an event with the name `hold` waits for `release` first, and the event
+/// `crash` receives the HTTP status 500.
 pub(crate) struct Handler {
     backend: Backend,
     /// The bodies of the requests.
@@ -65,6 +67,25 @@ pub(crate) struct Handler {
 
 fn calls_in(body: &Value) -> &[Value] {
     body.as_array().map_or(std::slice::from_ref(body), Vec::as_slice)
+}
+
+/// A job is done. An event appends its name to the state, and has the `effects` of its payload.
+/// The effect `repeat` of the payload receives the same payload. `grow` exceeds the state's limit.
+fn usual_answer(call: &Value) -> Value {
+    if call["version"].is_null() {
+        return json!({"status": "done"});
+    }
+    let mut state = call["state"].as_array().cloned().unwrap_or_default();
+    state.push(call.get("event").unwrap_or(&call["type"]).clone());
+    if call["event"] == "grow" {
+        state.push("x".repeat(256 << 10).into());
+    }
+    let mut effects = call["payload"]["effects"].as_array().cloned().unwrap_or_default();
+    if let Some(mut effect) = call["payload"].get("repeat").cloned() {
+        effect["payload"] = call["payload"].clone();
+        effects.push(effect);
+    }
+    json!({"response": {"count": state.len()}, "state": state, "effects": effects})
 }
 
 impl Handler {
@@ -78,21 +99,22 @@ impl Handler {
             let answer = |call: &Value| {
                 let earlier =
                     requests.iter().flat_map(calls_in).filter(|it| it["id"] == call["id"]);
-                let given = call["payload"]["answers"].get(earlier.count()).cloned();
-                given.unwrap_or_else(|| json!({"status": "done"}))
+                let given = call["payload"].get("answers").and_then(|it| it.get(earlier.count()));
+                given.cloned().unwrap_or_else(|| usual_answer(call))
             };
             let response = match &body {
                 Value::Array(calls) => calls.iter().map(answer).collect(),
                 call => answer(call),
             };
-            let waits = body["kind"] == "hold";
+            let waits = body["kind"] == "hold" || body["event"] == "hold";
+            let status = if body["event"] == "crash" { 500 } else { 200 };
             requests.push(body);
             drop(requests);
             async move {
                 if waits {
                     releases.acquire().await.unwrap().forget();
                 }
-                (200, response)
+                (status, response)
             }
         });
         Self { backend, requests, releases }
@@ -106,32 +128,42 @@ impl Handler {
         self.requests.lock().clone()
     }
 
-    pub(crate) fn calls(&self, queue: &str) -> Vec<Value> {
-        let requests = self.requests.lock();
-        requests.iter().flat_map(calls_in).filter(|call| call["queue"] == queue).cloned().collect()
+    /// The calls of a queue or of a topic.
+    pub(crate) fn calls(&self, name: &str) -> Vec<Value> {
+        let matches = |call: &&Value| call["queue"] == name || call["topic"] == name;
+        self.requests.lock().iter().flat_map(calls_in).filter(matches).cloned().collect()
     }
 
-    /// Waits for at least `count` calls of a queue, and returns this member of each.
-    pub(crate) async fn until(&self, queue: &str, count: usize, member: &str) -> Vec<Value> {
-        eventually(&format!("{count} calls of {queue} arrive"), async || match self.calls(queue) {
+    /// Waits for at least `count` calls of a queue or a topic, and returns this member of each.
+    pub(crate) async fn until(&self, name: &str, count: usize, member: &str) -> Vec<Value> {
+        eventually(&format!("{count} calls of {name} arrive"), async || match self.calls(name) {
             calls if calls.len() < count => Err(format!("{calls:?}")),
             calls => Ok(calls.iter().map(|call| call[member].clone()).collect()),
         })
         .await
     }
 
-    /// The settings of a node that calls this handler. Topics `history:*` have history.
+    /// The settings of a node that calls this handler. Topics `history:*` have history. Topics
+    /// `game:*` and `table:*` have state, and the handler also receives the joins of `table:*`.
     pub(crate) fn config(&self, name: &str, database: &str) -> Config {
         let keys = [Key::Backend, Key::Mailer, Key::Page, Key::Other].map(Key::entry).concat();
-        let file = format!(
-            "{keys}[[namespace]]\nname = 'other'\n\
-             [[namespace]]\nname = 'default'\nrule = [\n\
-             {{ pattern = 'jobs:*', join = 'handler', \
-                handler = {{ url = 'http://{}/waxwing', secret_file = 'secret' }} }},\n\
-             {{ pattern = 'history:*', history = '100 5m' }}]\n",
+        let handler = format!(
+            "handler = {{ url = 'http://{}/waxwing', secret_file = 'secret', timeout = '8s' }}",
             self.backend.address()
         );
-        let access = AccessPolicy::parse(&file, &|_, _| Ok(HANDLER_SECRET.to_owned())).unwrap();
+        let file = format!(
+            "{keys}[[issuer]]\nname = 'development'\nalgorithm = 'HS256'\n\
+             secret_file = 'tokens'\naudience = 'waxwing'\nnamespaces = ['default']\n\
+             [[namespace]]\nname = 'other'\n\
+             [[namespace]]\nname = 'default'\nrule = [\n\
+             {{ pattern = 'jobs:*', join = 'handler', {handler} }},\n\
+             {{ pattern = 'game:*', state = true, {handler} }},\n\
+             {{ pattern = 'table:*', state = true, join = 'handler', {handler} }},\n\
+             {{ pattern = 'history:*', history = '100 5m' }}]\n"
+        );
+        let secret =
+            |file: &str, _| Ok(if file == "tokens" { SECRET } else { HANDLER_SECRET }.into());
+        let access = AccessPolicy::parse(&file, &secret).unwrap();
         let mut config = Config::for_test(name);
         config.security.access = Some(Arc::new(access));
         config.listen.web = Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
@@ -195,12 +227,17 @@ impl App {
 
     /// Sends a request such as `GET /v1/jobs/1`. A body of `null` is left out.
     pub(crate) async fn http(&self, key: Key, line: &str, body: Value) -> (u16, Value) {
-        let headers = key.header() + "content-type: application/json\r\n";
-        let body = if body.is_null() { String::new() } else { body.to_string() };
-        let request = http::request(self.node.bound().http.unwrap(), line, &headers, &body);
-        let response = within(line, request).await.unwrap();
-        (response.status, serde_json::from_str(&response.body).unwrap_or_default())
+        request(&self.node, key, line, body).await
     }
+}
+
+/// Like `App::http`, for any node.
+pub(crate) async fn request(node: &NodeHandle, key: Key, line: &str, body: Value) -> (u16, Value) {
+    let headers = key.header() + "content-type: application/json\r\n";
+    let body = if body.is_null() { String::new() } else { body.to_string() };
+    let request = http::request(node.bound().http.unwrap(), line, &headers, &body);
+    let response = within(line, request).await.unwrap();
+    (response.status, serde_json::from_str(&response.body).unwrap_or_default())
 }
 
 #[track_caller]

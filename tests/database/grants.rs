@@ -65,7 +65,7 @@ async fn role_reaches_only_its_namespaces() {
                      AND has_function_privilege(oid, 'EXECUTE') ORDER BY proname";
     assert_eq!(
         shop.column(functions).await.join(" "),
-        "changed delete_watches enqueue extend finish publish read_change store_watch take \
+        "changed delete_watches enqueue extend finish publish read_change send store_watch take \
          unwatch watch"
     );
     let tables = "SELECT relname FROM pg_class WHERE relnamespace = 'waxwing'::regnamespace \

@@ -68,7 +68,7 @@ async fn answer_decides_result_and_effects() {
         (error, "no luck"),
         (json!({}), r#"answer {"status": "done"}"#),
         (json!({"status": "later", "after": "soon"}), "give seconds"),
-        (done(json!([publish("lost"), {"type": "dance"}])), "use publish or job"),
+        (done(json!([publish("lost"), {"type": "dance"}])), "use publish, job or send"),
         (done(json!([publish("lost"), {"type": "job", "queue": "a b"}])), "'a b' is invalid"),
     ] {
         let id = app.enqueue("single", json!([answer])).await;

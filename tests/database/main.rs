@@ -15,4 +15,7 @@ mod isolation;
 mod jobs;
 mod limits;
 mod outbox;
+mod schema;
+mod state;
+mod state_operators;
 mod status;
