@@ -1,4 +1,4 @@
-"""A handler process: `handler.py PORT LOG`. It logs each call before it answers."""
+"""A handler process: `-m database_run.handler PORT LOG`. It logs each job before it answers."""
 
 from __future__ import annotations
 
@@ -11,9 +11,13 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
+from database_run import auction
+
 
 def answer(log: Path, call: dict[str, Any]) -> dict[str, Any]:
     """Follows the job's plan. The effects name this run of the job."""
+    if "version" in call:
+        return auction.answer(call)
     run = os.urandom(8).hex()
     with log.open("a") as file:
         file.write(json.dumps({"id": call["id"], "payload": call["payload"], "run": run}) + "\n")

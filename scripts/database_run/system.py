@@ -9,34 +9,34 @@ import socket
 import subprocess
 import sys
 import time
-from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Any
 
 import psycopg
-from nodes import (
-    PORTS_PER_NODE,
-    Node,
-    background,
-    is_one_group,
-    run,
-    start_linked,
-    wait_linked,
-    wait_until,
-)
+from nodes import PORTS_PER_NODE, Node, group_flags, is_one_group, run, wait_linked, wait_until
 from postgres import temporary_postgres, temporary_standby
 from psycopg.rows import dict_row
 
-from database_run.checker import Records, Row
-from database_run.load import QUEUES, Outcomes, request
+from database_run.checker import Row
+from database_run.load import request
 
 HERE = Path(__file__).parent
 PORTS = 4 * PORTS_PER_NODE
 #: The time limit for all that must happen at some time.
 PATIENCE = 120
-TOPICS = ["kept:messages", "kept:counters", "kept:effects", "kept:marks"]
+ISSUER = """
+[[issuer]]
+name = "faults"
+algorithm = "HS256"
+secret_file = "handler.secret"
+audience = "waxwing"
+namespaces = ["default"]
+"""
+
+
+def web_address(node: Node) -> str:
+    return f"127.0.0.1:{node.ports + 4}"
 
 
 def read_lines(path: Path) -> list[Row]:
@@ -45,14 +45,15 @@ def read_lines(path: Path) -> list[Row]:
 
 
 class HandlerProcess:
-    def __init__(self, port: int, queues: list[str], calls: Path):
-        self.port, self.queues, self.calls = port, queues, calls
+    def __init__(self, port: int, calls: Path):
+        self.port, self.calls = port, calls
+        self.queues: list[str] = []
         self.start()
 
     def start(self) -> None:
-        command = [sys.executable, str(HERE / "handler.py"), str(self.port), str(self.calls)]
+        command = [sys.executable, "-m", "database_run.handler", str(self.port), str(self.calls)]
         with self.calls.with_name("handlers.log").open("ab") as log:
-            self.process = subprocess.Popen(command, stderr=log)
+            self.process = subprocess.Popen(command, stderr=log, cwd=HERE.parent)
         wait_until("the handler listens", PATIENCE, self.is_listening)
 
     def is_listening(self) -> bool:
@@ -65,11 +66,11 @@ class HandlerProcess:
 
 
 class System:
-    """Three nodes, two handlers, a subscriber, and PostgreSQL with a synchronous standby."""
+    """Three nodes, two handlers, and PostgreSQL with a synchronous standby."""
 
-    def __init__(self, stack: ExitStack, program: Path, folder: Path, ports: int):
+    def __init__(self, stack: ExitStack, program: Path, folder: Path, ports: int, tables: str):
         self.nodes = [Node(f"n{at}", ports + PORTS_PER_NODE * at, folder) for at in range(3)]
-        self.calls, self.received = folder / "calls.jsonl", folder / "received.jsonl"
+        self.calls = folder / "calls.jsonl"
         self.calls.touch()
         self.outages: list[tuple[list[str], float, float]] = []
         self.slowest_request = 0.0
@@ -82,16 +83,14 @@ class System:
         run(program, "database", "migrate", "--database", self.primary.url)
         self.db = self.connect()
         stack.callback(lambda: self.db.close())
-        self.sql((HERE / "tables.sql").read_text())
-        for name, settings in QUEUES.items():
-            self.sql("SELECT waxwing.queue_set('default', %s, %s)", name, json.dumps(settings))
+        self.sql((HERE / tables).read_text())
         self.standby = stack.enter_context(temporary_standby(self.primary, ports + 1))
         self.url = f"postgres://postgres@127.0.0.1:{ports},127.0.0.1:{ports + 1}/postgres"
 
-        self.handlers = []
-        for at, queues in enumerate([["single", "rated", "cron"], ["lists", "turns", "effects"]]):
-            self.handlers.append(HandlerProcess(ports + 2 + at, queues, self.calls))
-            stack.callback(self.handlers[at].kill)
+        self.handlers: list[HandlerProcess] = []
+        for port in (ports + 2, ports + 3):
+            self.handlers.append(handler := HandlerProcess(port, self.calls))
+            stack.callback(handler.kill)
         # Nodes without keys ignore rules.
         access = folder / "access.toml"
         rights = [f"--{right}=*" for right in ("publish", "subscribe", "presence", "serve")]
@@ -99,30 +98,27 @@ class System:
         for node in self.nodes:
             node.key = key
             stack.callback(node.kill)
+        self.secret = folder / "handler.secret"
+        self.secret.touch(0o600)
+        self.secret.write_text(f"whsec_{os.urandom(16).hex()}")
+        access.write_text(access.read_text() + ISSUER)
         flags = ["--threads=1", "--access-file", str(access), "--database-url", self.url]
-        start_linked(program, self.nodes, *flags)
-        self.add_rules(folder / "handler.secret")
-        output = stack.enter_context(self.received.open("ab"))
-        stack.enter_context(
-            background(self.nodes, "-o", "json", "subscribe", *TOPICS, output=output)
-        )
-        wait_until(
-            "the subscriber is ready",
-            PATIENCE,
-            lambda: self.received.read_text().count("subscribed") >= len(TOPICS),
-        )
-
-    def add_rules(self, secret: Path) -> None:
-        secret.touch(0o600)
-        secret.write_text(f"whsec_{os.urandom(16).hex()}")
+        for node in self.nodes:
+            web = ["--listen-web", web_address(node)]
+            node.start(program, *group_flags(self.nodes), *flags, *web)
+        wait_linked(self.nodes)
         wait_until("the nodes have a leader", PATIENCE, lambda: is_one_group(self.nodes), 0.25)
         self.nodes[0].run("--timeout=60s", "namespace", "create", "default")
-        rule = ["--timeout=60s", "namespace", "rule", "default"]
-        self.nodes[0].run(*rule, "kept:*", "--history", "100000 24h 30MB")
-        for handler in self.handlers:
-            flags = ["--handler", f"http://127.0.0.1:{handler.port}/", "--handler-secret-file"]
-            for queue in handler.queues:
-                self.nodes[0].run(*rule, f"jobs:{queue}", *flags, secret)
+
+    def add_rule(self, pattern: str, *flags: object, handler: HandlerProcess | None = None) -> None:
+        if handler:
+            url = f"http://127.0.0.1:{handler.port}/"
+            flags += ("--handler", url, "--handler-secret-file", self.secret)
+        self.nodes[0].run("--timeout=60s", "namespace", "rule", "default", pattern, *flags)
+
+    def wait_for_rules(self) -> None:
+        """Adds a last rule, which gives `kept:*` history, and waits until all nodes follow it."""
+        self.add_rule("kept:*", "--history", "100000 24h 30MB")
 
         def keeps(node: Node) -> bool:
             path = "/v1/topics/kept:first/publish?confirm=cluster"
@@ -256,35 +252,3 @@ class System:
             # A subscribe also waits for a node that has just failed.
             if not self.faulty:
                 self.slowest_request = max(self.slowest_request, time.monotonic() - began)
-
-    def records(self, outcomes: Outcomes) -> Records:
-        """Reads the tables, and then waits for the messages that had committed before."""
-        queries = [
-            "SELECT * FROM steps ORDER BY place",
-            "SELECT * FROM ledger ORDER BY number",
-            "SELECT * FROM counters",
-            "SELECT * FROM ticks ORDER BY at",
-            "SELECT id, queue, status, attempt, error, payload FROM waxwing.jobs",
-        ]
-        self.sql("BEGIN ISOLATION LEVEL REPEATABLE READ")
-        steps, ledger, counters, ticks, jobs = map(self.sql, queries)
-        self.sql("COMMIT")
-
-        marks: list[str] = []
-
-        def has_mark() -> bool:
-            # A planted bug can lose a mark.
-            marks.append(os.urandom(8).hex())
-            self.sql("SELECT waxwing.publish('kept:marks', 'mark', to_json(%s::text))", marks[-1])
-            text = self.received.read_text()
-            return any(mark in text for mark in marks)
-
-        wait_until("the subscriber receives a mark", PATIENCE, has_mark, pause=0.2)
-        messages: dict[str, list[Any]] = defaultdict(list)
-        for line in read_lines(self.received):
-            if "topic" in line:
-                messages[line["topic"]].append(json.loads(line["payload"]))
-        calls = read_lines(self.calls)
-        return Records(
-            steps, ledger, counters, ticks, jobs, calls, messages, outcomes, self.outages
-        )

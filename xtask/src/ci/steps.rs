@@ -96,7 +96,7 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("interface", "released commands, options, routes and metrics", released::interface)
         .needs(&["build", "apt"])
         .lanes(&[First]),
-    step("jobs", "jobs and the outbox under faults", || python("scripts/database_faults.py"))
+    step("jobs", "jobs, the outbox and state under faults", database_faults)
         .needs(&["build", "pip"])
         .lanes(&[First]),
     step("browsers", "phoenix.js, supabase-js, pages", || with_node("scripts/web-clients/run.mjs"))
@@ -158,7 +158,7 @@ const DEBIAN: &[Need] = &[
 
 /// The scripts that have type annotations and follow the rules of the Python client.
 const TYPED_SCRIPTS: &str = "scripts/nodes.py scripts/bench.py scripts/measurements \
-    scripts/postgres.py scripts/database_faults.py scripts/database_run \
+    scripts/postgres.py scripts/database_faults.py scripts/state_faults.py scripts/database_run \
     scripts/cluster_checks.py scripts/deploy_nodes.py scripts/released_clients.py \
     scripts/deploy_generated.py scripts/web-clients/python_clients.py";
 
@@ -275,6 +275,10 @@ fn docs() -> Result<()> {
         .env("CLIPPY_ARGS", "-Dwarnings__CLIPPY_HACKERY__")
         .env("RUSTDOCFLAGS", "-Dwarnings")
         .run()
+}
+
+fn database_faults() -> Result<()> {
+    python("scripts/database_faults.py").and(python("scripts/state_faults.py"))
 }
 
 fn handlers() -> Result<()> {
