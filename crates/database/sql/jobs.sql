@@ -246,7 +246,7 @@ BEGIN
     SELECT * FROM started ORDER BY priority, turn;
     GET DIAGNOSTICS got = ROW_COUNT;
     total := total + got;
-    EXIT WHEN got = free OR blocked >= 200;
+    EXIT WHEN got = free OR is_state;
     -- Open transactions have locked all jobs of these groups.
     IF got = 0 THEN
       locked := locked || groups;
@@ -452,6 +452,7 @@ DECLARE
   result record;
   job waxwing.jobs;
   hint text;
+  is_final boolean;
 BEGIN
   UPDATE waxwing.jobs j SET status = 'done', ticket = NULL, error = NULL, due = now() + '24 h'
   FROM unnest(ids, tickets, outcomes) r (id, ticket, outcome)
@@ -459,29 +460,34 @@ BEGIN
   FOR result IN SELECT * FROM unnest(ids, tickets, outcomes, details) r (id, ticket, outcome, detail)
     WHERE r.outcome <> 'done'
   LOOP
+    is_final := false;
+    IF result.outcome = 'answer' THEN
+      BEGIN
+        -- A lock from outside this block would make a multixact, whose dead index entries stay.
+        SELECT * INTO job FROM waxwing.jobs WHERE id = result.id AND ticket = result.ticket FOR UPDATE;
+        IF FOUND AND waxwing._is_state(job.queue) THEN
+          PERFORM waxwing._answer_event(job, result.detail::json);
+        ELSIF FOUND THEN
+          PERFORM waxwing._answer_at_once(job, result.detail::json);
+        END IF;
+        CONTINUE;
+      EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+        result.outcome := 'running';
+        RETURN NEXT result.ticket;
+      WHEN OTHERS THEN
+        GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
+        result.outcome := 'error';
+        result.detail := concat_ws('; ', 'the answer is invalid: ' || SQLERRM, nullif(hint, ''));
+        is_final := SQLSTATE = 'WX508';
+      END;
+    END IF;
     SELECT * INTO job FROM waxwing.jobs WHERE id = result.id AND ticket = result.ticket FOR UPDATE;
     CONTINUE WHEN NOT FOUND;
     IF result.outcome = 'running' THEN
       UPDATE waxwing.jobs SET due = clock_timestamp() + waxwing._ticket_time(queue)
       WHERE id = job.id;
     ELSIF result.outcome = 'error' THEN
-      PERFORM waxwing._fail_attempt(job, result.detail);
-    ELSIF result.outcome = 'answer' THEN
-      BEGIN
-        IF waxwing._is_state(job.queue) THEN
-          PERFORM waxwing._answer_event(job, result.detail::json);
-        ELSE
-          PERFORM waxwing._answer_at_once(job, result.detail::json);
-        END IF;
-      EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
-        UPDATE waxwing.jobs SET due = clock_timestamp() + '15 s' WHERE id = job.id;
-        RETURN NEXT job.ticket;
-      WHEN OTHERS THEN
-        GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
-        PERFORM waxwing._fail_attempt(job,
-          concat_ws('; ', 'the answer is invalid: ' || SQLERRM, nullif(hint, '')),
-          SQLSTATE = 'WX508');
-      END;
+      PERFORM waxwing._fail_attempt(job, result.detail, is_final);
     ELSIF job.expires IS NOT NULL THEN
       PERFORM waxwing._drop_event(job, CASE result.outcome WHEN 'unsent' THEN 'down' ELSE 'failed' END);
     ELSE
