@@ -1,6 +1,9 @@
 //! A client for Phoenix Channels over a WebSocket, which shows each frame to its test. It panics if
 //! the connection ends or the node is silent for too long.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use ring::hmac;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use waxwing_node::NodeHandle;
@@ -89,6 +92,14 @@ impl Browser {
             }
         }
     }
+}
+
+/// Signs a token with any claims.
+pub fn sign_token(secret: &str, claims: &Value) -> String {
+    let parts = [&json!({ "alg": "HS256" }), claims];
+    let text = parts.map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
+    let key = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
+    format!("{text}.{}", URL_SAFE_NO_PAD.encode(hmac::sign(&key, text.as_bytes())))
 }
 
 async fn dial(node: &NodeHandle) -> TcpStream {

@@ -90,6 +90,24 @@ impl Postgres {
         path
     }
 
+    /// Starts PgBouncer in transaction mode, and returns it with the URL of the superuser.
+    pub fn start_pgbouncer(&self) -> (Server, String) {
+        let (port, address) = (self.address.port(), reserve_tcp());
+        let users = self.write_file("users", &format!("\"postgres\" \"{PASSWORD}\"\n"));
+        let settings = format!(
+            "[databases]\npostgres = host=127.0.0.1 port={port}\n[pgbouncer]\n\
+             listen_addr = 127.0.0.1\nlisten_port = {}\nunix_socket_dir =\nserver_login_retry = 1\n\
+             auth_type = scram-sha-256\nauth_file = {}\n\
+             pool_mode = transaction\ndefault_pool_size = 2\nserver_round_robin = 1\n",
+            address.port(),
+            users.display()
+        );
+        let settings = self.write_file("pgbouncer.ini", &settings).display().to_string();
+        let log = self.data().join("pgbouncer.log");
+        let pgbouncer = Server::start(&program("pgbouncer"), &[&settings], &log);
+        (pgbouncer, format!("postgres://postgres:{PASSWORD}@{address}/postgres"))
+    }
+
     /// Stops the server without a checkpoint, like a crash.
     pub fn stop(&mut self) {
         self.resume();

@@ -50,8 +50,12 @@ impl Key {
         )
     }
 
+    pub(crate) fn text(self) -> String {
+        self.generate().1
+    }
+
     fn header(self) -> String {
-        format!("authorization: Bearer {}\r\n", self.generate().1)
+        format!("authorization: Bearer {}\r\n", self.text())
     }
 }
 
@@ -153,7 +157,7 @@ impl Handler {
         );
         let file = format!(
             "{keys}[[issuer]]\nname = 'development'\nalgorithm = 'HS256'\n\
-             secret_file = 'tokens'\naudience = 'waxwing'\nnamespaces = ['default']\n\
+             secret_file = 'tokens'\naudience = 'waxwing'\nnamespaces = ['*']\n\
              [[namespace]]\nname = 'other'\n\
              [[namespace]]\nname = 'default'\nrule = [\n\
              {{ pattern = 'jobs:*', join = 'handler', {handler} }},\n\

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::ports::reserve_tcp;
-use cluster_tests::postgres::{PASSWORD, Postgres, Server, program};
+use cluster_tests::postgres::{PASSWORD, Postgres};
 use cluster_tests::wait::{eventually, until};
 use cluster_tests::{cli, http};
 use futures_util::FutureExt as _;
@@ -151,19 +151,7 @@ async fn sslmode_checks_what_libpq_checks() {
 #[tokio::test]
 async fn pgbouncer_in_transaction_mode_works() {
     let postgres = Postgres::start().await;
-    let (port, address) = (postgres.address().port(), reserve_tcp());
-    let users = postgres.write_file("users", &format!("\"postgres\" \"{PASSWORD}\"\n"));
-    let settings = format!(
-        "[databases]\npostgres = host=127.0.0.1 port={port}\n[pgbouncer]\n\
-         listen_addr = 127.0.0.1\nlisten_port = {}\nunix_socket_dir =\nauth_type = scram-sha-256\n\
-         auth_file = {}\npool_mode = transaction\ndefault_pool_size = 2\nserver_round_robin = 1\n",
-        address.port(),
-        users.display()
-    );
-    let settings = postgres.write_file("pgbouncer.ini", &settings).display().to_string();
-    let log = postgres.data().join("pgbouncer.log");
-    let _pgbouncer = Server::start(&program("pgbouncer"), &[&settings], &log);
-    let url = format!("postgres://postgres:{PASSWORD}@{address}/postgres");
+    let (_pgbouncer, url) = postgres.start_pgbouncer();
     let app = Box::pin(App::with(postgres, &url)).await;
 
     let mut events = app.subscribe(&["page"]).await;

@@ -6,6 +6,7 @@ mod app;
 #[expect(dead_code, reason = "the tests of the target `node` use the rest")]
 #[path = "../node/backend.rs"]
 mod backend;
+mod changes;
 mod commands;
 mod connections;
 mod dev;
