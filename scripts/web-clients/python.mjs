@@ -14,9 +14,12 @@ const TESTS = {
 
 const python = args => promisify(execFile)(process.env.PYTHON ?? "python3", ["-B", ...args], { timeout: 50_000 });
 
+// CI sets PYTHON, so a missing package fails there.
+export const hasPython = async packages =>
+  Boolean(process.env.PYTHON) || python(["-c", `import ${packages}`]).then(() => true, () => false);
+
 export async function testPython(tests, { nodes: [a, b, c] }) {
-  // CI sets PYTHON, so a missing package fails there.
-  if (!process.env.PYTHON && await python(["-c", "import phxsocket, realtime"]).then(() => false, () => true)) {
+  if (!await hasPython("phxsocket, realtime")) {
     return tests.skip("clients for Python", "set PYTHON to a Python with the packages of scripts/requirements.txt");
   }
   for (const [test, name] of Object.entries(TESTS)) {

@@ -5,6 +5,7 @@
 //
 // - phoenix.js and supabase-js, each in the newest version and in one that is a year old
 // - Supabase's client for Python, and phxsocket; PYTHON names a Python that has them
+// - postgres_changes with Supabase's clients and PostgreSQL, while nodes are killed and drained
 // - haproxy with nodes that fail, and with the PROXY protocol
 // - htmx, Turbo and Datastar from another origin in Chromium, while nodes are drained
 // - the demo, the examples and the status page in Chromium, while nodes are killed and drained
@@ -43,6 +44,7 @@ const { Cluster } = await import("./cluster.mjs");
 const { testPhoenix } = await import("./phoenix.mjs");
 const { testSupabase } = await import("./supabase.mjs");
 const { testPython } = await import("./python.mjs");
+const { testChanges } = await import("./changes.mjs");
 const { testDemo } = await import("./browser.mjs");
 const { testButtons } = await import("./demo.mjs");
 const { testExamples } = await import("./examples.mjs");
@@ -66,6 +68,7 @@ try {
     await test(tests, `${about.name} ${about.version}`, await import(name), at);
   }));
   await testPython(tests, cluster);
+  await testChanges(tests, resolve(program), folder);
   await testHaproxy(tests, resolve(program), folder);
   const browser = process.env.CHROMIUM ?? ["chromium", "chromium-browser", "google-chrome"].map(find).find(Boolean);
   if (browser) {

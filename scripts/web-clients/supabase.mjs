@@ -114,10 +114,11 @@ export async function testSupabase(tests, name, { createClient }, { web }) {
     });
   }
 
-  await run("database changes are refused", async () => {
+  await run("a node without a database refuses postgres_changes", async () => {
     const channel = connect("ann").channel(room());
     channel.on("postgres_changes", { event: "*", schema: "public" }, () => {});
-    const status = await new Promise(resolve => { channel.subscribe(resolve); });
+    const [status, error] = await new Promise(resolve => { channel.subscribe((...all) => resolve(all)); });
     assert.equal(status, "CHANNEL_ERROR");
+    assert.match(error.message, /no_postgres_changes/);
   });
 }
