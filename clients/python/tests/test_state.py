@@ -128,6 +128,27 @@ def test_timer_is_replaced_cancelled_and_never_early() -> None:
     assert sold == [("lot:1", "19Z"), ("lot:2", "19Z"), ("lot:next", "29Z")]
 
 
+class Turn(StateTopic, pattern="turn:*"):
+    late_ms: int | None = None
+
+    @event
+    def start(self) -> None:
+        self.set_timer("end", after=3)
+
+    @timer
+    def end(self) -> None:
+        assert self.call.due
+        self.late_ms = self.call.time - self.call.due
+
+
+def test_late_timer_knows_when_it_was_due() -> None:
+    fake = Fake()
+    fake.send_event("turn:1", "start")
+    fake.now += timedelta(seconds=60)
+    fake.advance(0)
+    assert fake.read_state("turn:1").state == {"late_ms": 57_000}
+
+
 def test_leave_changes_state_and_join_cannot() -> None:
     fake = Fake()
     fake.page_event("lot:1", "bid", {"amount": 2}, user="ann")

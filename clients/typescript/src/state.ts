@@ -18,6 +18,8 @@ export interface StateCall<State = Json> extends Omit<Call, 'type' | 'client'> {
   client?: string;
   /** The topic that has sent the event. */
   from?: string;
+  /** In a timer: when it was due, in milliseconds since 1970. An outage makes `time` later. */
+  due?: number;
 }
 
 export type StateEffect =

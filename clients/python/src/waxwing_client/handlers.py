@@ -77,6 +77,8 @@ class Call:
     version: int | None = None
     #: In an event from another topic: that topic.
     from_topic: str | None = None
+    #: In a timer: when it was due, in milliseconds since 1970. An outage makes `time` later.
+    due: int | None = None
 
 
 _Decide = TypeVar("_Decide", bound=Callable[[Call], Answer | Awaitable[Answer]])
@@ -281,6 +283,7 @@ def _call(row: dict[str, Any]) -> Call:
         values |= {name: row[name] for name in ("queue", "kind", "group", "attempt")}
         values |= {"topic": "", "client": ""}
     elif "version" in row:
-        values |= {name: row[name] for name in ("state", "version", "attempt") if name in row}
+        of_state = ("state", "version", "attempt", "due")
+        values |= {name: row[name] for name in of_state if name in row}
         values |= {"client": row.get("client") or "", "from_topic": row.get("from")}
     return Call(**values, payload=payload, returns=row.get("returns", False))

@@ -91,7 +91,7 @@ class StateTopic:
     user: str | None
     #: The time of the call in UTC. Use it instead of the machine's clock, so that tests can set it.
     now: datetime
-    #: The complete call, with `id`, `client`, `info` and `version`.
+    #: The complete call, with `id`, `client`, `info`, `version` and a timer's `due`.
     call: Call
     #: The effects so far. Append others, such as `handlers.push(...)` or `Job.effect(...)`.
     effects: list[Effect]

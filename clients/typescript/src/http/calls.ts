@@ -96,7 +96,23 @@ export async function respond(
   const value = JSON.parse(new TextDecoder().decode(body)) as Row | Row[];
   const answer = async ({ data, ...call }: Row) =>
     toJson((await decide(data === undefined ? call : { ...call, payload: runtime.fromBase64(data) })) ?? {});
-  return { status: 200, json: await (Array.isArray(value) ? answerList(value, answer) : answer(value)) };
+  if (Array.isArray(value)) return { status: 200, json: await answerList(value, answer) };
+  const json = await answer(value).catch((error: unknown) => {
+    if (!isStored(value)) throw error;
+    return failedAttempt(error);
+  });
+  return { status: 200, json };
+}
+
+/** Whether the call is a stored event of a topic with state. */
+function isStored({ type, version }: Row): boolean {
+  return version !== undefined && type !== 'join';
+}
+
+/** The node keeps the text for operators, and sends it to no page. */
+function failedAttempt(error: unknown): string {
+  console.error('waxwing: the handler has failed:', error);
+  return toJson({ status: 'failed', error: errorText(error) });
 }
 
 /**
@@ -109,11 +125,10 @@ async function answerList(rows: Row[], answer: (row: Row) => Promise<string>): P
   const haveAllFailed = results.every(({ status }) => status === 'rejected');
   const answers = results.map((result, at) => {
     if (result.status === 'fulfilled') return result.value;
-    const { type, version } = rows[at]!;
-    const isStored = version !== undefined && type !== 'join';
-    if (!isStored && (haveAllFailed || type === 'leave')) throw result.reason;
+    const row = rows[at]!;
+    if (isStored(row)) return failedAttempt(result.reason);
+    if (haveAllFailed || row.type === 'leave') throw result.reason;
     console.error('waxwing: the handler has failed:', result.reason);
-    if (isStored) return toJson({ status: 'failed', error: errorText(result.reason) });
     return toJson({ ...refuse('handler_failed', 'the handler has failed'), retry: true });
   });
   return `[${answers.join(',')}]`;

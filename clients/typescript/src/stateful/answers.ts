@@ -67,7 +67,7 @@ function findFunction(definition: Definition, { type, event = '', client }: Stat
 
 function contextOf(
   { timers = {} }: Definition,
-  { topic, namespace, time, user, info, client, from, payload = {} }: StateCall,
+  { topic, namespace, time, user, info, client, from, due, payload = {} }: StateCall,
   state: Values,
   answer: StateAnswer,
   fail: Fail,
@@ -80,7 +80,7 @@ function contextOf(
     return name;
   };
   return {
-    ...{ topic, namespace, time, user, info, client, from, state },
+    ...{ topic, namespace, time, user, info, client, from, due, state },
     payload: isObject(payload) ? payload : { value: payload as Json },
     publish: (event, payload = {}, to = topic) => {
       const example = "publish('changed', payload, topic)";

@@ -29,6 +29,8 @@ export interface StatefulEvent<State> extends StatefulJoin<State> {
   payload: Record<string, Json | undefined>;
   /** The topic that has sent the event. */
   from?: string;
+  /** In a timer: when it was due, in milliseconds since 1970. An outage makes `time` later. */
+  due?: number;
   /** `send(topic, event, payload, { once })` sends an event to a topic with state. */
   send: (topic: string, event: string, payload?: Json, options?: { once?: string }) => void;
   /** `timer(name, when, payload)` sets or replaces a timer. `when` is seconds or a `Date`. */

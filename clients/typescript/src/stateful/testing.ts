@@ -18,7 +18,7 @@ export class TestTopic<State> {
   effects: StateEffect[] = [];
   /** The timers that are set, the next one first. */
   timers: { event: string; time: number; payload?: Json }[] = [];
-  /** The clock, in milliseconds since 1970. */
+  /** The clock, in milliseconds since 1970. Raise it before `advance` to make timers late. */
   time: number;
   private version: number;
   private last: Promise<unknown> = Promise.resolve();
@@ -77,7 +77,7 @@ export class TestTopic<State> {
         throw new WaxwingError('invalid', `the timer '${event}' loops`, 'wait at least 0.1 s');
       }
       this.time = Math.max(this.time, time);
-      await this.call({ type: 'timer', event, payload });
+      await this.call({ type: 'timer', event, payload, due: time });
     }
     this.time = end;
   }

@@ -63,6 +63,18 @@ test('timers follow the virtual clock', async () => {
   assert.deepEqual(topic.state, { moves: 4, idleAt: [50_000, 55_000] });
 });
 
+test('late timer knows when it was due', async () => {
+  const topic = stateful('late', {
+    state: {},
+    events: { start: ({ timer }) => timer('end', 3) },
+    timers: { end: ({ state, due, time }) => void Object.assign(state, { due, time }) },
+  }).test('late', { time: 0 });
+  await topic.send('start');
+  topic.time += 60_000;
+  await topic.advance(0);
+  assert.deepEqual(topic.state, { due: 3000, time: 60_000 });
+});
+
 test('refused calls change nothing', async (t) => {
   t.mock.method(console, 'error', () => {});
   const topic = game.test('game:1', { state: { moves: 3 } });
@@ -100,6 +112,7 @@ test('one route answers each call of a list', async (t) => {
     [job, { status: 'done', effects: [ping] }],
   ];
   assert.deepEqual(await post(handle, cases.map(([it]) => it)), cases.map(([, it]) => it));
+  for (const [one, answer] of cases) assert.deepEqual(await post(handle, one), answer);
 });
 
 test('mistakes get an error with the next step', async () => {

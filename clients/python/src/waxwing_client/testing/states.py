@@ -66,7 +66,7 @@ class States:
             key = min(due, key=lambda key: self._timers[key][0])
             time, row, caused = self._timers.pop(key)
             self.now = max(self.now, time)
-            self.send(key[0], key[1], row, caused)
+            self.send(key[0], key[1], row | {"due": round(time.timestamp() * 1000)}, caused)
         self.now = end
 
     def _handle(self, namespace: str, topic: str, row: _Row) -> tuple[EventReply, list[Effect]]:
