@@ -263,11 +263,13 @@ fn show(
         development::claims(development::ISSUER, "developer", now_s + TOKEN_LASTS.as_secs());
     let claims = Claims { iat: Some(now_s), ..claims };
     let page_token = app.map_or_else(|| development::sign(&claims), |app| app.sign(&claims));
+    let assignment = app.and_then(|app| app.missing_assignment(cluster.plan()));
     let hints = table::Hints {
         program: &program(),
         page_token: &page_token,
         dev_token: cluster.dev_token(),
         has_app: app.is_some(),
+        assignment: assignment.as_deref(),
     };
     output::line(&table::render(&cluster.rows(), hints))?;
     if let Some(database) = database {

@@ -99,6 +99,7 @@ pub(super) async fn run(args: HandlerArgs, globals: &Globals) -> anyhow::Result<
     }
     if handlers.called.is_empty() {
         let text = "this node has not called a handler in the last 10 minutes; it does so when a page joins a topic with a handler, sends an event, or has a live part. \
+                    For jobs and the events of topics with state, run: waxwing status. \
                     See the rules: waxwing namespace show NAME. Test a handler: waxwing handler test URL --secret-file FILE";
         print_notice(globals, text);
     } else {

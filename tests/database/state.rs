@@ -324,6 +324,10 @@ async fn failing_event_blocks_only_its_topic() {
     assert_eq!(page.error("game:3", "crash", "{}").await["reason"], "handler_no_answer");
     page.send("game:3", "next", "{}").await;
     assert_eq!(app.handler.until("game:3", 2, "event").await, ["crash", "next"]);
+
+    app.set_queue("_state:game", json!({"paused": true})).await;
+    page.0.send(r#"["1","2","game:3","late",{}]"#.to_owned()).await;
+    assert_contains(page.0.json().await, &[r#""reason":"busy""#, "waxwing state show"]);
 }
 
 #[tokio::test]

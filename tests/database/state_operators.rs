@@ -225,6 +225,8 @@ async fn operator_finds_and_frees_a_blocked_topic() {
     let (_, of_other) = game.http(STRANGER, "GET /status/cluster", "").await;
     assert!(!of_other.to_string().contains("game:1"), "{of_other}");
 
+    assert_eq!(game.sql.text("SELECT waxwing.overview(NULL)->>'outages'").await, "[]");
+
     game.run(&format!("job cancel {id}"), 0).await;
     assert_contains(game.run("state send game:1 add --wait 60s", 0).await, &[r#""count":4"#]);
     assert_contains(game.run("database remove", 64).await, &["the state of 1 topic"]);
@@ -237,4 +239,18 @@ async fn operator_finds_and_frees_a_blocked_topic() {
     game.run("state send game:2 add --no-wait", 0).await;
     let status = game.status_with("queue_unserved").await;
     assert_contains(status, &["events of topics with state wait in the queue _state:game"]);
+    let down = "the handler is down: cannot connect";
+    assert_contains(game.run("state show game:2", 0).await, &[&format!("outage     {down}")]);
+    assert_contains(game.run("state show game:3 -o json", 0).await, &[r#""outage":null"#]);
+    eventually("why names the handler", async || {
+        let why = game.report("why game:2", BACKEND).await;
+        let expected = format!("The events of `game:2` wait, because {down}");
+        if why.starts_with(&expected) { Ok(()) } else { Err(why) }
+    })
+    .await;
+    // Nodes that don't dispatch report this list.
+    let outages = "SELECT waxwing.overview(NULL)->>'outages'";
+    assert_contains(game.sql.text(outages).await, &["_state:game", down]);
+    game.run("queue set _state:game --pause", 0).await;
+    assert_eq!(game.sql.text(outages).await, "[]");
 }

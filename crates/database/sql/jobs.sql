@@ -492,7 +492,10 @@ BEGIN
       PERFORM waxwing._drop_event(job, CASE result.outcome WHEN 'unsent' THEN 'down' ELSE 'failed' END);
     ELSE
       UPDATE waxwing.jobs SET status = 'ready', ticket = NULL, attempt = attempt - 1,
-        due = ready_since, error = coalesce(result.detail, error),
+        due = ready_since,
+        -- `_outage` looks for these words.
+        error = coalesce(CASE WHEN waxwing._is_state(queue) THEN 'the handler is down: ' ELSE '' END
+          || result.detail, error),
         turn = CASE WHEN result.outcome = 'down' AND NOT waxwing._is_state(queue)
           THEN nextval('waxwing.turns') ELSE turn END
       WHERE id = job.id;

@@ -176,8 +176,9 @@ CREATE OR REPLACE FUNCTION waxwing._set_timer(job waxwing.jobs, effect json, wit
 RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
   name text := effect->>'event';
-  call json := waxwing._call('timer', name, coalesce(effect->'payload', '{}'), '');
   fires timestamptz := waxwing._timer_due(effect);
+  call json := waxwing._call('timer', name, coalesce(effect->'payload', '{}'),
+    ',"due":' || floor(extract(epoch FROM fires) * 1000));
 BEGIN
   DELETE FROM waxwing.jobs
   WHERE namespace = job.namespace AND queue = job.queue AND grp = job.grp AND key = name;
@@ -298,6 +299,20 @@ BEGIN
   END LOOP;
 END $$;
 
+-- Why the events of a queue wait, if its handler is down. An event also runs while a node tries to
+-- reach the handler.
+CREATE OR REPLACE FUNCTION waxwing._outage(in_namespace text, in_queue text)
+RETURNS text LANGUAGE sql STABLE SET enable_seqscan = off SET jit = off AS $$
+  SELECT oldest.error FROM unnest('{running,ready}'::text[]) s, LATERAL (
+    SELECT j.error FROM waxwing.jobs j
+    WHERE j.queue = in_queue COLLATE "C" AND j.namespace = in_namespace COLLATE "C"
+      AND j.status = s COLLATE "C"
+    ORDER BY j.due LIMIT 100) oldest
+  WHERE starts_with(oldest.error, 'the handler is down: ') AND NOT EXISTS (
+    SELECT FROM waxwing.queues WHERE namespace = in_namespace AND name = in_queue AND paused)
+  LIMIT 1
+$$;
+
 -- The following functions are for operators, like those in operators.sql.
 
 CREATE OR REPLACE FUNCTION waxwing.state_read(in_namespace text, of_topic text)
@@ -328,6 +343,9 @@ BEGIN
         AND namespace = in_namespace AND queue = in_queue AND grp = of_topic ORDER BY due),
     'blocked', (SELECT waxwing._job_json(j, false) FROM waxwing.jobs j
       WHERE status || '' = 'held' AND namespace = in_namespace AND grp = of_topic LIMIT 1),
+    'outage', (SELECT waxwing._outage(in_namespace, in_queue) FROM waxwing.jobs
+      WHERE (status = 'ready' OR status = 'running')
+        AND namespace = in_namespace AND queue = in_queue AND grp = of_topic LIMIT 1),
     'failed', array(SELECT waxwing._job_json(j, false) FROM waxwing.jobs j WHERE status = 'failed'
       AND namespace = in_namespace AND queue = in_queue AND grp = of_topic
       ORDER BY due DESC LIMIT 5));

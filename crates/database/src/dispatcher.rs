@@ -68,7 +68,7 @@ pub struct DispatcherReport {
 }
 
 /// A queue whose jobs wait, because it has no handler or its handler is down.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
 pub struct UnservedQueue {
     pub namespace: String,
     pub queue: String,

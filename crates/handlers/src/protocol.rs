@@ -52,6 +52,11 @@ pub enum HandlerError {
     /// Too many calls wait, or this one has waited too long. The handler has not received it.
     #[error("the handler of this topic is busy; try again")]
     Busy,
+    /// An event of a topic with state could not start in time, and has changed nothing.
+    #[error(
+        "this topic can't start the event in time; try again, and if this lasts, run `waxwing state show` for the topic"
+    )]
+    StateBusy,
     /// The handler has not received the call.
     #[error("the handler of this topic is down; try again")]
     Down,
@@ -85,7 +90,7 @@ impl HandlerError {
     /// A stable code for programs.
     pub const fn code(&self) -> &'static str {
         match self {
-            Self::Busy => "busy",
+            Self::Busy | Self::StateBusy => "busy",
             Self::Down => "handler_down",
             Self::NoAnswer => "handler_no_answer",
             Self::Publish(error) => error.code(),

@@ -77,6 +77,9 @@ pub(super) struct DatabaseOverview {
     pub oldest_transaction: Option<OpenTransaction>,
     #[serde(default)]
     pub blocked_topics: Vec<BlockedTopic>,
+    /// The queues of topics with state whose handler is down.
+    #[serde(default)]
+    pub outages: Vec<UnservedQueue>,
 }
 
 /// A topic with state whose first event has failed, and waits for its next attempt.
@@ -95,16 +98,33 @@ pub(super) struct BlockedTopic {
 impl BlockedTopic {
     /// The end of a sentence about the topic.
     pub(super) fn cause(&self) -> String {
-        // A hint follows the semicolon. `show_command` prints all of the error.
-        let error = self.error.as_deref().and_then(|error| error.split("; ").next());
-        let error = first_words(error.unwrap_or("no error is stored"), 16);
+        let error = without_hint(self.error.as_deref().unwrap_or("no error is stored"));
         format!("is blocked, because its event {} fails: {error}", quoted(&self.event))
     }
 
     pub(super) fn show_command(&self) -> String {
-        let (topic, namespace) = (argument(&self.topic, "TOPIC"), &self.namespace);
-        format!("waxwing state show {topic} -n {}", argument(namespace, "NAMESPACE"))
+        show_command(&self.namespace, &self.topic)
     }
+}
+
+/// What keeps the events of a topic waiting, from the result of the SQL function `state_show`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub(super) struct TopicDelay {
+    pub namespace: String,
+    pub topic: String,
+    pub blocked: Option<BlockedTopic>,
+    /// The error of the handler, if it is down.
+    pub outage: Option<String>,
+}
+
+/// A hint follows the semicolon. `show_command` prints all of the error.
+pub(super) fn without_hint(error: &str) -> String {
+    first_words(error.split("; ").next().unwrap_or(error), 16)
+}
+
+pub(super) fn show_command(namespace: &str, topic: &str) -> String {
+    let (topic, namespace) = (argument(topic, "TOPIC"), argument(namespace, "NAMESPACE"));
+    format!("waxwing state show {topic} -n {namespace}")
 }
 
 #[derive(Debug, Clone, Copy, Deserialize)]
@@ -186,6 +206,10 @@ pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>
     }
     all.extend(database.unserved.iter().map(|queue| unserved(queue, inputs.auth.ignores_rules)));
     let Some(overview) = &database.overview else { return };
+    // The dispatcher has newer knowledge of its own.
+    if !database.is_dispatcher {
+        all.extend(overview.outages.iter().map(|queue| unserved(queue, false)));
+    }
     all.extend(overview.blocked_topics.iter().map(blocked));
     if let Some(age) = overview.outbox_oldest_seconds.filter(|age| *age >= OUTBOX_LATE_S) {
         let message = format!("a message has waited in the outbox for {}", lasting(age));

@@ -77,6 +77,7 @@ struct SendArgs {
 struct Events {
     timers: Vec<Row>,
     blocked: Option<Row>,
+    outage: Option<String>,
     failed: Vec<Row>,
 }
 
@@ -117,11 +118,12 @@ fn show(text: &str, globals: &Globals) -> anyhow::Result<()> {
     if globals.wants_json() {
         return print_json(text);
     }
-    let (row, Events { timers, blocked, failed }) = (Row::parse(text)?, parse(text)?);
+    let (row, Events { timers, blocked, outage, failed }) = (Row::parse(text)?, parse(text)?);
     let names = ["namespace", "topic", "version", "changed", "waiting"];
     let mut facts = Vec::from(names.map(|name| (name, row.cell(name))));
     let timer = |timer: &Row| format!("{} at {}", timer.cell("event"), timer.cell("run_at"));
     facts.extend(timers.iter().map(|it| ("timer", timer(it))));
+    facts.extend(outage.map(|error| ("outage", error)));
     facts.extend(blocked.iter().map(|event| ("blocked", failure(event))));
     facts.extend(failed.iter().map(|event| ("failed", failure(event))));
     facts.push(("state", row.json("state")));
@@ -202,7 +204,7 @@ async fn reply(topic: &Topic<'_>, id: &str) -> anyhow::Result<Reply> {
 
 async fn why_waiting(topic: &Topic<'_>, id: &str) -> anyhow::Result<Hinted> {
     let Topic { database, namespace, .. } = *topic;
-    let Events { blocked, .. } = parse(&topic.call("state_show").await?)?;
+    let Events { blocked, outage, .. } = parse(&topic.call("state_show").await?)?;
     let event = Row::parse(&database.json("job_show", &[Some(namespace), Some(id)]).await?)?;
     let queue = event.cell("queue");
     let queues: Vec<Row> = parse(&database.json("queue_list", &[Some(namespace)]).await?)?;
@@ -214,6 +216,8 @@ async fn why_waiting(topic: &Topic<'_>, id: &str) -> anyhow::Result<Hinted> {
         (format!("the queue {queue} is paused"), hint)
     } else if overview(database, Some(namespace)).await?.dispatcher.is_none() {
         ("no node uses this database".to_owned(), "start a node with database.url".to_owned())
+    } else if let Some(error) = outage {
+        (error, "start the topic's handler".to_owned())
     } else {
         let hint = "check that the topic's handler runs: waxwing status";
         ("no handler has answered yet".to_owned(), hint.to_owned())

@@ -151,17 +151,21 @@ impl AppFile {
                 "the demo is off, because {name} has its namespace {DEMO_NAMESPACE}"
             ));
         }
-        let stored = self.stored();
-        let fitting = self.app_variable(self.app(stored.as_ref()), plan);
-        if stored.as_ref() != Some(&fitting) {
+        if let Some(assignment) = self.missing_assignment(plan) {
             let env_path = dotenv_beside(&self.path);
             messages.push(format!(
-                "{} has no {VARIABLE} that fits these nodes; give your backend this one:\n{VARIABLE}={}",
+                "{} has no {VARIABLE} that fits these nodes; give your backend this one:\n{assignment}",
                 env_path.display(),
-                fitting.expose()
             ));
         }
         messages
+    }
+
+    /// The line that sets `WAXWING_APP` for these nodes, unless `.env` has it.
+    pub(super) fn missing_assignment(&self, plan: &Plan) -> Option<String> {
+        let stored = self.stored();
+        let fitting = self.app_variable(self.app(stored.as_ref()), plan);
+        (stored.as_ref() != Some(&fitting)).then(|| format!("{VARIABLE}={}", fitting.expose()))
     }
 
     /// Signs these claims as the backend of the app would.

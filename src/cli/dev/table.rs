@@ -28,10 +28,12 @@ pub(super) struct Hints<'a> {
     pub(super) dev_token: &'a str,
     /// Whether commands take the nodes and the key from `WAXWING_APP`.
     pub(super) has_app: bool,
+    /// Sets `WAXWING_APP`, if that of `.env` would lead the commands to other nodes.
+    pub(super) assignment: Option<&'a str>,
 }
 
 pub(super) fn render(rows: &[Row], hints: Hints<'_>) -> String {
-    let Hints { program, page_token, dev_token, has_app } = hints;
+    let Hints { program, page_token, dev_token, has_app, assignment } = hints;
     let mut table =
         Table::new(&["#", "NAME", "PID", "GRPC", "PEER", "HTTP", "REDIS", "WEB", "STATE"]);
     for (i, row) in rows.iter().enumerate() {
@@ -60,6 +62,9 @@ pub(super) fn render(rows: &[Row], hints: Hints<'_>) -> String {
     let mut out = table.render();
     if let (Some(first), Some(last)) = (rows.first(), rows.last()) {
         out += "\ntry:";
+        if let Some(assignment) = assignment {
+            let _ = write!(out, "\n  export {assignment}");
+        }
         for (row, command) in [
             (last, "subscribe room:1"),
             (first, "publish room:1 hi"),
@@ -114,9 +119,16 @@ for browsers:
   demo    http://127.0.0.1:7404/#dev=d
   socket  ws://127.0.0.1:7404/socket
   token   a.b.c";
-        let hints =
-            Hints { program: "waxwing", page_token: "a.b.c", dev_token: "d", has_app: false };
+        let hints = Hints {
+            program: "waxwing",
+            page_token: "a.b.c",
+            dev_token: "d",
+            has_app: false,
+            assignment: None,
+        };
         let shown = anstream::adapter::strip_str(&render(&rows, hints)).to_string();
         assert_eq!(shown, expected);
+        let shown = render(&rows, Hints { has_app: true, assignment: Some("A=b"), ..hints });
+        assert!(shown.contains("try:\n  export A=b\n  waxwing subscribe room:1\n"), "{shown}");
     }
 }

@@ -24,6 +24,12 @@ pub(super) fn unserved() -> DatabaseInputs {
     DatabaseInputs { unserved: vec![queue], ..DatabaseInputs::default() }
 }
 
+/// The database has stored the error of a handler that is down.
+fn outage(is_dispatcher: bool) -> DatabaseInputs {
+    let overview = DatabaseOverview { outages: unserved().unserved, ..DatabaseOverview::default() };
+    DatabaseInputs { overview: Some(overview), is_dispatcher, ..DatabaseInputs::default() }
+}
+
 pub(super) fn blocked() -> DatabaseInputs {
     let blocked_topics = vec![BlockedTopic::default()];
     let overview = DatabaseOverview { blocked_topics, ..DatabaseOverview::default() };
@@ -49,6 +55,8 @@ fn database_faults_are_reported_as_their_problems() {
         (with_ages(30.0, 0.0), &["warning outbox_late"]),
         (with_ages(0.0, 300.0), &["warning transaction_long"]),
         (unserved(), &["warning queue_unserved"]),
+        (outage(false), &["warning queue_unserved"]),
+        (outage(true), &[]),
         (blocked(), &["warning topic_blocked"]),
         (failing(), &["error database_failing"]),
     ] {

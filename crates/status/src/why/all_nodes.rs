@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use serde::Deserialize;
 use waxwing_base::types::Namespace;
 use waxwing_broker::View;
 use waxwing_membership::MemberState;
@@ -18,7 +17,7 @@ use super::facts::{
 use super::question::{self, About, Kind, Reading};
 use super::{messages, similar};
 use crate::StatusHandle;
-use crate::database::BlockedTopic;
+use crate::database::TopicDelay;
 use crate::peers::{Call, Reply};
 
 /// How long a node may take for each of the two calls.
@@ -97,9 +96,9 @@ impl StatusHandle {
                 None => Vec::new(),
             }
         };
-        let blocked = join_all(about.topics.iter().map(|name| self.blocked(name)));
-        let (kept, similar, blocked) = tokio::join!(self.kept_messages(&topics), similar, blocked);
-        let blocked = blocked.into_iter().flatten().next();
+        let delays = join_all(about.topics.iter().map(|name| self.delay(name)));
+        let (kept, similar, delays) = tokio::join!(self.kept_messages(&topics), similar, delays);
+        let delay = delays.into_iter().flatten().next().unwrap_or_default();
         let present_in = match &*about.client {
             client if !is_known && !client.is_empty() => self.present_in(client, &about.topics),
             _ => String::new(),
@@ -115,23 +114,20 @@ impl StatusHandle {
             other_name,
             present_in,
             app_file,
-            blocked,
+            delay,
         }
     }
 
-    /// Reads from the database whether an event blocks a topic with state.
-    async fn blocked(&self, name: &TopicName) -> Option<BlockedTopic> {
-        #[derive(Deserialize)]
-        struct Shown {
-            blocked: Option<BlockedTopic>,
-        }
+    /// Reads from the database what keeps the events of a topic with state waiting.
+    async fn delay(&self, name: &TopicName) -> Option<TopicDelay> {
         let deps = &self.shared.deps;
         let database = deps.dispatcher.as_ref()?.database().ok()?;
         let namespace = Namespace::parse(&name.namespace).ok()?;
         deps.broker.authenticator().state_handler(&namespace, &name.topic)?;
         let arguments = [Some(name.namespace.as_str()), Some(name.topic.as_str())];
         let read = tokio::time::timeout(DATABASE_MAX, database.json("state_show", &arguments));
-        serde_json::from_str::<Shown>(&read.await.ok()?.ok()?).ok()?.blocked
+        let delay: TopicDelay = serde_json::from_str(&read.await.ok()?.ok()?).ok()?;
+        (delay.blocked.is_some() || delay.outage.is_some()).then_some(delay)
     }
 
     /// The first of these topics with a presence of this key.

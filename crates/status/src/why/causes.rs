@@ -65,7 +65,7 @@ pub(super) const CODES: [&str; 23] = [
 ];
 
 /// In the order of `CODES`. The last rule is about other clients, so it explains less.
-const RULES: [fn(&Facts) -> Option<Cause>; 23] = [
+const RULES: [fn(&Facts) -> Option<Cause>; 24] = [
     cluster::node_down,
     cluster::link_down,
     credentials::clock,
@@ -77,6 +77,7 @@ const RULES: [fn(&Facts) -> Option<Cause>; 23] = [
     joins::right,
     joins::topic_off,
     topics::blocked,
+    topics::outage,
     joins::handler_down,
     joins::handler_refused,
     joins::limit,

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::question::About;
 use crate::HandlerStatus;
-use crate::database::BlockedTopic;
+use crate::database::TopicDelay;
 use crate::overview::document::LinkRow;
 
 /// A topic of a namespace.
@@ -246,8 +246,8 @@ pub(super) struct Facts {
     pub present_in: String,
     /// The name of the application's file, unless the topic belongs to no app.
     pub app_file: Option<String>,
-    /// The event that blocks the topic, if the topic has state.
-    pub blocked: Option<BlockedTopic>,
+    /// What keeps its events waiting, if the topic has state.
+    pub delay: TopicDelay,
 }
 
 /// A member of the cluster, also one that is down.

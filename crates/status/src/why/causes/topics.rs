@@ -3,6 +3,7 @@
 use super::joins::{code_of, limit_step};
 use super::{Cause, live};
 use crate::FOLLOW;
+use crate::database::{TopicDelay, show_command, without_hint};
 use crate::why::facts::Facts;
 use crate::why::question::Kind;
 use crate::words::{ago, argument, counted, first_words, lasting, quoted};
@@ -14,10 +15,19 @@ const QUIET_S: u64 = 10;
 
 /// A failing event keeps the later events of a topic with state waiting.
 pub(super) fn blocked(facts: &Facts) -> Option<Cause> {
-    let blocked = facts.blocked.as_ref()?;
+    let blocked = facts.delay.blocked.as_ref()?;
     let text = format!("{} {}.", facts.topic(), blocked.cause());
     let step = format!("Look at the event, and correct the handler: {}", blocked.show_command());
     Some(Cause::error("topic_blocked", text, step))
+}
+
+/// The events of a topic with state wait for a handler that is down.
+pub(super) fn outage(facts: &Facts) -> Option<Cause> {
+    let TopicDelay { namespace, topic, outage, .. } = &facts.delay;
+    let error = without_hint(outage.as_deref()?);
+    let text = format!("The events of {} wait, because {error}.", quoted(topic));
+    let step = format!("Start the handler, and look again: {}", show_command(namespace, topic));
+    Some(Cause::error("handler_down", text, step))
 }
 
 /// The topic has no subscribers.

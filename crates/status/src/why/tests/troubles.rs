@@ -175,9 +175,9 @@ const TROUBLES: &[(&str, &str, Change, Change)] = &[
         "`room:7` is blocked, because its event `move` fails: status 500.",
         |it| {
             let (event, error) = ("move".to_owned(), Some("status 500".to_owned()));
-            it.blocked = Some(BlockedTopic { event, error, ..BlockedTopic::default() });
+            it.delay.blocked = Some(BlockedTopic { event, error, ..BlockedTopic::default() });
         },
-        |it| it.blocked = None,
+        |it| it.delay.blocked = None,
     ),
     (
         "handler_refused",
