@@ -94,7 +94,7 @@ def find_bugs(system: JobSystem, load: Load, bugs: dict[str, tuple[str, str]]) -
     missing = set(bugs)
     if early := missing & set(check(system.records(load.outcomes))):
         raise Failed(f"found without their bugs: {early}")
-    plant(system, bugs)
+    plant(system.db, bugs)
 
     def are_found() -> bool:
         load.raise_errors()

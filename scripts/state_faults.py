@@ -129,7 +129,7 @@ def find_bugs(system: System, crowd: Crowd, bugs: dict[str, tuple[str, str]]) ->
     missing = set(bugs)
     if early := missing & set(check(read_records(system, crowd))):
         raise Failed(f"found without their bugs: {early}")
-    plant(system, bugs)
+    plant(system.db, bugs)
 
     def are_found() -> bool:
         missing.difference_update(check(read_records(system, crowd)))

@@ -1,1 +1,1 @@
-"""The parts of `database_faults.py` and `state_faults.py`."""
+"""The parts of `database_faults.py`, `state_faults.py` and `changes_policies.py`."""

@@ -1,4 +1,4 @@
-"""The order of faults, planted bugs and the command line, for both scripts."""
+"""The order of faults, planted bugs and the command line, for all scripts."""
 
 from __future__ import annotations
 
@@ -14,8 +14,10 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 from pathlib import Path
 
+import psycopg
 from nodes import Failed, free_base
 
+from database_run.checker import Row
 from database_run.system import PORTS, System
 
 #: The faults of one list never overlap. A fault that is listed twice is twice as frequent.
@@ -85,25 +87,28 @@ def inject_faults(
     say(f"faults: {dict(sorted(counts.items()))}")
 
 
-def plant(system: System, bugs: dict[str, tuple[str, str]]) -> None:
-    """Replaces each bug's text in the installed SQL functions."""
+def plant(db: psycopg.Connection[Row], bugs: dict[str, tuple[str, str]]) -> list[str]:
+    """Replaces each bug's text in the SQL functions. Returns the statements that undo this."""
+    originals: list[str] = []
     for text, replacement in bugs.values():
-        functions = system.sql(
+        functions = db.execute(
             "SELECT pg_get_functiondef(oid) AS source FROM pg_proc"
             " WHERE pronamespace = 'waxwing'::regnamespace AND strpos(prosrc, %s) > 0",
-            text,
-        )
+            [text],
+        ).fetchall()
         if not functions:
             raise Failed(f"no SQL function contains {text!r}; update BUGS in {sys.argv[0]}")
         for function in functions:
-            system.sql(function["source"].replace(text, replacement))
+            db.execute(function["source"].replace(text, replacement))
+            originals.insert(0, function["source"])
+    return originals
 
 
 def main(run: Callable[[Path, Path, int, float, int], None], description: str) -> None:
     """Calls `run` with the program, a folder, the seed, the minutes and the first port."""
     parser = argparse.ArgumentParser(description=description)
     parser.add_argument("program", type=Path)
-    parser.add_argument("--minutes", type=float, default=0, help="how long to inject faults")
+    parser.add_argument("--minutes", type=float, default=0, help="how long to run")
     parser.add_argument("--seed", type=int, default=1, help="chooses the faults and the load")
     parser.add_argument("--ports", type=int, help=f"the first of {PORTS} ports; default: free ones")
     given = parser.parse_args()

@@ -44,6 +44,30 @@ def read_lines(path: Path) -> list[Row]:
     return [json.loads(line) for line in path.read_text().split("\n")[:-1] if line.startswith("{")]
 
 
+def start_nodes(stack: ExitStack, program: Path, nodes: list[Node], url: str) -> Path:
+    """Starts a cluster with a database. Returns the file with the secret of tokens and handlers."""
+    # Nodes without keys ignore rules.
+    folder = nodes[0].folder
+    access = folder / "access.toml"
+    rights = [f"--{right}=*" for right in ("publish", "subscribe", "presence", "serve")]
+    key = run(program, "-q", "key", "create", "--file", access, "--admin", *rights).strip()
+    for node in nodes:
+        node.key = key
+        stack.callback(node.kill)
+    secret = folder / "handler.secret"
+    secret.touch(0o600)
+    secret.write_text(f"whsec_{os.urandom(16).hex()}")
+    access.write_text(access.read_text() + ISSUER)
+    flags = ["--threads=1", "--access-file", str(access), "--database-url", url]
+    for node in nodes:
+        web = ["--listen-web", web_address(node)]
+        node.start(program, *group_flags(nodes), *flags, *web)
+    wait_linked(nodes)
+    wait_until("the nodes have a leader", PATIENCE, lambda: is_one_group(nodes), 0.25)
+    nodes[0].run("--timeout=60s", "namespace", "create", "default")
+    return secret
+
+
 class HandlerProcess:
     def __init__(self, port: int, calls: Path):
         self.port, self.calls = port, calls
@@ -91,24 +115,7 @@ class System:
         for port in (ports + 2, ports + 3):
             self.handlers.append(handler := HandlerProcess(port, self.calls))
             stack.callback(handler.kill)
-        # Nodes without keys ignore rules.
-        access = folder / "access.toml"
-        rights = [f"--{right}=*" for right in ("publish", "subscribe", "presence", "serve")]
-        key = run(program, "-q", "key", "create", "--file", access, "--admin", *rights).strip()
-        for node in self.nodes:
-            node.key = key
-            stack.callback(node.kill)
-        self.secret = folder / "handler.secret"
-        self.secret.touch(0o600)
-        self.secret.write_text(f"whsec_{os.urandom(16).hex()}")
-        access.write_text(access.read_text() + ISSUER)
-        flags = ["--threads=1", "--access-file", str(access), "--database-url", self.url]
-        for node in self.nodes:
-            web = ["--listen-web", web_address(node)]
-            node.start(program, *group_flags(self.nodes), *flags, *web)
-        wait_linked(self.nodes)
-        wait_until("the nodes have a leader", PATIENCE, lambda: is_one_group(self.nodes), 0.25)
-        self.nodes[0].run("--timeout=60s", "namespace", "create", "default")
+        self.secret = start_nodes(stack, program, self.nodes, self.url)
 
     def add_rule(self, pattern: str, *flags: object, handler: HandlerProcess | None = None) -> None:
         if handler:

@@ -36,6 +36,7 @@ Usage: cargo xtask soak MINUTES SEED                five nodes, a mixed load and
        cargo xtask soak kills [--kills N]           kills in snapshots, purges and voter changes
        cargo xtask soak jobs MINUTES SEED           jobs and the outbox: nodes and PostgreSQL fail
        cargo xtask soak state MINUTES SEED          topics with state: auctions under these faults
+       cargo xtask soak changes MINUTES SEED        postgres_changes compared with SELECT
 
   --dev             use the build of the tests instead of a release build
   WAXWING_BIN=PATH  use this node
@@ -45,9 +46,9 @@ The exit code is 1 if a guarantee is broken, and 2 if the run is inconclusive.
 The first form writes target/soak/SEED.json, and keeps the histories that break a guarantee in
 target/soak/histories. Its one-way cuts need root. `restart` needs `npm ci` in scripts/web-clients,
 and `crowd` needs 11,000 open files. RATE is in messages per second. Its default is half of the
-highest rate without a gap. `jobs` and `state` install PostgreSQL as root on Debian. They need
-psycopg and websockets in the Python that PYTHON names; `cargo xtask ci pip` creates such a Python,
-target/ci/venv/bin/python.
+highest rate without a gap. `jobs`, `state` and `changes` install PostgreSQL as root on Debian. They
+need psycopg and websockets in the Python that PYTHON names; `cargo xtask ci pip` creates such a
+Python, target/ci/venv/bin/python.
 ";
 
 pub(crate) const BENCH_HELP: &str = "\
@@ -63,6 +64,7 @@ Usage: cargo xtask bench NAME [OPTION ...]
   live        calls, times and memory of live pages: 5,000 viewers of one part, and events
   jobs        Waxwing, graphile-worker, pg-boss and BullMQ take turns; a million waiting jobs
   state       events per second of one topic with state and of 1,000; times of their replies
+  changes     checks of row policies per second; database changes for 1,000 Supabase clients
   status      what the status page costs a node
   abuse       what invalid input and floods on the Redis port cost other clients
   neighbour   what a busy namespace costs another one
@@ -154,11 +156,12 @@ pub(crate) fn soak(arguments: &[&str]) -> Result<()> {
         ["kills", rest @ ..] => {
             python().arg("scripts/control_kills.py").arg(build.node()?).args(rest).replace()
         }
-        [name @ ("jobs" | "state"), minutes, seed, rest @ ..] => {
+        [name @ ("jobs" | "state" | "changes"), minutes, seed, rest @ ..] => {
             apt::install(&[check::POSTGRESQL])?;
             let script = match *name {
                 "jobs" => "scripts/database_faults.py",
-                _ => "scripts/state_faults.py",
+                "state" => "scripts/state_faults.py",
+                _ => "scripts/changes_policies.py",
             };
             let mut faults = python();
             faults.arg(script).arg(build.node()?);

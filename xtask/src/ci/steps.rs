@@ -96,7 +96,7 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("interface", "released commands, options, routes and metrics", released::interface)
         .needs(&["build", "apt"])
         .lanes(&[First]),
-    step("jobs", "jobs, the outbox and state under faults", database_faults)
+    step("jobs", "jobs and state under faults; row policies", database_faults)
         .needs(&["build", "pip"])
         .lanes(&[First]),
     step("browsers", "phoenix.js, supabase-js, pages", || with_node("scripts/web-clients/run.mjs"))
@@ -160,7 +160,8 @@ const DEBIAN: &[Need] = &[
 const TYPED_SCRIPTS: &str = "scripts/nodes.py scripts/bench.py scripts/measurements \
     scripts/postgres.py scripts/database_faults.py scripts/state_faults.py scripts/database_run \
     scripts/cluster_checks.py scripts/deploy_nodes.py scripts/released_clients.py \
-    scripts/deploy_generated.py scripts/web-clients/python_clients.py";
+    scripts/changes_policies.py scripts/deploy_generated.py scripts/web-clients/python_clients.py \
+    scripts/web-clients/python_changes.py";
 
 pub(super) fn node() -> PathBuf {
     target("debug/waxwing")
@@ -278,7 +279,9 @@ fn docs() -> Result<()> {
 }
 
 fn database_faults() -> Result<()> {
-    python("scripts/database_faults.py").and(python("scripts/state_faults.py"))
+    python("scripts/database_faults.py")
+        .and(python("scripts/state_faults.py"))
+        .and(python("scripts/changes_policies.py"))
 }
 
 fn handlers() -> Result<()> {
