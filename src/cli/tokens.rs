@@ -64,6 +64,9 @@ struct MintArgs {
     /// Name of the client.
     #[arg(long, value_name = "NAME", default_value = "")]
     subject: String,
+    /// Role of PostgreSQL, whose policies decide which postgres_changes the client receives.
+    #[arg(long, value_name = "NAME")]
+    role: Option<String>,
     /// Time until the token expires.
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = super::globals::duration)]
     expires: Duration,
@@ -100,7 +103,7 @@ fn now_s() -> u64 {
 }
 
 fn mint(args: MintArgs, globals: &Globals) -> anyhow::Result<()> {
-    if args.rights.is_empty() {
+    if args.rights.is_empty() && args.role.is_none() {
         let what =
             "the token would have no rights; add --publish, --subscribe, --presence or --lease";
         return Err(Usage(what.to_owned()).into());
@@ -127,6 +130,7 @@ fn mint(args: MintArgs, globals: &Globals) -> anyhow::Result<()> {
         iat: Some(now),
         namespace: globals.namespace.as_ref().map(ToString::to_string),
         info: args.info.map(Value::Object),
+        role: args.role,
         rights: args.rights.to_raw(),
     };
     Ok(line(&signer.mint(&claims, &args.kid).map_err(anyhow::Error::msg)?)?)

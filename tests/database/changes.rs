@@ -377,6 +377,76 @@ async fn bad_policy_ends_only_its_users_channel() {
 }
 
 #[tokio::test]
+async fn policy_keeps_nothing_for_the_next_user() {
+    let (app, shop) = start().await;
+    shop.run(
+        "CREATE FUNCTION claim(name text) RETURNS text LANGUAGE sql STABLE
+           RETURN current_setting('request.jwt.claims')::json->>name;
+         CREATE FUNCTION cached() RETURNS text LANGUAGE sql RETURN coalesce(
+           nullif(current_setting('shop.me', true), ''), set_config('shop.me', claim('sub'), true));
+         CREATE FUNCTION folded(name text) RETURNS text LANGUAGE plpgsql IMMUTABLE
+           AS 'BEGIN RETURN claim(name); END'",
+    )
+    .await;
+    let mut ann = Page::subscribed(&app, "ann", all_of("todos")).await;
+    let mut bob = Page::subscribed(&app, "bob", all_of("todos")).await;
+    for (id, user) in [(10, "cached()"), (20, "folded('sub')")] {
+        shop.run(&format!(
+            "ALTER POLICY own ON todos USING (author = {user});
+             INSERT INTO todos VALUES ({id}, 'ann'), ({id} + 1, 'bob'), ({id} + 2, 'ann')"
+        ))
+        .await;
+        ann.expect_row(id).await;
+        bob.expect_row(id + 1).await;
+        ann.expect_row(id + 2).await;
+    }
+}
+
+#[tokio::test]
+async fn large_rows_arrive_until_too_many_wait() {
+    let (app, shop) = start().await;
+    let mut ann = Page::subscribed(&app, "ann", all_of("todos")).await;
+    shop.run(
+        "INSERT INTO todos SELECT id, 'ann', repeat('x', 900000) FROM generate_series(1, 2) id",
+    )
+    .await;
+    ann.expect_row(1).await;
+    ann.expect_row(2).await;
+
+    // Each different `select` has its own copy of the row, and bob reads none of them yet.
+    let columns = (0..7).map(|at| format!("ADD c{at} int")).collect::<Vec<_>>().join(", ");
+    shop.run(&format!("ALTER TABLE todos {columns}; GRANT SELECT ON todos TO authenticated")).await;
+    let binding = |bits: u32| {
+        let names = (0..7).filter(|at| bits >> at & 1 == 1).map(|at| format!("c{at}"));
+        todos_with("select", names.chain(["title".to_owned()]).collect::<Value>())[0].take()
+    };
+    let mut bob = Page::subscribed(&app, "bob", (0..100).map(binding).collect()).await;
+    shop.run("INSERT INTO todos VALUES (3, 'bob', repeat('x', 900000))").await;
+    // The second row is in a later batch, so the node has finished with bob.
+    let mut max = Page::subscribed(&app, "max", all_of("todos")).await;
+    for id in [4, 5] {
+        shop.run(&format!("INSERT INTO todos VALUES ({id}, 'max')")).await;
+        max.expect_row(id).await;
+    }
+    let mut frame = bob.next().await;
+    while frame[3] == "postgres_changes" {
+        frame = bob.next().await;
+    }
+    assert_eq!(frame[4]["reason"], "too_slow", "{frame}");
+}
+
+#[tokio::test]
+async fn writer_with_snapshot_before_watch_causes_gap() {
+    let (app, shop) = start().await;
+    shop.run("SELECT waxwing.unwatch('todos')").await;
+    app.sql.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1").await;
+    shop.run("SELECT waxwing.watch('todos', roles => '{authenticated}')").await;
+    let mut ann = Page::subscribed(&app, "ann", all_of("todos")).await;
+    app.sql.run("INSERT INTO todos VALUES (1, 'ann'); COMMIT").await;
+    ann.expect_end("changes_lost").await;
+}
+
+#[tokio::test]
 async fn topic_needs_its_own_right() {
     let (app, shop) = start().await;
     let rights = json!({"subscribe": ["*"], "publish": ["*"]});

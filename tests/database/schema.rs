@@ -106,3 +106,20 @@ async fn job_list_has_no_payload() {
     assert_eq!((&list[0]["kind"], list[0].get("payload")), (&json!("k"), None));
     assert_eq!(sql.json("SELECT waxwing.job_show(NULL, '1')").await["payload"], "private");
 }
+
+#[tokio::test]
+async fn search_path_changes_no_function_and_is_kept() {
+    let postgres = Postgres::start_empty().await;
+    let sql = postgres.connect().await;
+    sql.run("BEGIN; SET LOCAL search_path = shop, public").await;
+    sql.run(&waxwing_database::migration_sql()).await;
+    assert_eq!(sql.text("SELECT current_setting('search_path')").await, "shop, public");
+    sql.run(
+        "COMMIT; CREATE FUNCTION public.to_json(bigint[]) RETURNS json LANGUAGE sql RETURN json 'null'",
+    )
+    .await;
+    assert_eq!(
+        sql.text(r#"SELECT waxwing.job_add('default', 'q', '[{"kind":"k"}]')"#).await,
+        "[1]"
+    );
+}

@@ -312,7 +312,8 @@ BEGIN
   EXECUTE format('GRANT USAGE ON SCHEMA waxwing TO %I', grantee);
   EXECUTE format('GRANT EXECUTE ON FUNCTION waxwing.publish, waxwing.enqueue, waxwing.take, '
     'waxwing.extend, waxwing.finish, waxwing.watch, waxwing.unwatch, waxwing.store_watch, '
-    'waxwing.delete_watches, waxwing.read_change, waxwing.changed, waxwing.send TO %I', grantee);
+    'waxwing.delete_watches, waxwing.read_change, waxwing.changed, waxwing.send, '
+    'waxwing.store_roles, waxwing.read_row, waxwing.row_changed, waxwing.realtime_send TO %I', grantee);
   RETURN '{}';
 END $$;
 
@@ -347,6 +348,11 @@ RETURNS json LANGUAGE sql SET jit = off AS $$
         'attempt', attempt, 'error', error, 'run_at', waxwing._time(due))
       FROM waxwing.jobs WHERE status = 'held' AND namespace = coalesce(in_namespace, namespace)
       ORDER BY attempt DESC, id LIMIT 20),
+    'outages', array(
+      SELECT json_build_object('namespace', q->>'namespace', 'queue', q->>'name', 'reason', reason)
+      FROM (SELECT q FROM queues WHERE waxwing._is_state(q->>'name')) of_events,
+        waxwing._outage(q->>'namespace', q->>'name') reason
+      WHERE reason IS NOT NULL LIMIT 20),
     'oldest_transaction', (
       SELECT json_build_object('pid', pid, 'seconds', round(extract(epoch FROM now() - xact_start)))
       FROM pg_stat_activity
@@ -358,9 +364,28 @@ $$;
 
 REVOKE ALL ON ALL FUNCTIONS IN SCHEMA waxwing FROM PUBLIC;
 
+-- Nodes call these functions with the owner's rights. A role that may create functions in the schema
+-- public could otherwise overload the built-in ones that they use.
+DO $$
+DECLARE
+  entry regprocedure;
+BEGIN
+  FOR entry IN SELECT oid FROM pg_proc
+    WHERE pronamespace = 'waxwing'::regnamespace AND proname <> 'changes_check'
+      AND (proname !~ '^_' OR proname IN ('_round', '_send_all', '_next_messages', '_lead', '_resign',
+        '_advance_cron'))
+  LOOP
+    EXECUTE format('ALTER FUNCTION %s SET search_path = pg_catalog, pg_temp', entry);
+  END LOOP;
+END $$;
+
 -- Roles with a grant also get the functions that this version adds.
 DO $$
 BEGIN
   PERFORM waxwing.allow(g.role, to_json(g.namespaces)::text)
   FROM waxwing.grants g JOIN pg_roles r ON r.rolname = g.role;
 END $$;
+
+SELECT set_config(name, current_setting('waxwing.' || name), true)
+FROM unnest('{lock_timeout,search_path}'::text[]) name
+WHERE current_setting('waxwing.lock_timeout', true) <> '';

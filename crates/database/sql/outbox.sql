@@ -117,17 +117,38 @@ BEGIN
   RETURN watch;
 END $$;
 
+DROP FUNCTION IF EXISTS waxwing.watch(regclass, text, text[], text);
+
+-- With `topic`, rows go to topics. With `roles`, they go to `postgres_changes`; see changes.sql.
 CREATE OR REPLACE FUNCTION waxwing.watch(
-  relation regclass, topic text, columns text[] DEFAULT NULL, namespace text DEFAULT NULL
+  relation regclass, topic text DEFAULT NULL, columns text[] DEFAULT NULL,
+  namespace text DEFAULT NULL, roles text[] DEFAULT NULL
 ) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-  watch bigint := waxwing.store_watch(relation, topic, columns, namespace);
+  watch bigint;
   command text := 'CREATE OR REPLACE TRIGGER %I AFTER INSERT OR UPDATE OR DELETE ON %s '
     'FOR EACH ROW EXECUTE FUNCTION waxwing.%I(%L)';
 BEGIN
+  IF topic IS NULL AND (roles IS NULL OR columns IS NOT NULL) THEN
+    RAISE EXCEPTION USING ERRCODE = 'WX400', MESSAGE = 'the watch has no topic',
+      HINT = 'give it a topic, or only roles; GRANT SELECT limits the columns of a role';
+  END IF;
   -- The triggers of a row run in the order of their names.
-  EXECUTE format(command, 'waxwing_' || watch || '_read', relation, 'read_change', topic);
-  EXECUTE format(command, 'waxwing_' || watch || '_store', relation, 'changed', watch);
+  IF topic IS NOT NULL THEN
+    watch := waxwing.store_watch(relation, topic, columns, namespace);
+    EXECUTE format(command, 'waxwing_' || watch || '_read', relation, 'read_change', topic);
+    EXECUTE format(command, 'waxwing_' || watch || '_store', relation, 'changed', watch);
+  END IF;
+  IF roles IS NOT NULL THEN
+    SELECT waxwing.store_roles(relation, roles, namespace) INTO watch;
+    IF roles = '{}' THEN
+      command := 'DROP TRIGGER IF EXISTS %I ON %s';
+    END IF;
+    IF watch IS NOT NULL THEN
+      EXECUTE format(command, 'waxwing_roles_' || watch || '_read', relation, 'read_row', watch);
+      EXECUTE format(command, 'waxwing_roles_' || watch || '_store', relation, 'row_changed', watch);
+    END IF;
+  END IF;
 END $$;
 
 -- The half of `unwatch` that needs the rights of the schema's owner.
@@ -143,9 +164,11 @@ END $$;
 CREATE OR REPLACE FUNCTION waxwing.unwatch(relation regclass, topic text DEFAULT NULL)
 RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-  watch bigint;
+  watch text;
 BEGIN
-  FOR watch IN SELECT waxwing.delete_watches(relation, topic) LOOP
+  FOR watch IN SELECT waxwing.delete_watches(relation, topic)::text
+    UNION ALL SELECT 'roles_' || waxwing.store_roles(relation, NULL, NULL) WHERE topic IS NULL
+  LOOP
     EXECUTE format('DROP TRIGGER IF EXISTS %I ON %s', 'waxwing_' || watch || '_read', relation);
     EXECUTE format('DROP TRIGGER IF EXISTS %I ON %s', 'waxwing_' || watch || '_store', relation);
   END LOOP;

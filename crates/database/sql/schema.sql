@@ -15,9 +15,13 @@ BEGIN
   END IF;
 END $$;
 
+-- The end of operators.sql restores these settings for the application's own migration.
+SELECT pg_catalog.set_config('waxwing.lock_timeout', pg_catalog.current_setting('lock_timeout'), true),
+  pg_catalog.set_config('waxwing.search_path', pg_catalog.current_setting('search_path'), true);
 -- This is shorter than PostgreSQL's `deadlock_timeout`. So the migration gives way, and not the
 -- application.
 SET LOCAL lock_timeout = '800ms';
+SET LOCAL search_path = pg_catalog, pg_temp;
 
 CREATE SCHEMA IF NOT EXISTS waxwing;
 

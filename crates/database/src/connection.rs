@@ -7,6 +7,8 @@ use std::fmt;
 use std::time::Duration;
 
 use deadpool_postgres::{Client, Manager, Pool};
+use futures_util::future::join3;
+use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 use tokio_postgres::Row;
 use tokio_postgres::types::{ToSql, Type};
@@ -47,12 +49,30 @@ impl Database {
         if arguments.iter().flatten().any(|text| text.contains('\0')) {
             return Err(DatabaseError::zero_byte());
         }
-        let places: Vec<String> = (1..=arguments.len()).map(|at| format!("${at}")).collect();
-        let sql = format!("SELECT waxwing.{function}({})::text", places.join(", "));
         let typed: Vec<Argument<'_>> = arguments.iter().map(|it| (it as _, Type::TEXT)).collect();
-        let rows = self.rows(&sql, &typed).await?;
-        let json = rows.first().and_then(|row| row.get::<_, Option<String>>(0));
-        json.ok_or_else(DatabaseError::no_schema)
+        json_of(&self.rows(&call_of(function, typed.len()), &typed).await?)
+    }
+
+    /// Like `json`, for a function that only reads. PostgreSQL cancels it after this time.
+    pub async fn read_within(
+        &self,
+        limit: Duration,
+        function: &'static str,
+        arguments: &[&str],
+    ) -> Result<String, DatabaseError> {
+        let begin = format!("BEGIN READ ONLY; SET LOCAL statement_timeout = {}", limit.as_millis());
+        let typed: Vec<Argument<'_>> = arguments.iter().map(|it| (it as _, Type::TEXT)).collect();
+        let (sql, client) = (call_of(function, typed.len()), self.client().await?);
+        // The first poll sends all three, so no transaction stays open if this future is dropped.
+        let all = join3(
+            client.batch_execute(&begin),
+            client.query_typed(&sql, &typed),
+            client.batch_execute("ROLLBACK"),
+        );
+        let result = timeout(CALL_TIME_MAX, all).await;
+        json_of(
+            &self.settle(client, result.map(|(began, rows, ended)| began.and(ended).and(rows)))?,
+        )
     }
 
     /// Runs one statement, and returns after its commit.
@@ -62,7 +82,17 @@ impl Database {
         arguments: &[Argument<'_>],
     ) -> Result<Vec<Row>, DatabaseError> {
         let client = self.client().await?;
-        let result = match timeout(CALL_TIME_MAX, client.query_typed(sql, arguments)).await {
+        let result = timeout(CALL_TIME_MAX, client.query_typed(sql, arguments)).await;
+        self.settle(client, result)
+    }
+
+    /// Returns the connection to the pool, unless it has failed.
+    fn settle(
+        &self,
+        client: Client,
+        result: Result<Result<Vec<Row>, tokio_postgres::Error>, Elapsed>,
+    ) -> Result<Vec<Row>, DatabaseError> {
+        let result = match result {
             Ok(result) => result.map_err(DatabaseError::from),
             Err(_) => Err(no_answer()),
         };
@@ -82,6 +112,15 @@ impl Database {
         }
         Err(no_answer())
     }
+}
+
+fn call_of(function: &str, arguments: usize) -> String {
+    let places: Vec<String> = (1..=arguments).map(|at| format!("${at}")).collect();
+    format!("SELECT waxwing.{function}({})::text", places.join(", "))
+}
+
+fn json_of(rows: &[Row]) -> Result<String, DatabaseError> {
+    rows.first().and_then(|row| row.get(0)).ok_or_else(DatabaseError::no_schema)
 }
 
 fn no_answer() -> DatabaseError {

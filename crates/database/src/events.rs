@@ -6,7 +6,7 @@
 //! Invariants:
 //!
 //! - Events are stored in the order in which the node has received them.
-//! - `Busy` and `Down` mean that the event has changed nothing, and never will.
+//! - `StateBusy` and `Down` mean that the event has changed nothing, and never will.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -202,7 +202,7 @@ impl Dispatcher {
 impl From<DatabaseError> for HandlerError {
     fn from(error: DatabaseError) -> Self {
         match error.code {
-            "busy" | "conflict" => Self::Busy,
+            "busy" | "conflict" => Self::StateBusy,
             code if error.is_refusal() => Self::Refused { code, message: error.to_string().into() },
             _ => Self::DatabaseDown,
         }
@@ -228,7 +228,7 @@ impl StateStore for Dispatcher {
             let Reply { answer, failure, .. } = sent.await?.1.ok_or(HandlerError::NoAnswer)?;
             match (answer, failure.as_deref()) {
                 (Some(answer), _) => Answer::read(&answer).map_err(|_| HandlerError::NoAnswer),
-                (None, Some("busy")) => Err(HandlerError::Busy),
+                (None, Some("busy")) => Err(HandlerError::StateBusy),
                 (None, Some("down")) => Err(HandlerError::Down),
                 (None, _) => Err(HandlerError::NoAnswer),
             }
@@ -250,7 +250,7 @@ impl StateStore for Dispatcher {
 /// Stores the events, and passes the replies on.
 pub(crate) async fn run(shared: Arc<Shared>) {
     // No event is stored before its reply can arrive.
-    let mut replies = shared.deps.broker.subscribe_internal(&reply_topic(&shared)).await;
+    let mut replies = shared.deps.broker.subscribe_internal(&[reply_topic(&shared)]).await;
     let receiving = async {
         loop {
             // After a gap, the waiters reach their time limit.

@@ -9,7 +9,7 @@
 //!
 //! Invariants:
 //!
-//! - Each statement is its own transaction, and has no name. So PgBouncer may be in between.
+//! - Each call is its own transaction, and no statement has a name. So PgBouncer may be in between.
 //! - No ordinary message waits for the database.
 
 mod address;

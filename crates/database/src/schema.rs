@@ -11,11 +11,12 @@ use tokio_postgres::error::SqlState;
 use crate::{Database, DatabaseError};
 
 pub(crate) const VERSION: i32 = 2;
-const FILES: [&str; 5] = [
+const FILES: [&str; 6] = [
     include_str!("../sql/schema.sql"),
     include_str!("../sql/jobs.sql"),
     include_str!("../sql/outbox.sql"),
     include_str!("../sql/state.sql"),
+    include_str!("../sql/changes.sql"),
     include_str!("../sql/operators.sql"),
 ];
 /// Makes migrations wait for each other.

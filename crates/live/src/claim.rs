@@ -59,7 +59,7 @@ impl Claim {
         let claims = token.trim().split('.').nth(1).unwrap_or_default();
         let claims = URL_SAFE_NO_PAD.decode(claims.trim_end_matches('=')).unwrap_or_default();
         let claim = Self::parse(&claims, channel).map_err(PartError::Token)?;
-        auth.may_open_part(channel).map_err(|error| match error {
+        auth.may_subscribe_by_name(channel).map_err(|error| match error {
             BrokerError::Removed => error.into(),
             _ => PartError::Token("its claim subscribe must list lv: and the id of the element"),
         })?;

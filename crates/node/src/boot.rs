@@ -10,6 +10,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use tokio::net::TcpListener;
 use waxwing_broker::{Authenticator, Broker};
+use waxwing_changes::{Changes, ChangesDeps};
 use waxwing_config::Config;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_control::raft::transport::LinkTransport;
@@ -339,6 +340,10 @@ fn start_web(
         authenticator,
         handlers: parts.handlers.clone(),
         live: parts.live.clone(),
+        changes: parts.dispatcher.clone().map(|dispatcher| {
+            let (broker, supervisor) = (parts.broker.clone(), parts.supervisor.clone());
+            Changes::new(ChangesDeps { dispatcher, broker, supervisor, clock: parts.clock })
+        }),
     });
     let shutdown = parts.supervisor.shutdown().clone();
     parts.supervisor.spawn(Task::FrontWeb, front.run(listener, shutdown));

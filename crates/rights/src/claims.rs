@@ -25,6 +25,9 @@ pub struct Claims {
     /// What other users see of this one, such as a name and a picture.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub info: Option<Value>,
+    /// The role of PostgreSQL for `postgres_changes`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
     #[serde(flatten)]
     pub rights: RawRights,
 }

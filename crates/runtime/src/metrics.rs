@@ -60,6 +60,8 @@ pub mod names {
     pub const HANDLER_LEAVES: &str = "waxwing_handler_leaves_waiting";
     pub const JOBS: &str = "waxwing_jobs_total";
     pub const OUTBOX_MESSAGES: &str = "waxwing_outbox_messages_total";
+    pub const TABLE_CHANGES: &str = "waxwing_table_changes_total";
+    pub const CHANGE_GAPS: &str = "waxwing_change_gaps_total";
     pub const DATABASE_FAILING: &str = "waxwing_database_failing";
     pub const DISPATCHER: &str = "waxwing_dispatcher";
     pub const OUTBOX_ROWS: &str = "waxwing_outbox_rows";
@@ -330,6 +332,13 @@ pub const TABLE: &[Metric] = {
             Counter,
             &["reason"],
             "Messages of the outbox that this node has published, or has dropped because they are over a limit.",
+        ),
+        row(n::TABLE_CHANGES, Counter, &[], "Changed rows sent to `postgres_changes` channels."),
+        row(
+            n::CHANGE_GAPS,
+            Counter,
+            &["reason"],
+            "`postgres_changes` channels that had to join again, because they could miss a change.",
         ),
         row(n::DATABASE_FAILING, Gauge, &[], "1 if this node has a database and can't use it."),
         row(n::DISPATCHER, Gauge, &[], "1 if this node runs the jobs and publishes the outbox."),

@@ -35,6 +35,7 @@ mod tests;
 use bytes::Bytes;
 use serde_json::value::RawValue;
 use smallvec::SmallVec;
+use waxwing_changes::Bindings;
 use waxwing_pubsub::history::Since;
 use waxwing_pubsub::{WebForm, web::REALTIME_PREFIX};
 
@@ -145,6 +146,8 @@ pub(super) struct JoinOptions {
     pub(super) replay: Option<Since>,
     /// The reply has the node's time and its limit for frames, which our own client requests.
     pub(super) wants_node_facts: bool,
+    /// The `postgres_changes` of a Supabase client.
+    pub(super) changes: Option<Bindings>,
 }
 
 /// What a client receives of a topic's presence.

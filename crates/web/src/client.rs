@@ -7,6 +7,7 @@
 //! - `token_wait` keeps the first joins of a Supabase client until its token arrives.
 //! - `pushes` publishes events, tracks presences and renews tokens.
 //! - `handlers` passes joins and events to the handlers of topics.
+//! - `changes` has the `postgres_changes` of Supabase channels.
 //! - `parts` has the channels of a live page, in place of all these.
 //! - `reports` reports refused events that have no reply.
 //! - `departure` finishes the calls to handlers when the node drains.
@@ -18,6 +19,7 @@
 //! - A client without channels has no session. An idle client has no futures and no queues.
 //! - The end of a session is not the end of the connection, unless an operator or the node ends it.
 
+mod changes;
 mod departure;
 mod handlers;
 mod joins;
@@ -39,18 +41,20 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use waxwing_base::types::Time;
 use waxwing_broker::{Attachment, DisconnectReason, EventReceiver, RequestKind};
+use waxwing_changes::ChangesError;
 use waxwing_handlers::Stay;
 use waxwing_live::PartEnd;
 use waxwing_pubsub::WebForm;
 
 use super::WebInner;
-use super::channel::{ChannelStep, Channels, PublishStep, ReplyTo};
+use super::channel::{ChannelStep, Channels, JoinId, PublishStep, ReplyTo};
 use super::entry::MessageForm;
 use super::identity::{Credential, Identity};
 use super::limits::Rates;
 use super::phoenix::ClientMessage;
 use super::refusal::Refusal;
 use super::session::{ClientLabel, Tab};
+use changes::{ChannelChanges, OpenedChanges};
 use departure::Departure;
 use handlers::{AnsweredEvent, DecidedJoin};
 use joins::{OpenedSession, Subscribed, WaitingJoin};
@@ -110,6 +114,7 @@ pub(super) struct Client {
     presence_keys: HashMap<Box<str>, String>,
     /// The client's stay in each topic whose handler has accepted it.
     stays: HashMap<Box<str>, Stay>,
+    changes: BTreeMap<Box<str>, ChannelChanges>,
     /// Present if the client is a live page.
     parts: Option<Box<Parts>>,
     departure: Departure,
@@ -169,6 +174,9 @@ enum Done {
     Published(Vec<ReplyTo>, Published),
     MayPublish,
     Answered(Box<AnsweredEvent>),
+    ChangesOpened(Box<OpenedChanges>),
+    /// Has the topic and the reason, unless the client has ended the changes.
+    ChangesEnded(JoinId, Option<Box<(Box<str>, ChangesError)>>),
     PartEnded(u32, Box<PartEnd>),
     PartEvent(Box<FinishedEvent>),
     PartRenewed,
@@ -199,6 +207,7 @@ impl Client {
             output: VecDeque::new(),
             presence_keys: HashMap::new(),
             stays: HashMap::new(),
+            changes: BTreeMap::new(),
             parts: is_live.then(Box::default),
             departure: Departure::ByBroker,
             work: None,
@@ -375,9 +384,11 @@ impl Client {
             Done::Published(replies, published) => self.published(&replies, published),
             Done::MayPublish => self.work().is_publishing = false,
             Done::Answered(answered) => self.answered(*answered),
+            Done::ChangesOpened(opened) => self.changes_opened(*opened),
+            Done::ChangesEnded(id, Some(end)) => self.changes_ended(id, &end.0, end.1),
             Done::PartEnded(number, end) => self.part_ended(number, &end),
             Done::PartEvent(finished) => self.part_event_finished(&finished),
-            Done::PartRenewed => {}
+            Done::PartRenewed | Done::ChangesEnded(_, None) => {}
             Done::HasRoom => self.work().is_full = false,
             Done::MayReport => self.next_reports(),
             Done::LastEventsRead { session_number } => {
@@ -400,6 +411,7 @@ impl Client {
         self.session_number = self.session_number.wrapping_add(1);
         self.presence_keys = HashMap::new();
         self.stays = HashMap::new();
+        self.changes.clear();
         if let Some(work) = &mut self.work {
             work.subscribing.clear();
         }

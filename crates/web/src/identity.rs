@@ -52,10 +52,15 @@ impl Credential {
     /// with the role `anon`. Nothing is verified, so the result must grant no right.
     pub(super) fn is_of_supabase_project(&self) -> bool {
         let has_role_anon = || {
-            let claims = URL_SAFE_NO_PAD.decode(self.0.split(|byte| *byte == b'.').nth(1)?).ok()?;
+            let claims = URL_SAFE_NO_PAD.decode(self.claims_part()?).ok()?;
             Some(serde_json::from_slice::<serde_json::Value>(&claims).ok()?["role"] == "anon")
         };
         self.0.starts_with(b"sb_publishable_") || has_role_anon() == Some(true)
+    }
+
+    /// The claims of a token in base64, without verification.
+    pub(super) fn claims_part(&self) -> Option<&[u8]> {
+        self.0.split(|byte| *byte == b'.').nth(1)
     }
 
     /// The credential of a request. A user's token in a header precedes the page's key in the query.

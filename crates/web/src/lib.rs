@@ -49,6 +49,7 @@ use axum::response::Response;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use waxwing_broker::{AuthContext, Authenticator, Broker};
+use waxwing_changes::Changes;
 use waxwing_config::WebConfig;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_handlers::Handlers;
@@ -96,6 +97,8 @@ pub struct WebDeps {
     pub authenticator: Authenticator,
     pub handlers: Handlers,
     pub live: LivePages,
+    /// `None` without a database.
+    pub changes: Option<Changes>,
 }
 
 impl fmt::Debug for WebDeps {

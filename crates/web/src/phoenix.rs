@@ -12,7 +12,7 @@ use bytes::Bytes;
 use waxwing_pubsub::WebForm;
 
 pub(super) use decode::{DecodeError, decode_binary, decode_text};
-pub(super) use reply::{ChannelName, Status, close, error, gap, put_ok, reply};
+pub(super) use reply::{ChannelName, Status, close, error, error_with, gap, put_ok, reply};
 
 /// The topic of heartbeats. No channel has this name.
 pub(super) const CONTROL_TOPIC: &str = "phoenix";

@@ -45,6 +45,7 @@ fn claims(change: impl FnOnce(&mut Claims)) -> Claims {
         iat: None,
         namespace: Some("acme-1".to_owned()),
         info: None,
+        role: None,
         rights,
     };
     change(&mut claims);

@@ -265,6 +265,7 @@ mod tests {
             });
             let history_events = events(&["chat"]);
             let rule = v1::TopicRule {
+                state: None,
                 pattern,
                 join,
                 client_events,

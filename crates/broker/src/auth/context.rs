@@ -68,6 +68,11 @@ impl AuthContext {
         self.grant.as_ref()?.info.as_deref()
     }
 
+    /// Whether the client sent a token, which the node has verified.
+    pub fn is_token(&self) -> bool {
+        self.key_id() == Some("")
+    }
+
     /// The id of the client's key, or "" if the client sent a token.
     pub(crate) fn key_id(&self) -> Option<&str> {
         self.grant.as_ref().map(|grant| match &grant.principal {
@@ -285,8 +290,9 @@ impl AuthContext {
         self.grant.as_ref().is_some_and(|grant| grant.grants_parts)
     }
 
-    pub fn may_open_part(&self, channel: &str) -> Result<(), BrokerError> {
-        self.check(Action::Subscribe(channel.as_bytes()))
+    /// Checks only the client's right, and no rule of the topic.
+    pub fn may_subscribe_by_name(&self, topic: &str) -> Result<(), BrokerError> {
+        self.check(Action::Subscribe(topic.as_bytes()))
     }
 
     /// Whether the user was removed from the topic before the client authenticated.

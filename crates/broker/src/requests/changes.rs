@@ -55,7 +55,7 @@ impl Broker {
         }
         let usage = auth.usage().cloned();
         usage.iter().try_for_each(|usage| usage.subscribe(Some(&topic)))?;
-        let (mailbox, inactive) = subscribe(&shared, &topic);
+        let (mailbox, inactive) = subscribe(&shared, std::slice::from_ref(&topic));
         let inactive = Some(inactive);
         let presence = Arc::<PresenceSignal>::default();
         let watch = shared.replicator.watch(&topic, Watching::default(), presence.clone());
@@ -65,13 +65,15 @@ impl Broker {
 
 pub(super) fn subscribe(
     shared: &BrokerInner,
-    topic: &Topic,
+    topics: &[Topic],
 ) -> (Arc<Mailbox>, InactiveSubscriptions) {
     // No session has this id, so no publish excludes the mailbox.
     let mailbox = shared.router.open_mailbox(SessionId([0; 16]), Copies::One);
     mailbox.allow_bursts();
-    mailbox.subscriptions.lock().topics.insert(topic.clone());
-    let new = vec![(topic.clone(), true)];
+    for topic in topics {
+        mailbox.subscriptions.lock().topics.insert(topic.clone());
+    }
+    let new = topics.iter().map(|topic| (topic.clone(), true)).collect();
     let inactive = shared.router.subscribe(&mailbox, new, Vec::new(), Vec::new());
     (mailbox, inactive)
 }
@@ -91,7 +93,7 @@ impl TopicChanges {
         };
         if taken.is_err() {
             // The node has stood still for so long that the mailbox counts as stalled.
-            let (mailbox, inactive) = subscribe(&self.shared, &self.topic);
+            let (mailbox, inactive) = subscribe(&self.shared, std::slice::from_ref(&self.topic));
             self.shared.router.close_mailbox(&self.mailbox);
             self.mailbox = mailbox;
             self.activate(inactive).await;

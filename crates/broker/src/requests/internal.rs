@@ -15,28 +15,29 @@ use crate::{Broker, BrokerInner};
 
 pub(super) const INTERNAL: &str = "_waxwing";
 
-/// Receives the messages of an internal topic, until it is dropped.
+/// Receives the messages of internal topics in their order, until it is dropped.
 #[derive(Debug)]
 pub struct InternalSubscription {
     shared: Arc<BrokerInner>,
-    topic: Topic,
+    topics: Vec<Topic>,
     mailbox: Arc<Mailbox>,
 }
 
 impl Broker {
-    /// Returns when the members have confirmed the subscription. The topic must be valid.
-    pub async fn subscribe_internal(&self, topic: &str) -> InternalSubscription {
+    /// Returns when the members have confirmed the subscription. The topics must be valid.
+    pub async fn subscribe_internal(&self, topics: &[String]) -> InternalSubscription {
         let namespace = Namespace::parse_internal(INTERNAL).expect("the constant is valid");
-        let topic = self.shared.router.hasher().topic(&namespace, topic, TOPIC_LEN_CEILING);
-        let topic = topic.expect("the node has built the topic");
-        InternalSubscription::open(self.shared.clone(), topic).await
+        let hasher = self.shared.router.hasher();
+        let topics = topics.iter().map(|topic| hasher.topic(&namespace, topic, TOPIC_LEN_CEILING));
+        let topics = topics.collect::<Result<_, _>>().expect("the node has built the topics");
+        InternalSubscription::open(self.shared.clone(), topics).await
     }
 }
 
 impl InternalSubscription {
-    async fn open(shared: Arc<BrokerInner>, topic: Topic) -> Self {
-        let (mailbox, inactive) = subscribe(&shared, &topic);
-        let this = Self { shared, topic, mailbox };
+    async fn open(shared: Arc<BrokerInner>, topics: Vec<Topic>) -> Self {
+        let (mailbox, inactive) = subscribe(&shared, &topics);
+        let this = Self { shared, topics, mailbox };
         this.shared.until_members_known().await;
         let confirmed = this.shared.router.confirmed(inactive.version).await;
         this.shared.router.activate(&this.mailbox, inactive, &confirmed, Bytes::new());
@@ -53,7 +54,7 @@ impl InternalSubscription {
         };
         if poll_fn(|cx| self.mailbox.poll_entries(cx, usize::MAX, &mut take)).await.is_err() {
             // The mailbox has not been read for so long that it counts as stalled.
-            *self = Self::open(self.shared.clone(), self.topic.clone()).await;
+            *self = Self::open(self.shared.clone(), self.topics.clone()).await;
             taken.push(None);
         }
         taken

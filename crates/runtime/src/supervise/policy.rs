@@ -57,6 +57,8 @@ pub enum Task {
     HandlerCalls,
     /// One of the tasks for jobs and the outbox, with its name.
     Database(&'static str),
+    /// Sends the changes of some tables to their channels.
+    TableChanges,
     /// Serves the live parts of one namespace.
     LivePages,
     /// Sends handlers a `leave` for each client that has left.
@@ -169,6 +171,7 @@ impl Task {
             | Self::EndedClient
             | Self::HandlerCalls
             | Self::LivePages
+            | Self::TableChanges
             | Self::Overview
             | Self::TopicFollower
             | Self::Session(_)
@@ -209,6 +212,7 @@ impl Task {
             Self::IssuerKeys => "issuer-keys",
             Self::HandlerCalls => "handler-calls",
             Self::LivePages => "live-pages",
+            Self::TableChanges => "table-changes",
             Self::Database(_) => "database",
             Self::HandlerLeaves => "handler-leaves",
             Self::Overview => "overview",

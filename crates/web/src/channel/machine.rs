@@ -10,7 +10,7 @@ use super::{
 };
 use crate::phoenix::{
     CONTROL_TOPIC, ChannelName, ClientMessage, ClientPayload, Dialect, Status, Version, close,
-    error, reply,
+    error, error_with, reply,
 };
 use crate::refusal::Refusal;
 
@@ -187,6 +187,14 @@ impl Channels {
         let Channel { topic, join_ref, .. } = self.channels.remove(at);
         let name = ChannelName { topic: &wire_name(self.form, &topic), join_ref: Some(&join_ref) };
         Some(close(self.form, name))
+    }
+
+    /// Forgets a joined channel. Returns its `phx_error`, after which the client joins again.
+    pub(crate) fn fail(&mut self, topic: &str, why: &Refusal) -> Option<Bytes> {
+        let at = self.find(topic).ok().filter(|at| self.channels[*at].joining.is_none())?;
+        let Channel { topic, join_ref, .. } = self.channels.remove(at);
+        let name = ChannelName { topic: &wire_name(self.form, &topic), join_ref: Some(&join_ref) };
+        Some(error_with(self.form, name, why))
     }
 
     /// `phx_error` for every channel, which are then forgotten.

@@ -8,12 +8,13 @@
 //! | `key` | `presence.key` | key of this presence, if the client may choose it |
 //! | `since` | `broadcast.since` | where to continue: a position, time, age or number of messages |
 //! | | `broadcast.replay` | the newest messages since a time |
+//! | | `postgres_changes` | changed rows of tables |
 //! | `waxwing` | | the reply has facts about the node |
 //!
 //! `access_token` is the same for both.
 
 use bytes::Bytes;
-use serde::de::IgnoredAny;
+use waxwing_changes::Bindings;
 use waxwing_config::limits::KEY_LEN_CEILING;
 use waxwing_pubsub::history::Since;
 
@@ -64,6 +65,7 @@ fn phoenix(members: &Members<'_>) -> JoinOptions {
         since: since(members),
         replay: None,
         wants_node_facts: members.get("waxwing").unwrap_or(false),
+        changes: None,
     }
 }
 
@@ -74,11 +76,10 @@ fn since(members: &Members<'_>) -> Option<Box<str>> {
 }
 
 fn supabase(config: &Members<'_>) -> Result<JoinOptions, Refusal> {
-    let changes: Option<Vec<IgnoredAny>> = config.get("postgres_changes");
-    if changes.is_some_and(|changes| !changes.is_empty()) {
-        let message = "this server has no postgres_changes; remove them from the channel";
-        return Err(Refusal::for_good("no_postgres_changes", message));
-    }
+    let changes = Bindings::parse(config.raw("postgres_changes").unwrap_or_default());
+    let invalid =
+        |what: String| Refusal { message: what.into(), ..Refusal::for_good("invalid_changes", "") };
+    let changes = changes.map_err(invalid)?;
     let (broadcast, presence) = (config.object("broadcast"), config.object("presence"));
     // Older clients don't send `enabled`, and expect the list.
     let is_enabled = presence.get("enabled").unwrap_or(true);
@@ -92,6 +93,7 @@ fn supabase(config: &Members<'_>) -> Result<JoinOptions, Refusal> {
         since: since(&broadcast),
         replay: replay(&broadcast)?,
         wants_node_facts: false,
+        changes,
     })
 }
 
@@ -139,6 +141,7 @@ mod tests {
             since: Some("5m".into()),
             replay: None,
             wants_node_facts: true,
+            changes: None,
         };
         assert_eq!(parse(Dialect::Phoenix, payload), expected);
         let binary = JoinOptions::parse(Dialect::Phoenix, &ClientPayload::Bytes("{}".into()));

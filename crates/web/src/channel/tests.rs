@@ -318,8 +318,8 @@ fn impossible_joins_are_refused_for_good() {
         ("a", r#"["2","2","phoenix","phx_join",{}]"#, "topic_reserved"),
         (
             "realtime:a",
-            r#"["2","2","realtime:b","phx_join",{"config":{"postgres_changes":[{"event":"*"}]}}]"#,
-            "no_postgres_changes",
+            r#"["2","2","realtime:b","phx_join",{"config":{"postgres_changes":[{"event":"?"}]}}]"#,
+            "invalid_changes",
         ),
     ] {
         let mut client = connect(Version::V2);

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 use waxwing_base::types::Time;
 use waxwing_broker::{Attachment, AuthContext, PendingSubscribe, PendingWatch, RequestKind};
+use waxwing_changes::Bindings;
 use waxwing_handlers::Accepted;
 use waxwing_router::{Confirmed, TopicStart};
 
@@ -25,14 +26,14 @@ use crate::refusal::Refusal;
 use crate::session::{Tab, WebSession};
 
 /// A join that waits longer is refused. A client gives up after 10 s.
-const JOIN_TIME_MAX: Duration = Duration::from_secs(8);
+pub(super) const JOIN_TIME_MAX: Duration = Duration::from_secs(8);
 /// A refusal after this time is not delayed further.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone)]
 pub(super) struct WaitingJoin {
     pub(super) join: JoinStep,
-    since: Time,
+    pub(super) since: Time,
     /// The client's rate allows it.
     is_admitted: bool,
 }
@@ -57,6 +58,8 @@ pub(super) struct Subscribed {
 
 impl Client {
     pub(super) fn join(&mut self, join: JoinStep) {
+        // It replaces the channel that had these changes.
+        self.changes.remove(&join.topic);
         let since = self.shared.deps.clock.now();
         self.work().joins.push_back(WaitingJoin { join, since, is_admitted: false });
         self.start_joins();
@@ -94,13 +97,17 @@ impl Client {
             self.has_waited_for_token = true;
             return self.use_token(&token, Some(&waiting.join.topic)).map(|()| false);
         }
-        let Some(session) = &self.session else {
+        if self.session.is_none() {
             return if self.wait_for_token(waiting) {
                 Ok(true)
             } else {
                 self.open_session().map(|()| false)
             };
-        };
+        }
+        if self.join_changes(waiting)? {
+            return Ok(true);
+        }
+        let session = self.session.as_ref().ok_or_else(busy)?;
         let handler = session.join_handler(&waiting.join.topic, &waiting.join.payload)?;
         let payload = std::mem::take(&mut waiting.join.payload);
         match handler {
@@ -279,6 +286,7 @@ impl Client {
         if let Some(watch) = watch {
             session.begin_watch(watch);
         }
+        self.begin_changes(&join);
         if let Some(accepted) = accepted {
             self.begin_stay(&join.topic, *accepted);
         }
@@ -289,7 +297,8 @@ impl Client {
     pub(super) fn join_response(&self, options: &JoinOptions) -> Value {
         if self.form().is_of_supabase() {
             // The clients for Swift and Kotlin count as subscribed only after this member.
-            return json!({ "postgres_changes": [] });
+            let bindings = options.changes.as_ref().map_or(json!([]), Bindings::response);
+            return json!({ "postgres_changes": bindings });
         }
         if !options.wants_node_facts {
             return json!({});
@@ -343,6 +352,7 @@ impl Client {
     /// Ends what the client has in a topic. If it joins the topic again, its presence and its stay
     /// continue.
     pub(super) fn leave(&mut self, topic: &str) {
+        self.leave_changes(topic);
         if self.work.as_ref().is_some_and(|work| work.subscribing.iter().any(|it| **it == *topic)) {
             // The result of this join comes back here.
             return;

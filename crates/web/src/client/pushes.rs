@@ -41,7 +41,9 @@ impl Client {
             self.note_refusal(&refusal.of_request(RequestKind::Publish, &event.topic));
             return self.reply_or_report(&event.topic, event.reply, Err(refusal));
         }
-        let auth = self.session.as_ref().map(Attachment::auth);
+        // The broker refuses the events of a channel without a right to its topic.
+        let session = self.session.as_ref().filter(|_| !self.has_only_changes(&event.topic));
+        let auth = session.map(Attachment::auth);
         if let Some(handler) = auth.and_then(|it| it.event_handler(&event.topic, &event.event)) {
             self.publish_next();
             if let Err(refusal) = self.call_for_event(&event, &handler) {
@@ -253,6 +255,7 @@ impl Client {
         let auth = self.check_credential(Some(token))?;
         self.renew_session(&auth, joining)?;
         (self.identity, self.credential) = (Identity::Known(auth), Some(token.clone()));
+        self.renew_changes();
         self.end_token_wait();
         Ok(())
     }

@@ -33,7 +33,9 @@ const PROJECT_KEY: &str = "the client has only the key of a Supabase project, wh
 impl Client {
     /// Lets a join wait if its token may still arrive. Returns whether it does.
     pub(super) fn wait_for_token(&mut self, waiting: &WaitingJoin) -> bool {
+        // An early reply would promise changes that the node does not send yet.
         let may_wait = !self.has_waited_for_token
+            && waiting.join.options.changes.is_none()
             && self.identity == Identity::Unknown
             && self.form().is_of_supabase()
             && self.credential.as_ref().is_some_and(Credential::is_of_supabase_project);

@@ -56,7 +56,16 @@ pub(crate) fn close(form: WebForm, channel: ChannelName<'_>) -> Bytes {
 
 /// Ends a channel. The client joins again, with its newest token.
 pub(crate) fn error(form: WebForm, channel: ChannelName<'_>, reason: &str) -> Bytes {
-    let payload = serde_json::json!({ "reason": reason }).to_string();
+    error_with(form, channel, &serde_json::json!({ "reason": reason }))
+}
+
+/// Like `error`. `payload` must serialize to an object.
+pub(crate) fn error_with(
+    form: WebForm,
+    channel: ChannelName<'_>,
+    payload: &impl Serialize,
+) -> Bytes {
+    let payload = serde_json::to_string(payload).unwrap_or_else(|_| "{}".to_owned());
     end(form, channel, "phx_error", &payload)
 }
 

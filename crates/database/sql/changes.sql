@@ -1,0 +1,383 @@
+-- Changes of tables for the `postgres_changes` channels of Supabase clients. Triggers write each
+-- row to the outbox, and each node checks which of its clients may see the row.
+--
+-- Invariants:
+--
+-- - A policy or a filter runs only as the client's role, read-only, and can't leave this role.
+-- - No statement runs for two tokens. It would evaluate `(SELECT auth.uid())` only once.
+-- - The check for a token leaves no setting behind.
+-- - A filter runs only on rows that the policies allow.
+
+-- The id of the trigger `waxwing_roles_ID_read`, and of the internal topic `changes:ID`.
+CREATE TABLE IF NOT EXISTS waxwing.role_watches (
+  id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+  relation regclass NOT NULL,
+  namespace text NOT NULL,
+  roles text[] NOT NULL,
+  UNIQUE (namespace, relation)
+);
+
+-- Like `read_change`. Clients receive the JSON. Policies read the text of the record, because JSON
+-- loses differences, such as that between a JSON null and NULL.
+CREATE OR REPLACE FUNCTION waxwing.read_row()
+RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET TimeZone = 'UTC'
+SET DateStyle = 'ISO' SET IntervalStyle = 'postgres' SET extra_float_digits = 1
+SET bytea_output = 'hex' AS $$
+DECLARE
+  new_row text := to_json(NEW);
+  old_row text := to_json(OLD);
+  message text;
+BEGIN
+  IF greatest(octet_length(new_row), octet_length(old_row)) <= 1048576 THEN
+    message := concat('{"type":"', TG_OP, '","time":"',
+      to_char(clock_timestamp(), 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"'), '"',
+      ',"new":{"json":' || new_row || ',"text":' || to_json(concat(NEW)) || '}',
+      ',"old":{"json":' || old_row || ',"text":' || to_json(concat(OLD)) || '}', '}');
+  END IF;
+  message := set_config('waxwing.change',
+    CASE WHEN octet_length(message) <= 5242880 THEN message ELSE '"too_large"' END, true);
+  RETURN NULL;
+END $$;
+
+-- Like `changed`.
+CREATE OR REPLACE FUNCTION waxwing.row_changed()
+RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+  message text := current_setting('waxwing.change', true);
+  cleared text := set_config('waxwing.change', '', true);
+  w waxwing.role_watches;
+BEGIN
+  SELECT * INTO w FROM waxwing.role_watches WHERE id = TG_ARGV[0]::bigint;
+  IF NOT FOUND THEN
+    IF current_setting('transaction_isolation') = 'read committed' THEN
+      RETURN NULL;
+    END IF;
+    -- The watch is newer than the writer's snapshot. Its channels receive a gap.
+    w.id := TG_ARGV[0];
+    message := '';
+  ELSIF w.relation <> TG_RELID THEN
+    IF w.relation NOT IN (SELECT pg_partition_ancestors(TG_RELID)) THEN
+      RETURN NULL;
+    END IF;
+  END IF;
+  message := coalesce(nullif(message, ''), 'null');
+  INSERT INTO waxwing.outbox (namespace, topic, event, payload, size)
+  VALUES ('_waxwing', 'changes:' || w.id, 'change', message::json, octet_length(message));
+  PERFORM waxwing._wake('outbox');
+  RETURN NULL;
+END $$;
+
+-- Returns a JSON list with the results for the first viewers, which take half a second at most.
+--
+-- | request  | {"rows": [record], "viewers": [{"claims", "rows": [number], "filters"}]}    |
+-- | a filter | [{"column", "operator", "negated", "values"}]                               |
+-- | a result | {"rows": [number], "filters": [[number]]}, or {"reason", "error"}           |
+--
+-- The role has no access to this schema, so this function calls none of its others. `path` is the
+-- `search_path` for the policies' functions and the filters' operators.
+CREATE OR REPLACE FUNCTION waxwing._check_rows(
+  relation regclass, role name, path text, request json
+) RETURNS text LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+  stops timestamptz := clock_timestamp() + '500 ms';
+  records text[] := array(SELECT json_array_elements_text(request->'rows'));
+  total integer := cardinality(records);
+  has_policies boolean := row_security_active(relation);
+  type text;
+  alias text;
+  viewers integer;
+  claims text[];
+  candidates text[];
+  filters text[];
+  policies oid[];
+  condition text;
+  began timestamptz;
+  reason text;
+  seen integer[];
+  matched text;
+  results text[] := '{}';
+BEGIN
+  BEGIN
+    PERFORM set_config('role', 'none', true);
+    reason := 'unconfined';
+  EXCEPTION WHEN insufficient_privilege THEN
+  END;
+  IF reason IS NOT NULL OR current_user <> role THEN
+    RAISE 'the function for the role % was changed; call waxwing.watch again', role;
+  END IF;
+  SELECT format('%s.%I', relnamespace::regnamespace, relname), quote_ident(relname)
+  INTO type, alias FROM pg_class WHERE oid = relation;
+  SELECT count(*), array_agg(v->>'claims' ORDER BY place),
+    array_agg(translate(v->>'rows', '[]', '{}')::integer[]::text ORDER BY place),
+    array_agg((
+      SELECT format('WITH w AS MATERIALIZED (SELECT n, $1[n]::%s AS r '
+        'FROM pg_catalog.unnest($2) n) SELECT pg_catalog.array_to_string(ARRAY[', type) || string_agg((
+          SELECT format('pg_catalog.to_json(ARRAY(SELECT n FROM w WHERE %s))::pg_catalog.text',
+            coalesce(string_agg(format('%s((w.r).%I %s)',
+              CASE WHEN (c->>'negated')::boolean THEN 'NOT ' END, c->>'column',
+              CASE c->>'operator'
+                WHEN 'is' THEN 'IS ' || ('{"null": "NULL", "true": "TRUE", "false": "FALSE",
+                  "unknown": "UNKNOWN"}'::jsonb->>(c->'values'->>0))
+                WHEN 'in' THEN (SELECT 'IN (' || string_agg(quote_nullable(value), ',') || ')'
+                  FROM json_array_elements_text(c->'values'))
+                ELSE ('{"eq": "=", "neq": "<>", "lt": "<", "lte": "<=", "gt": ">", "gte": ">=",
+                  "isdistinct": "IS DISTINCT FROM", "like": "LIKE", "ilike": "ILIKE"}'::jsonb
+                  ->>(c->>'operator')) || ' ' || quote_nullable(c->'values'->>0)
+              END), ' AND '), 'true'))
+          FROM json_array_elements(f) c), ',' ORDER BY number) || '], '','')'
+      FROM json_array_elements(v->'filters') WITH ORDINALITY filter (f, number)
+    ) ORDER BY place)
+  INTO viewers, claims, candidates, filters
+  FROM json_array_elements(request->'viewers') WITH ORDINALITY viewer (v, place);
+  policies := array(SELECT oid FROM pg_policy
+    WHERE polrelid = relation AND polcmd IN ('r', '*') AND polqual IS NOT NULL AND EXISTS (
+      SELECT FROM unnest(polroles) r
+      WHERE CASE r WHEN 0 THEN true ELSE pg_has_role(r, 'USAGE') END));
+  -- A plan keeps the result of a function that reads the claims and is wrongly IMMUTABLE. That can
+  -- be any function that is not built in or written in C.
+  IF has_policies AND viewers > 1 AND EXISTS (
+    SELECT FROM pg_proc WHERE oid >= 16384 AND provolatile = 'i' AND prolang >= 14
+      AND pronamespace <> (SELECT oid FROM pg_namespace WHERE nspname = 'waxwing')
+  ) THEN
+    SET LOCAL plan_cache_mode = force_custom_plan;
+  END IF;
+  IF EXISTS (SELECT FROM pg_prepared_statements WHERE name = 'waxwing_visible') THEN
+    DEALLOCATE waxwing_visible;
+  END IF;
+
+  -- Other schemas could overload the functions below that take any type.
+  PERFORM set_config('search_path', path, true);
+  IF has_policies THEN
+    SELECT pg_catalog.format('(%s) AND %s',
+      coalesce(string_agg(e.qual, ' OR ') FILTER (WHERE p.polpermissive), 'false'),
+      coalesce(string_agg(e.qual, ' AND ') FILTER (WHERE NOT p.polpermissive), 'true'))
+    INTO condition
+    FROM pg_catalog.pg_policy p,
+      pg_catalog.format('(%s)', pg_get_expr(p.polqual, p.polrelid)) e (qual)
+    WHERE p.oid = ANY (policies);
+    EXECUTE pg_catalog.format('PREPARE waxwing_visible (integer[]) AS SELECT ARRAY(SELECT w.n FROM '
+      '(SELECT pg_catalog.unnest(%L::%s[]) AS r, pg_catalog.generate_series(1, %s) AS n '
+      'OFFSET 0) w WHERE CASE WHEN w.n = ANY ($1) THEN '
+      'EXISTS (SELECT FROM pg_catalog.unnest(ARRAY[w.r]) %s WHERE %s) END)',
+      records, type, total, alias, condition);
+  END IF;
+  FOR i IN 1..viewers LOOP
+    began := clock_timestamp();
+    EXIT WHEN i > 1 AND began > stops;
+    BEGIN
+      reason := 'policy_failed';
+      matched := set_config('request.jwt.claims', claims[i], true);
+      IF has_policies THEN
+        EXECUTE 'EXECUTE waxwing_visible(''' || candidates[i] || ''')' INTO seen;
+      ELSE
+        seen := candidates[i];
+      END IF;
+      reason := 'invalid_filter';
+      matched := '';
+      IF filters[i] IS NOT NULL AND (total = 0 OR pg_catalog.cardinality(seen) > 0) THEN
+        EXECUTE filters[i] INTO matched USING records, seen;
+      END IF;
+      IF clock_timestamp() - began > interval '1 s' THEN
+        RAISE query_canceled;
+      END IF;
+      results[i] :=
+        pg_catalog.format('{"rows":%s,"filters":[%s]}', pg_catalog.to_json(seen), matched);
+      -- A policy may keep the user in a setting. The rollback removes it before the next token.
+      RAISE SQLSTATE 'WX200';
+    EXCEPTION WHEN query_canceled THEN
+      results[i] := '{"reason":"policy_slow","error":"the check took more than 1 s"}';
+    WHEN OTHERS OR assert_failure THEN
+      IF results[i] IS NULL THEN
+        results[i] := pg_catalog.json_build_object('reason', reason, 'error', left(SQLERRM, 300));
+      END IF;
+    END;
+  END LOOP;
+  IF has_policies THEN
+    DEALLOCATE waxwing_visible;
+  END IF;
+  RETURN '[' || pg_catalog.array_to_string(results, ',') || ']';
+END $$;
+
+-- The name of the function that calls `_check_rows` as a role. It is SECURITY DEFINER, because
+-- PostgreSQL refuses RESET ROLE only there.
+CREATE OR REPLACE FUNCTION waxwing._as_role(role text) RETURNS text LANGUAGE sql IMMUTABLE AS $$
+  SELECT '_as_' || left(encode(sha256(convert_to(role, 'UTF8')), 'hex'), 32)
+$$;
+
+-- Creates these functions for the roles of all watches, and drops the others.
+CREATE OR REPLACE FUNCTION waxwing._update_roles(wanted text[]) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  stale record;
+  role text;
+  may_create boolean;
+BEGIN
+  FOR stale IN SELECT p.proname, r.rolname FROM pg_proc p JOIN pg_roles r ON r.oid = p.proowner
+    WHERE p.pronamespace = 'waxwing'::regnamespace AND p.proname ~ '^_as_[0-9a-f]{32}$'
+      AND NOT (p.prosecdef AND p.proname = waxwing._as_role(r.rolname)
+        AND EXISTS (SELECT FROM waxwing.role_watches w WHERE r.rolname::text = ANY (w.roles)))
+  LOOP
+    EXECUTE format('DROP FUNCTION waxwing.%I', stale.proname);
+    IF stale.rolname <> current_user THEN
+      EXECUTE format('REVOKE EXECUTE ON FUNCTION waxwing._check_rows FROM %I', stale.rolname);
+    END IF;
+  END LOOP;
+  FOREACH role IN ARRAY wanted LOOP
+    CONTINUE WHEN to_regproc('waxwing.' || waxwing._as_role(role)) IS NOT NULL;
+    may_create := has_schema_privilege(role, 'waxwing', 'CREATE');
+    EXECUTE format('CREATE FUNCTION waxwing.%I(regclass, text, json) RETURNS text LANGUAGE sql '
+      'SECURITY DEFINER RETURN waxwing._check_rows($1, %L, $2, $3)', waxwing._as_role(role), role);
+    -- A new owner needs the right CREATE.
+    EXECUTE format('REVOKE ALL ON FUNCTION waxwing.%1$I FROM PUBLIC;'
+      'GRANT EXECUTE ON FUNCTION waxwing._check_rows TO %2$I;'
+      || CASE WHEN may_create THEN '' ELSE 'GRANT CREATE ON SCHEMA waxwing TO %2$I;' END
+      || 'ALTER FUNCTION waxwing.%1$I OWNER TO %2$I;'
+      || CASE WHEN may_create THEN '' ELSE 'REVOKE CREATE ON SCHEMA waxwing FROM %2$I' END,
+      waxwing._as_role(role), role);
+  END LOOP;
+END $$;
+
+-- The half of `watch` and `unwatch` that needs the rights of the schema's owner. Returns the id of
+-- the watch. Without roles, deletes it; with NULL, in all namespaces.
+CREATE OR REPLACE FUNCTION waxwing.store_roles(relation regclass, roles text[], namespace text)
+RETURNS SETOF bigint LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+#variable_conflict use_variable
+DECLARE
+  role text;
+  member name;
+BEGIN
+  PERFORM waxwing._check_owner(relation);
+  namespace := CASE WHEN roles IS NOT NULL THEN waxwing._granted(namespace) END;
+  roles := coalesce(roles, '{}');
+  FOREACH role IN ARRAY roles LOOP
+    IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname::text = role) THEN
+      PERFORM waxwing._refuse(404, format('there is no role %L', role),
+        'check the name, or create it with CREATE ROLE');
+    END IF;
+    FOREACH member IN ARRAY ARRAY[waxwing._caller(), current_user] LOOP
+      IF NOT pg_has_role(member, role, 'USAGE') THEN
+        PERFORM waxwing._refuse(403, format('the role %I lacks the rights of %I', member, role),
+          format('run: GRANT %I TO %I; the role also needs INHERIT', role, member));
+      END IF;
+    END LOOP;
+  END LOOP;
+  PERFORM pg_advisory_xact_lock(7400, 1);
+  DELETE FROM waxwing.role_watches w WHERE NOT EXISTS (SELECT FROM pg_class WHERE oid = w.relation);
+  IF roles = '{}' THEN
+    RETURN QUERY DELETE FROM waxwing.role_watches w
+    WHERE w.relation = relation AND w.namespace = coalesce(namespace, w.namespace) RETURNING w.id;
+  ELSE
+    RETURN QUERY INSERT INTO waxwing.role_watches AS w (relation, namespace, roles)
+    VALUES (relation, namespace, roles)
+    ON CONFLICT ON CONSTRAINT role_watches_namespace_relation_key
+    DO UPDATE SET roles = excluded.roles RETURNING w.id;
+  END IF;
+  PERFORM waxwing._update_roles(roles);
+END $$;
+
+-- The description of a table for a role. NULL if the watch does not work for this role. Channels
+-- end when it changes, so it has all that their rights and rows depend on, except the policies.
+CREATE OR REPLACE FUNCTION waxwing._describe(w waxwing.role_watches, role text)
+RETURNS json LANGUAGE plpgsql STABLE AS $$
+DECLARE
+  names name[] := ARRAY['waxwing_roles_' || w.id || '_read', 'waxwing_roles_' || w.id || '_store'];
+BEGIN
+  RETURN (
+    SELECT json_build_object('id', w.id, 'schema', n.nspname, 'name', c.relname,
+      'triggers', t.versions, 'has_policies', c.relrowsecurity,
+      'has_old_rows', c.relreplident = 'f', 'is_partitioned', c.relkind = 'p', 'columns', array(
+        SELECT json_build_object('name', a.attname, 'number', a.attnum, 'type', y.typname,
+          'is_readable', has_schema_privilege(r.oid, n.oid, 'USAGE')
+            AND has_column_privilege(r.oid, c.oid, a.attnum, 'SELECT'),
+          'is_key', EXISTS (SELECT FROM pg_constraint
+            WHERE conrelid = c.oid AND contype = 'p' AND a.attnum = ANY (conkey)),
+          'is_plain', y.typnamespace = 'pg_catalog'::regnamespace AND NOT EXISTS (
+            SELECT FROM pg_collation WHERE oid = a.attcollation AND NOT collisdeterministic))
+        FROM pg_attribute a JOIN pg_type y ON y.oid = a.atttypid
+        WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum))
+    FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace, pg_roles r, LATERAL (
+      SELECT count(*) FILTER (WHERE tgparentid = 0) AS count, sum(version)::text AS versions,
+        bool_and(tgenabled IN ('O', 'A')) AS are_enabled
+      FROM (
+        SELECT 0::oid AS tgparentid, tgenabled, xmin::text::bigint AS version FROM pg_trigger
+        WHERE tgrelid = c.oid AND tgname = ANY (names)
+        UNION ALL
+        SELECT tgparentid, tgenabled, xmin::text::bigint FROM pg_trigger
+        WHERE c.relkind = 'p' AND tgname = ANY (names) AND tgparentid <> 0
+      ) of_all_partitions
+    ) t
+    WHERE c.oid = w.relation AND r.rolname = role::name AND role = ANY (w.roles)
+      AND t.count = 2 AND t.are_enabled
+      -- A trigger does not receive the value of a virtual column.
+      AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attgenerated = 'v'));
+END $$;
+
+-- Describes the tables that match a list of [schema, table]. null matches all names.
+CREATE OR REPLACE FUNCTION waxwing.changes_tables(in_namespace text, role text, names text)
+RETURNS json LANGUAGE plpgsql STABLE SET jit = off AS $$
+BEGIN
+  RETURN to_json(array(
+    SELECT described FROM (
+      SELECT waxwing._describe(w, role) AS described FROM waxwing.role_watches w
+      JOIN pg_class c ON c.oid = w.relation JOIN pg_namespace n ON n.oid = c.relnamespace
+      WHERE w.namespace = in_namespace AND EXISTS (
+        SELECT FROM json_array_elements(names::json) name
+        WHERE coalesce(name->>0 = n.nspname, true) AND coalesce(name->>1 = c.relname, true))
+      ORDER BY w.id OFFSET 0
+    ) watched WHERE described IS NOT NULL));
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._check_as(
+  in_namespace text, role text, watch bigint, request json, path text
+) RETURNS json LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+DECLARE
+  w waxwing.role_watches;
+  results text;
+  error text;
+BEGIN
+  SELECT * INTO w FROM waxwing.role_watches
+  WHERE id = watch AND namespace = in_namespace AND role = ANY (roles);
+  IF FOUND THEN
+    BEGIN
+      SET LOCAL transaction_read_only = on;
+      EXECUTE format('SELECT CASE WHEN set_config(''role'', $1, true) IS NOT NULL '
+        'THEN waxwing.%I($2, $3, $4) END', waxwing._as_role(role))
+      INTO results USING role, w.relation, path, request;
+      -- The rollback of this block undoes the role, and all settings that a policy has made.
+      RAISE SQLSTATE 'WX200';
+    EXCEPTION WHEN OTHERS OR query_canceled OR assert_failure THEN
+      error := CASE WHEN results IS NULL THEN left(SQLERRM, 300) END;
+    END;
+  END IF;
+  -- The description comes last, so it shows each change that has affected the check.
+  RETURN json_build_object(
+    'table', waxwing._describe(w, role), 'viewers', results::json, 'error', error);
+END $$;
+
+-- Runs `_check_rows` as a role. Unlike the other functions, it keeps the node's `search_path`.
+CREATE OR REPLACE FUNCTION waxwing.changes_check(
+  namespace text, role text, watch text, request text
+) RETURNS json LANGUAGE sql
+RETURN waxwing._check_as(namespace, role, watch::bigint, request::json,
+  pg_catalog.current_setting('search_path'));
+
+-- Has the arguments of Supabase's `realtime.send`, and like it, never fails the caller's write.
+-- Its triggers run as the schema's owner, while the session has the role of a user.
+CREATE OR REPLACE FUNCTION waxwing.realtime_send(
+  payload jsonb, event text, topic text, private boolean DEFAULT true, namespace text DEFAULT NULL
+) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+  hint text;
+BEGIN
+  IF has_table_privilege('waxwing.outbox', 'INSERT') THEN
+    namespace := coalesce(namespace, (SELECT m.namespace FROM waxwing.meta m));
+    PERFORM waxwing._check_name('namespace', namespace);
+    PERFORM waxwing._publish(namespace, topic, event, payload::json);
+  ELSE
+    PERFORM waxwing.publish(topic, event, payload::json, namespace);
+  END IF;
+EXCEPTION WHEN OTHERS THEN
+  GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
+  RAISE WARNING 'waxwing.realtime_send has sent nothing: %',
+    concat_ws('; ', SQLERRM, nullif(hint, ''));
+END $$;
