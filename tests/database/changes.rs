@@ -111,7 +111,8 @@ impl Page {
     /// A frame of the latest join.
     fn frame(&self, reference: impl Into<Value>, event: &str, payload: Value) -> Value {
         let topic = format!("realtime:{}", self.channel);
-        json!([self.joins.to_string(), reference.into(), topic, event, payload])
+        let join_ref = self.joins.to_string().into();
+        Value::Array(vec![join_ref, reference.into(), topic.into(), event.into(), payload])
     }
 
     /// Returns the next frame, except for the end of an earlier join.
