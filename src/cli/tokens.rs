@@ -104,8 +104,7 @@ fn now_s() -> u64 {
 
 fn mint(args: MintArgs, globals: &Globals) -> anyhow::Result<()> {
     if args.rights.is_empty() && args.role.is_none() {
-        let what =
-            "the token would have no rights; add --publish, --subscribe, --presence or --lease";
+        let what = "the token would have no rights; add --publish, --subscribe, --presence, --lease or --role";
         return Err(Usage(what.to_owned()).into());
     }
     let (issuer, signer) = match args.issuer.zip(args.sign_with) {

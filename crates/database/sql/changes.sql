@@ -261,6 +261,10 @@ BEGIN
       END IF;
     END LOOP;
   END LOOP;
+  IF roles <> '{}' AND NOT (SELECT relrowsecurity FROM pg_class WHERE oid = relation) THEN
+    RAISE WARNING 'the table % has no row security, so these roles receive all its rows', relation
+      USING HINT = format('to limit them, run: ALTER TABLE %s ENABLE ROW LEVEL SECURITY', relation);
+  END IF;
   PERFORM pg_advisory_xact_lock(7400, 1);
   DELETE FROM waxwing.role_watches w WHERE NOT EXISTS (SELECT FROM pg_class WHERE oid = w.relation);
   IF roles = '{}' THEN

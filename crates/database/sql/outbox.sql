@@ -84,7 +84,7 @@ BEGIN
       AND pg_has_role(waxwing._caller(), relowner, 'USAGE')
   ) THEN
     PERFORM waxwing._refuse(403, format('%s is not a table of the role %I', relation,
-      waxwing._caller()), 'name a table of the application, and run this as its owner');
+      waxwing._caller()), 'name a table of the application, not a view, and run this as its owner');
   END IF;
 END $$;
 
@@ -103,7 +103,7 @@ BEGIN
   WHERE NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = relation AND attname = c AND attnum > 0);
   IF FOUND THEN
     PERFORM waxwing._refuse(400, format('the table %s has no column %L', relation, missing),
-      'correct the topic or the list of columns');
+      'correct the topic or the list of columns; for postgres_changes, write roles => ''{ROLE}''');
   END IF;
   DELETE FROM waxwing.watches w WHERE NOT EXISTS (SELECT FROM pg_class WHERE oid = w.relation);
   INSERT INTO waxwing.watches AS w (relation, namespace, topic, columns, keys)
