@@ -339,7 +339,7 @@ fn refused_second_join_ends_first_channel() {
     client.send(r#"["1","1","realtime:a","phx_join",{}]"#);
     client.joined(1);
     let changes =
-        r#"["2","2","realtime:a","phx_join",{"config":{"postgres_changes":[{"event":"*"}]}}]"#;
+        r#"["2","2","realtime:a","phx_join",{"config":{"postgres_changes":[{"event":"?"}]}}]"#;
     let answers = client.send(changes);
     assert_eq!(answers[0], "leave a");
     assert_eq!(answers[3], r#"later ["1","1","realtime:a","phx_close",{}]"#);
