@@ -448,6 +448,73 @@ async fn writer_with_snapshot_before_watch_causes_gap() {
 }
 
 #[tokio::test]
+async fn unseen_changes_end_the_channel() {
+    let (app, shop) = start().await;
+    shop.run(
+        "CREATE TABLE logs (id int) PARTITION BY RANGE (id); GRANT SELECT ON logs TO authenticated;
+         CREATE TABLE all_logs PARTITION OF logs DEFAULT;
+         SELECT waxwing.watch('logs', roles => '{authenticated}')",
+    )
+    .await;
+    let mut ann = Page::subscribed(&app, "ann", all_of("logs")).await;
+    shop.run(
+        "ALTER TABLE all_logs DISABLE TRIGGER USER; INSERT INTO logs VALUES (1);
+         ALTER TABLE all_logs ENABLE TRIGGER USER; INSERT INTO logs VALUES (2)",
+    )
+    .await;
+    ann.expect_end("table_changed").await;
+
+    // The dispatcher is on the other side of a network partition.
+    ann.subscribe(all_of("logs")).await;
+    app.sql.run("UPDATE waxwing.meta SET dispatcher = 'far/1', until = now() + '1 h'").await;
+    ann.expect_end("changes_lost").await;
+}
+
+#[tokio::test]
+async fn slow_patterns_and_joins_spare_other_channels() {
+    let (app, shop) = start().await;
+    let mut plain = Vec::new();
+    for user in ["ann", "bob", "max", "eve"] {
+        plain.push(Page::subscribed(&app, user, all_of("todos")).await);
+    }
+    let pattern = || todos_with("filter", "title=like.%");
+    let slow = join_all(["x", "y"].map(|user| Page::subscribed(&app, user, pattern()))).await;
+    shop.run(
+        "INSERT INTO todos SELECT -n, author, 'SELECT pg_sleep(1.1);'
+           FROM unnest('{x,y}'::text[]) WITH ORDINALITY _ (author, n);
+         INSERT INTO todos SELECT n, author
+           FROM unnest('{ann,bob,max,eve}'::text[]) WITH ORDINALITY _ (author, n)",
+    )
+    .await;
+    for (id, page) in (1..).zip(&mut plain) {
+        page.expect_row(id).await;
+    }
+    for mut page in slow {
+        page.expect_end("policy_slow").await;
+    }
+
+    shop.run(
+        "CALL create_table('notes'); CREATE TABLE teams (); GRANT SELECT ON teams TO authenticated;
+         ALTER POLICY own ON notes USING (EXISTS (SELECT FROM teams))",
+    )
+    .await;
+    let mut joining = join_all((0..6).map(|_| Page::of(&app, "ann"))).await;
+    shop.run("BEGIN; LOCK teams").await;
+    let joins = join_all(joining.iter_mut().map(|page| page.join(all_of("notes"))));
+    let meanwhile = async {
+        let waiting = "SELECT count(*) FROM pg_locks WHERE NOT granted";
+        app.sql.until(waiting, "1").await;
+        app.sql.run("INSERT INTO todos VALUES (9, 'ann')").await;
+        plain[0].expect_row(9).await;
+        let waiting = app.sql.text(waiting).await;
+        shop.run("COMMIT").await;
+        waiting
+    };
+    let (_, waiting) = tokio::join!(joins, meanwhile);
+    assert!(matches!(&*waiting, "0" | "1"), "{waiting} connections wait for the lock");
+}
+
+#[tokio::test]
 async fn topic_needs_its_own_right() {
     let (app, shop) = start().await;
     let rights = json!({"subscribe": ["*"], "publish": ["*"]});

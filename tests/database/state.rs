@@ -160,7 +160,7 @@ async fn answer_commits_completely_or_not_at_all() {
             last,
         ]})
     };
-    let ignored = json!({"type": "push", "event": "nobody"});
+    let ignored = json!({"type": "push", "event": "ignored"});
     for (event, last, expected) in [
         ("try", json!({"type": "dance"}), "effect 5"),
         ("try", json!({"type": "job", "queue": "a b"}), "'a b' is invalid"),

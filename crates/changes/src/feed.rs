@@ -112,6 +112,10 @@ impl Running {
                     if self.ends_unused() {
                         return Ok(());
                     }
+                    // Otherwise the gap would come only when the partition ends.
+                    if self.shared.deps.dispatcher.misses_messages() {
+                        return Err(ChangesError::Lost);
+                    }
                     let current = self.shared.tables(namespace, role, names).await?;
                     let is_changed = |it: &&Table| !tables.contains(it) || !current.contains(it);
                     if let Some(table) = tables.iter().chain(&current).find(is_changed) {

@@ -37,6 +37,8 @@ const UNSERVED_MAX: usize = 100;
 /// The time between two polls doubles from the first to the second while there is no work.
 pub(crate) const POLL_MIN: Duration = Duration::from_millis(1);
 pub(crate) const POLL_MAX: Duration = Duration::from_millis(100);
+const LEAD: &str = "SELECT waxwing._lead($1, $2, $3),
+    (SELECT split_part(dispatcher, '/', 1) FROM waxwing.meta WHERE until > now())";
 /// Pause after a failed call to the database.
 pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
@@ -98,6 +100,8 @@ pub(crate) struct Shared {
 struct State {
     /// The end of this node's role. `None` after it has resigned.
     until: Option<Time>,
+    /// The name of another node that has the role.
+    other: Option<String>,
     /// The last error of each task.
     errors: BTreeMap<&'static str, DatabaseError>,
     unserved: BTreeMap<QueueName, (String, Time)>,
@@ -143,6 +147,13 @@ impl Dispatcher {
             }
             _ => Ok(&self.0.for_requests),
         }
+    }
+
+    /// Whether a node that this one can't reach publishes the outbox.
+    pub fn misses_messages(&self) -> bool {
+        let Some(other) = self.0.state.lock().other.clone() else { return false };
+        let members = self.0.deps.membership.members();
+        !members.iter().any(|it| it.name.as_str() == other && it.state != MemberState::Down)
     }
 
     /// Gives the role up for good. The node still stores the results of its calls.
@@ -250,9 +261,12 @@ impl Shared {
         let arguments: [Argument<'_>; 3] =
             [(&self.me, Type::TEXT), (&cluster, Type::TEXT), (&wait, Type::FLOAT8)];
         let (had_role, sent) = (self.has_role(), self.deps.clock.now());
-        let rows = self.database.rows("SELECT waxwing._lead($1, $2, $3)", &arguments).await?;
+        let rows = self.database.rows(LEAD, &arguments).await?;
         let has_role = rows.first().is_some_and(|row| row.get(0));
-        self.state.lock().until = has_role.then(|| sent + ROLE_TIME);
+        let other = rows.first().filter(|_| !has_role).and_then(|row| row.get(1));
+        let mut state = self.state.lock();
+        (state.until, state.other) = (has_role.then(|| sent + ROLE_TIME), other);
+        drop(state);
         if has_role && !had_role {
             log::info!("this node is the dispatcher");
             self.new_jobs.notify_one();
