@@ -16,6 +16,7 @@ mod isolation;
 mod jobs;
 mod limits;
 mod outbox;
+mod rounds;
 mod schema;
 mod state;
 mod state_operators;
