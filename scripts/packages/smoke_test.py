@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "checks"))
 from nodes import ENVIRONMENT, Failed, free_base, wait_until
 
 TOPIC, TEXT, PERSON = "room:1", "hello from the package", "alice"

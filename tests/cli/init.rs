@@ -1,4 +1,4 @@
-//! `waxwing init` and `waxwing app`. scripts/deploy-test.sh runs the generated files.
+//! `waxwing init` and `waxwing app`. scripts/checks/deploy-test.sh runs the generated files.
 
 use std::collections::BTreeMap;
 use std::fs;

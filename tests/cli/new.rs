@@ -1,4 +1,4 @@
-//! `waxwing new`. scripts/web-clients/starters.mjs runs the applications.
+//! `waxwing new`. scripts/checks/web-clients/starters.mjs runs the applications.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -63,7 +63,7 @@ pub(crate) fn package(mut arguments: &[&str]) -> Result<()> {
     if records {
         let commit = command("git rev-parse --short HEAD").read()?;
         let folder = format!("testdata/released/{}-{commit}", env!("CARGO_PKG_VERSION"));
-        return python().arg("scripts/released_state.py").arg(&binaries[0]).arg(folder).replace();
+        return python().arg("scripts/checks/released_state.py").arg(&binaries[0]).arg(folder).replace();
     }
     command("scripts/packages/build.sh").arg(out).args(binaries).replace()
 }

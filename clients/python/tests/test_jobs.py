@@ -220,7 +220,7 @@ history_events = ["*"]
 
 @pytest.fixture
 def postgres(monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
-    monkeypatch.syspath_prepend(REPOSITORY / "scripts")
+    monkeypatch.syspath_prepend(REPOSITORY / "scripts/checks")
     with import_module("postgres").temporary_postgres(fsync="off") as database:
         yield database
 

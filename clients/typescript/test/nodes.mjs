@@ -7,9 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-import { HOST, PORTS_PER_NODE, freePorts, run, startNodes } from '../../../scripts/nodes.mjs';
+import { HOST, PORTS_PER_NODE, freePorts, run, startNodes } from '../../../scripts/checks/nodes.mjs';
 
-export { until } from '../../../scripts/nodes.mjs';
+export { until } from '../../../scripts/checks/nodes.mjs';
 
 /** The program to test: `WAXWING_BIN`, or the one that cargo has built. */
 const program =
@@ -114,7 +114,7 @@ import sys
 with temporary_postgres(fsync="off") as server:
     print(server.url, flush=True)
     sys.stdin.read()`;
-  const cwd = fileURLToPath(new URL('../../../scripts', import.meta.url));
+  const cwd = fileURLToPath(new URL('../../../scripts/checks', import.meta.url));
   const child = spawn(process.env.PYTHON ?? 'python3', ['-c', code], { cwd, stdio: ['pipe', 'pipe', 'inherit'] });
   const ended = once(child, 'exit');
   const stop = async () => {

@@ -96,7 +96,7 @@ struct Args {
     #[arg(long, value_name = "PROGRAM", default_value = "nats-server-new")]
     nats_new: PathBuf,
     /// Server of Socket.IO
-    #[arg(long, value_name = "PROGRAM", default_value = "scripts/clients/socketio_load.js")]
+    #[arg(long, value_name = "PROGRAM", default_value = "scripts/checks/clients/socketio_load.js")]
     socket_io: PathBuf,
     /// Program of Bun
     #[arg(long, value_name = "PROGRAM", default_value = "bun")]

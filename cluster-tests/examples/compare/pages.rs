@@ -1,4 +1,4 @@
-//! Pages for the measurements in `scripts/measurements`, which start the nodes and this program.
+//! Pages for the measurements in `scripts/bench/measurements`, which start the nodes and this program.
 //! The pages report with lines on the standard output, and run until the standard input ends.
 
 use std::collections::VecDeque;

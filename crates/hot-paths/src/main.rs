@@ -1,4 +1,4 @@
-//! Runs one hot path of a node on fixed input. `scripts/instructions.py` counts the instructions.
+//! Runs one hot path of a node on fixed input. `scripts/checks/instructions.py` counts the instructions.
 //!
 //! The crates of a node take too long to build, so this program includes the files that it needs.
 

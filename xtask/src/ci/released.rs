@@ -117,7 +117,7 @@ fn manifest(released: &str, current: &str, name: &str) -> String {
 pub(super) fn interface() -> Result<()> {
     Release::all()?.iter().try_for_each(|release| {
         let released = release.files.join("interface.txt");
-        script("scripts/interface.py").arg(node()).arg("--released").arg(released).run()
+        script("scripts/checks/interface.py").arg(node()).arg("--released").arg(released).run()
     })
 }
 
@@ -126,14 +126,14 @@ pub(super) fn upgrade() -> Result<()> {
         if fs::read(release.program())? == fs::read(node())? {
             return Err(Error::other(format!("{} is a released program", node().display())));
         }
-        script("scripts/upgrade.py").args([release.program(), node(), release.files]).run()
+        script("scripts/checks/upgrade.py").args([release.program(), node(), release.files]).run()
     })
 }
 
 pub(super) fn clients() -> Result<()> {
     Release::extracted()?.filter(|release| release.sources().join("clients").exists()).try_for_each(
         |release| {
-            python_script("scripts/released_clients.py").args([node(), release.sources()]).run()
+            python_script("scripts/checks/released_clients.py").args([node(), release.sources()]).run()
         },
     )
 }

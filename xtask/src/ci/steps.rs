@@ -53,7 +53,7 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("deny", "licences, sources and advisories of dependencies", deny),
     step("build", "build the program, the examples and the tests", check::build_all)
         .lanes(&[Cargo]),
-    step("instructions", "instruction counts of the hot paths", || run("scripts/instructions.py"))
+    step("instructions", "instruction counts of the hot paths", || run("scripts/checks/instructions.py"))
         .needs(&["apt"])
         .last(),
     step("script-lints", "format, lints and types of Python scripts", script_lints)
@@ -63,7 +63,7 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("tests", "all tests of the workspace", || run("cargo xtask test"))
         .needs(&["build", "apt"])
         .lanes(&[Cargo, First, Second]),
-    step("balancer", "a rolling restart behind haproxy", || python("scripts/balancer.py"))
+    step("balancer", "a rolling restart behind haproxy", || python("scripts/checks/balancer.py"))
         .needs(TOOLS)
         .lanes(&[Cargo, First, Second]),
     step("released-programs", "build the released programs", released::build)
@@ -72,16 +72,16 @@ pub(crate) const STEPS: &[CiStep] = &[
         .idle(),
     step("lints", "format and clippy", lints).lanes(&[Cargo]).idle(),
     step("docs", "the documentation of the code", docs).lanes(&[Cargo]).idle(),
-    step("clients", "clients of other projects", || run("scripts/clients.sh"))
+    step("clients", "clients of other projects", || run("scripts/checks/clients.sh"))
         .needs(TOOLS)
         .lanes(&[First]),
-    step("containers", "docker-compose.yml", || with_node("scripts/compose-test.sh"))
+    step("containers", "docker-compose.yml", || with_node("scripts/checks/compose-test.sh"))
         .needs(TOOLS)
         .lanes(&[First]),
     step("python", "the Python client", || run("clients/python/scripts/check.sh"))
         .needs(TOOLS)
         .lanes(&[First]),
-    step("cluster", "a full disk, two groups, TLS", || python("scripts/cluster_checks.py"))
+    step("cluster", "a full disk, two groups, TLS", || python("scripts/checks/cluster_checks.py"))
         .needs(TOOLS)
         .lanes(&[First]),
     step("viewers", "calls and deltas for 300 viewers of a live page", viewers)
@@ -90,7 +90,7 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("released-clients", "the released clients with this program", released::clients)
         .needs(&["released-sources", "build", "pip", "npm"])
         .lanes(&[First]),
-    step("deployment", "the deployment files", || with_node("scripts/deploy-test.sh"))
+    step("deployment", "the deployment files", || with_node("scripts/checks/deploy-test.sh"))
         .needs(TOOLS)
         .lanes(&[First]),
     step("interface", "released commands, options, routes and metrics", released::interface)
@@ -99,7 +99,7 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("jobs", "jobs and state under faults; row policies", database_faults)
         .needs(&["build", "pip"])
         .lanes(&[First]),
-    step("browsers", "phoenix.js, supabase-js, pages", || with_node("scripts/web-clients/run.mjs"))
+    step("browsers", "phoenix.js, supabase-js, pages", || with_node("scripts/checks/web-clients/run.mjs"))
         .needs(TOOLS)
         .lanes(&[Second]),
     step("handlers", "handlers in Python, JavaScript and PHP", handlers)
@@ -157,11 +157,11 @@ const DEBIAN: &[Need] = &[
 ];
 
 /// The scripts that have type annotations and follow the rules of the Python client.
-const TYPED_SCRIPTS: &str = "scripts/nodes.py scripts/bench.py scripts/measurements \
-    scripts/postgres.py scripts/database_faults.py scripts/state_faults.py scripts/database_run \
-    scripts/cluster_checks.py scripts/deploy_nodes.py scripts/released_clients.py \
-    scripts/changes_policies.py scripts/deploy_generated.py scripts/web-clients/python_clients.py \
-    scripts/web-clients/python_changes.py";
+const TYPED_SCRIPTS: &str = "scripts/checks/nodes.py scripts/bench/run.py scripts/bench/measurements \
+    scripts/checks/postgres.py scripts/checks/database_faults.py scripts/checks/state_faults.py scripts/checks/database_run \
+    scripts/checks/cluster_checks.py scripts/checks/deploy_nodes.py scripts/checks/released_clients.py \
+    scripts/checks/changes_policies.py scripts/checks/deploy_generated.py scripts/checks/web-clients/python_clients.py \
+    scripts/checks/web-clients/python_changes.py";
 
 pub(super) fn node() -> PathBuf {
     target("debug/waxwing")
@@ -203,7 +203,7 @@ fn pip() -> Result<()> {
 }
 
 fn npm() -> Result<()> {
-    ["clients/typescript", "examples/handlers", "scripts/clients", "scripts/web-clients"]
+    ["clients/typescript", "examples/handlers", "scripts/checks/clients", "scripts/checks/web-clients"]
         .iter()
         .try_for_each(|folder| command("npm ci --no-audit --no-fund").current_dir(folder).run())
 }
@@ -234,7 +234,7 @@ fn script_lints() -> Result<()> {
     let ruff = |verb| format!("-m ruff {verb} --config clients/python/pyproject.toml");
     for tool in [&ruff("format --check"), &ruff("check"), "-m mypy --strict"] {
         python_script(&format!("{tool} {TYPED_SCRIPTS}"))
-            .env("MYPYPATH", "scripts")
+            .env("MYPYPATH", "scripts/checks:scripts/bench")
             .env("MYPY_CACHE_DIR", target("ci/mypy"))
             .env("RUFF_CACHE_DIR", target("ci/ruff"))
             .run()?;
@@ -279,24 +279,24 @@ fn docs() -> Result<()> {
 }
 
 fn database_faults() -> Result<()> {
-    python("scripts/database_faults.py")
-        .and(python("scripts/state_faults.py"))
-        .and(python("scripts/changes_policies.py"))
+    python("scripts/checks/database_faults.py")
+        .and(python("scripts/checks/state_faults.py"))
+        .and(python("scripts/checks/changes_policies.py"))
 }
 
 fn handlers() -> Result<()> {
-    script("scripts/handlers/run.mjs")
+    script("scripts/checks/handlers/run.mjs")
         .arg(node())
         .args(["--clients", "200", "--joins", "1000"])
         .run()
 }
 
 fn viewers() -> Result<()> {
-    python_script("scripts/bench.py live --viewers 300 --seconds 0.2 --rounds 2").run()
+    python_script("scripts/bench/run.py live --viewers 300 --seconds 0.2 --rounds 2").run()
 }
 
 fn starters() -> Result<()> {
-    with_node("scripts/web-clients/starters.mjs")
+    with_node("scripts/checks/web-clients/starters.mjs")
 }
 
 fn packages() -> Result<()> {

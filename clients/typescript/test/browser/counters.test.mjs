@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { run, until } from '../../../../scripts/nodes.mjs';
+import { run, until } from '../../../../scripts/checks/nodes.mjs';
 import { launch, skip as noBrowser } from './chromium.mjs';
 import { blocks, emptyFolder, linkPackages, noDjango } from './manual.mjs';
 import { read, REPOSITORY, startDev } from './manual.mjs';

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { until } from '../../../../scripts/nodes.mjs';
+import { until } from '../../../../scripts/checks/nodes.mjs';
 import { launch, skip as noBrowser } from './chromium.mjs';
 import { blocks, emptyFolder, linkPackages, noDjango, read, startDev } from './manual.mjs';
 

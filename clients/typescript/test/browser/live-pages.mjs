@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { freePorts, run } from '../../../../scripts/nodes.mjs';
+import { freePorts, run } from '../../../../scripts/checks/nodes.mjs';
 import { startApp, until } from '../nodes.mjs';
 import { launch } from './chromium.mjs';
 import { startBalancer } from './pages.mjs';

@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { PORTS_PER_NODE, freePorts, run, until } from '../../../../scripts/nodes.mjs';
+import { PORTS_PER_NODE, freePorts, run, until } from '../../../../scripts/checks/nodes.mjs';
 
 export const REPOSITORY = fileURLToPath(new URL('../../../../', import.meta.url));
 const PROGRAMS = {

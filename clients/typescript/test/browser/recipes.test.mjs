@@ -14,7 +14,7 @@ import { enter, page } from './pages.mjs';
 
 const REPOSITORY = new URL('../../../../', import.meta.url);
 const HERE = fileURLToPath(new URL('.', import.meta.url));
-const CLIENTS = fileURLToPath(new URL('scripts/clients/node_modules', REPOSITORY));
+const CLIENTS = fileURLToPath(new URL('scripts/checks/clients/node_modules', REPOSITORY));
 
 let cluster, folder;
 before(async () => {
@@ -40,7 +40,7 @@ function missing(program, args, hint) {
   return spawnSync(program, args).status === 0 ? false : hint;
 }
 
-test('Socket.IO servers share rooms', { skip: !existsSync(CLIENTS) && 'run npm ci in scripts/clients' }, async (context) => {
+test('Socket.IO servers share rooms', { skip: !existsSync(CLIENTS) && 'run npm ci in scripts/checks/clients' }, async (context) => {
   const { io } = createRequire(`${CLIENTS}/`)('socket.io-client');
   const [program] = blocks('socket-io', 'js');
   writeFileSync(join(folder, 'server.mjs'), program);

@@ -1,0 +1,125 @@
+#!/usr/bin/env python3
+"""Measures nodes on loopback, and prints the figures of docs/performance.md.
+
+`cargo xtask bench NAME` builds the optimized program and runs this script. WAXWING_BIN names the
+program; the default is target/release/waxwing. `neighbour` and `scale` also need the example
+`compare`, which COMPARE_BIN names. Use an idle machine with Linux. The clients run on the same
+processors as the nodes.
+
+Exit codes: 0 all targets are reached; 1 a target is missed, or a measurement has failed; 2 the
+machine can't measure a figure that has a target.
+"""
+
+from __future__ import annotations
+
+import argparse
+import inspect
+import os
+import resource
+import signal
+import sys
+from collections.abc import Callable, Collection
+from pathlib import Path
+
+# The checks and the measurements start nodes with the same modules.
+sys.path.append(str(Path(__file__).resolve().parents[1] / "checks"))
+
+from measurements import (
+    abuse,
+    changes,
+    cost,
+    growth,
+    jobs,
+    live,
+    neighbour,
+    presence,
+    raft,
+    scale,
+    state,
+    status,
+    throughput,
+)
+from measurements.report import Report
+from measurements.tools import ROOT
+
+
+def some_of(parts: Collection[str]) -> Callable[[str], list[str]]:
+    def parse(text: str) -> list[str]:
+        if not set(text.split(",")) <= set(parts):
+            raise argparse.ArgumentTypeError(f"use some of these: {','.join(parts)}")
+        return text.split(",")
+
+    return parse
+
+
+def command_line() -> argparse.ArgumentParser:
+    raw, shown = argparse.RawDescriptionHelpFormatter, "default: %(default)s"
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=raw)
+    commands = parser.add_subparsers(metavar="NAME", required=True)
+
+    def add(
+        name: str, measure: Callable[..., None], parts: Collection[str] = (), **numbers: float
+    ) -> argparse.ArgumentParser:
+        """Adds a measurement. Each option becomes an argument of `measure`."""
+        text = inspect.getdoc(measure) or ""
+        command = commands.add_parser(
+            name, help=text.splitlines()[0], description=text, formatter_class=raw
+        )
+        command.set_defaults(measure=measure)
+        if parts:
+            command.add_argument("--only", type=some_of(parts), default=",".join(parts), help=shown)
+        for option, default in numbers.items():
+            command.add_argument(f"--{option}", type=type(default), default=default, help=shown)
+        return command
+
+    add("throughput", throughput.measure, seconds=5.0)
+    sizes = {"presences": 100_000, "attachments": 2_000, "sessions": 1_000}
+    add("presence", presence.measure, presence.PARTS, **sizes)
+    add("growth", growth.measure, growth.KINDS).add_argument(
+        "--sizes", choices=("full", "tiny"), default="full", help="tiny only tests the script"
+    )
+    sizes = {"topics": 1_000_000, "connections": 19_000, "nodes": 1}
+    add("status", status.measure, (), **sizes, seconds=60.0, rounds=3)
+    add("abuse", abuse.measure, abuse.KINDS, seconds=6.0, rounds=3, factor=2.0)
+    add(
+        "neighbour",
+        neighbour.measure,
+        neighbour.PARTS,
+        seconds=5.0,
+        rounds=5,
+        factor=2.0,
+        pages=2_000,
+    )
+    add("scale", scale.measure, sockets=100_000, nodes=8)
+    add("live", live.measure, viewers=5_000, seconds=5.0, rounds=9)
+    sizes = {"jobs": 30_000, "samples": 30, "backlog": 1_000_000, "groups": 1}
+    add("jobs", jobs.measure, jobs.PARTS, **sizes, seconds=1.5, rounds=3)
+    sizes = {"events": 30_000, "topics": 1_000, "senders": 100}
+    add("state", state.measure, state.PARTS, **sizes, seconds=3.0, rounds=3)
+    add("changes", changes.measure, changes.PARTS, users=1_000, rows=500, samples=100, rounds=5)
+    add("cost", cost.compare_builds, rate=100_000, seconds=3.0, rounds=9).add_argument(
+        "before", metavar="BEFORE", type=Path, help="the program before the change"
+    )
+    add("tls", cost.compare_tls, rate=100_000, seconds=3.0, rounds=9)
+    add("raft", raft.measure, rounds=5)
+    return parser
+
+
+def main() -> int:
+    options = vars(command_line().parse_args())
+    program = Path(os.environ.get("WAXWING_BIN", ROOT / "target/release/waxwing")).resolve()
+    if not program.is_file():
+        sys.exit(f"{program} does not exist; run: cargo xtask bench NAME")
+    # Shells usually allow too few sockets.
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    # SIGTERM must end the nodes too.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    report = Report()
+    with report.attempt("the measurement"):
+        options.pop("measure")(program, report, **options)
+    return report.exit_code()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

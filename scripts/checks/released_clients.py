@@ -1,0 +1,100 @@
+#!/usr/bin/env python3
+"""Checks the clients for Python and TypeScript against those of a release.
+
+    scripts/checks/released_clients.py WAXWING FOLDER
+
+FOLDER has the sources of the release, from `git archive`. The script checks:
+
+- The current clients have all public items of the released ones.
+- The released clients pass their own tests with the program WAXWING.
+
+Needs `pip install griffe -e 'clients/python[dev]'`, and npm.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import griffe
+
+ROOT = Path(__file__).resolve().parents[2]
+# Applications import none of these modules.
+INTERNAL = ("waxwing_client.session.", "waxwing_client.testing.memory.")
+# The tests that use a node through each protocol. The others test only the client.
+PYTHON_TESTS = ("client", "client_history", "client_presence", "http", "handlers", "tokens")
+TYPESCRIPT_TESTS = (
+    "node/client",
+    "http/http",
+    "browser/rooms",
+    "browser/returns",
+    "browser/handlers",
+)
+# A released test changes a presence before the first room has seen its join. The node may report
+# both as one join, and the test then waits forever for the change.
+RACE = (
+    "() => second.people.length === 2",
+    "() => first.people.length + second.people.length === 4",
+)
+SECONDS_MAX = 300
+
+
+def python_breakages(released: Path) -> list[str]:
+    old, new = (
+        griffe.load("waxwing_client", search_paths=[root / "clients/python/src"])
+        for root in (released, ROOT)
+    )
+    return [
+        breakage.explain()
+        for breakage in griffe.find_breaking_changes(old, new)
+        if breakage.kind != griffe.BreakageKind.ATTRIBUTE_CHANGED_VALUE
+        and not breakage.obj.path.startswith(INTERNAL)
+    ]
+
+
+def typescript_breakages(released: Path) -> list[str]:
+    lister = ROOT / "clients/typescript/scripts/items.mjs"
+    old, new = (
+        subprocess.check_output(["node", lister, root / "clients/typescript"], text=True)
+        for root in (released, ROOT)
+    )
+    if not old:
+        return [f"{lister} finds no items in the released client"]
+    return [f"{item} was removed" for item in sorted({*old.splitlines()} - {*new.splitlines()})]
+
+
+def tests_pass(program: Path, released: Path) -> bool:
+    python, typescript = released / "clients/python", released / "clients/typescript"
+    racing = typescript / "test/node/client.test.mjs"
+    racing.write_text(racing.read_text().replace(*RACE))
+    # This path comes before the client that is installed.
+    environment = {**os.environ, "WAXWING_BIN": str(program), "PYTHONPATH": str(python / "src")}
+    pytest = [sys.executable, "-m", "pytest", "-q"]
+    pytest += [f"tests/test_{name}.py" for name in PYTHON_TESTS]
+    node = ["node", "--test", *(f"test/{name}.test.mjs" for name in TYPESCRIPT_TESTS)]
+    codes = [
+        subprocess.call(command, cwd=folder, env=environment, timeout=SECONDS_MAX)
+        for command, folder in ((pytest, python), (node, typescript))
+    ]
+    return not any(codes)
+
+
+def main() -> int:
+    if len(sys.argv) != 3:
+        print(__doc__, file=sys.stderr)
+        return 64
+    program, released = (Path(path).resolve() for path in sys.argv[1:])
+    # This also compiles the client.
+    install = ["npm", "ci", "--silent", "--no-audit", "--no-fund"]
+    subprocess.run(install, cwd=released / "clients/typescript", check=True)
+    breakages = python_breakages(released) + typescript_breakages(released)
+    have_passed = tests_pass(program, released)
+    for breakage in breakages:
+        print(f"incompatible: {breakage}", file=sys.stderr)
+    return 0 if have_passed and not breakages else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

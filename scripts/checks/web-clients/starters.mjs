@@ -1,0 +1,226 @@
+#!/usr/bin/env node
+// Creates each starter with `waxwing new` outside the checkout, starts it with `./dev`, and uses it in
+// Chromium. Only the ports differ from what a user gets. Then it runs the starter's tests and linter.
+//
+//   scripts/checks/web-clients/starters.mjs WAXWING [django | express]
+//
+//   CHROMIUM=path      default: /usr/bin/chromium
+//   PYTHON=path        a Python with ruff
+//
+// `./dev` installs packages from PyPI and npm. The linter for Express is that of clients/typescript.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { chromium } from "playwright-core";
+import { HOST, PORTS_PER_NODE, freePorts, until } from "../nodes.mjs";
+import { Tests } from "./check.mjs";
+
+// The longest time from `waxwing new` to the board in two windows.
+const SECONDS_MAX = 60;
+const TITLE = "<script>window.ran=1</script> & <b>é";
+const CLIENTS = fileURLToPath(new URL("../../../clients", import.meta.url));
+const CHROMIUM = process.env.CHROMIUM ?? "/usr/bin/chromium";
+const RUFF = [process.env.PYTHON ?? "python3", "-m", "ruff"];
+const LINTERS = {
+  django: [["check"], ["format", "--check"]].map(verb => [...RUFF, ...verb, "."]),
+  express: [[`${CLIENTS}/typescript/node_modules/.bin/eslint`, "--config", `${CLIENTS}/typescript/eslint.config.mjs`, "."]],
+};
+
+const [program, ...chosen] = process.argv.slice(2);
+if (!program || program.startsWith("-") || chosen.some(kind => !LINTERS[kind])) {
+  console.error("usage: scripts/checks/web-clients/starters.mjs WAXWING [django | express]");
+  process.exit(2);
+}
+
+// A user's shell has none of the variables of the tests.
+const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(WAXWING|PYTHON)/.test(name)));
+const groups = new Set();
+
+// Sends a signal to a process group, as a terminal does. Returns whether the group has a process.
+function signal(group, name) {
+  try {
+    return process.kill(-group, name);
+  } catch {
+    return false;
+  }
+}
+process.on("exit", () => groups.forEach(group => signal(group, "SIGTERM")));
+for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => process.exit(1));
+
+// Starts a command in a process group of its own.
+function start([command, ...args], cwd) {
+  const child = spawn(command, args, { cwd, env, detached: true, stdio: ["ignore", "pipe", "pipe"] });
+  const started = { child, output: "", hasEnded: false };
+  for (const stream of [child.stdout, child.stderr]) stream.on("data", data => { started.output += data; });
+  groups.add(child.pid);
+  // Its output closes when the last process that has inherited it ends.
+  started.closed = once(child, "close").catch(error => { started.output += error; }).then(() => {
+    started.hasEnded = true;
+    groups.delete(child.pid);
+  });
+  return started;
+}
+
+async function run(command, cwd) {
+  const started = start(command, cwd);
+  await started.closed;
+  assert.equal(started.child.exitCode, 0, `${command.join(" ")}:\n${started.output}`);
+  return started.output;
+}
+
+const shows = (page, selector, hasText) => page.locator(selector, { hasText }).waitFor();
+const isLive = page => page.waitForFunction(() => {
+  const parts = [...document.querySelectorAll("[data-phx-session]")];
+  return parts.length > 0 && parts.every(part => part.classList.contains("phx-connected"));
+});
+const seesOnline = (page, names) => until(`${names} are online`, async () => {
+  const listed = await page.locator("#online li").allTextContents();
+  return listed.length === names.length && names.every(name => listed.some(text => text.includes(name)));
+});
+
+// Submits an ordinary form, and waits for the next page.
+async function submit(page, action) {
+  await Promise.all([page.waitForEvent("load"), action()]);
+}
+
+async function enter(page, url, user) {
+  await page.goto(url);
+  await page.fill("[name=username]", user);
+  await page.fill("[name=password]", "seven green kettles");
+  await submit(page, () => page.press("[name=password]", "Enter"));
+  await shows(page, "#logout");
+}
+
+async function addCard(page, title) {
+  await page.fill("#new-card [name=title]", title);
+  await page.press("#new-card [name=title]", "Enter");
+}
+
+// Ends a user's access with a button in a second window. The first window must lose the board.
+async function expectEnd(page, board, button) {
+  const second = await page.context().newPage();
+  await second.goto(board);
+  await submit(second, () => second.click(button));
+  await page.locator("#new-card").waitFor({ state: "detached" });
+  await page.waitForLoadState();
+  assert.equal(await page.locator("[data-phx-session], .card").count(), 0);
+  await second.close();
+}
+
+// Returns the folder of the project.
+async function use(tests, browser, parent, kind) {
+  const name = `my-${kind}_board`;
+  const folder = join(parent, name);
+  const base = await freePorts(3 * PORTS_PER_NODE + 1);
+  const port = base + 3 * PORTS_PER_NODE;
+  const url = `http://localhost:${port}`;
+  const errors = [];
+  const open = async () => {
+    const context = await browser.newContext();
+    context.on("weberror", error => errors.push(error.error()));
+    return context.newPage();
+  };
+  const [ann, bob] = [await open(), await open()];
+  let dev, board;
+  // Each step needs the earlier ones.
+  const failed = tests.failed;
+  const step = (what, test, seconds) => tests.failed === failed && tests.run(`${kind}: ${what}`, test, seconds);
+
+  let seconds;
+  await step("two users see each other on a new board", async () => {
+    const begin = performance.now();
+    await run([resolve(program), "new", kind, name], parent);
+    const variables = readFileSync(join(folder, ".env"), "utf8").replace("localhost:8000", `localhost:${port}`);
+    writeFileSync(join(folder, ".env"), variables.replace(/:(74\d\d)\b/g, (_, old) => `:${base + (old - 7400)}`));
+    dev = start(["./dev", "--base-port", `${base}`], folder);
+    await until("the server answers", () => {
+      assert.equal(dev.child.exitCode, null, "./dev has ended");
+      return fetch(`http://${HOST}:${port}/signup`).then(answer => answer.ok, () => false);
+    }, 240);
+    const started = (performance.now() - begin) / 1000;
+
+    await Promise.all([enter(ann, `${url}/signup`, "ann"), enter(bob, `${url}/signup`, "bob")]);
+    await ann.fill("[name=team]", "Birds");
+    await submit(ann, () => ann.click("#create-team"));
+    board = ann.url();
+    assert.match(board, /\/teams\/[^/]+\/?$/);
+    await bob.goto(await ann.locator("#invite").evaluate(link => link.href));
+    await submit(bob, () => bob.click("#join-team"));
+    await Promise.all([ann, bob].flatMap(page => [isLive(page), seesOnline(page, ["ann", "bob"])]));
+    seconds = (performance.now() - begin) / 1000;
+    console.log(`${kind}: ${seconds.toFixed(1)} s from waxwing new to the board, ${started.toFixed(1)} s of them to install and start`);
+  }, 300);
+
+  await step("a card appears as text in both windows", async () => {
+    await addCard(ann, TITLE);
+    for (const page of [ann, bob]) await shows(page, ".card", TITLE);
+    // The backend renders the first HTML without a node.
+    await bob.reload();
+    await Promise.all([isLive(bob), shows(bob, ".card", TITLE)]);
+    for (const page of [ann, bob]) {
+      assert.equal(await page.locator(".card script, .card b").count(), 0);
+      assert.equal(await page.evaluate("window.ran"), undefined);
+    }
+  });
+
+  await step("the form shows its error while the user types", async () => {
+    const input = bob.locator("#new-card [name=title]");
+    await input.pressSequentially("ab");
+    await input.fill("");
+    await shows(bob, "#title-error", /\S/);
+    assert.equal(await ann.locator("#title-error", { hasText: /\S/ }).count(), 0);
+    await bob.keyboard.type("Feed the birds");
+    await bob.locator("#title-error", { hasText: /\S/ }).waitFor({ state: "hidden" });
+    await bob.keyboard.press("Enter");
+    await shows(ann, ".card", "Feed the birds");
+  });
+
+  await step("leaving the team ends the board in another window", async () => {
+    await expectEnd(bob, board, "#leave-team");
+    await seesOnline(ann, ["ann"]);
+  });
+
+  await step("logout ends the board in another window, until the next login", async () => {
+    await expectEnd(ann, board, "#logout");
+    await enter(ann, `${url}/login`, "ann");
+    await ann.goto(board);
+    await isLive(ann);
+    await addCard(ann, "Back again");
+    await shows(ann, ".card", "Back again");
+    assert.deepEqual(errors, []);
+  });
+
+  await Promise.all([ann, bob].map(page => page.context().close()));
+  await step("Ctrl-C ends the nodes and the server", async () => {
+    signal(dev.child.pid, "SIGINT");
+    await until("./dev has ended", () => dev.hasEnded);
+    for (const address of [port, base + 4]) await assert.rejects(fetch(`http://${HOST}:${address}/`));
+  });
+  await step(`the board needs at most ${SECONDS_MAX} s`, () => assert.ok(seconds <= SECONDS_MAX));
+  if (dev && tests.failed > failed) console.log(`${kind}: output of ./dev:\n${dev.output}`);
+  if (dev && !dev.hasEnded) signal(dev.child.pid, "SIGTERM");
+  return folder;
+}
+
+if (!existsSync(CHROMIUM)) {
+  console.log("starters: not run (install chromium, or set CHROMIUM)");
+  process.exit(0);
+}
+const tests = new Tests();
+const parent = mkdtempSync(join(tmpdir(), "waxwing-starters-"));
+const browser = await chromium.launch({ executablePath: CHROMIUM, args: ["--disable-quic", "--disable-background-networking"] });
+const folders = new Map();
+for (const kind of chosen.length ? chosen : Object.keys(LINTERS)) folders.set(kind, await use(tests, browser, parent, kind));
+await browser.close();
+await Promise.all([...folders].map(async ([kind, folder]) => {
+  await tests.run(`${kind}: its own tests`, () => run(["./dev", "test"], folder), 240);
+  await tests.run(`${kind}: its linter`, () => Promise.all(LINTERS[kind].map(linter => run(linter, folder))));
+}));
+if (tests.failed) console.log(`starters: the projects are in ${parent}`);
+else rmSync(parent, { recursive: true });
+console.log(`starters: ${tests.passed} passed, ${tests.failed} failed`);
+process.exit(tests.failed ? 1 : 0);
