@@ -1,6 +1,6 @@
 //! Generated protobuf code, and the framing of gRPC messages.
 //!
-//! `tests/generated.rs` generates the files in `generated/` from `proto/`.
+//! `proto/generator` generates the files in `generated/` from `proto/`.
 //!
 //! Other crates use the generated types only in files named `codec.rs` or `convert.rs`, in tests,
 //! in the command line, and where tonic's traits require them.

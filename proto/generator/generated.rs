@@ -1,4 +1,4 @@
-//! Generates the files in `generated/` from `proto/` without protoc, and fails if a file is stale.
+//! Generates `crates/proto/generated` from `proto/` without protoc, and fails if a file is stale.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -6,7 +6,7 @@ use std::path::Path;
 
 use prost::Message as _;
 
-const UPDATE: &str = "UPDATE_GENERATED=1 cargo test -p waxwing-proto --test generated";
+const UPDATE: &str = "UPDATE_GENERATED=1 cargo xtask ci proto";
 
 const PUBLIC: &[&str] = &[
     "waxwing/v1/frames.proto",
@@ -24,7 +24,7 @@ const PEER: &[&str] = &[
     "waxwing/peer/v1/history.proto",
 ];
 
-/// Messages that contain secrets. `src/redacted.rs` implements `Debug` for them.
+/// Messages that contain secrets. `crates/proto/src/redacted.rs` implements `Debug` for them.
 const SECRET: &[&str] = &[
     ".waxwing.v1.Hello",
     ".waxwing.v1.Welcome",
@@ -40,9 +40,9 @@ const SECRET: &[&str] = &[
 #[test]
 fn generated_files_match_proto() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let folder = root.join("generated");
+    let folder = root.join("../../crates/proto/generated");
     let out = tempfile::tempdir().expect("create a temporary folder");
-    generate(&root.join("../../proto"), out.path());
+    generate(&root.join(".."), out.path());
 
     let (expected, current) = (files(out.path()), files(&folder));
     let names: BTreeSet<&String> = expected.keys().chain(current.keys()).collect();
