@@ -9,10 +9,37 @@ import type { Runtime } from './runtime.js';
 declare function atob(text: string): string;
 declare function btoa(text: string): string;
 
-/** In PKCS #8, the identifier of Ed25519 and the head of the key, which 32 bytes follow (RFC 8410). */
-const ED25519 = '\x06\x03\x2b\x65\x70\x04\x22\x04\x20';
+/** Tags of DER. */
+const TAG = { integer: 0x02, octets: 0x04, identifier: 0x06, sequence: 0x30 };
+/** The object identifier 1.3.101.112 (RFC 8410). */
+const ED25519 = '\x2b\x65\x70';
 
 const toBytes = (text: string) => Uint8Array.from(text, (letter) => letter.charCodeAt(0));
+
+/** Reads the first value of `der`, which has one character for each byte. */
+function readDer(der: string, tag: number): { value: string; rest: string } {
+  // A length of 128 or more begins with the number of its bytes.
+  const first = der.charCodeAt(1);
+  const start = first < 0x80 ? 2 : 2 + first - 0x80;
+  const length = first < 0x80 ? first : toBytes(der.slice(2, start)).reduce((sum, byte) => sum * 256 + byte, 0);
+  const end = start + length;
+  if (der.length < 2 || der.charCodeAt(0) !== tag || end > der.length) throw new Error('the key is not valid PKCS #8');
+  return { value: der.slice(start, end), rest: der.slice(end) };
+}
+
+/** Reads a key in PKCS #8 (RFC 5958). `undefined` if the key is of another kind. */
+function readEd25519Key(pem: string): Uint8Array | undefined {
+  const [, kind, text] = /-----BEGIN (?:(\w+) )?PRIVATE KEY-----([^-]+)-----END/.exec(pem) ?? [];
+  if (!text) throw new Error('the text has no PRIVATE KEY in PEM format');
+  // These kinds have formats of their own.
+  if (kind === 'RSA' || kind === 'DSA' || kind === 'EC') return undefined;
+  const fields = readDer(atob(text.replace(/\s/g, '')), TAG.sequence);
+  const version = readDer(fields.value, TAG.integer);
+  const algorithm = readDer(version.rest, TAG.sequence);
+  if (readDer(algorithm.value, TAG.identifier).value !== ED25519) return undefined;
+  const key = readDer(algorithm.rest, TAG.octets);
+  return toBytes(readDer(key.value, TAG.octets).value);
+}
 
 export const runtime: Runtime = {
   variable: (name) => (globalThis as { process?: { env?: Record<string, string> } }).process?.env?.[name],
@@ -29,11 +56,8 @@ export const runtime: Runtime = {
   toHeader: (text) => (/^[ -~]*$/.test(text) ? text : undefined),
   hmacSha256: (key, ...parts) => parts.reduce((mac, part) => mac.update(part), hmac.create(sha256, key)).digest(),
   signEd25519(pem, data) {
-    const [, text] = /-----BEGIN (?:\w+ )?PRIVATE KEY-----([^-]+)-----END/.exec(pem) ?? [];
-    if (!text) throw new Error('the text has no PRIVATE KEY in PEM format');
-    const der = atob(text.replace(/\s/g, ''));
-    const at = der.slice(0, 24).indexOf(ED25519);
-    return at < 0 ? undefined : ed25519.sign(data, toBytes(der.slice(at + ED25519.length).slice(0, 32)));
+    const key = readEd25519Key(pem);
+    return key && ed25519.sign(data, key);
   },
   canPin: false,
   pinnedFetch: () => () => {

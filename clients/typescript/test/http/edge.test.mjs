@@ -55,6 +55,21 @@ test('edge function signs the same tokens', () => {
   assert.throws(() => edge.token({ ...options, secret: '-----BEGIN' }), /can't be read/);
 });
 
+test('edge function reads the structure of a key', () => {
+  const sign = (secret) => edge.token({ issuer: 'app', user: 'ann', claims: { iat: 1, exp: 2 }, secret });
+  const pem = (hex) => `-----BEGIN PRIVATE KEY-----\n${Buffer.from(hex, 'hex').toString('base64')}\n-----END PRIVATE KEY-----`;
+  const key = `300506032b657004220420${'07'.repeat(32)}`;
+  // Version 2 has further fields, which can make the length need two bytes.
+  assert.equal(sign(pem(`308190020101${key}a060${'00'.repeat(96)}`)), sign(pem(`302e020100${key}`)));
+  for (const invalid of ['30', key, `302f020100${key}`, `302d020100${key}`, `042e020100${key}`]) {
+    assert.throws(() => sign(pem(invalid)), /not valid PKCS #8/, invalid);
+  }
+  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  for (const type of ['pkcs8', 'sec1']) {
+    assert.throws(() => sign(privateKey.export({ type, format: 'pem' })), /no Ed25519 key/);
+  }
+});
+
 test('edge function signs for an app, and cannot check its authority', async () => {
   const [app, options] = [VECTORS.value, { user: 'ann', claims: { iat: 1, exp: 2 } }];
   assert.equal(edge.http({ app }).token(options), forNode.http({ app }).token(options));
