@@ -9,4 +9,5 @@ pub use waxwing_proto as proto;
 pub mod cli;
 #[cfg(any(test, fuzzing))]
 pub mod fuzz_targets;
+pub mod postgres;
 pub mod proxy;

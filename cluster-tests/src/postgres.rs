@@ -1,19 +1,19 @@
 //! A temporary PostgreSQL on loopback, and a client for it.
 //!
-//! A shell starts each server, and stops it when the shell's standard input closes. So no server
-//! remains if the test process is killed.
+//! Invariant: no server remains if the test process is killed.
 
 use std::fs::{self, File};
 use std::net::SocketAddr;
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command};
+use std::sync::LazyLock;
 
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::{Pid, Uid, User};
+use nix::unistd::Pid;
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
+use waxwing::postgres::{Installation, search_path};
 use waxwing_runtime::supervise::{Shutdown, Supervisor, Task};
 
 use crate::ports::reserve_tcp;
@@ -24,9 +24,11 @@ use crate::wait::{eventually, within};
 pub const PASSWORD: &str = "pw-7f3a9c";
 
 /// A server that stops waits for the clients that have not logged in yet.
-const SETTINGS: &str = "listen_addresses = '127.0.0.1'\nunix_socket_directories = ''\n\
-    fsync = off\nshared_buffers = 16MB\ndynamic_shared_memory_type = mmap\n\
+const SETTINGS: &str = "fsync = off\nshared_buffers = 16MB\ndynamic_shared_memory_type = mmap\n\
     authentication_timeout = 15s\n";
+
+static PROGRAMS: LazyLock<Installation> =
+    LazyLock::new(|| Installation::find(None).expect("find PostgreSQL"));
 
 #[derive(Debug)]
 pub struct Postgres {
@@ -102,9 +104,10 @@ impl Postgres {
             address.port(),
             users.display()
         );
-        let settings = self.write_file("pgbouncer.ini", &settings).display().to_string();
-        let log = self.data().join("pgbouncer.log");
-        let pgbouncer = Server::start(&program("pgbouncer"), &[&settings], &log);
+        let settings = self.write_file("pgbouncer.ini", &settings);
+        let log = open_log(&self.data().join("pgbouncer.log"));
+        // No other signal ends every version of PgBouncer at once.
+        let pgbouncer = Server::start(PROGRAMS.wrapped(&pgbouncer(), "KILL", log).arg(settings));
         (pgbouncer, format!("postgres://postgres:{PASSWORD}@{address}/postgres"))
     }
 
@@ -117,9 +120,9 @@ impl Postgres {
     /// Starts the server again on the same port, and waits until it accepts connections.
     pub async fn restart(&mut self) {
         self.stop();
-        let (log, port) = (self.dir.path().join("postgres.log"), self.address.port().to_string());
-        let data = self.data().display().to_string();
-        self.server = Some(Server::start(&program("postgres"), &["-D", &data, "-p", &port], &log));
+        let (log, port) = (self.dir.path().join("postgres.log"), self.address.port());
+        let mut server = PROGRAMS.server(&self.data(), port, "QUIT", open_log(&log));
+        self.server = Some(Server::start(&mut server));
         eventually("PostgreSQL accepts connections", async || {
             Sql::connect(&self.url()).await.map_err(|error| format!("{error}\n{}", tail(&log, 10)))
         })
@@ -150,10 +153,8 @@ impl Postgres {
 
     /// Copies a data directory that is kept beside the test programs, because `initdb` is slow.
     fn create_data(&self) {
-        let version = run(Command::new(program("initdb")).arg("--version"));
-        let version = version.split_whitespace().nth(2).unwrap_or_default();
         let exe = std::env::current_exe().expect("get the path of this test");
-        let template = exe.with_file_name(format!("postgres-{version}"));
+        let template = exe.with_file_name(format!("postgres-{}", PROGRAMS.version));
         let lock = File::create(exe.with_file_name("postgres.lock")).expect("create the lock");
         lock.lock().expect("lock the template");
         let (data, complete) = (self.data(), template.join("complete"));
@@ -163,10 +164,7 @@ impl Postgres {
             let password = self.dir.path().join("password");
             fs::write(&password, PASSWORD).expect("write the password");
             hand_over(self.dir.path());
-            run(unprivileged(&program("initdb"))
-                .args(["--username=postgres", "--auth=scram-sha-256", "--encoding=UTF8"])
-                .args(["--no-locale", "--no-sync", "--wal-segsize=1", "--pwfile"])
-                .args([&password, &data]));
+            PROGRAMS.initdb(&data, &password, &["--wal-segsize=1"]).expect("create the data");
             let _ = fs::remove_dir_all(&template);
             run(Command::new("cp").arg("-R").arg(&data).arg(&template));
             fs::write(complete, "").expect("mark the template");
@@ -182,21 +180,15 @@ impl Drop for Postgres {
     }
 }
 
-/// PostgreSQL or PgBouncer, until this value is dropped. Old PgBouncers ignore SIGQUIT.
+/// PostgreSQL or PgBouncer, until this value is dropped.
 #[derive(Debug)]
 pub struct Server {
     shell: Child,
 }
 
 impl Server {
-    pub fn start(program: &Path, args: &[&str], log: &Path) -> Self {
-        let script = "\"$@\" & read line; kill -CONT $!; kill -QUIT $!; kill $!; wait";
-        let log = File::options().create(true).append(true).open(log).expect("open the log");
-        let mut shell = unprivileged(Path::new("sh"));
-        shell.args(["-c", script, "sh"]).arg(program).args(args);
-        shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log);
-        // In its own group, the shell survives a signal to the group of the test.
-        Self { shell: shell.process_group(0).spawn().expect("start a shell") }
+    fn start(wrapped: &mut Command) -> Self {
+        Self { shell: wrapped.spawn().expect("start a shell") }
     }
 }
 
@@ -207,53 +199,25 @@ impl Drop for Server {
     }
 }
 
-/// Finds a program of PostgreSQL, or `pgbouncer`. Panics with the command that installs it.
-pub fn program(name: &str) -> PathBuf {
-    let mut folders = Vec::new();
-    for parent in ["/usr/lib/postgresql", "/opt/homebrew/opt", "/usr/local/opt"] {
-        let entries = fs::read_dir(parent).into_iter().flatten().flatten();
-        folders.extend(entries.map(|entry| entry.path().join("bin")));
-    }
-    folders.sort_by(|a, b| b.cmp(a));
-    folders.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
-    folders.push(PathBuf::from("/usr/sbin"));
-    let found = folders.iter().map(|folder| folder.join(name)).find(|path| path.is_file());
-    found.unwrap_or_else(|| {
-        panic!(
-            "{name} is not installed; run `sudo apt-get install postgresql pgbouncer` \
-             or `brew install postgresql pgbouncer`"
-        )
-    })
+fn open_log(path: &Path) -> File {
+    File::options().create(true).append(true).open(path).expect("open the log")
 }
 
-/// The user that runs servers if the test runs as root, because they refuse to run as root.
-fn server_user() -> Option<User> {
-    let find = |name| User::from_name(name).ok().flatten();
-    let user = || find("postgres").or_else(|| find("nobody")).expect("the user nobody exists");
-    Uid::effective().is_root().then(user)
-}
-
-fn unprivileged(program: &Path) -> Command {
-    let mut command = Command::new(program);
-    command.current_dir("/").env("LC_ALL", "C");
-    if let Some(user) = server_user() {
-        command.uid(user.uid.as_raw()).gid(user.gid.as_raw());
-    }
-    command
+fn pgbouncer() -> PathBuf {
+    let folders = search_path().into_iter().chain(["/usr/sbin".into()]);
+    let found = folders.map(|folder| folder.join("pgbouncer")).find(|path| path.is_file());
+    found.expect("find PgBouncer; run `sudo apt install pgbouncer` or `brew install pgbouncer`")
 }
 
 /// Makes the server's user the only one with access to `path`.
 fn hand_over(path: &Path) {
     run(Command::new("chmod").args(["-R", "go-rwx"]).arg(path));
-    if let Some(user) = server_user() {
-        run(Command::new("chown").args(["-R", &user.name]).arg(path));
-    }
+    PROGRAMS.give(path).expect("change the owner");
 }
 
-fn run(command: &mut Command) -> String {
+fn run(command: &mut Command) {
     let output = command.output().unwrap_or_else(|error| panic!("run {command:?}: {error}"));
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 /// A session. A text may have several statements, and `BEGIN` lasts beyond its call.

@@ -1,9 +1,12 @@
-"""Starts a temporary PostgreSQL on loopback, with or without a synchronous standby."""
+"""Starts a temporary PostgreSQL on loopback, with or without a synchronous standby.
+
+The programs, their user and their flags come from `src/postgres.rs`. This file adds the faults.
+"""
 
 from __future__ import annotations
 
+import json
 import os
-import pwd
 import shutil
 import signal
 import socket
@@ -11,33 +14,37 @@ import subprocess
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from functools import cache
 from pathlib import Path
 from typing import Any
 
-from nodes import Failed, wait_until
+from nodes import Failed, run, wait_until
 
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("PG")}
+TARGET = Path(os.environ.get("CARGO_TARGET_DIR", Path(__file__).resolve().parents[2] / "target"))
+
+
+@cache
+def installation() -> Any:
+    """What Waxwing finds on this machine. WAXWING_BIN may name a release without the command."""
+    errors = []
+    for program in filter(None, [os.environ.get("WAXWING_BIN"), *TARGET.glob("*/waxwing")]):
+        try:
+            return json.loads(run(Path(program), "database", "installation"))
+        except (Failed, OSError) as error:
+            errors.append(str(error))
+    raise Failed("\n".join(["can't find PostgreSQL; install it, and run `cargo build`", *errors]))
 
 
 def programs() -> Path:
-    """The folder with the server's programs. Debian does not put them on the PATH."""
-    if initdb := shutil.which("initdb"):
-        return Path(initdb).resolve().parent
-    found = list(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
-    if not found:
-        raise Failed("PostgreSQL is missing: run `sudo apt install postgresql`")
-    return max(found, key=lambda path: float(path.parts[-3])).parent
+    return Path(installation()["folder"], "initdb").resolve().parent
 
 
 def as_owner() -> dict[str, Any]:
     """Arguments for `subprocess`. PostgreSQL refuses to run as root."""
     arguments: dict[str, Any] = {"cwd": "/", "env": ENVIRONMENT, "stdin": subprocess.DEVNULL}
-    if os.geteuid() == 0:
-        try:
-            owner = pwd.getpwnam("postgres")
-        except KeyError:
-            owner = pwd.getpwnam("nobody")
-        arguments.update(user=owner.pw_uid, group=owner.pw_gid, extra_groups=[])
+    if owner := installation()["owner"]:
+        arguments.update(user=owner[0], group=owner[1], extra_groups=[])
     return arguments
 
 
@@ -70,8 +77,7 @@ class Postgres:
 
     def create(self) -> None:
         """Creates an empty database, and starts the server."""
-        flags = ["--username=postgres", "--auth=trust", "--encoding=UTF8", "--locale=C"]
-        tool("initdb", "--no-sync", *flags, self.data)
+        tool("initdb", *installation()["initdb"], "--auth=trust", self.data)
         self.start()
 
     def follow(self, primary: Postgres) -> None:
@@ -96,15 +102,9 @@ class Postgres:
         self.sql("SELECT pg_reload_conf()")
 
     def start(self) -> None:
-        settings = {
-            "port": self.port,
-            "listen_addresses": "127.0.0.1",
-            "unix_socket_directories": "",
-            # Shared memory in the data folder is removed with it, also after a kill.
-            "dynamic_shared_memory_type": "mmap",
-            **self.settings,
-        }
-        command = [str(programs() / "postgres"), "-D", str(self.data)]
+        # Shared memory in the data folder is removed with it, also after a kill.
+        settings = {"port": self.port, "dynamic_shared_memory_type": "mmap", **self.settings}
+        command = [str(programs() / "postgres"), *installation()["server"], "-D", str(self.data)]
         command += [f"--{name}={value}" for name, value in settings.items()]
         with self.log.open("ab") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log, **as_owner())

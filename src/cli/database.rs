@@ -21,6 +21,7 @@ use waxwing_rights::apps::{self, Apps, CronEntry};
 use super::control::confirm;
 use super::output::{self, Object, counted, escape, line, print_notice};
 use super::{Globals, Usage};
+use crate::postgres::Installation;
 pub(super) use cron::CronArgs;
 use cron::Preview;
 pub(super) use job::JobArgs;
@@ -83,6 +84,9 @@ enum DatabaseCommand {
         #[arg(long)]
         yes: bool,
     },
+    /// Print how to run the PostgreSQL of this machine, for the scripts of Waxwing's repository.
+    #[command(hide = true)]
+    Installation,
 }
 
 #[derive(Debug, clap::Args)]
@@ -146,6 +150,9 @@ impl DatabaseArgs {
         match &self.command {
             DatabaseCommand::Migrate(args) => migrate(args, &self.source, globals).await,
             DatabaseCommand::Remove { yes } => remove(&self.source.open()?, *yes, globals).await,
+            DatabaseCommand::Installation => {
+                Ok(line(&Installation::find(None)?.describe().to_string())?)
+            }
         }
     }
 }

@@ -9,43 +9,21 @@
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io::Write as _;
 use std::net::{Ipv4Addr, TcpListener};
-use std::os::unix::fs::{
-    DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, chown, symlink,
-};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, symlink};
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
-use nix::unistd::{Uid, User};
+use nix::unistd::Uid;
 use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
 
 use super::app::write_private;
 use super::{print_notice, random_token};
 use crate::cli::database::URL_FILE;
+use crate::postgres::Installation;
 
 const FOLDER: &str = ".waxwing";
-const VERSION_MIN: u32 = 14;
-/// Folders with a PostgreSQL in each subfolder whose name has this prefix: those of Debian, of the
-/// project's own RPM packages, and of Homebrew.
-const INSTALLATIONS: [(&str, &str); 4] = [
-    ("/usr/lib/postgresql", ""),
-    ("/usr", "pgsql-"),
-    ("/opt/homebrew/opt", "postgresql"),
-    ("/usr/local/opt", "postgresql"),
-];
-/// Package managers, and their commands that install PostgreSQL.
-const INSTALLERS: [(&str, &str); 5] = [
-    ("apt", "sudo apt install postgresql"),
-    ("dnf", "sudo dnf install postgresql-server"),
-    ("pacman", "sudo pacman -S postgresql"),
-    ("apk", "sudo apk add postgresql"),
-    ("brew", "brew install postgresql@17"),
-];
-/// Runs its arguments, and sends SIGINT to its own process group when its input closes.
-const WRAPPER: &str =
-    r#"trap : INT; exec 3<&0; (read -r _ <&3; kill -INT 0) >/dev/null 2>&1 & "$@"; exit $?"#;
 const READY_LINE: &str = "database system is ready to accept connections";
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// Includes the recovery after a crash.
@@ -63,40 +41,29 @@ pub(super) struct Postgres {
 impl Postgres {
     /// Creates the data on the first start, and returns when the server accepts connections.
     pub(super) async fn start(port: u16) -> anyhow::Result<Self> {
-        let user = server_user()?;
-        let installed = installed(user.as_ref()).await;
-        let newest = choose(&installed, None)?;
+        let newest = Installation::find(None)
+            .map_err(|error| anyhow!("{error}\nor name a server with --database URL"))?;
         let own = create_own_folder().with_context(|| format!("create the folder {FOLDER}"))?;
         let log_path = own.join("postgres.log");
         let log = lock_log(&log_path).await?;
         TcpListener::bind((Ipv4Addr::LOCALHOST, port)).with_context(|| {
             format!("the port {port} for PostgreSQL is not free; choose another --base-port")
         })?;
-        let folder = server_folder(&own, user.as_ref()).context("create PostgreSQL's folder")?;
+        let folder = server_folder(&own, &newest).context("create PostgreSQL's folder")?;
         let data = folder.join("data");
         if !data.exists() {
             print_notice(format_args!("creating a database in {}", folder.display()));
-            create_data(newest, &folder, user.as_ref()).await?;
+            create_data(&newest, &folder)?;
         }
+        let next = format!("delete {FOLDER} to start with an empty database");
         let read = |path: PathBuf| {
-            let next = format!("delete {FOLDER} to start with an empty database");
             fs::read_to_string(&path).with_context(|| format!("read {}; {next}", path.display()))
         };
-        let programs = choose(&installed, Some(read(data.join("PG_VERSION"))?.trim()))?;
+        let programs = Installation::find(Some(read(data.join("PG_VERSION"))?.trim()))
+            .map_err(|error| anyhow!("{error}, or {next}"))?;
         let password = read(folder.join("password"))?;
-        let wrapper = command(Path::new("/bin/sh"), user.as_ref())
-            .args(["-c", WRAPPER, "sh"])
-            .arg(programs.join("postgres"))
-            .arg("-D")
-            .arg(&data)
-            .args(["-h", "127.0.0.1", "-p", &port.to_string(), "-k", ""])
-            .args(["-c", "logging_collector=off"])
-            .stdin(Stdio::piped())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .process_group(0)
-            .spawn()
-            .context("start PostgreSQL")?;
+        let mut wrapper = Command::from(programs.server(&data, port, "INT", log));
+        let wrapper = wrapper.spawn().context("start PostgreSQL")?;
         // A role named `waxwing` would create the application's tables in the schema of this name.
         let url = format!("postgres://postgres:{}@127.0.0.1:{port}/postgres", password.trim());
         let mut server = Self { wrapper, log: log_path, url };
@@ -145,76 +112,6 @@ impl Postgres {
     }
 }
 
-/// The user for the server, if this process is root. PostgreSQL refuses to run as root.
-fn server_user() -> anyhow::Result<Option<User>> {
-    if !Uid::effective().is_root() {
-        return Ok(None);
-    }
-    let user = ["postgres", "nobody"].into_iter().find_map(|name| User::from_name(name).ok()?);
-    user.map(Some).context("PostgreSQL does not run as root; add a user with: useradd -r postgres")
-}
-
-fn command(program: &Path, user: Option<&User>) -> Command {
-    let mut command = Command::new(program);
-    command.current_dir("/").env("LC_ALL", "C").stdin(Stdio::null());
-    if let Some(user) = user {
-        command.uid(user.uid.as_raw()).gid(user.gid.as_raw());
-    }
-    command
-}
-
-fn search_path() -> Vec<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path).filter(|folder| folder.is_absolute()).collect()
-}
-
-/// The major version and the folder of each PostgreSQL that this user can run.
-async fn installed(user: Option<&User>) -> Vec<(u32, PathBuf)> {
-    let mut folders = search_path();
-    for (parent, prefix) in INSTALLATIONS {
-        let entries = fs::read_dir(parent).into_iter().flatten().flatten();
-        let entries = entries.filter(|it| it.file_name().to_string_lossy().starts_with(prefix));
-        folders.extend(entries.map(|entry| entry.path().join("bin")));
-    }
-    let mut found = Vec::new();
-    for folder in folders.into_iter().filter(|folder| folder.join("initdb").is_file()) {
-        let output = command(&folder.join("postgres"), user).arg("--version").output().await;
-        let text = output.map(|output| output.stdout).unwrap_or_default();
-        // The text is like `postgres (PostgreSQL) 15.4 (Debian 15.4-1)`.
-        let text = String::from_utf8_lossy(&text);
-        let version = text.split(|c: char| !c.is_ascii_digit()).find_map(|it| it.parse().ok());
-        found.extend(version.map(|version| (version, folder)));
-    }
-    found
-}
-
-/// The folder of the version that has written the data, or of the newest one.
-fn choose<'a>(installed: &'a [(u32, PathBuf)], of_data: Option<&str>) -> anyhow::Result<&'a Path> {
-    let fitting = installed.iter().filter(|(version, _)| {
-        *version >= VERSION_MIN && of_data.is_none_or(|wanted| wanted == version.to_string())
-    });
-    let newest = fitting.rev().max_by_key(|(version, _)| *version);
-    newest.map(|(_, folder)| folder.as_path()).ok_or_else(|| match of_data {
-        Some(version) => anyhow!(
-            "the data in {FOLDER} needs PostgreSQL {version}; install this version, or delete \
-             {FOLDER} to start with an empty database"
-        ),
-        None => anyhow!(
-            "found no PostgreSQL {VERSION_MIN} or later; name a server with --database URL, or \
-             install one:\n  {}",
-            install_command()
-        ),
-    })
-}
-
-fn install_command() -> &'static str {
-    let folders = search_path();
-    let has = |program: &str| folders.iter().any(|folder| folder.join(program).is_file());
-    let found = INSTALLERS.into_iter().find(|(program, _)| has(program));
-    let command = found.map_or("see https://www.postgresql.org/download/", |(_, command)| command);
-    command.strip_prefix("sudo ").filter(|_| Uid::effective().is_root()).unwrap_or(command)
-}
-
 /// Returns the absolute path.
 fn create_own_folder() -> anyhow::Result<PathBuf> {
     fs::create_dir_all(FOLDER)?;
@@ -252,7 +149,7 @@ async fn lock_log(path: &Path) -> anyhow::Result<File> {
 
 /// Returns the private folder of the server. It is a link to a folder in `/var/lib` if the user
 /// can't reach `own`, as below `/root`.
-fn server_folder(own: &Path, user: Option<&User>) -> anyhow::Result<PathBuf> {
+fn server_folder(own: &Path, programs: &Installation) -> anyhow::Result<PathBuf> {
     let usual = own.join("postgres");
     if let Ok(existing) = fs::canonicalize(&usual) {
         return Ok(existing);
@@ -261,61 +158,28 @@ fn server_folder(own: &Path, user: Option<&User>) -> anyhow::Result<PathBuf> {
         fs::remove_file(&usual)?;
     }
     let is_open = |folder: &Path| folder.metadata().is_ok_and(|it| it.mode() & 0o001 != 0);
-    let folder = if user.is_none() || own.ancestors().all(is_open) {
+    let folder = if !Uid::effective().is_root() || own.ancestors().all(is_open) {
         usual.clone()
     } else {
         PathBuf::from(format!("/var/lib/waxwing-dev-{}", random_token()?))
     };
     DirBuilder::new().mode(0o700).create(&folder)?;
-    give(&folder, user)?;
+    programs.give(&folder)?;
     if folder != usual {
         symlink(&folder, &usual)?;
     }
     Ok(folder)
 }
 
-fn give(path: &Path, user: Option<&User>) -> std::io::Result<()> {
-    user.map_or(Ok(()), |user| chown(path, Some(user.uid.as_raw()), Some(user.gid.as_raw())))
-}
-
 /// Creates `password` and `data` in the folder. `data` exists only when it is complete.
-async fn create_data(programs: &Path, folder: &Path, user: Option<&User>) -> anyhow::Result<()> {
+fn create_data(programs: &Installation, folder: &Path) -> anyhow::Result<()> {
     let (password, new) = (folder.join("password"), folder.join("data.new"));
     // These remain after an interrupted start.
     let _ = (fs::remove_file(&password), fs::remove_dir_all(&new));
     let file = File::options().write(true).create_new(true).mode(0o600).open(&password);
     let mut file = file.with_context(|| format!("create {}", password.display()))?;
     writeln!(file, "{}", random_token()?)?;
-    give(&password, user)?;
-    let output = command(&programs.join("initdb"), user)
-        .args(["--username=postgres", "--auth=scram-sha-256", "--encoding=UTF8", "--no-locale"])
-        .args(["--no-sync", "--pwfile"])
-        .arg(&password)
-        .arg("--pgdata")
-        .arg(&new)
-        .output()
-        .await
-        .context("run initdb")?;
-    if !output.status.success() {
-        bail!("initdb failed: {}", String::from_utf8_lossy(&output.stderr).trim());
-    }
+    programs.give(&password)?;
+    programs.initdb(&new, &password, &[])?;
     Ok(fs::rename(new, folder.join("data"))?)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::path::{Path, PathBuf};
-
-    use super::choose;
-
-    #[test]
-    fn version_fits_the_data_or_is_newest() {
-        let installed = [13, 16, 15].map(|version| (version, PathBuf::from(format!("/{version}"))));
-        assert_eq!(choose(&installed, None).unwrap(), Path::new("/16"));
-        assert_eq!(choose(&installed, Some("15")).unwrap(), Path::new("/15"));
-        let other = choose(&installed, Some("17")).unwrap_err().to_string();
-        assert!(other.contains("needs PostgreSQL 17"), "{other}");
-        let too_old = choose(&installed[..1], None).unwrap_err().to_string();
-        assert!(too_old.contains("install one:\n"), "{too_old}");
-    }
 }
