@@ -29,6 +29,9 @@
 # run this for each pod:
 #
 #   kubectl exec waxwing-0 -- /waxwing reload --pid 1
+#
+# This file is also the source of the Helm chart, and of `waxwing init --for kubernetes`, which has
+# its own version of each section from `begin` to `end`.
 apiVersion: v1
 kind: Service
 metadata:
@@ -118,7 +121,9 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: waxwing
+          # begin image
           image: waxwing
+          # end
           args: [start]
           env:
             - name: POD_NAME
@@ -132,15 +137,19 @@ spec:
             - { name: WAXWING_CLUSTER_NAME, value: prod }
             - { name: WAXWING_CLUSTER_SEEDS, value: "waxwing-nodes:7401" }
             - { name: WAXWING_CLUSTER_EXPECT, value: "3" }
+            # begin cluster secret
             - { name: WAXWING_CLUSTER_SECRET_FILE, value: /etc/waxwing/gossip.keys }
+            # end
             - { name: WAXWING_LISTEN_GRPC, value: "0.0.0.0:7400" }
             - { name: WAXWING_LISTEN_PEER, value: "0.0.0.0:7401" }
             - { name: WAXWING_LISTEN_HTTP, value: "0.0.0.0:7402" }
             - { name: WAXWING_LISTEN_REDIS, value: "0.0.0.0:7403" }
             # Other nodes use the address, because the name of a new pod may still have the address of
-            # the pod before it. Clients use the name, because the certificate contains it.
+            # the pod before it.
             - { name: WAXWING_ADVERTISE_PEER, value: "$(POD_IP):7401" }
             - { name: WAXWING_ADVERTISE_GRPC, value: "$(POD_NAME).waxwing-nodes.$(POD_NAMESPACE).svc.cluster.local:7400" }
+            # begin credentials
+            # The certificate must contain the name that the node advertises to clients.
             - { name: WAXWING_TLS_CERT, value: /etc/waxwing/$(POD_NAME).pem }
             - { name: WAXWING_TLS_KEY, value: /etc/waxwing/$(POD_NAME).key }
             - { name: WAXWING_TLS_PEER_CA, value: /etc/waxwing/ca.pem }
@@ -152,6 +161,7 @@ spec:
             # For read-only commands in the container.
             - { name: WAXWING_TLS_CA, value: /etc/waxwing/ca.pem }
             - { name: WAXWING_KEY, valueFrom: { secretKeyRef: { name: waxwing, key: observer.key, optional: true } } }
+            # end
             - { name: WAXWING_LOG_FORMAT, value: json }
           ports:
             - { name: grpc, containerPort: 7400 }
@@ -188,13 +198,17 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
           volumeMounts:
+            # begin mounts
             - { name: credentials, mountPath: /etc/waxwing, readOnly: true }
+            # end
             - { name: data, mountPath: /var/lib/waxwing }
       volumes:
+        # begin volumes
         - name: credentials
           secret:
             secretName: waxwing
             defaultMode: 0440
+        # end
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -136,7 +136,7 @@ image() {
 }
 
 chart() {
-    cp -r "$source/helm" "$work/waxwing"
+    cp -rL "$source/helm" "$work/waxwing"
     sed -i "s/^\(version\|appVersion\): .*/\1: $version/" "$work/waxwing/Chart.yaml"
     tar -C "$work" --owner 0 --group 0 -czf "$out/waxwing-$version-chart.tgz" waxwing
 }

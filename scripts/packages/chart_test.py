@@ -113,6 +113,7 @@ def main() -> None:
     nodes = objects(text)["StatefulSet other"]["spec"]
     assert nodes["replicas"] == 5 and nodes["serviceName"] == "other-nodes"
     assert "waxwing-nodes" not in text, "a name does not follow the release"
+    assert not re.search(r"(app|secretName): waxwing", text), "a label or the secret is not renamed"
     if changed:
         Path(changed[0]).write_text(text)
 

@@ -140,28 +140,9 @@ impl Plan {
     /// The nodes are those of the manifest for an own authority, with other credentials.
     fn kubernetes(&self) -> Vec<(String, String)> {
         let manifest = from(include_str!("../../../scripts/deploy/kubernetes.yaml"), "apiVersion");
-        let certificates = from(manifest, "- { name: WAXWING_TLS_CERT");
-        let rest = from(certificates, "- { name: WAXWING_LOG_FORMAT");
-        let certificates = &certificates[..certificates.len() - rest.len()];
-        let pull = if self.image.is_some() { "IfNotPresent" } else { "Never" };
-        let image = format!(
-            "image: \"{{{{image}}}}\"\n          imagePullPolicy: {pull} # Never: only an image that the host has\n          \
-             envFrom: [{{ configMapRef: {{ name: waxwing-variables }} }}]"
-        );
-        let nodes = manifest
-            .replace(certificates, include_str!("templates/kubernetes-env.yaml").trim_start())
-            .replace("\n- { name: WAXWING_LOG", "\n            - { name: WAXWING_LOG")
-            .replace(" Clients use the name, because the certificate contains it.", "")
-            .replace("gossip.keys", "cluster.secret")
-            .replace("image: waxwing", &image)
-            .replace(
-                "volumeMounts:\n",
-                "volumeMounts:\n            - { name: app, mountPath: /etc/waxwing-app, readOnly: true }\n",
-            )
-            .replace(
-                "volumes:\n",
-                "volumes:\n        - { name: app, configMap: { name: waxwing-app } }\n",
-            );
+        let nodes = with_sections(manifest, include_str!("templates/kubernetes-sections.yaml"));
+        let policy = if self.image.is_some() { "IfNotPresent" } else { "Never" };
+        let nodes = fill(&nodes, &[("policy", policy)]);
         let head = "# Three Waxwing nodes. If pods have only IPv6 addresses, listen on [::], and put $(POD_IP)\n\
                     # in brackets.\n";
         [
@@ -174,9 +155,25 @@ impl Plan {
     }
 }
 
+/// The manifest, in which each section from `# begin NAME` to `# end` is that of `sections`.
+fn with_sections(manifest: &str, sections: &str) -> String {
+    let is_end = |line: &&str| line.trim() == "# end";
+    let (mut lines, mut text) = (manifest.split_inclusive('\n'), String::new());
+    while let Some(line) = lines.next() {
+        if line.trim_start().starts_with("# begin ") {
+            lines.find(is_end).expect("the section has an end");
+            let own = from(sections, line.trim_start()).split_inclusive('\n').skip(1);
+            text.extend(own.take_while(|line| !is_end(line)));
+        } else {
+            text.push_str(line);
+        }
+    }
+    text
+}
+
 /// The text from the first `start` on.
 fn from<'a>(text: &'a str, start: &str) -> &'a str {
-    &text[text.find(start).expect("the file in scripts/deploy has this text")..]
+    &text[text.find(start).expect("the included file has this text")..]
 }
 
 fn bracketed(host: &str) -> String {
