@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, symlink};
-use std::path::Path;
-use std::process::Command;
+use std::path::{Path, PathBuf};
 
 use cluster_tests::binary;
 use cluster_tests::cli::{Output, output, waxwing};
@@ -23,6 +22,29 @@ fn variable(project: &Path, name: &str) -> Option<String> {
     dotenv::get(&fs::read_to_string(project.join(".env")).unwrap(), name).map(str::to_owned)
 }
 
+/// Whether a `.gitignore` of the checkout names this path. A pattern may have one `*`.
+fn is_ignored(path: &Path) -> bool {
+    path.ancestors().skip(1).take_while(|folder| folder.starts_with(CHECKOUT)).any(|folder| {
+        let patterns = fs::read_to_string(folder.join(".gitignore")).unwrap_or_default();
+        patterns.lines().map(|line| line.trim_end_matches('/')).any(|pattern| {
+            let base = if pattern.contains('/') { folder } else { path.parent().unwrap() };
+            let name = path.strip_prefix(base).unwrap().to_str().unwrap();
+            let pattern = pattern.trim_start_matches('/');
+            match pattern.split_once('*') {
+                Some((start, end)) => name.starts_with(start) && name.ends_with(end),
+                None => name == pattern,
+            }
+        })
+    })
+}
+
+/// The files that git would track. A source archive has no repository that could list them.
+fn sources(folder: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let paths = paths.filter(|path| !is_ignored(path));
+    paths.flat_map(|path| if path.is_dir() { sources(&path) } else { vec![path] }).collect()
+}
+
 #[test]
 fn project_has_each_tracked_file_of_its_starter() {
     for framework in ["django", "express"] {
@@ -31,13 +53,13 @@ fn project_has_each_tracked_file_of_its_starter() {
             .expect_error(0, "\n  cd my_first-shop\n  ./dev\n");
         let project = parent.path().join("my_first-shop");
         let source = Path::new(CHECKOUT).join("examples/starters").join(framework);
-        let tracked = output(Command::new("git").arg("ls-files").current_dir(&source));
-        let tracked = tracked.expect_code(0).stdout;
+        let paths = sources(&source);
+        let tracked = paths.iter().map(|it| it.strip_prefix(&source).unwrap().to_str().unwrap());
 
-        let expected = tracked.lines().chain([".env"]).map(|file| project.join(file));
+        let expected = tracked.clone().chain([".env"]).map(|file| project.join(file));
         let written = BTreeSet::from_iter(contents(&project).into_keys());
         assert_eq!(written, expected.collect(), "list the files in src/cli/new/starters.rs");
-        for file in tracked.lines() {
+        for file in tracked {
             let read = |folder: &Path| fs::read_to_string(folder.join(file)).unwrap();
             let text = read(&source).replace("waxwing_starter", "my_first_shop");
             assert_eq!(read(&project), text.replace("waxwing-starter", "my-first-shop"), "{file}");
