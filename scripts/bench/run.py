@@ -2,12 +2,12 @@
 """Measures nodes on loopback, and prints the figures of docs/performance.md.
 
 `cargo xtask bench NAME` builds the optimized program and runs this script. WAXWING_BIN names the
-program; the default is target/release/waxwing. `neighbour` and `scale` also need the example
-`compare`, which COMPARE_BIN names. Use an idle machine with Linux. The clients run on the same
-processors as the nodes.
+program; the default is target/release/waxwing. `compare`, `neighbour` and `scale` also need the
+example `load-generator`, which LOAD_GENERATOR names. Use an idle machine with Linux. The clients
+run on the same processors as the nodes.
 
 Exit codes: 0 all targets are reached; 1 a target is missed, or a measurement has failed; 2 the
-machine can't measure a figure that has a target.
+machine can't measure a figure that has a target, or lacks a system to compare with.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "checks"))
 from measurements import (
     abuse,
     changes,
+    compare,
     cost,
     growth,
     jobs,
@@ -72,6 +73,12 @@ def command_line() -> argparse.ArgumentParser:
             command.add_argument(f"--{option}", type=type(default), default=default, help=shown)
         return command
 
+    command = add("compare", compare.measure, connections=10_000, seconds=3, rounds=5)
+    for option, parts, default in (
+        ("--systems", compare.SYSTEMS, "waxwing,redis,nats"),
+        ("--modes", compare.MODES, ",".join(compare.MODES)),
+    ):
+        command.add_argument(option, type=some_of(parts), default=default, help=shown)
     add("throughput", throughput.measure, seconds=5.0)
     sizes = {"presences": 100_000, "attachments": 2_000, "sessions": 1_000}
     add("presence", presence.measure, presence.PARTS, **sizes)

@@ -1,1 +1,1 @@
-"""The measurements of bench.py, and what they share."""
+"""The measurements of run.py, and what they share."""

@@ -17,6 +17,7 @@ from nodes import Failed, run, temporary_nodes
 from postgres import Postgres, free_port, temporary_postgres
 
 from measurements.report import Report, progress, shown
+from measurements.servers import redis
 from measurements.tools import PATIENCE_S, ROOT
 
 FOLDER = ROOT / "scripts/bench/job-queues"
@@ -80,18 +81,6 @@ def prepare(needs_redis: bool, queues: Sequence[str] = QUEUES) -> str:
 
 
 @contextmanager
-def redis(port: int) -> Iterator[None]:
-    command = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", ""]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server:
-        try:
-            if not any("Ready to accept" in line for line in server.stdout or ()):
-                raise Failed("redis-server has ended")
-            yield
-        finally:
-            server.kill()
-
-
-@contextmanager
 def waxwing(program: Path, url: str, rule: str) -> Iterator[dict[str, str]]:
     """A node with this rule. Yields the handler's secret, the node's HTTP address and a key."""
     secret = "whsec_" + base64.b64encode(secrets.token_bytes(32)).decode()
@@ -119,7 +108,7 @@ def turn(program: Path, server: Postgres, system: str, **options: object) -> Any
             rule = STATE_RULE.format(port=port, calls=STATE_CALLS[system])
             options |= stack.enter_context(waxwing(program, url, rule))
         elif system == "bullmq":
-            stack.enter_context(redis(port))
+            port = stack.enter_context(redis("redis-server", 1)).ports[0]
         done = subprocess.run(
             ["node", FOLDER / "run.mjs"],
             input=json.dumps({"system": system, "url": url, "port": port, **options}),
@@ -169,7 +158,8 @@ def measure(
     counts the calls that arrive between the commit of such a job and its own call. They include
     calls that were on their way at the commit.
 
-    This needs PostgreSQL, redis-server and Node.js 22.18. It runs `npm ci` in scripts/bench/job-queues.
+    This needs PostgreSQL, redis-server and Node.js 22.18. It runs `npm ci` in
+    scripts/bench/job-queues.
     """
     if min(jobs, backlog) < 1000 or min(rounds, groups, *sizes.values()) <= 0:
         raise Failed("give --jobs and --backlog at least 1000, and other options more than 0")

@@ -1,8 +1,7 @@
-"""Web pages as a load. The example `compare` of cluster-tests has their code."""
+"""Web pages as a load. The example `load-generator` of cluster-tests has their code."""
 
 from __future__ import annotations
 
-import os
 import select
 import subprocess
 from collections.abc import Iterator
@@ -11,9 +10,8 @@ from pathlib import Path
 
 from nodes import Failed, Node, environment, group_flags, wait_linked
 
-from measurements.tools import PATIENCE_S, ROOT
+from measurements.tools import GENERATOR, PATIENCE_S
 
-PROGRAM = Path(os.environ.get("COMPARE_BIN", ROOT / "target/release/examples/compare"))
 # Many pages share an address.
 LIMITS = ("--limits-web-connections=1000000", "--limits-web-requests=1000000")
 
@@ -59,7 +57,7 @@ class Pages:
 @contextmanager
 def pages(arguments: str, key: str = "") -> Iterator[Pages]:
     """Runs pages until the block ends."""
-    command, pipe = [str(PROGRAM), *arguments.split()], subprocess.PIPE
+    command, pipe = [str(GENERATOR), *arguments.split()], subprocess.PIPE
     with subprocess.Popen(
         command, stdin=pipe, stdout=pipe, bufsize=0, env=environment(key)
     ) as process:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import json
+import os
 import re
 import subprocess
 import time
@@ -15,6 +16,7 @@ from typing import Any
 from nodes import Failed, Node, background, client_flags, run, wait_until
 
 ROOT = Path(__file__).resolve().parents[3]
+GENERATOR = Path(os.environ.get("LOAD_GENERATOR", ROOT / "target/release/examples/load-generator"))
 PATIENCE_S = 300
 #: The quota of a namespace that may publish at any rate.
 NO_RATE = 'publish_rate = "unlimited"\npublish_bytes = "unlimited"\n'

@@ -1,5 +1,5 @@
-//! CPU accounting and figures of load generators. `waxwing bench` and the program `compare` of
-//! `cluster-tests` share them.
+//! CPU accounting and figures of load generators. `waxwing bench` and the example
+//! `load-generator` of `cluster-tests` share them.
 
 use std::time::Duration;
 

@@ -1,95 +1,72 @@
-//! The loads. Each puts load on one system, checks every message and returns the measured values.
+//! Loads with one publisher and many subscribers, over the protocol of Redis or NATS.
 
-use std::collections::BTreeMap;
-use std::net::SocketAddr;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use cluster_tests::process::Process;
-use serde_json::Value;
 use waxwing::cli::bench::measure::median;
 use waxwing_base::types::Time;
 use waxwing_runtime::supervise::Clock;
 
 use crate::connections::{Publisher, Subscribers, Writer};
-use crate::protocol::{Channel, Target};
-use crate::room;
-use crate::rooms::{self, Entrance, Rooms};
-use crate::systems::{output_of, pause};
-use crate::usage::{Cost, Reading, resident_bytes};
+use crate::protocol::{Channel, Dialect, Target};
+use crate::run::{Figures, Reading, Run, TIMEOUT, WARM_UP, pause};
 
 /// Bytes of publishes to write at once.
 const CHUNK_LEN: usize = 64 * 1024;
-pub(crate) const WARM_UP: Duration = Duration::from_millis(500);
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause after opening connections, so that the servers are idle before the measurement.
 const SETTLE_TIME: Duration = Duration::from_millis(300);
 const PAUSE: Duration = Duration::from_millis(50);
 const READ_TIMEOUT: Duration = Duration::from_millis(20);
 
-pub(crate) type Figures = BTreeMap<&'static str, f64>;
-
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Load {
-    /// Publishes as fast as the slowest subscriber receives.
-    Throughput { subscribers: usize },
-    /// Publishes at a fixed rate.
-    Latency { subscribers: usize, rate: u64 },
-    /// Publishes single messages to many subscribers.
-    Fanout { subscribers: usize },
-    /// Keeps subscribed connections without messages.
-    Idle { connections: usize },
-    /// Lets all clients enter one room at once.
-    Room { clients: usize },
-    /// Lets pages or backends send in rooms.
-    Rooms(Rooms),
+/// One publisher and many subscribers. Prints the figures as JSON
+#[derive(Debug, clap::Args)]
+pub(crate) struct PubSub {
+    load: Load,
+    #[arg(long)]
+    subscribers: usize,
+    /// Messages per second of `latency`
+    #[arg(long, default_value_t = 5_000)]
+    rate: u64,
+    #[arg(long)]
+    dialect: Dialect,
+    #[command(flatten)]
+    run: Run,
 }
 
-#[derive(Debug)]
-pub(crate) struct Run<'a> {
-    pub(crate) clock: Clock,
-    pub(crate) servers: &'a [Process],
-    pub(crate) target: Target<'a>,
-    /// The ports for browsers of all servers.
-    pub(crate) browsers: &'a [SocketAddr],
-    pub(crate) entrance: &'a Entrance,
-    /// The program of Waxwing and its gRPC port, if the clients use gRPC.
-    pub(crate) grpc: Option<(&'a Path, SocketAddr)>,
-    pub(crate) duration: Duration,
-    /// Maximum number of messages on their way to all subscribers. `None` means a limit that suits
-    /// all systems.
-    pub(crate) window: Option<u64>,
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+enum Load {
+    /// Publish as fast as the slowest subscriber receives
+    Throughput,
+    /// Publish at a fixed rate
+    Latency,
+    /// Publish single messages
+    Fanout,
+    /// Keep subscribed connections without messages
+    Idle,
 }
 
-impl Run<'_> {
-    pub(crate) fn drive(&self, load: Load) -> anyhow::Result<Figures> {
-        match load {
-            Load::Throughput { subscribers } => match self.grpc {
-                Some((program, node)) => self.throughput_of_grpc(program, node, subscribers),
-                None => self.throughput(subscribers),
-            },
-            Load::Latency { subscribers, rate } => self.latency(subscribers, rate),
-            Load::Fanout { subscribers } => self.fanout(subscribers),
-            Load::Idle { connections } => self.idle(connections),
-            Load::Room { clients } => room::enter(self, clients),
-            Load::Rooms(shape) => rooms::measure(self, shape),
+impl PubSub {
+    pub(crate) fn measure(&self) -> anyhow::Result<Figures> {
+        ensure!(self.subscribers > 0, "use at least one subscriber");
+        match self.load {
+            Load::Throughput => self.throughput(self.subscribers),
+            Load::Latency => self.latency(self.subscribers, self.rate),
+            Load::Fanout => self.fanout(self.subscribers),
+            Load::Idle => self.idle(self.subscribers),
         }
     }
 
-    pub(crate) fn read(&self) -> Reading {
-        Reading::take(self.clock, self.servers)
+    fn target(&self) -> Target<'_> {
+        Target::new(self.dialect, &self.run.servers)
     }
 
     /// Opens subscribers of one channel and a publisher.
     fn open(&self, count: usize) -> anyhow::Result<(Arc<Channel>, Subscribers, Publisher)> {
-        // Nodes of Redis or Valkey that had no subscriber in the previous mode may still receive
-        // its messages. So a mode with more subscribers has another channel.
-        let channel = Arc::new(Channel::new(self.target.dialect, &format!("{count:07}")));
-        let subscribers = Subscribers::open(&self.target, count, |_| Arc::clone(&channel))?;
-        let publisher = Publisher::open(&self.target, &subscribers)?;
+        let channel = Arc::new(Channel::new(self.dialect, "channel"));
+        let subscribers = Subscribers::open(&self.target(), count, |_| Arc::clone(&channel))?;
+        let publisher = Publisher::open(&self.target(), &subscribers)?;
         Ok((channel, subscribers, publisher))
     }
 
@@ -100,17 +77,20 @@ impl Run<'_> {
         subscribers: &mut Subscribers,
         publisher: &mut Publisher,
     ) -> anyhow::Result<u64> {
-        let start = self.clock.now();
+        let start = self.run.clock.now();
         let mut probes = 0;
         while !subscribers.have_probes() {
-            ensure!(self.clock.now() - start < TIMEOUT, "no message arrived within {TIMEOUT:?}");
+            ensure!(
+                self.run.clock.now() - start < TIMEOUT,
+                "no message arrived within {TIMEOUT:?}"
+            );
             if publisher.is_idle() {
                 channel.probe(publisher.frames());
                 probes += 1;
             }
             publisher.write()?;
-            let next = self.clock.now() + PAUSE;
-            while self.clock.now() < next && !subscribers.have_probes() {
+            let next = self.run.clock.now() + PAUSE;
+            while self.run.clock.now() < next && !subscribers.have_probes() {
                 subscribers.read_available(channel, publisher, READ_TIMEOUT, |_| ())?;
             }
         }
@@ -121,22 +101,22 @@ impl Run<'_> {
         let (channel, mut subscribers, mut publisher) = self.open(count)?;
         let mut sent = 0;
         let probes = self.probe(&channel, &mut subscribers, &mut publisher)?;
-        let window = self.window.unwrap_or((65_536 / count as u64).clamp(128, 16_384));
+        // This limit of the messages on their way suits all systems.
+        let window = (65_536 / count as u64).clamp(128, 16_384);
         let chunk = (CHUNK_LEN / channel.publish_len()) as u64;
         let chunk_min = chunk.min(window / 4);
-        let start = self.clock.now();
-        let (from, to) = (start + WARM_UP, start + WARM_UP + self.duration);
+        let start = self.run.clock.now();
+        let (from, to) = (start + WARM_UP, start + WARM_UP + self.run.duration());
         let mut begin: Option<(Reading, u64)> = None;
-        let mut end: Option<(Reading, u64, f64)> = None;
+        let mut end: Option<(Reading, u64)> = None;
         let mut ended_at = Time::ZERO;
         loop {
-            let now = self.clock.now();
+            let now = self.run.clock.now();
             if begin.is_none() && now >= from {
-                begin = Some((self.read(), subscribers.delivered()));
+                begin = Some((self.run.read(), subscribers.delivered()));
             }
             if end.is_none() && now >= to {
-                let rss = resident_bytes(self.servers);
-                end = Some((self.read(), subscribers.delivered(), rss));
+                end = Some((self.run.read(), subscribers.delivered()));
                 ended_at = now;
             }
             if publisher.is_idle() {
@@ -161,50 +141,27 @@ impl Run<'_> {
             publisher.write()?;
             subscribers.read_available(&channel, &mut publisher, READ_TIMEOUT, |_| ())?;
         }
-        let (Some((begin, before)), Some((end, after, rss))) = (begin, end) else {
+        let (Some((begin, before)), Some((end, after))) = (begin, end) else {
             bail!("nothing was measured")
         };
         let cost = end.since(&begin);
-        let mut figures = common_figures(&cost, after - before);
-        let per_s = (after - before) as f64 / cost.cpu.wall.as_secs_f64();
-        figures.insert("deliveries_per_s", per_s);
-        figures.insert("publishes_per_s", per_s / count as f64);
-        figures.insert("rss_mib", rss / f64::from(1 << 20));
+        let mut figures = cost.of_deliveries(after - before);
+        figures.insert("deliveries_per_s", cost.per_second(after - before));
         Ok(figures)
-    }
-
-    /// Uses `waxwing bench`, in which up to 100 subscribers share a connection.
-    fn throughput_of_grpc(
-        &self,
-        program: &Path,
-        node: SocketAddr,
-        count: usize,
-    ) -> anyhow::Result<Figures> {
-        let seconds = self.duration.as_secs();
-        let words =
-            format!("bench pubsub --node {node} --subscribers {count} --duration {seconds}s");
-        let args: Vec<_> = words.split(' ').chain(["--output", "json"]).collect();
-        let output = output_of(program, &args).map_err(anyhow::Error::msg)?;
-        let result: Value = serde_json::from_str(&output)?;
-        ensure!(result["gaps"] == 0 && result["missing"] == 0, "messages are lost: {result}");
-        Ok(measured([
-            ("deliveries_per_s", result["deliveries_per_s"].as_f64()),
-            ("cpu_us_per_delivery", result["node_cpu_us_per_delivery"].as_f64()),
-        ]))
     }
 
     fn latency(&self, count: usize, rate: u64) -> anyhow::Result<Figures> {
         let (channel, mut subscribers, mut publisher) = self.open(count)?;
         self.probe(&channel, &mut subscribers, &mut publisher)?;
-        let messages = rate * (WARM_UP + self.duration).as_millis() as u64 / 1000;
+        let messages = rate * (WARM_UP + self.run.duration()).as_millis() as u64 / 1000;
         // Touches every page of the list. Otherwise page faults would delay 2% of the messages.
         let mut times_us = std::hint::black_box(vec![u64::MAX; messages as usize * count]);
         times_us.clear();
-        let start = self.clock.now() + Duration::from_millis(20);
+        let start = self.run.clock.now() + Duration::from_millis(20);
         let from = start + WARM_UP;
         let stop = Arc::new(AtomicBool::new(false));
         let pacer = Pacer {
-            clock: self.clock,
+            clock: self.run.clock,
             channel: Arc::clone(&channel),
             writer: publisher.writer()?,
             start,
@@ -213,14 +170,14 @@ impl Run<'_> {
             stop: Arc::clone(&stop),
         };
         let pacer_thread = std::thread::spawn(move || pacer.run());
-        let clock = self.clock;
+        let clock = self.run.clock;
         let mut begin: Option<(Reading, u64)> = None;
-        let deadline = start + WARM_UP + self.duration + TIMEOUT;
+        let deadline = start + WARM_UP + self.run.duration() + TIMEOUT;
         let mut run = || {
             while subscribers.least() < messages {
                 let now = clock.now();
                 if begin.is_none() && now >= from {
-                    begin = Some((self.read(), subscribers.delivered()));
+                    begin = Some((self.run.read(), subscribers.delivered()));
                 }
                 if now > deadline {
                     bail!(
@@ -245,14 +202,12 @@ impl Run<'_> {
             Err(_) => bail!("the pacer panicked"),
         }
         let Some((begin, before)) = begin else { bail!("nothing was measured") };
-        let cost = self.read().since(&begin);
-        let mut figures = common_figures(&cost, delivered - before);
+        let cost = self.run.read().since(&begin);
+        let mut figures = cost.of_deliveries(delivered - before);
         times_us.sort_unstable();
         ensure!(!times_us.is_empty(), "nothing was measured");
         let last = times_us.len() - 1;
-        for (name, quantile) in
-            [("p50_us", 0.5), ("p99_us", 0.99), ("p999_us", 0.999), ("max_us", 1.0)]
-        {
+        for (name, quantile) in [("p50_us", 0.5), ("p99_us", 0.99), ("p999_us", 0.999)] {
             figures.insert(name, times_us[(last as f64 * quantile).round() as usize] as f64);
         }
         Ok(figures)
@@ -260,25 +215,25 @@ impl Run<'_> {
 
     fn fanout(&self, count: usize) -> anyhow::Result<Figures> {
         const MESSAGES: u64 = 20;
-        let rss = resident_bytes(self.servers);
-        let opening = self.read();
+        let rss = self.run.resident_bytes();
+        let opening = self.run.read();
         let (channel, mut subscribers, mut publisher) = self.open(count)?;
-        let opening = self.read().since(&opening);
+        let opening = self.run.read().since(&opening);
         pause(SETTLE_TIME);
-        let rss = resident_bytes(self.servers) - rss;
+        let rss = self.run.resident_bytes() - rss;
         self.probe(&channel, &mut subscribers, &mut publisher)?;
         let mut last_ms = Vec::new();
-        let begin = self.read();
+        let begin = self.run.read();
         for seq in 0..MESSAGES {
             pause(PAUSE);
-            let start = self.clock.now();
+            let start = self.run.clock.now();
             channel.publish(seq, 0, publisher.frames());
             publisher.write()?;
             let all = (seq + 1) * subscribers.len() as u64;
             let mut delivered = subscribers.delivered();
             while delivered < all {
                 ensure!(
-                    self.clock.now() - start < TIMEOUT,
+                    self.run.clock.now() - start < TIMEOUT,
                     "only {} of {all} messages arrived",
                     subscribers.delivered()
                 );
@@ -286,61 +241,35 @@ impl Run<'_> {
                     .read_available(&channel, &mut publisher, READ_TIMEOUT, |_| delivered += 1)?;
                 publisher.write()?;
             }
-            last_ms.push((self.clock.now() - start).as_secs_f64() * 1e3);
+            last_ms.push((self.run.clock.now() - start).as_secs_f64() * 1e3);
         }
-        let cost = self.read().since(&begin);
-        let mut figures = common_figures(&cost, MESSAGES * count as u64);
+        let cost = self.run.read().since(&begin);
+        let mut figures = cost.of_deliveries(MESSAGES * count as u64);
         last_ms.sort_by(f64::total_cmp);
         figures.insert("last_ms", median(&last_ms));
         figures.insert("last_ms_best", last_ms[0]);
         figures.insert("last_ms_worst", last_ms[last_ms.len() - 1]);
-        figures.insert("rss_bytes_per_connection", rss / count as f64);
-        add_open_costs(&mut figures, &opening, count);
+        figures.extend(opening.of_connections(count, rss));
         Ok(figures)
     }
 
     /// Each subscriber has its own channel.
     fn idle(&self, count: usize) -> anyhow::Result<Figures> {
-        let rss = resident_bytes(self.servers);
-        let opening = self.read();
-        let _subscribers = Subscribers::open(&self.target, count, |i| {
-            Arc::new(Channel::new(self.target.dialect, &format!("idle-{i}")))
+        let rss = self.run.resident_bytes();
+        let opening = self.run.read();
+        let _subscribers = Subscribers::open(&self.target(), count, |i| {
+            Arc::new(Channel::new(self.dialect, &format!("idle-{i}")))
         })?;
-        let opening = self.read().since(&opening);
+        let opening = self.run.read().since(&opening);
         pause(SETTLE_TIME);
-        let rss = resident_bytes(self.servers) - rss;
-        let begin = self.read();
-        pause(self.duration);
-        let cost = self.read().since(&begin);
-        let mut figures = measured([
-            ("rss_bytes_per_connection", Some(rss / count as f64)),
-            ("idle_server_cores", cost.cpu.servers_cores()),
-            ("others_cores", cost.others_cores()),
-        ]);
-        add_open_costs(&mut figures, &opening, count);
+        let rss = self.run.resident_bytes() - rss;
+        let begin = self.run.read();
+        pause(self.run.duration());
+        let cost = self.run.read().since(&begin);
+        let mut figures = cost.of_deliveries(0);
+        figures.extend(opening.of_connections(count, rss));
         Ok(figures)
     }
-}
-
-pub(crate) fn add_open_costs(figures: &mut Figures, opening: &Cost, count: usize) {
-    figures.extend(measured([
-        ("opened_per_s", Some(count as f64 / opening.cpu.wall.as_secs_f64())),
-        ("open_cpu_us", opening.cpu.servers_us_each(count as u64)),
-    ]));
-}
-
-pub(crate) fn common_figures(cost: &Cost, delivered: u64) -> Figures {
-    measured([
-        ("cpu_us_per_delivery", cost.cpu.servers_us_each(delivered)),
-        ("server_cores", cost.cpu.servers_cores()),
-        ("generator_cores", Some(cost.cpu.own_cores())),
-        ("others_cores", cost.others_cores()),
-    ])
-}
-
-/// Returns the figures without those that are unknown.
-pub(crate) fn measured<const N: usize>(figures: [(&'static str, Option<f64>); N]) -> Figures {
-    figures.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
 }
 
 /// Sends each message at its planned time, on its own thread. The latency of a late message counts

@@ -1,5 +1,5 @@
-//! Pages for the measurements in `scripts/bench/measurements`, which start the nodes and this program.
-//! The pages report with lines on the standard output, and run until the standard input ends.
+//! Pages that keep nodes busy while a script measures. They report with lines on the standard
+//! output, and run until the standard input ends.
 
 use std::collections::VecDeque;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -20,9 +20,7 @@ const RETRY_TIME: Duration = Duration::from_millis(20);
 
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Pages {
-    #[command(hide = true)]
     Storm(Storm),
-    #[command(hide = true)]
     Crowd(Crowd),
 }
 
@@ -120,7 +118,7 @@ impl Storm {
 
     fn connect(&self, i: usize, sockets: &mut Sockets) -> anyhow::Result<()> {
         let node = self.listeners_node.filter(|_| !self.is_busy(i)).unwrap_or(self.node);
-        sockets.put(i, Socket::open(node, None, None, browsers::page(PATH, self.join(i)))?)
+        sockets.put(i, Socket::open(node, None, PATH, self.join(i))?)
     }
 
     /// The number of frames that answer a join.
@@ -227,8 +225,7 @@ impl Crowd {
         let join = browsers::join("all", "", r#""watch":"none","presence":{}"#);
         // One address has too few ports.
         let source = Ipv4Addr::new(127, 0, 0, 2 + (number % 251) as u8);
-        let request = browsers::page(&uri, join);
-        sockets.put(i, Socket::open(self.nodes[page.node], Some(source), None, request)?)
+        sockets.put(i, Socket::open(self.nodes[page.node], Some(source), &uri, join)?)
     }
 
     fn run(&self, is_over: impl Fn() -> bool) -> anyhow::Result<()> {

@@ -19,5 +19,3 @@ function fetch(request, server) {
 }
 
 Bun.serve({ hostname: '127.0.0.1', port: Number(process.argv[2]), fetch, websocket: { message } })
-// This process ends with the one that started it.
-process.stdin.on('end', () => process.exit()).resume()

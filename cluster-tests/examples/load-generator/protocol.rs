@@ -1,5 +1,4 @@
 //! The parts of RESP2 and the NATS protocol that the load needs, for one channel at a time.
-//! `browsers` has those of WebSockets.
 //!
 //! All deliveries of a channel have the same length and differ only in their stamp. So the load
 //! generator checks every byte at the cost of a comparison. A missing, repeated or reordered
@@ -7,56 +6,17 @@
 
 use std::net::SocketAddr;
 
-use crate::browsers;
-
 /// Payload size of each message, in bytes.
 pub(crate) const PAYLOAD_LEN: usize = 128;
 const STAMP_LEN: usize = 20;
 const PADDING: [u8; PAYLOAD_LEN - STAMP_LEN] = [b'.'; PAYLOAD_LEN - STAMP_LEN];
+const LINE_END: &[u8] = b"\r\n";
 const LINE_LEN_MAX: usize = 16 * 1024;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Dialect {
     Resp,
     Nats,
-    /// Phoenix Channels over WebSocket.
-    Phoenix,
-    /// Socket.IO over WebSocket.
-    SocketIo,
-}
-
-impl Dialect {
-    pub(crate) const fn is_for_browsers(self) -> bool {
-        matches!(self, Self::Phoenix | Self::SocketIo)
-    }
-
-    /// The protocol of the publisher. An application's server publishes for browsers.
-    pub(crate) const fn of_publisher(self) -> Self {
-        if self.is_for_browsers() { Self::Resp } else { self }
-    }
-
-    /// The answer to a ping.
-    pub(crate) const fn pong(self) -> &'static [u8] {
-        if self.is_for_browsers() { browsers::PONG } else { b"PONG\r\n" }
-    }
-
-    /// A number as a part of a stamp. Browsers get text, in which 5 bits make a character.
-    pub(crate) fn encode(self, number: u64) -> [u8; 8] {
-        if self.is_for_browsers() {
-            std::array::from_fn(|i| b'`' | ((number >> (5 * i)) & 31) as u8)
-        } else {
-            number.to_le_bytes()
-        }
-    }
-
-    pub(crate) fn decode(self, bytes: [u8; 8]) -> u64 {
-        if self.is_for_browsers() {
-            let bits = |(i, byte): (usize, &u8)| u64::from(byte & 31) << (5 * i);
-            bytes.iter().enumerate().map(bits).sum()
-        } else {
-            u64::from_le_bytes(bytes)
-        }
-    }
 }
 
 /// Marks probes. The publisher repeats them until one arrives, because a subscription may be
@@ -79,51 +39,35 @@ pub(crate) enum Fault {
 /// The frames of one channel.
 #[derive(Debug)]
 pub(crate) struct Channel {
-    pub(crate) dialect: Dialect,
-    pub(crate) name: String,
-    pub(crate) frames: Frames,
+    dialect: Dialect,
+    pub(crate) subscribe: Vec<u8>,
+    subscribed: Vec<u8>,
     /// A complete publish. All publishes differ only in their stamp.
     publish: Vec<u8>,
-}
-
-#[derive(Debug)]
-pub(crate) struct Frames {
-    /// What precedes and what follows the payload of a publish.
-    pub(crate) publish: [Vec<u8>; 2],
-    /// The same for a delivery.
-    pub(crate) delivery: [Vec<u8>; 2],
-    pub(crate) subscribe: Vec<u8>,
-    pub(crate) subscribed: Vec<u8>,
+    /// What precedes the payload of a delivery.
+    delivery_head: Vec<u8>,
 }
 
 impl Channel {
     pub(crate) fn new(dialect: Dialect, name: &str) -> Self {
         let len = name.len();
-        let line_end = || b"\r\n".to_vec();
-        let frames = match dialect {
-            Dialect::Resp => Frames {
-                publish: [publish_head(name, PAYLOAD_LEN).into_bytes(), line_end()],
-                delivery: [
-                    format!("*3\r\n$7\r\nmessage\r\n${len}\r\n{name}\r\n${PAYLOAD_LEN}\r\n")
-                        .into_bytes(),
-                    line_end(),
-                ],
-                subscribe: format!("*2\r\n$9\r\nSUBSCRIBE\r\n${len}\r\n{name}\r\n").into_bytes(),
-                subscribed: format!("*3\r\n$9\r\nsubscribe\r\n${len}\r\n{name}\r\n:1\r\n")
-                    .into_bytes(),
-            },
-            Dialect::Nats => Frames {
-                publish: [format!("PUB {name} {PAYLOAD_LEN}\r\n").into_bytes(), line_end()],
-                delivery: [format!("MSG {name} 1 {PAYLOAD_LEN}\r\n").into_bytes(), line_end()],
-                subscribe: format!("{NATS_CONNECT}SUB {name} 1\r\nPING\r\n").into_bytes(),
-                subscribed: b"PONG\r\n".to_vec(),
-            },
-            Dialect::Phoenix => browsers::phoenix(name),
-            Dialect::SocketIo => browsers::socket_io(name),
-        };
-        let [head, tail] = &frames.publish;
-        let publish = [head.as_slice(), &[0; STAMP_LEN], &PADDING, tail];
-        Self { dialect, name: name.to_owned(), publish: publish.concat(), frames }
+        let [subscribe, subscribed, publish_head, delivery_head] = match dialect {
+            Dialect::Resp => [
+                format!("*2\r\n$9\r\nSUBSCRIBE\r\n${len}\r\n{name}\r\n"),
+                format!("*3\r\n$9\r\nsubscribe\r\n${len}\r\n{name}\r\n:1\r\n"),
+                format!("*3\r\n$7\r\nPUBLISH\r\n${len}\r\n{name}\r\n${PAYLOAD_LEN}\r\n"),
+                format!("*3\r\n$7\r\nmessage\r\n${len}\r\n{name}\r\n${PAYLOAD_LEN}\r\n"),
+            ],
+            Dialect::Nats => [
+                format!("{NATS_CONNECT}SUB {name} 1\r\nPING\r\n"),
+                "PONG\r\n".to_owned(),
+                format!("PUB {name} {PAYLOAD_LEN}\r\n"),
+                format!("MSG {name} 1 {PAYLOAD_LEN}\r\n"),
+            ],
+        }
+        .map(String::into_bytes);
+        let publish = [publish_head.as_slice(), &[0; STAMP_LEN], &PADDING, LINE_END].concat();
+        Self { dialect, subscribe, subscribed, publish, delivery_head }
     }
 
     pub(crate) fn publish_len(&self) -> usize {
@@ -140,18 +84,13 @@ impl Channel {
     }
 
     fn publish_marked(&self, mark: [u8; 4], seq: u64, due_us: u64, out: &mut Vec<u8>) {
-        let at = out.len() + self.frames.publish[0].len();
         out.extend_from_slice(&self.publish);
+        let at = out.len() - LINE_END.len() - PAYLOAD_LEN;
         let stamp = &mut out[at..at + STAMP_LEN];
         stamp[..4].copy_from_slice(&mark);
-        stamp[4..12].copy_from_slice(&self.dialect.encode(seq));
-        stamp[12..].copy_from_slice(&self.dialect.encode(due_us));
+        stamp[4..12].copy_from_slice(&seq.to_le_bytes());
+        stamp[12..].copy_from_slice(&due_us.to_le_bytes());
     }
-}
-
-/// What precedes the payload in a publish over RESP.
-pub(crate) fn publish_head(channel: &str, payload_len: usize) -> String {
-    format!("*3\r\n$7\r\nPUBLISH\r\n${}\r\n{channel}\r\n${payload_len}\r\n", channel.len())
 }
 
 const NATS_CONNECT: &str = "CONNECT {\"verbose\":false,\"pedantic\":false,\"lang\":\"rust\",\"version\":\"0\",\"protocol\":1}\r\n";
@@ -160,9 +99,7 @@ const NATS_CONNECT: &str = "CONNECT {\"verbose\":false,\"pedantic\":false,\"lang
 pub(crate) fn handshake(dialect: Dialect) -> (String, &'static str) {
     match dialect {
         Dialect::Nats => (format!("{NATS_CONNECT}PING\r\n"), "PONG\r\n"),
-        Dialect::Resp | Dialect::Phoenix | Dialect::SocketIo => {
-            ("PING\r\n".to_owned(), "+PONG\r\n")
-        }
+        Dialect::Resp => ("PING\r\n".to_owned(), "+PONG\r\n"),
     }
 }
 
@@ -186,13 +123,13 @@ impl Inbox {
         bytes: &[u8],
         mut each: impl FnMut(u64),
     ) -> Result<usize, Fault> {
-        let Frames { delivery: [head, tail], subscribed, .. } = &channel.frames;
-        let len = head.len() + PAYLOAD_LEN + tail.len();
+        let Channel { delivery_head: head, subscribed, .. } = channel;
+        let len = head.len() + PAYLOAD_LEN + LINE_END.len();
         let mut at = 0;
         loop {
             let rest = &bytes[at..];
             if rest.len() >= len && rest.starts_with(head) {
-                let due_us = self.message(channel, &rest[head.len()..len])?;
+                let due_us = self.message(&rest[head.len()..len])?;
                 if let Some(due_us) = due_us {
                     each(due_us);
                 }
@@ -206,12 +143,6 @@ impl Inbox {
                 at += subscribed.len();
             } else if !self.subscribed && subscribed.starts_with(rest) {
                 return Ok(at);
-            } else if channel.dialect.is_for_browsers() && rest[0] == browsers::PING[0] {
-                if rest.len() < browsers::PING.len() {
-                    return Ok(at);
-                }
-                self.pings += 1;
-                at += browsers::PING.len();
             } else if channel.dialect != Dialect::Nats {
                 return Err(unexpected(rest));
             } else if let Some(line_len) = nats_line(rest, &mut self.pings)? {
@@ -223,14 +154,14 @@ impl Inbox {
     }
 
     /// `payload` has the end of its frame, too.
-    fn message(&mut self, channel: &Channel, payload: &[u8]) -> Result<Option<u64>, Fault> {
+    fn message(&mut self, payload: &[u8]) -> Result<Option<u64>, Fault> {
         let Some((stamp, rest)) = payload.split_first_chunk::<STAMP_LEN>() else {
             return Err(Fault::Payload);
         };
-        if rest.strip_prefix(&PADDING) != Some(channel.frames.delivery[1].as_slice()) {
+        if rest.strip_prefix(&PADDING) != Some(LINE_END) {
             return Err(Fault::Payload);
         }
-        let number = |at: usize| channel.dialect.decode(std::array::from_fn(|i| stamp[at + i]));
+        let number = |at: usize| u64::from_le_bytes(std::array::from_fn(|i| stamp[at + i]));
         if stamp[..4] == PROBE {
             self.probes += 1;
             return Ok(None);
@@ -259,7 +190,7 @@ impl Replies {
     pub(crate) fn take(&mut self, dialect: Dialect, bytes: &[u8]) -> Result<usize, Fault> {
         let mut at = 0;
         match dialect {
-            Dialect::Resp | Dialect::Phoenix | Dialect::SocketIo => {
+            Dialect::Resp => {
                 while let Some(len) = bytes[at..].iter().position(|byte| *byte == b'\n') {
                     if bytes[at] != b':' {
                         return Err(unexpected(&bytes[at..]));
@@ -306,10 +237,16 @@ pub(crate) struct Target<'a> {
     pub(crate) dialect: Dialect,
     pub(crate) publisher: SocketAddr,
     /// At least one address. The subscribers use them in turn.
-    pub(crate) subscribers: &'a [SocketAddr],
+    subscribers: &'a [SocketAddr],
 }
 
-impl Target<'_> {
+impl<'a> Target<'a> {
+    /// In a cluster, the load publishes on the first server and subscribes on the others.
+    pub(crate) fn new(dialect: Dialect, servers: &'a [SocketAddr]) -> Self {
+        let subscribers = if servers.len() > 1 { &servers[1..] } else { servers };
+        Self { dialect, publisher: servers[0], subscribers }
+    }
+
     pub(crate) fn of_subscriber(&self, i: usize) -> SocketAddr {
         self.subscribers[i % self.subscribers.len()]
     }
@@ -317,17 +254,16 @@ impl Target<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Channel, Dialect, Fault, Frames, Inbox, PAYLOAD_LEN};
+    use super::{Channel, Dialect, Fault, Inbox, LINE_END, PAYLOAD_LEN, Target};
 
     /// Returns the deliveries for these publishes.
     fn deliveries(channel: &Channel, seqs: &[u64]) -> Vec<u8> {
-        let Frames { publish: [publish_head, _], delivery: [head, tail], .. } = &channel.frames;
         let mut out = Vec::new();
         for seq in seqs {
             let mut publish = Vec::new();
             channel.publish(*seq, 7, &mut publish);
-            let payload = &publish[publish_head.len()..][..PAYLOAD_LEN];
-            out.extend([head.as_slice(), payload, tail].concat());
+            out.extend(&channel.delivery_head);
+            out.extend(&publish[publish.len() - LINE_END.len() - PAYLOAD_LEN..]);
         }
         out
     }
@@ -335,7 +271,7 @@ mod tests {
     fn check(dialect: Dialect, before: &str, seqs: &[u64], split: usize) -> Result<u64, Fault> {
         let channel = Channel::new(dialect, "c");
         let mut bytes = before.as_bytes().to_vec();
-        bytes.extend_from_slice(&channel.frames.subscribed);
+        bytes.extend_from_slice(&channel.subscribed);
         bytes.extend_from_slice(&deliveries(&channel, seqs));
         let mut inbox = Inbox::default();
         let (mut rest, mut given) = (Vec::new(), 0);
@@ -351,9 +287,7 @@ mod tests {
     #[test]
     fn split_reads_give_same_messages() {
         for split in [1, 2, 3, 7, 64, 500, 10_000] {
-            for dialect in [Dialect::Resp, Dialect::Phoenix, Dialect::SocketIo] {
-                assert_eq!(check(dialect, "", &[0, 1, 2, 3], split).ok(), Some(4), "{dialect:?}");
-            }
+            assert_eq!(check(Dialect::Resp, "", &[0, 1, 2, 3], split).ok(), Some(4));
             assert_eq!(
                 check(Dialect::Nats, "INFO {}\r\nPING\r\n", &[0, 1, 2, 3], split).ok(),
                 Some(4)
@@ -378,5 +312,15 @@ mod tests {
         bytes[last] = b'x';
         let taken = Inbox::default().take(&channel, &bytes, |_| ());
         assert!(matches!(taken, Err(Fault::Payload)));
+    }
+
+    #[test]
+    fn subscribers_spread_over_other_nodes() {
+        let servers = [1, 2, 3].map(|port| ([127, 0, 0, 1], port).into());
+        for (count, expected) in [(1, [1, 1, 1]), (3, [2, 3, 2])] {
+            let target = Target::new(Dialect::Resp, &servers[..count]);
+            let ports = [0, 1, 2].map(|i| target.of_subscriber(i).port());
+            assert_eq!((target.publisher.port(), ports), (1, expected));
+        }
     }
 }

@@ -1,40 +1,26 @@
-//! Many clients that both send and receive, driven by one thread. A socket splits its input into
-//! frames, and answers the pings of its protocol.
+//! Many WebSockets that both send and receive, driven by one thread. A socket splits its input
+//! into frames, and answers pings.
 //!
 //! All sockets read into one buffer, and keep only incomplete frames.
 
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use memchr::{memchr, memmem};
+use memchr::memmem;
 use mio::{Events, Interest, Poll, Token};
-use rustls::{ClientConfig, ClientConnection};
 use socket2::{Domain, Type};
 
-use crate::{backends, browsers};
+use crate::browsers;
 
 const READ_LEN: usize = 1 << 20;
-const CIPHER_LEN: usize = 256 << 10;
-
-#[derive(Debug, Clone)]
-pub(crate) enum Framing {
-    /// A WebSocket before the server's response. The bytes are its first frame.
-    Upgrade(Vec<u8>),
-    WebSocket,
-    /// A frame is a line without its `\n`.
-    Lines,
-    /// A frame includes its head.
-    Http2,
-}
 
 #[derive(Debug)]
 pub(crate) struct Socket {
     tcp: mio::net::TcpStream,
-    tls: Option<Box<ClientConnection>>,
-    framing: Framing,
+    /// The first frame, until the server has accepted the WebSocket.
+    join: Option<Vec<u8>>,
     partial: Vec<u8>,
     /// The server has closed its side, so a short read does not empty the socket.
     is_closing: bool,
@@ -46,16 +32,15 @@ pub(crate) struct Sockets {
     poll: Poll,
     events: Events,
     buffer: Vec<u8>,
-    cipher: Vec<u8>,
 }
 
 impl Socket {
-    /// Connects from the address `source`, if there is one, and sends `request`.
+    /// Connects from the address `source`, if there is one. Sends `join` after the upgrade.
     pub(crate) fn open(
         address: SocketAddr,
         source: Option<Ipv4Addr>,
-        tls: Option<&Arc<ClientConfig>>,
-        (request, framing): (Vec<u8>, Framing),
+        uri: &str,
+        join: Vec<u8>,
     ) -> anyhow::Result<Self> {
         let tcp = socket2::Socket::new(Domain::IPV4, Type::STREAM, None)?;
         if let Some(source) = source {
@@ -66,49 +51,29 @@ impl Socket {
         // Connections in TIME_WAIT would leave no ports for the next ones.
         tcp.set_linger(Some(Duration::ZERO))?;
         tcp.set_nonblocking(true)?;
-        let tls = tls.map(|tls| ClientConnection::new(Arc::clone(tls), address.ip().into()));
         let mut socket = Self {
             tcp: mio::net::TcpStream::from_std(TcpStream::from(tcp)),
-            tls: tls.transpose()?.map(Box::new),
-            framing,
+            join: Some(join),
             partial: Vec::new(),
             is_closing: false,
         };
-        socket.send(&request)?;
+        socket.send(&browsers::request(uri))?;
         Ok(socket)
     }
 
     /// Fails if the kernel's buffer is full. The loads wait for replies long before that.
     fn send(&mut self, bytes: &[u8]) -> anyhow::Result<()> {
-        let Some(tls) = &mut self.tls else { return Ok(self.tcp.write_all(bytes)?) };
-        tls.writer().write_all(bytes)?;
-        while tls.wants_write() {
-            tls.write_tls(&mut self.tcp)?;
-        }
-        Ok(())
+        Ok(self.tcp.write_all(bytes)?)
     }
 
-    /// Reads once. Returns the number of bytes in `plain`, and whether the socket may have more.
-    fn receive(&mut self, plain: &mut [u8], cipher: &mut [u8]) -> anyhow::Result<(usize, bool)> {
-        let into = if self.tls.is_some() { &mut *cipher } else { &mut *plain };
-        let read = match self.tcp.read(into) {
+    /// Reads once. Returns the number of bytes, and whether the socket may have more.
+    fn receive(&mut self, buffer: &mut [u8]) -> anyhow::Result<(usize, bool)> {
+        match self.tcp.read(buffer) {
             Ok(0) => bail!("the server closed the connection"),
-            Ok(read) => read,
-            Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok((0, false)),
-            Err(error) => return Err(error.into()),
-        };
-        let has_more = read == into.len() || self.is_closing;
-        let Some(tls) = &mut self.tls else { return Ok((read, has_more)) };
-        let (mut records, mut len) = (&cipher[..read], 0);
-        while !records.is_empty() {
-            ensure!(tls.read_tls(&mut records)? > 0, "the server ended TLS");
-            let decrypted = tls.process_new_packets()?.plaintext_bytes_to_read();
-            tls.reader().read_exact(&mut plain[len..len + decrypted])?;
-            len += decrypted;
+            Ok(read) => Ok((read, read == buffer.len() || self.is_closing)),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => Ok((0, false)),
+            Err(error) => Err(error.into()),
         }
-        // The handshake may need an answer.
-        self.send(&[])?;
-        Ok((len, has_more))
     }
 
     /// Calls `each` with the complete frames, and returns their length.
@@ -118,39 +83,20 @@ impl Socket {
         each: &mut impl FnMut(&[u8]) -> anyhow::Result<()>,
     ) -> anyhow::Result<usize> {
         let mut rest = bytes;
-        loop {
-            let len = match &self.framing {
-                Framing::WebSocket => {
-                    let Some((head, len)) = browsers::frame_len(rest) else { break };
-                    if rest[0] == browsers::PING[0] {
-                        self.send(browsers::PONG)?;
-                    } else {
-                        each(&rest[head..len])?;
-                    }
-                    len
-                }
-                Framing::Lines => {
-                    let Some(end) = memchr(b'\n', rest) else { break };
-                    each(&rest[..end])?;
-                    end + 1
-                }
-                Framing::Http2 => {
-                    let Some(len) = backends::http2_frame_len(rest) else { break };
-                    match backends::http2_answer(&rest[..len]) {
-                        Some(answer) => self.send(&answer)?,
-                        None => each(&rest[..len])?,
-                    }
-                    len
-                }
-                Framing::Upgrade(first) => {
-                    let Some(end) = memmem::find(rest, b"\r\n\r\n") else { break };
-                    let text = String::from_utf8_lossy(rest);
-                    ensure!(text.starts_with("HTTP/1.1 101 "), "WebSocket refused: {text}");
-                    self.send(&first.clone())?;
-                    self.framing = Framing::WebSocket;
-                    end + 4
-                }
-            };
+        if let Some(join) = &self.join {
+            let Some(end) = memmem::find(rest, b"\r\n\r\n") else { return Ok(0) };
+            let text = String::from_utf8_lossy(rest);
+            ensure!(text.starts_with("HTTP/1.1 101 "), "WebSocket refused: {text}");
+            self.tcp.write_all(join)?;
+            self.join = None;
+            rest = &rest[end + 4..];
+        }
+        while let Some((head, len)) = browsers::frame_len(rest) {
+            if rest[0] == browsers::PING[0] {
+                self.send(browsers::PONG)?;
+            } else {
+                each(&rest[head..len])?;
+            }
             rest = &rest[len..];
         }
         Ok(bytes.len() - rest.len())
@@ -164,7 +110,6 @@ impl Sockets {
             poll: Poll::new()?,
             events: Events::with_capacity(256),
             buffer: vec![0; READ_LEN],
-            cipher: vec![0; CIPHER_LEN],
         })
     }
 
@@ -209,7 +154,7 @@ impl Sockets {
             let kept = socket.partial.len();
             ensure!(kept < READ_LEN / 2, "a frame is longer than {kept} bytes");
             self.buffer[..kept].copy_from_slice(&socket.partial);
-            let (read, has_more) = socket.receive(&mut self.buffer[kept..], &mut self.cipher)?;
+            let (read, has_more) = socket.receive(&mut self.buffer[kept..])?;
             let bytes = &self.buffer[..kept + read];
             let taken = socket.split(bytes, &mut each)?;
             socket.partial.clear();

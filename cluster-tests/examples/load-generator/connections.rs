@@ -1,4 +1,4 @@
-//! The sockets of the load generator: many subscribers and one publisher, driven by one thread.
+//! The sockets of `pubsub`: many subscribers and one publisher, driven by one thread.
 //!
 //! The generator shares the processors with the servers that it measures. So it reads large blocks
 //! and copies only partial frames.
@@ -11,7 +11,6 @@ use anyhow::{Context as _, bail, ensure};
 use mio::{Events, Interest, Poll, Token};
 use socket2::SockRef;
 
-use crate::browsers;
 use crate::protocol::{Channel, Dialect, Inbox, Replies, Target, handshake};
 
 const READ_LEN: usize = 256 * 1024;
@@ -21,7 +20,7 @@ const OPEN_BATCH: usize = 100;
 const TIMEOUT: Duration = Duration::from_secs(20);
 const PUBLISHER: Token = Token(usize::MAX);
 
-pub(crate) fn connect(address: SocketAddr) -> anyhow::Result<TcpStream> {
+fn connect(address: SocketAddr) -> anyhow::Result<TcpStream> {
     let stream = TcpStream::connect_timeout(&address, TIMEOUT)
         .with_context(|| format!("connect to {address}"))?;
     stream.set_nodelay(true)?;
@@ -69,7 +68,7 @@ impl Subscribers {
             for i in all.len()..count.min(all.len() + OPEN_BATCH) {
                 let mut stream = connect(target.of_subscriber(i))?;
                 let channel = channel_of(i);
-                stream.write_all(&channel.frames.subscribe)?;
+                stream.write_all(&channel.subscribe)?;
                 opening.push((stream, channel));
             }
             for (mut stream, channel) in opening {
@@ -163,7 +162,7 @@ impl Subscriber {
         self.partial.extend_from_slice(&buffer[taken..end]);
         if self.inbox.pings > 0 {
             self.inbox.pings = 0;
-            self.stream.write_all(channel.dialect.pong())?;
+            self.stream.write_all(b"PONG\r\n")?;
         }
         Ok(end == buffer.len())
     }
@@ -176,10 +175,6 @@ fn subscribed(
 ) -> anyhow::Result<(Inbox, Vec<u8>)> {
     let mut inbox = Inbox::default();
     let mut partial = Vec::new();
-    if channel.dialect.is_for_browsers() {
-        browsers::open(stream, channel.dialect, Some(&channel.name))?;
-        inbox.subscribed = true;
-    }
     while !inbox.subscribed {
         let read = stream.read(buffer).context("wait for the acknowledgement of a subscription")?;
         ensure!(read > 0, "the server closed a subscriber's connection");
@@ -206,7 +201,7 @@ pub(crate) struct Publisher {
 impl Publisher {
     pub(crate) fn open(target: &Target<'_>, subscribers: &Subscribers) -> anyhow::Result<Self> {
         let mut stream = connect(target.publisher)?;
-        let dialect = target.dialect.of_publisher();
+        let dialect = target.dialect;
         let (request, response) = handshake(dialect);
         stream.write_all(request.as_bytes())?;
         let mut received = Vec::new();

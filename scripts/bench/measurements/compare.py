@@ -1,0 +1,160 @@
+"""Waxwing beside other servers. The example `load-generator` of cluster-tests has the clients."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from collections import defaultdict
+from collections.abc import Sequence
+from contextlib import AbstractContextManager
+from pathlib import Path
+from statistics import median
+from typing import NamedTuple
+
+from nodes import Failed, run
+
+from measurements import servers
+from measurements.report import Report, progress, shown
+from measurements.tools import GENERATOR, PATIENCE_S
+
+#: The systems for clients of Redis or NATS, each with its protocol.
+DIALECTS = {"waxwing": "resp", "redis": "resp", "valkey": "resp", "nats": "nats"}
+SYSTEMS = (*DIALECTS, "waxwing-web", "bun")
+PROGRAMS = {"redis": "redis-server", "valkey": "valkey-server", "nats": "nats-server", "bun": "bun"}
+#: The value of a figure in each round that has succeeded.
+Rounds = dict[int, float]
+
+
+class Mode(NamedTuple):
+    #: Arguments of the load generator.
+    load: str
+    nodes: int = 1
+    #: More lines for the rule of the rooms.
+    rule: str = ""
+    #: Multiplies --seconds, because quantiles need many messages.
+    times: int = 1
+
+    def suits(self, system: str) -> bool:
+        if system == "bun" and (self.nodes > 1 or self.rule):
+            return False
+        return self.load.startswith("pubsub" if system in DIALECTS else "rooms")
+
+
+CURSORS = "rooms --count 10 --members 50 --senders all"
+MODES = {
+    "1x1": Mode("pubsub throughput --subscribers 1"),
+    "1x100": Mode("pubsub throughput --subscribers 100"),
+    "1x1000": Mode("pubsub throughput --subscribers 1000"),
+    "latency": Mode("pubsub latency --subscribers 10 --rate 5000"),
+    "fanout": Mode("pubsub fanout --subscribers {connections}"),
+    "idle": Mode("pubsub idle --subscribers {connections}"),
+    "cross-1x1": Mode("pubsub throughput --subscribers 1", nodes=3),
+    "cross-1x100": Mode("pubsub throughput --subscribers 100", nodes=3),
+    "cross-latency": Mode("pubsub latency --subscribers 1 --rate 200", nodes=3, times=2),
+    "cursors": Mode(CURSORS),
+    "busy-room": Mode("rooms --members 101 --window 256"),
+    "large-room": Mode("rooms --members 1001 --window 32"),
+    "pairs": Mode("rooms --count 500 --members 2"),
+    "small-rooms": Mode("rooms --count 500 --members 10"),
+    "stadium": Mode("rooms --members {with_sender}"),
+    "joins": Mode("rooms --members {connections} --senders none"),
+    "cursors-history": Mode(CURSORS, rule='history = "100 5m"\nhistory_events = ["m"]\n'),
+    "cursors-cluster": Mode(CURSORS, nodes=3),
+}
+
+
+def start(program: Path, system: str, mode: Mode) -> AbstractContextManager[servers.Servers]:
+    match system:
+        case "waxwing":
+            return servers.waxwing(program, mode.nodes)
+        case "waxwing-web":
+            return servers.waxwing_web(program, mode.nodes, mode.rule)
+        case "nats":
+            return servers.nats(PROGRAMS[system], mode.nodes)
+        case "bun":
+            return servers.bun(PROGRAMS[system])
+        case _:
+            return servers.redis(PROGRAMS[system], mode.nodes)
+
+
+def turn(
+    program: Path, system: str, mode: Mode, connections: int, seconds: int
+) -> dict[str, float]:
+    """The figures of one system, which has new servers and the machine for itself."""
+    load = mode.load.format(connections=connections, with_sender=connections + 1).split()
+    load += [f"--seconds={seconds * mode.times}"]
+    if system in DIALECTS:
+        load += [f"--dialect={DIALECTS[system]}"]
+    with start(program, system, mode) as (ports, pids, key):
+        load += [f"--servers=127.0.0.1:{port}" for port in ports]
+        load += [f"--pids={pid}" for pid in pids]
+        timeout = seconds * mode.times + PATIENCE_S
+        return dict(json.loads(run(GENERATOR, *load, key=key, timeout=timeout)))
+
+
+def installed(program: Path, report: Report, systems: Sequence[str]) -> list[str]:
+    """The systems that can run. Prints their versions."""
+    found = []
+    for system in systems:
+        server = Path(PROGRAMS.get(system, program))
+        if shutil.which(server):
+            progress(f"{system}: {run(server, '--version').strip()}")
+            found.append(system)
+        else:
+            progress(f"{system}: NOT RUN: put {server} on the PATH")
+            report.is_incomplete = True
+    return found
+
+
+def cells(systems: Sequence[Rounds]) -> list[str]:
+    """The median of each system, and then the ratios of the first system to the others.
+
+    A ratio compares values of one round, so that other load on the machine affects both alike.
+
+    >>> cells([{0: 50, 1: 300, 2: 80}, {0: 100, 1: 600}, {}])
+    ['80', '350', '-', '0.5', '-']
+    """
+    first, *others = systems
+    columns = [list(rounds.values()) for rounds in systems]
+    columns += [[first[at] / other[at] for at in first if other.get(at, 0) > 0] for other in others]
+    return [shown(median(values), "").strip() if values else "-" for values in columns]
+
+
+def measure(
+    program: Path,
+    report: Report,
+    systems: Sequence[str],
+    modes: Sequence[str],
+    rounds: int,
+    **sizes: int,
+) -> None:
+    """Waxwing, Redis, Valkey, NATS and Bun take turns under the same load.
+
+    The systems `waxwing` (the Redis port), `redis`, `valkey` and `nats` run the modes from `1x1` to
+    `cross-latency`. `waxwing-web` and `bun` run the others, in which web pages send in rooms.
+    docs/performance.md describes the modes. --connections is for `fanout`, `idle`, `stadium` and
+    `joins`. A lost, repeated or changed message fails a turn.
+
+    The table has medians, and the ratios of the first system to the others. `others_cores` is the
+    load of all other programs, and should be near 0.
+    """
+    if min(rounds, *sizes.values()) <= 0:
+        raise Failed("give --rounds, --seconds and --connections more than 0")
+    systems = installed(program, report, systems)
+    if not any(MODES[mode].suits(system) for mode in modes for system in systems):
+        raise Failed("none of these systems can run these modes; see --help")
+    rows: dict[tuple[str, str], dict[str, Rounds]] = defaultdict(lambda: defaultdict(dict))
+    for number in range(rounds):
+        # Another system begins in each round.
+        first = number % len(systems)
+        for mode in modes:
+            for system in filter(MODES[mode].suits, systems[first:] + systems[:first]):
+                what = f"round {number + 1}, {mode}, {system}"
+                with report.attempt(what):
+                    figures = turn(program, system, MODES[mode], **sizes)
+                    progress(f"{what}: {', '.join(shown(figures[it], it) for it in figures)}")
+                    for figure, value in figures.items():
+                        rows[mode, figure][system][number] = value
+    report.headings = ("Mode", "Figure", *systems, *(f"/ {other}" for other in systems[1:]))
+    for (mode, figure), values in rows.items():
+        report.row(mode, figure, *cells([values[system] for system in systems]))
