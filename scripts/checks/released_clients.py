@@ -8,7 +8,7 @@ FOLDER has the sources of the release, from `git archive`. The script checks:
 - The current clients have all public items of the released ones.
 - The released clients pass their own tests with the program WAXWING.
 
-Needs `pip install griffe -e 'clients/python[dev]'`, and npm.
+Needs `pip install griffe -e 'clients/python[dev]'`, npm and PostgreSQL.
 """
 
 from __future__ import annotations
@@ -32,6 +32,9 @@ TYPESCRIPT_TESTS = (
     "browser/returns",
     "browser/handlers",
 )
+# The same for the features that version 0.1.0 lacks.
+LATER_PYTHON_TESTS = ("app", "jobs", "live", "state")
+LATER_TYPESCRIPT_TESTS = ("http/app", "http/jobs", "http/state")
 # A released test changes a presence before the first room has seen its join. The node may report
 # both as one join, and the test then waits forever for the change.
 RACE = (
@@ -71,9 +74,12 @@ def tests_pass(program: Path, released: Path) -> bool:
     racing.write_text(racing.read_text().replace(*RACE))
     # This path comes before the client that is installed.
     environment = {**os.environ, "WAXWING_BIN": str(program), "PYTHONPATH": str(python / "src")}
+    is_later = '"version": "0.1.0"' not in (typescript / "package.json").read_text()
+    python_tests = PYTHON_TESTS + (LATER_PYTHON_TESTS if is_later else ())
+    typescript_tests = TYPESCRIPT_TESTS + (LATER_TYPESCRIPT_TESTS if is_later else ())
     pytest = [sys.executable, "-m", "pytest", "-q"]
-    pytest += [f"tests/test_{name}.py" for name in PYTHON_TESTS]
-    node = ["node", "--test", *(f"test/{name}.test.mjs" for name in TYPESCRIPT_TESTS)]
+    pytest += [f"tests/test_{name}.py" for name in python_tests]
+    node = ["node", "--test", *(f"test/{name}.test.mjs" for name in typescript_tests)]
     codes = [
         subprocess.call(command, cwd=folder, env=environment, timeout=SECONDS_MAX)
         for command, folder in ((pytest, python), (node, typescript))

@@ -6,15 +6,15 @@
 Each folder has files that the program wrote, and `facts.json` with what the program reported about
 them. Tests read these files with the current program and compare the results.
 
-Run it at the commit of the release, because it reads the problem codes from the sources. Needs
-`zstd`, `openssl`, grpcio and grpcio-tools.
+`cargo xtask release` runs the script at the commit of the release, because it reads the problem codes
+and the Rust client from the sources. Needs `zstd`, `openssl`, grpcio, grpcio-tools and websockets.
 """
 from __future__ import annotations
 
 import base64
-import hmac
 import json
 import queue
+import re
 import shutil
 import signal
 import subprocess
@@ -28,11 +28,12 @@ from typing import Any
 import grpc
 import grpc_tools
 
-from interface import interface, problem_codes
+from interface import ROOT, interface, problem_codes
 from nodes import Node, make_nodes, run, start_linked, start_together, wait_until, wait_voting
+from released_app import application, sign
 
 # grpc compiles the .proto files that it finds in these folders.
-sys.path += [str(Path(__file__).resolve().parents[2] / "proto"), str(Path(grpc_tools.__file__).parent / "_proto")]
+sys.path += [str(ROOT / "proto"), str(Path(grpc_tools.__file__).parent / "_proto")]
 frames = grpc.protos("waxwing/v1/frames.proto")
 sessions = grpc.services("waxwing/v1/session.proto")
 control = grpc.protos("waxwing/v1/control.proto")
@@ -136,12 +137,15 @@ def change_control_state(node: Node) -> None:
     node.run("-n", "acme", "lease", "acquire", "job:1", "--ttl", "12h")
     node.run("lease", "acquire", "again", "--ttl", "24h")
     secret(node.folder / "handler.secret", "whsec_" + base64.b64encode(b"test-only-" * 3).decode())
-    node.run("namespace", "rule", "acme", "room:*", "--client-events", "typing,cursor", "--history", "50 10m 2MB")
+    node.run("namespace", "rule", "acme", "room:*", "--client-events", "typing,cursor", "--history", "50 10m 2MB",
+             "--history-events", "chat")
     node.run("namespace", "rule", "acme", "room:old*", "--join", "off")
     node.run("namespace", "rule", "trial-*", "price:*", "--latest")
     node.run("namespace", "rule", "acme", "chat:*", "--join", "handler", "--handler", "http://127.0.0.1:17409/waxwing",
              "--handler-secret-file", node.folder / "handler.secret", "--handler-events", "message,vote", "--handler-calls", 10,
              "--handler-timeout", "3s")
+    node.run("namespace", "rule", "acme", "game:*", "--state", "--handler", "http://127.0.0.1:17409/waxwing",
+             "--handler-secret-file", node.folder / "handler.secret")
     node.run("-n", "acme", "disconnect", "mallory", "--refuse-for", "90d")
 
 
@@ -219,12 +223,7 @@ def lasting_token(user: str, key: bytes) -> str:
     now = int(time.time())
     claims = {"iss": "https://app.example.com", "aud": "waxwing", "sub": user, "iat": now - 1, "exp": now + 36_000 * 86_400,
               "subscribe": ["room:*"], "publish": ["room:*"]}
-
-    def encode(part: bytes) -> bytes:
-        return base64.urlsafe_b64encode(part).rstrip(b"=")
-
-    signed = b".".join(encode(json.dumps(part).encode()) for part in ({"alg": "HS256", "kid": "2026"}, claims))
-    return (signed + b"." + encode(hmac.digest(key, signed, "sha256"))).decode()
+    return sign(claims, key, kid="2026")
 
 
 def rules(program: Path, out: Path, folder: Path) -> None:
@@ -292,6 +291,24 @@ def settings(program: Path, out: Path) -> None:
     write_json(out / "facts.json", {"settings": shown, "certificates": certificates})
 
 
+def rust_client(out: Path) -> None:
+    """Writes the items of the Rust client, and those of its examples that no earlier release has."""
+    release, releases = out.parent.name, out.parents[1]
+    kept = {file.read_text() for file in releases.glob("*/rust/*.rs")}
+    out.mkdir()
+    text = "//! The items and the new examples of the released Rust client.\n\n"
+    for example in sorted(ROOT.glob("examples/*.rs")):
+        if "waxwing::client" in (code := example.read_text()) and code not in kept:
+            shutil.copy(example, out)
+            text += f"mod {example.stem};\n"
+    exports = re.findall(r"^pub use [\w:]+::([^;]+);", (ROOT / "crates/client/src/lib.rs").read_text(), re.M)
+    items = ", ".join(re.findall(r"\w+", " ".join(exports)))
+    (out / "items.rs").write_text(f"{text}\nuse waxwing::client::{{{items}}};\n")
+    subprocess.run(["rustfmt", "--edition", "2024", str(out / "items.rs")], check=True)
+    with (releases / "clients.rs").open("a") as modules:
+        modules.write(f'\n#[path = "{release}/rust/items.rs"]\nmod v{release.split("-")[0].replace(".", "_")};\n')
+
+
 def secret(path: Path, text: str) -> None:
     path.touch(0o600)
     path.write_text(text)
@@ -309,9 +326,11 @@ def main() -> None:
     (out / "interface.txt").write_text("\n".join(sorted({*interface(program), *problem_codes()})) + "\n")
     access(program, out / "access")
     settings(program, out / "settings")
+    write_json(out / "app/facts.json", application(program, out / "app"))
     with tempfile.TemporaryDirectory() as folder:
         rules(program, out / "rules", Path(folder))
         data_directories(program, out / "data", Path(folder))
+    rust_client(out / "rust")
 
 
 if __name__ == "__main__":

@@ -18,8 +18,10 @@ follow each start. Publishers send to every node over HTTP and Redis. Needs `zst
 - Data: after each restart, every node has the namespaces, keys and leases of the released data, and
   all namespaces and keys that were confirmed since.
 - Formats: while a node runs OLD, a node with NEW refuses topic rules that OLD lacks, and names the older nodes.
+  If OLD lacks none, the node stores a rule, and the older nodes list it.
 - Positions, if OLD has history: in a second cluster, a client with a position of OLD receives exactly
   the later messages, after each restart.
+- Derived keys, if OLD has them: nodes and commands of OLD and NEW need only the same cluster secret for TLS.
 - End: all three nodes vote, and no node reports a problem.
 
 Exits with 1 after a violation. Exits with 2 if the cluster did not start with OLD, or if there were
@@ -39,7 +41,7 @@ import tempfile
 import threading
 import time
 from collections import Counter
-from itertools import pairwise
+from itertools import chain, pairwise
 from pathlib import Path
 from typing import Any
 
@@ -49,6 +51,8 @@ TOPIC, ROOM, BURST, PAUSE_S = "load", "room", 10, 0.02
 # Fewer confirmed messages during a restart prove nothing.
 MESSAGES_LEAST = 300
 RELEASED = Path(__file__).resolve().parents[2] / "testdata/released"
+# Options of rules that a release lacks, the oldest first.
+RULE_OPTIONS = [("--join", "off"), ("--history-events", "chat")]
 TICKS = 'while :; do echo "$WAXWING_LEASE_TOKEN" >> "$0"; sleep 0.1; done'
 
 
@@ -295,16 +299,19 @@ class Upgrade:
         old = [node.name for node in self.nodes if node.program != self.new]
         if not new or not old:
             return
+        unknown = next((option for option in RULE_OPTIONS if not has_option(self.old, "namespace rule", option[0])), None)
+        if not unknown:
+            pattern = f"after-{self.messages}:*"
+            new[0].run("namespace", "rule", "acme", pattern, "--history", "5 1m", *chain(*RULE_OPTIONS))
+            for node in self.nodes:
+                wait_until(f"{node.name} lists the rule", 5, lambda: pattern in node.run("-o", "json", "namespace", "list"))
+            return
         try:
-            new[0].run("namespace", "rule", "acme", "room:*", *self.unknown_rule())
+            new[0].run("namespace", "rule", "acme", "room:*", *unknown)
         except Failed as failed:
             check(f"earlier version: {', '.join(old)}" in str(failed), f"a rule was refused for another reason: {failed}")
         else:
             raise Failed(f"{new[0].name} stored a rule that {', '.join(old)} can't read")
-
-    def unknown_rule(self) -> list[str]:
-        """The options of the first part of a rule that OLD lacks."""
-        return ["--history-events", "chat"] if has_rules(self.old) else ["--join", "off"]
 
     def present(self, node: Node) -> list[str]:
         listed = json.loads(node.get(f"/v1/topics/{ROOM}/presence"))
@@ -375,8 +382,22 @@ def check_order(name: str, received: list[str]) -> None:
         last[publisher] = int(number)
 
 
-def has_rules(program: Path) -> bool:
-    return subprocess.run([program, "namespace", "rule", "--help"], capture_output=True, check=False).returncode == 0
+def has_option(program: Path, command: str, option: str) -> bool:
+    return option in subprocess.run([program, *command.split(), "--help"], capture_output=True, text=True, check=False).stdout.split()
+
+
+def check_derived(old: Path, new: Path) -> None:
+    """Checks that OLD and NEW accept the certificates and the admin key that the other one derives."""
+    with temporary_nodes(2) as nodes:
+        secret, app = nodes[0].folder / "cluster.secret", nodes[0].folder / "waxwing.app.toml"
+        secret.touch(0o600)
+        secret.write_text("test-only-" * 4)
+        app.write_text('[[app]]\nname = "shop"\n')
+        for node, program in zip(nodes, (old, new)):
+            node.start(program, *group_flags(nodes), "--secret-file", secret, "--app-file", app, "--tls-derive")
+        for node, program in zip(nodes, (new, old)):
+            for command in ("wait --members 2 --converged --timeout 40s", "members"):
+                run(program, *command.split(), "--node", node.grpc, "--cluster-secret-file", secret)
 
 
 def check_positions(old: Path, new: Path) -> None:
@@ -424,8 +445,10 @@ def main() -> int:
                     upgrade.replace(node, program)
             upgrade.end()
             upgrade.stop()
-            if has_rules(options.old):
+            if has_option(options.old, "namespace rule", "--history"):
                 check_positions(options.old, options.new)
+            if (options.release / "app").exists():
+                check_derived(options.old, options.new)
         except Failed as failed:
             print(f"{'violation' if has_begun else 'inconclusive'}: {failed}", file=sys.stderr)
             return 1 if has_begun else 2

@@ -1,6 +1,8 @@
 //! Tests that open the files of earlier releases. `testdata/released` has a folder for each
 //! release. Its `facts.json` has what the release reported about the files.
 
+mod app;
+
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -25,8 +27,8 @@ use waxwing_rights::bucket::Rate;
 use waxwing_rights::{AccessPolicy, Quota};
 
 #[allow(dead_code, unused_imports, reason = "this code only has to compile")]
-#[path = "../../testdata/released/0.1.0-dead7dc0/rust/items.rs"]
-mod rust_client;
+#[path = "../../testdata/released/clients.rs"]
+mod rust_clients;
 
 /// Unpacked copy of one folder of a release. Only the owner can read the files, as nodes require.
 /// Git doesn't keep these permissions.

@@ -16,7 +16,6 @@ Usage: cargo xtask package [OPTION ...]
   --binary FILE    package this program. May be repeated
   --out DIR        default: target/packages
   --program        build only the program, and print its path
-  --record         write the program's files into testdata/released, for the tests of later versions
 
 The program runs on every Linux with glibc 2.17 or later. For another processor, first run
 `rustup target add TARGET`. The command installs Zig into target/release-tools, to link against that
@@ -31,7 +30,7 @@ const GLIBC_MINOR: u32 = 17;
 
 pub(crate) fn package(mut arguments: &[&str]) -> Result<()> {
     let (mut targets, mut binaries) = (Vec::new(), Vec::new());
-    let (mut out, mut only_program, mut records) = (target("packages"), false, false);
+    let (mut out, mut only_program) = (target("packages"), false);
     while let [option, rest @ ..] = arguments {
         arguments = rest;
         let mut value = || {
@@ -43,7 +42,6 @@ pub(crate) fn package(mut arguments: &[&str]) -> Result<()> {
             "--binary" => binaries.push(PathBuf::from(value()?)),
             "--out" => out = value()?.into(),
             "--program" => only_program = true,
-            "--record" => records = true,
             _ => return Err(usage(format!("unknown argument {option:?}"))),
         }
     }
@@ -59,11 +57,6 @@ pub(crate) fn package(mut arguments: &[&str]) -> Result<()> {
     if only_program {
         binaries.iter().for_each(|binary| println!("{}", binary.display()));
         return Ok(());
-    }
-    if records {
-        let commit = command("git rev-parse --short HEAD").read()?;
-        let folder = format!("testdata/released/{}-{commit}", env!("CARGO_PKG_VERSION"));
-        return python().arg("scripts/checks/released_state.py").arg(&binaries[0]).arg(folder).replace();
     }
     command("scripts/packages/build.sh").arg(out).args(binaries).replace()
 }

@@ -1,0 +1,7 @@
+//! The Rust clients of all releases. `cargo xtask release` adds to this list.
+
+#[path = "0.1.0-dead7dc0/rust/items.rs"]
+mod v0_1_0;
+
+#[path = "0.2.0-e086df64/rust/items.rs"]
+mod v0_2_0;
