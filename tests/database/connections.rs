@@ -94,6 +94,8 @@ async fn sslmode_checks_what_libpq_checks() {
     assert_eq!(connect(&postgres, &url("localhost", "prefer", "")).await, Ok(false));
     let error = connect(&postgres, &url("localhost", "require", "")).await.unwrap_err();
     assert_contains(error, &["does not support TLS", "check sslmode"]);
+    let no_password = format!("postgres://postgres@127.0.0.1:{port}/postgres");
+    assert_contains(connect(&postgres, &no_password).await.unwrap_err(), &["add the password"]);
 
     std::fs::write(file("authority"), "basicConstraints = CA:TRUE").unwrap();
     std::fs::write(file("names"), "subjectAltName = IP:127.0.0.1").unwrap();

@@ -7,14 +7,14 @@ use crate::app::assert_contains;
 /// Stores an empty answer for each running event, and returns the events that start.
 async fn round(sql: &Sql) -> Vec<String> {
     sql.column(
-        r#"SELECT job_kind FROM (
-             SELECT coalesce(array_agg(id), '{}') AS ids, array_agg(ticket::text) AS tickets,
+        r#"SELECT kind FROM (
+             SELECT coalesce(array_agg(id), '{}') AS ids, array_agg(ticket) AS tickets,
                array_agg('answer'::text) AS outcomes,
                array_agg('{"version": 0, "answer": {}}'::text) AS details
              FROM waxwing.jobs WHERE status = 'running' AND queue = '_state:game'
-           ) r, waxwing._round('me', ids, tickets, outcomes, details, false, 10,
-             '{default}', '{_state:game}', '{10}', '', '', 2)
-           WHERE job_id IS NOT NULL"#,
+           ) r, waxwing._run_round('me', 3, (ids, tickets, outcomes, details), false,
+             (10, '{default}', '{_state:game}', '{10}'), ('', ''))
+           WHERE type = 'event'"#,
     )
     .await
 }

@@ -1,24 +1,30 @@
 //! Tests of the schema that need no node.
 
-use std::process::Command;
+use std::path::Path;
 
 use cluster_tests::postgres::{Postgres, Sql};
 use serde_json::json;
-use waxwing_database::{Address, Database};
+use waxwing_database::{Address, Database, migration_sql};
 
 use crate::app::assert_contains;
 
-/// A released commit with version 1 of the schema.
-const VERSION_1: &str = "6c057171";
+const VERSION: &str = "SELECT version FROM waxwing.meta";
 
-fn released_sql() -> String {
-    let files = ["schema", "jobs", "outbox", "operators"];
-    let files = files.map(|name| format!("{VERSION_1}:crates/database/sql/{name}.sql"));
-    let mut git = Command::new("git");
-    let output = git.arg("show").args(files).current_dir(env!("CARGO_MANIFEST_DIR")).output();
-    let output = output.unwrap();
-    assert!(output.status.success(), "run `git fetch --unshallow`: {output:?}");
-    String::from_utf8(output.stdout).unwrap()
+/// The version and the SQL text of each released schema.
+fn released_schemas() -> Vec<(u32, String)> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/schemas");
+    let read = |file: &Path| {
+        let version = file.file_stem().unwrap().to_str().unwrap().parse().unwrap();
+        (version, std::fs::read_to_string(file).unwrap())
+    };
+    folder.read_dir().unwrap().map(|entry| read(&entry.unwrap().path())).collect()
+}
+
+/// Migrates a released schema, which changes it unless it is the current one.
+async fn migrate(postgres: &Postgres, released: &str) {
+    let database = Database::new(&Address::parse(&postgres.url()).unwrap());
+    assert_eq!(database.migrate().await, Ok(released != migration_sql()));
+    assert_eq!(database.migrate().await, Ok(false));
 }
 
 /// Runs a round as a node of version 1 does, which offers the queue `mail`. Returns the queue of
@@ -33,13 +39,44 @@ async fn old_round(sql: &Sql) -> Vec<String> {
 }
 
 #[tokio::test]
+async fn released_version_keeps_its_sql_text() {
+    let postgres = Postgres::start().await;
+    let sql = postgres.connect().await;
+    let current: u32 = sql.text(VERSION).await.parse().unwrap();
+    let released = released_schemas();
+    for version in 1..current {
+        assert!(released.iter().any(|it| it.0 == version), "add testdata/schemas/{version}.sql");
+    }
+    for (version, text) in released {
+        assert!(
+            version < current || text == migration_sql(),
+            "the SQL differs from the released version {version}; raise the version in \
+             crates/database/sql/schema.sql and crates/database/src/schema.rs"
+        );
+    }
+    // The program has the same version as its SQL, and the SQL can run twice.
+    let database = Database::new(&Address::parse(&postgres.url()).unwrap());
+    assert_eq!(database.migrate().await, Ok(false));
+    sql.run("UPDATE waxwing.meta SET version = version - 1").await;
+    assert_eq!(database.migrate().await, Ok(true));
+    assert_eq!(sql.text(VERSION).await, current.to_string());
+}
+
+#[tokio::test]
 async fn migration_keeps_data_grants_and_old_nodes() {
+    for (_, released) in released_schemas() {
+        migrate_with_jobs(&released).await;
+    }
+}
+
+async fn migrate_with_jobs(released: &str) {
     let postgres = Postgres::start_empty().await;
     let sql = postgres.connect().await;
-    sql.run(&released_sql()).await;
+    sql.run(released).await;
     sql.run(
         r#"CREATE ROLE shop; SELECT waxwing.allow('shop', '["default"]');
         CREATE TABLE orders (id int PRIMARY KEY); SELECT waxwing.watch('orders', 'orders');
+        INSERT INTO orders VALUES (6);
         SELECT waxwing.queue_set('default', 'mail', '{"attempts": 3}');
         SELECT waxwing.enqueue('mail', 'job' || n) FROM generate_series(1, 3) n"#,
     )
@@ -48,12 +85,12 @@ async fn migration_keeps_data_grants_and_old_nodes() {
     let running =
         sql.text("SELECT format('%s, %L', id, ticket) FROM waxwing.jobs WHERE id = 1").await;
 
-    let database = Database::new(&Address::parse(&postgres.url()).unwrap());
-    assert_eq!((database.migrate().await, database.migrate().await), (Ok(true), Ok(false)));
-    assert_eq!(sql.text("SELECT (version, lowest) FROM waxwing.meta").await, "(2,1)");
+    migrate(&postgres, released).await;
+    assert_eq!(sql.text("SELECT lowest FROM waxwing.meta").await, "1");
     assert_eq!(sql.text("SELECT attempts FROM waxwing.queues").await, "3");
     sql.run("INSERT INTO orders VALUES (7)").await;
-    assert_eq!(sql.json("SELECT payload FROM waxwing.outbox").await, json!({"id": 7}));
+    let messages = sql.json("SELECT json_agg(payload ORDER BY id) FROM waxwing.outbox").await;
+    assert_eq!(messages, json!([{"id": 6}, {"id": 7}]));
     sql.run(&format!("SET LOCAL ROLE shop; SELECT waxwing.finish({running})")).await;
     sql.run("SET LOCAL ROLE shop; SELECT waxwing.send('game:1', 'move')").await;
     assert_eq!(old_round(&sql).await, ["mail job2", "mail"]);
@@ -62,6 +99,44 @@ async fn migration_keeps_data_grants_and_old_nodes() {
     let public = "SELECT proname FROM pg_proc WHERE pronamespace = 'waxwing'::regnamespace \
                   AND has_function_privilege('public', oid, 'EXECUTE')";
     assert_eq!(sql.column(public).await, [""; 0]);
+}
+
+/// A topic with a state, a timer and an event whose handler is down, and a watch with a policy.
+const STATE_AND_WATCH: &str = r#"
+    SELECT waxwing.send('game:1', 'first');
+    SELECT waxwing._answer_event(j, '{"version": 0, "answer": {"state": 7,
+      "effects": [{"type": "timer", "event": "end", "after": "1h"}]}}') FROM waxwing.jobs j;
+    SELECT waxwing.send('game:1', 'second');
+    SELECT waxwing._store(ARRAY[id], ARRAY[ticket], '{unsent}', '{refused}')
+      FROM waxwing._take(waxwing._lock_queue('default', '_state:game'), 1, '1 h');
+    CREATE ROLE reader; CREATE TABLE notes (id int); ALTER TABLE notes ENABLE ROW LEVEL SECURITY;
+    CREATE POLICY own ON notes USING (id > 1); SELECT waxwing.watch('notes', roles => '{reader}');
+    UPDATE waxwing.meta SET dispatcher = 'old', until = now() + '1 h'"#;
+
+#[tokio::test]
+async fn migration_keeps_states_timers_and_role_watches() {
+    let show = "SELECT waxwing.state_show('default', 'game:1')";
+    let check = r#"SELECT waxwing.changes_check('default', 'reader', '1', '{
+        "rows": ["(1)", "(2)", "(3)"], "viewers": [{"claims": "{}", "rows": [1, 2, 3],
+        "filters": [[{"column": "id", "operator": "lt", "values": ["3"]}]]}]}')"#;
+    let round = "SELECT '{' || job_payload FROM waxwing._round('old', '{}', '{}', '{}', '{}', true,
+        10, '{default}', '{_state:game}', '{1}', '', '', 2) WHERE state_version = 1";
+    for (_, released) in released_schemas().into_iter().filter(|(version, _)| *version >= 2) {
+        let postgres = Postgres::start_empty().await;
+        let sql = postgres.connect().await;
+        sql.run(&released).await;
+        sql.run(STATE_AND_WATCH).await;
+        let (state, checked) = (sql.json(show).await, sql.json(check).await);
+        assert_eq!(state["outage"], "the handler is down: refused");
+        assert_eq!(checked["viewers"], json!([{"rows": [2, 3], "filters": [[2]]}]));
+
+        migrate(&postgres, &released).await;
+        assert_eq!((sql.json(show).await, sql.json(check).await), (state, checked));
+        let call = sql.json(round).await;
+        assert_eq!(json!([call["event"], call["state"], call["version"]]), json!(["second", 7, 1]));
+        // PostgreSQL drops only a role that has no rights left.
+        sql.run("SELECT waxwing.unwatch('notes'); DROP ROLE reader").await;
+    }
 }
 
 #[tokio::test]
@@ -112,7 +187,7 @@ async fn search_path_changes_no_function_and_is_kept() {
     let postgres = Postgres::start_empty().await;
     let sql = postgres.connect().await;
     sql.run("BEGIN; SET LOCAL search_path = shop, public").await;
-    sql.run(&waxwing_database::migration_sql()).await;
+    sql.run(&migration_sql()).await;
     assert_eq!(sql.text("SELECT current_setting('search_path')").await, "shop, public");
     sql.run(
         "COMMIT; CREATE FUNCTION public.to_json(bigint[]) RETURNS json LANGUAGE sql RETURN json 'null'",

@@ -1,6 +1,6 @@
 //! Filters such as `org=eq.7,done=not.is.true`.
 //!
-//! Invariant: a column or a value is only text here. `waxwing._check_rows` quotes both.
+//! Invariant: a column or a value is only text here. `waxwing._filter_sql` quotes both.
 
 use serde::{Deserialize, Serialize};
 

@@ -67,130 +67,171 @@ BEGIN
   RETURN NULL;
 END $$;
 
--- Returns a JSON list with the results for the first viewers, which take half a second at most.
---
--- | request  | {"rows": [record], "viewers": [{"claims", "rows": [number], "filters"}]}    |
--- | a filter | [{"column", "operator", "negated", "values"}]                               |
--- | a result | {"rows": [number], "filters": [[number]]}, or {"reason", "error"}           |
---
--- The role has no access to this schema, so this function calls none of its others. `path` is the
--- `search_path` for the policies' functions and the filters' operators.
-CREATE OR REPLACE FUNCTION waxwing._check_rows(
-  relation regclass, role name, path text, request json
-) RETURNS text LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off
+-- The functions from here to `_check_rows` run as the client's role, with the settings of
+-- `_check_rows`. The role can't look up names in this schema. So only `_check_rows` calls the
+-- others: PostgreSQL looks up the names in a RETURN body when it creates the function.
+
+-- Returns true if the caller is this role and can't leave it. Raises an error otherwise.
+CREATE OR REPLACE FUNCTION waxwing._check_confined(role name) RETURNS boolean LANGUAGE plpgsql AS $$
+BEGIN
+  BEGIN
+    PERFORM set_config('role', 'none', true);
+  EXCEPTION WHEN insufficient_privilege THEN
+    IF current_user = role THEN
+      RETURN true;
+    END IF;
+  END;
+  RAISE 'the function for the role % was changed; call waxwing.watch again', role;
+END $$;
+
+-- An expression for the numbers of the rows that meet all conditions of a filter. No other function
+-- puts a client's text into SQL. It quotes columns and values, and takes all other words from its
+-- own lists.
+CREATE OR REPLACE FUNCTION waxwing._filter_sql(conditions json) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+  signs jsonb := '{"eq": "=", "neq": "<>", "lt": "<", "lte": "<=", "gt": ">", "gte": ">=",
+    "isdistinct": "IS DISTINCT FROM", "like": "LIKE", "ilike": "ILIKE"}';
+  tests jsonb := '{"null": "IS NULL", "true": "IS TRUE", "false": "IS FALSE",
+    "unknown": "IS UNKNOWN"}';
+  condition json;
+  test text;
+  clause text := 'true';
+BEGIN
+  FOR condition IN SELECT json_array_elements(conditions) LOOP
+    CASE condition->>'operator'
+    WHEN 'is' THEN
+      test := tests->>(condition->'values'->>0);
+    WHEN 'in' THEN
+      SELECT 'IN (' || string_agg(quote_nullable(value), ',') || ')' INTO test
+      FROM json_array_elements_text(condition->'values');
+    ELSE
+      test := (signs->>(condition->>'operator')) || ' ' || quote_nullable(condition->'values'->>0);
+    END CASE;
+    clause := format('%s AND %s((w.r).%I %s)', clause,
+      CASE WHEN (condition->>'negated')::boolean THEN 'NOT ' END, condition->>'column', test);
+  END LOOP;
+  RETURN format('pg_catalog.to_json(ARRAY(SELECT n FROM w WHERE %s))', clause);
+END $$;
+
+-- The query for all filters of a viewer. It reads only those of the records $1 whose numbers are in
+-- $2. So the error of a filter can't reveal a hidden row.
+CREATE OR REPLACE FUNCTION waxwing._filters_query(relation regclass, filters text[])
+RETURNS text LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN format('WITH w AS MATERIALIZED (SELECT n, $1[n]::%s AS r FROM pg_catalog.unnest($2) n) '
+    'SELECT pg_catalog.to_json(ARRAY[%s])', relation, array_to_string(filters, ','));
+END $$;
+
+-- The caller's SELECT policies as one condition: any permissive one, and all restrictive ones. Its
+-- names are valid for the `search_path` in `path`.
+CREATE OR REPLACE FUNCTION waxwing._policies_sql(relation regclass, path text)
+RETURNS text LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+  policies oid[] := array(SELECT oid FROM pg_policy
+    WHERE polrelid = relation AND polcmd IN ('r', '*') AND polqual IS NOT NULL AND EXISTS (
+      SELECT FROM unnest(polroles) r
+      WHERE CASE r WHEN 0 THEN true ELSE pg_has_role(r, 'USAGE') END));
+BEGIN
+  -- Other schemas could overload the functions below that take any type.
+  path := set_config('search_path', path, true);
+  RETURN (
+    SELECT pg_catalog.format('(%s) AND %s',
+      coalesce(string_agg(e.qual, ' OR ') FILTER (WHERE p.polpermissive), 'false'),
+      coalesce(string_agg(e.qual, ' AND ') FILTER (WHERE NOT p.polpermissive), 'true'))
+    FROM pg_catalog.pg_policy p,
+      pg_catalog.format('(%s)', pg_get_expr(p.polqual, p.polrelid)) e (qual)
+    WHERE p.oid = ANY (policies));
+END $$;
+
+-- The query for those of the numbers $1 whose records the policies allow. Each record gets the name
+-- of its table, which the policies use.
+CREATE OR REPLACE FUNCTION waxwing._policies_query(relation regclass, records text[], policies text)
+RETURNS text LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN format('SELECT ARRAY(
+    SELECT w.n FROM (
+      SELECT pg_catalog.unnest(%L::%s[]) AS r, pg_catalog.generate_series(1, %s) AS n OFFSET 0) w
+    WHERE CASE WHEN w.n = ANY ($1)
+      THEN EXISTS (SELECT FROM pg_catalog.unnest(ARRAY[w.r]) %I WHERE %s) END)',
+    records, relation, cardinality(records), (SELECT relname FROM pg_class WHERE oid = relation),
+    policies);
+END $$;
+
+-- Whether one plan of the policies may serve all viewers. A plan keeps the result of a function
+-- that reads the claims and is wrongly IMMUTABLE. That can be any function that is not built in or
+-- written in C.
+CREATE OR REPLACE FUNCTION waxwing._may_share_plan(viewers json)
+RETURNS boolean LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN json_array_length(viewers) <= 1 OR NOT EXISTS (
+    SELECT FROM pg_proc WHERE oid >= 16384 AND provolatile = 'i' AND prolang >= 14
+      AND pronamespace <> (SELECT oid FROM pg_namespace WHERE nspname = 'waxwing'));
+END $$;
+
+-- Runs the policies and then the filters for each viewer, until the time `stops`. `filters_queries`
+-- has one place for each viewer, which is empty if the viewer has no filters.
+CREATE OR REPLACE FUNCTION waxwing._check_viewers(
+  stops timestamptz, path text, records text[], viewers json, has_policies boolean,
+  policies_query text, shares_plan boolean, filters_queries text[]
+) RETURNS text LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-  stops timestamptz := clock_timestamp() + '500 ms';
-  records text[] := array(SELECT json_array_elements_text(request->'rows'));
-  total integer := cardinality(records);
-  has_policies boolean := row_security_active(relation);
-  type text;
-  alias text;
-  viewers integer;
+  -- A join has no records, and checks that its filters are valid.
+  is_join boolean := records = '{}';
   claims text[];
   candidates text[];
-  filters text[];
-  policies oid[];
-  condition text;
   began timestamptz;
-  reason text;
+  step text;
+  setting text;
   seen integer[];
   matched text;
   results text[] := '{}';
 BEGIN
-  BEGIN
-    PERFORM set_config('role', 'none', true);
-    reason := 'unconfined';
-  EXCEPTION WHEN insufficient_privilege THEN
-  END;
-  IF reason IS NOT NULL OR current_user <> role THEN
-    RAISE 'the function for the role % was changed; call waxwing.watch again', role;
-  END IF;
-  SELECT format('%s.%I', relnamespace::regnamespace, relname), quote_ident(relname)
-  INTO type, alias FROM pg_class WHERE oid = relation;
-  SELECT count(*), array_agg(v->>'claims' ORDER BY place),
-    array_agg(translate(v->>'rows', '[]', '{}')::integer[]::text ORDER BY place),
-    array_agg((
-      SELECT format('WITH w AS MATERIALIZED (SELECT n, $1[n]::%s AS r '
-        'FROM pg_catalog.unnest($2) n) SELECT pg_catalog.array_to_string(ARRAY[', type) || string_agg((
-          SELECT format('pg_catalog.to_json(ARRAY(SELECT n FROM w WHERE %s))::pg_catalog.text',
-            coalesce(string_agg(format('%s((w.r).%I %s)',
-              CASE WHEN (c->>'negated')::boolean THEN 'NOT ' END, c->>'column',
-              CASE c->>'operator'
-                WHEN 'is' THEN 'IS ' || ('{"null": "NULL", "true": "TRUE", "false": "FALSE",
-                  "unknown": "UNKNOWN"}'::jsonb->>(c->'values'->>0))
-                WHEN 'in' THEN (SELECT 'IN (' || string_agg(quote_nullable(value), ',') || ')'
-                  FROM json_array_elements_text(c->'values'))
-                ELSE ('{"eq": "=", "neq": "<>", "lt": "<", "lte": "<=", "gt": ">", "gte": ">=",
-                  "isdistinct": "IS DISTINCT FROM", "like": "LIKE", "ilike": "ILIKE"}'::jsonb
-                  ->>(c->>'operator')) || ' ' || quote_nullable(c->'values'->>0)
-              END), ' AND '), 'true'))
-          FROM json_array_elements(f) c), ',' ORDER BY number) || '], '','')'
-      FROM json_array_elements(v->'filters') WITH ORDINALITY filter (f, number)
-    ) ORDER BY place)
-  INTO viewers, claims, candidates, filters
-  FROM json_array_elements(request->'viewers') WITH ORDINALITY viewer (v, place);
-  policies := array(SELECT oid FROM pg_policy
-    WHERE polrelid = relation AND polcmd IN ('r', '*') AND polqual IS NOT NULL AND EXISTS (
-      SELECT FROM unnest(polroles) r
-      WHERE CASE r WHEN 0 THEN true ELSE pg_has_role(r, 'USAGE') END));
-  -- A plan keeps the result of a function that reads the claims and is wrongly IMMUTABLE. That can
-  -- be any function that is not built in or written in C.
-  IF has_policies AND viewers > 1 AND EXISTS (
-    SELECT FROM pg_proc WHERE oid >= 16384 AND provolatile = 'i' AND prolang >= 14
-      AND pronamespace <> (SELECT oid FROM pg_namespace WHERE nspname = 'waxwing')
-  ) THEN
-    SET LOCAL plan_cache_mode = force_custom_plan;
-  END IF;
+  SELECT array_agg(v->>'claims' ORDER BY place),
+    array_agg(translate(v->>'rows', '[]', '{}')::integer[]::text ORDER BY place)
+  INTO claims, candidates FROM json_array_elements(viewers) WITH ORDINALITY viewer (v, place);
   IF EXISTS (SELECT FROM pg_prepared_statements WHERE name = 'waxwing_visible') THEN
     DEALLOCATE waxwing_visible;
   END IF;
-
-  -- Other schemas could overload the functions below that take any type.
-  PERFORM set_config('search_path', path, true);
-  IF has_policies THEN
-    SELECT pg_catalog.format('(%s) AND %s',
-      coalesce(string_agg(e.qual, ' OR ') FILTER (WHERE p.polpermissive), 'false'),
-      coalesce(string_agg(e.qual, ' AND ') FILTER (WHERE NOT p.polpermissive), 'true'))
-    INTO condition
-    FROM pg_catalog.pg_policy p,
-      pg_catalog.format('(%s)', pg_get_expr(p.polqual, p.polrelid)) e (qual)
-    WHERE p.oid = ANY (policies);
-    EXECUTE pg_catalog.format('PREPARE waxwing_visible (integer[]) AS SELECT ARRAY(SELECT w.n FROM '
-      '(SELECT pg_catalog.unnest(%L::%s[]) AS r, pg_catalog.generate_series(1, %s) AS n '
-      'OFFSET 0) w WHERE CASE WHEN w.n = ANY ($1) THEN '
-      'EXISTS (SELECT FROM pg_catalog.unnest(ARRAY[w.r]) %s WHERE %s) END)',
-      records, type, total, alias, condition);
+  IF NOT shares_plan THEN
+    SET LOCAL plan_cache_mode = force_custom_plan;
   END IF;
-  FOR i IN 1..viewers LOOP
+  -- Other schemas could overload the functions below that take any type.
+  setting := set_config('search_path', path, true);
+  IF has_policies THEN
+    EXECUTE 'PREPARE waxwing_visible (integer[]) AS ' || policies_query;
+  END IF;
+  FOR i IN 1..pg_catalog.cardinality(filters_queries) LOOP
     began := clock_timestamp();
     EXIT WHEN i > 1 AND began > stops;
     BEGIN
-      reason := 'policy_failed';
-      matched := set_config('request.jwt.claims', claims[i], true);
+      step := 'policies';
+      setting := set_config('request.jwt.claims', claims[i], true);
       IF has_policies THEN
         EXECUTE 'EXECUTE waxwing_visible(''' || candidates[i] || ''')' INTO seen;
       ELSE
         seen := candidates[i];
       END IF;
-      reason := 'invalid_filter';
-      matched := '';
-      IF filters[i] IS NOT NULL AND (total = 0 OR pg_catalog.cardinality(seen) > 0) THEN
-        EXECUTE filters[i] INTO matched USING records, seen;
+      step := 'filters';
+      matched := '[]';
+      IF filters_queries[i] IS NOT NULL AND (is_join OR pg_catalog.cardinality(seen) > 0) THEN
+        EXECUTE filters_queries[i] INTO matched USING records, seen;
       END IF;
       IF clock_timestamp() - began > interval '1 s' THEN
         RAISE query_canceled;
       END IF;
-      results[i] :=
-        pg_catalog.format('{"rows":%s,"filters":[%s]}', pg_catalog.to_json(seen), matched);
+      results[i] := pg_catalog.format('{"rows":%s,"filters":%s}', pg_catalog.to_json(seen), matched);
       -- A policy may keep the user in a setting. The rollback removes it before the next token.
+      step := 'rollback';
       RAISE SQLSTATE 'WX200';
     EXCEPTION WHEN query_canceled THEN
       results[i] := '{"reason":"policy_slow","error":"the check took more than 1 s"}';
     WHEN OTHERS OR assert_failure THEN
-      IF results[i] IS NULL THEN
-        results[i] := pg_catalog.json_build_object('reason', reason, 'error', left(SQLERRM, 300));
-      END IF;
+      -- The step decides, because a policy can raise any SQLSTATE.
+      CONTINUE WHEN step = 'rollback';
+      results[i] := pg_catalog.json_build_object(
+        'reason', CASE step WHEN 'policies' THEN 'policy_failed' ELSE 'invalid_filter' END,
+        'error', left(SQLERRM, 300));
     END;
   END LOOP;
   IF has_policies THEN
@@ -198,6 +239,37 @@ BEGIN
   END IF;
   RETURN '[' || pg_catalog.array_to_string(results, ',') || ']';
 END $$;
+
+-- Returns a JSON list with the results for the first viewers, which take half a second at most.
+--
+-- | request  | {"rows": [record], "viewers": [{"claims", "rows": [number], "filters"}]}    |
+-- | a filter | [{"column", "operator", "negated", "values"}]                               |
+-- | a result | {"rows": [number], "filters": [[number]]}, or {"reason", "error"}           |
+--
+-- `path` is the `search_path` for the policies' functions and the filters' operators.
+CREATE OR REPLACE FUNCTION waxwing._check_rows(
+  relation regclass, role name, path text, request json
+) RETURNS text LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan
+RETURN CASE WHEN waxwing._check_confined(role) THEN (
+  SELECT waxwing._check_viewers(
+    clock_timestamp() + '500 ms', path, r.rows, r.viewers, has_policies,
+    policies_query => CASE WHEN has_policies
+      THEN waxwing._policies_query(relation, r.rows, waxwing._policies_sql(relation, path)) END,
+    shares_plan => NOT has_policies OR waxwing._may_share_plan(r.viewers),
+    filters_queries => array(
+      SELECT CASE WHEN json_array_length(v.filters) > 0 THEN waxwing._filters_query(
+        relation, array(SELECT waxwing._filter_sql(json_array_elements(v.filters)))) END
+      FROM json_to_recordset(r.viewers) v (filters json)))
+  FROM json_to_record(request) r (rows text[], viewers json),
+    row_security_active(relation) has_policies
+) END;
+
+-- The functions that the role of a watch may run, as a list for GRANT.
+CREATE OR REPLACE FUNCTION waxwing._check_functions() RETURNS text LANGUAGE sql IMMUTABLE
+RETURN 'waxwing._check_confined, waxwing._filter_sql, waxwing._filters_query, '
+  'waxwing._policies_sql, waxwing._policies_query, waxwing._may_share_plan, '
+  'waxwing._check_viewers, waxwing._check_rows';
 
 -- The name of the function that calls `_check_rows` as a role. It is SECURITY DEFINER, because
 -- PostgreSQL refuses RESET ROLE only there.
@@ -219,7 +291,8 @@ BEGIN
   LOOP
     EXECUTE format('DROP FUNCTION waxwing.%I', stale.proname);
     IF stale.rolname <> current_user THEN
-      EXECUTE format('REVOKE EXECUTE ON FUNCTION waxwing._check_rows FROM %I', stale.rolname);
+      EXECUTE format('REVOKE EXECUTE ON FUNCTION %s FROM %I',
+        waxwing._check_functions(), stale.rolname);
     END IF;
   END LOOP;
   FOREACH role IN ARRAY wanted LOOP
@@ -229,11 +302,11 @@ BEGIN
       'SECURITY DEFINER RETURN waxwing._check_rows($1, %L, $2, $3)', waxwing._as_role(role), role);
     -- A new owner needs the right CREATE.
     EXECUTE format('REVOKE ALL ON FUNCTION waxwing.%1$I FROM PUBLIC;'
-      'GRANT EXECUTE ON FUNCTION waxwing._check_rows TO %2$I;'
+      'GRANT EXECUTE ON FUNCTION %3$s TO %2$I;'
       || CASE WHEN may_create THEN '' ELSE 'GRANT CREATE ON SCHEMA waxwing TO %2$I;' END
       || 'ALTER FUNCTION waxwing.%1$I OWNER TO %2$I;'
       || CASE WHEN may_create THEN '' ELSE 'REVOKE CREATE ON SCHEMA waxwing FROM %2$I' END,
-      waxwing._as_role(role), role);
+      waxwing._as_role(role), role, waxwing._check_functions());
   END LOOP;
 END $$;
 

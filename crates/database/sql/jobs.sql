@@ -139,117 +139,111 @@ BEGIN
   END LOOP;
 END $$;
 
+-- Chooses up to `free` groups that have a ready job and room for it. It begins behind the group
+-- `served`, and goes around once at most. `running` has the number of running jobs for each group.
+-- Returns the room of each group, and the new `served`.
+CREATE OR REPLACE FUNCTION waxwing._choose_groups(
+  q waxwing.queues, free integer, running jsonb, skipped text[],
+  INOUT served text, OUT groups text[], OUT rooms integer[]
+) LANGUAGE plpgsql AS $$
+DECLARE
+  is_state boolean := waxwing._is_state(q.name);
+  current text COLLATE "C" := served;
+  first text COLLATE "C";
+  following text COLLATE "C";
+  laps integer := 0;
+  blocked integer := 0;
+  room integer;
+BEGIN
+  groups := '{}';
+  WHILE cardinality(groups) < free AND blocked < 200 LOOP
+    following := coalesce(
+      (SELECT grp FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
+        AND status = 'ready' AND grp > current ORDER BY grp LIMIT 1),
+      (SELECT grp FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
+        AND status = 'ready' ORDER BY grp LIMIT 1));
+    laps := laps + (first IS NOT NULL AND following <= current)::integer;
+    EXIT WHEN following IS NULL OR laps > 1 OR laps = 1 AND following >= first;
+    current := following;
+    first := coalesce(first, current);
+    room := coalesce(q.group_limit - coalesce((running->>current)::integer, 0), free);
+    CONTINUE WHEN room <= 0 OR current = ANY (skipped);
+    IF is_state AND waxwing._is_blocked(q.namespace, current) THEN
+      blocked := blocked + 1;
+    ELSE
+      groups := groups || current;
+      rooms := rooms || room;
+    END IF;
+  END LOOP;
+  -- The next round continues behind many blocked topics.
+  served := CASE WHEN groups <> '{}' THEN groups[cardinality(groups)]
+    WHEN blocked = 200 THEN current ELSE served END;
+END $$;
+
+-- Locks the first ready jobs of each group: as many as it has room for, and `share` at most.
+CREATE OR REPLACE FUNCTION waxwing._lock_jobs(
+  q waxwing.queues, groups text[], rooms integer[], share integer
+) RETURNS bigint[] LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN array(
+    SELECT oldest.id FROM unnest(groups, rooms) g (name, room), LATERAL (
+      SELECT id FROM waxwing.jobs
+      WHERE namespace = q.namespace AND queue = q.name AND status = 'ready'
+        AND grp = g.name COLLATE "C"
+      ORDER BY priority, turn LIMIT least(g.room, share)
+      FOR UPDATE SKIP LOCKED
+    ) oldest);
+END $$;
+
+-- Adds the tokens that a queue with a rate has earned. The bucket holds enough for the time between
+-- two polls.
+CREATE OR REPLACE FUNCTION waxwing._refill(INOUT q waxwing.queues) LANGUAGE plpgsql AS $$
+BEGIN
+  q.tokens := least(1 + q.rate / 5,
+    q.tokens + q.rate * greatest(0, extract(epoch FROM clock_timestamp() - q.tokens_at)));
+  q.tokens_at := clock_timestamp();
+END $$;
+
 -- Starts up to `wanted` jobs of a locked queue. The groups after `last_group` go first, and share
 -- the free slots equally. A timer keeps its key, so that an answer can cancel it until it is done.
 CREATE OR REPLACE FUNCTION waxwing._take(q waxwing.queues, wanted integer, held interval)
 RETURNS SETOF waxwing.jobs LANGUAGE plpgsql AS $$
 DECLARE
-  current text COLLATE "C" := q.last_group;
-  served text COLLATE "C" := q.last_group;
   is_state boolean := waxwing._is_state(q.name);
-  first text COLLATE "C";
-  following text COLLATE "C";
-  laps integer;
-  blocked integer := 0;
-  groups text[];
-  rooms integer[];
-  ids bigint[];
-  busy jsonb;
-  locked text[] := '{}';
-  free integer;
-  room integer;
-  got integer;
+  served text COLLATE "C" := q.last_group;
+  skipped text[] := '{}';
   total integer := 0;
+  running jsonb;
+  free integer;
+  chosen record;
+  ids bigint[];
 BEGIN
-  IF is_state THEN
-    q.group_limit := 1;
-  END IF;
+  q.group_limit := CASE WHEN is_state THEN 1 ELSE q.group_limit END;
   IF q.rate IS NOT NULL THEN
-    -- The bucket holds enough for the time between two polls.
-    q.tokens := least(1 + q.rate / 5,
-      q.tokens + q.rate * greatest(0, extract(epoch FROM clock_timestamp() - q.tokens_at)));
-    q.tokens_at := clock_timestamp();
+    q := waxwing._refill(q);
     wanted := least(wanted, floor(q.tokens));
   END IF;
   WHILE NOT q.paused AND total < wanted LOOP
-    SELECT jsonb_object_agg(r.grp, r.running),
-      least(wanted - total, q.concurrency - coalesce(sum(r.running), 0))
-    INTO busy, free
-    FROM (
-      SELECT grp, count(*) AS running FROM waxwing.jobs
-      WHERE queue = q.name AND namespace = q.namespace AND status = 'running' GROUP BY grp
-    ) r;
-    first := NULL;
-    laps := 0;
-    groups := '{}';
-    rooms := '{}';
-    WHILE cardinality(groups) < free LOOP
-      following := coalesce(
-        (SELECT grp FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
-          AND status = 'ready' AND grp > current ORDER BY grp LIMIT 1),
-        (SELECT grp FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
-          AND status = 'ready' ORDER BY grp LIMIT 1));
-      laps := laps + (first IS NOT NULL AND following <= current)::integer;
-      EXIT WHEN following IS NULL OR laps > 1 OR laps = 1 AND following >= first;
-      current := following;
-      first := coalesce(first, current);
-      room := coalesce(q.group_limit - coalesce((busy->>current)::integer, 0), free);
-      IF is_state AND room > 0 THEN
-        IF EXISTS (SELECT FROM waxwing.jobs
-          WHERE namespace = q.namespace AND grp = current AND status || '' = 'held')
-        THEN
-          -- The next round continues behind many blocked topics.
-          blocked := blocked + 1;
-          served := CASE WHEN blocked >= 200 THEN current ELSE served END;
-          EXIT WHEN blocked >= 200;
-          CONTINUE;
-        END IF;
-      END IF;
-      IF room > 0 AND current <> ALL (locked) THEN
-        groups := groups || current;
-        rooms := rooms || room;
-      END IF;
-    END LOOP;
-    EXIT WHEN cardinality(groups) = 0;
-    current := groups[cardinality(groups)];
-    served := current;
-    IF is_state THEN
-      -- A topic whose first event is locked starts no other one.
-      ids := array(
-        SELECT unlocked.id FROM unnest(groups) g (name), LATERAL (
-          SELECT id FROM waxwing.jobs
-          WHERE namespace = q.namespace AND queue = q.name AND status = 'ready'
-            AND grp = g.name COLLATE "C"
-          ORDER BY priority, turn LIMIT 1
-        ) oldest, LATERAL (
-          SELECT id FROM waxwing.jobs WHERE id = oldest.id AND status || '' = 'ready'
-          FOR UPDATE SKIP LOCKED
-        ) unlocked);
-    ELSE
-      ids := array(
-        SELECT oldest.id FROM unnest(groups, rooms) g (name, room), LATERAL (
-          SELECT id FROM waxwing.jobs
-          WHERE namespace = q.namespace AND queue = q.name AND status = 'ready'
-            AND grp = g.name COLLATE "C"
-          ORDER BY priority, turn LIMIT least(g.room, free / cardinality(groups))
-          FOR UPDATE SKIP LOCKED
-        ) oldest);
-    END IF;
-    RETURN QUERY
-    WITH started AS (
+    SELECT jsonb_object_agg(grp, jobs), least(wanted - total, q.concurrency - coalesce(sum(jobs), 0))
+    INTO running, free
+    FROM (SELECT grp, count(*) AS jobs FROM waxwing.jobs
+      WHERE queue = q.name AND namespace = q.namespace AND status = 'running' GROUP BY grp) r;
+    chosen := waxwing._choose_groups(q, free, running, skipped, served);
+    served := chosen.served;
+    EXIT WHEN chosen.groups = '{}';
+    ids := CASE WHEN is_state THEN waxwing._lock_events(q, chosen.groups)
+      ELSE waxwing._lock_jobs(q, chosen.groups, chosen.rooms, free / cardinality(chosen.groups)) END;
+    RETURN QUERY WITH started AS (
       UPDATE waxwing.jobs j
       SET status = 'running', attempt = j.attempt + 1, due = clock_timestamp() + held,
         key = CASE WHEN is_state THEN j.key END, ticket = gen_random_uuid(), ready_since = j.due
-      WHERE j.id = ANY (ids)
-      RETURNING j.*
-    )
-    SELECT * FROM started ORDER BY priority, turn;
-    GET DIAGNOSTICS got = ROW_COUNT;
-    total := total + got;
-    EXIT WHEN got = free OR is_state;
+      WHERE j.id = ANY (ids) RETURNING j.*
+    ) SELECT * FROM started ORDER BY priority, turn;
+    total := total + cardinality(ids);
+    EXIT WHEN cardinality(ids) = free OR is_state;
     -- Open transactions have locked all jobs of these groups.
-    IF got = 0 THEN
-      locked := locked || groups;
+    IF ids = '{}' THEN
+      skipped := skipped || chosen.groups;
     END IF;
   END LOOP;
   IF total > 0 AND q.rate IS NOT NULL OR served <> q.last_group THEN
@@ -267,7 +261,7 @@ CREATE OR REPLACE FUNCTION waxwing._fail_attempt(
   job waxwing.jobs, reason text, is_final boolean DEFAULT false
 ) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-  is_last boolean := is_final OR job.expires IS NOT NULL OR job.attempt >=
+  is_last boolean := is_final OR waxwing._is_of_page(job) OR job.attempt >=
     (SELECT attempts FROM waxwing.queues WHERE namespace = job.namespace AND name = job.queue);
 BEGIN
   UPDATE waxwing.jobs
@@ -278,6 +272,8 @@ BEGIN
     due = clock_timestamp() + CASE WHEN is_last THEN interval '14 days'
       ELSE least(3600, 2 ^ least(attempt, 12) * (1 + random() / 4)) * interval '1 s' END
   WHERE id = job.id;
+  DELETE FROM waxwing.outages
+  WHERE namespace = job.namespace AND queue = job.queue AND event = job.id;
   PERFORM waxwing._reply(job, 'failure', '"failed"');
 END $$;
 
@@ -380,226 +376,6 @@ CREATE OR REPLACE FUNCTION waxwing.finish(
 ) RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
   PERFORM waxwing._answer(waxwing._held(id, ticket), answer);
-END $$;
-
--- Makes jobs ready whose time has come or whose ticket has ended, and deletes old ones. Returns
--- whether more of them wait. Only a worker's silence counts as an attempt, not a node's.
-CREATE OR REPLACE FUNCTION waxwing._sweep() RETURNS boolean LANGUAGE plpgsql AS $$
-DECLARE
-  job waxwing.jobs;
-  moved integer;
-BEGIN
-  FOR job IN SELECT * FROM waxwing.jobs WHERE status = 'running' AND due <= now()
-    ORDER BY due LIMIT 1000 FOR UPDATE SKIP LOCKED
-  LOOP
-    IF (SELECT pull FROM waxwing.queues WHERE namespace = job.namespace AND name = job.queue) THEN
-      PERFORM waxwing._fail_attempt(job, 'the worker has not finished or extended the job in time');
-    ELSE
-      UPDATE waxwing.jobs SET status = 'ready', ticket = NULL, attempt = attempt - 1, due = ready_since
-      WHERE id = job.id;
-    END IF;
-  END LOOP;
-  PERFORM waxwing._sweep_events();
-  DELETE FROM waxwing.jobs WHERE id = ANY (array(
-    SELECT old.id FROM unnest('{done,failed}'::text[]) s, LATERAL (
-      SELECT id FROM waxwing.jobs
-      WHERE status = s COLLATE "C" AND status <> 'ready' AND due <= now()
-      ORDER BY due LIMIT 1000 FOR UPDATE SKIP LOCKED) old));
-  UPDATE waxwing.jobs j SET status = 'ready', turn = d.turn
-  FROM (
-    SELECT id, nextval('waxwing.turns') AS turn FROM (
-      SELECT id FROM waxwing.jobs WHERE status = 'scheduled' AND due <= now()
-      ORDER BY due LIMIT 1000 FOR UPDATE SKIP LOCKED) ordered
-  ) d WHERE j.id = d.id;
-  GET DIAGNOSTICS moved = ROW_COUNT;
-  IF moved < 1000 THEN
-    RETURN false;
-  END IF;
-  -- Many jobs are due. The newest jobs of other groups don't wait for the group at the front.
-  SELECT * INTO job FROM waxwing.jobs WHERE status = 'scheduled' ORDER BY due LIMIT 1;
-  UPDATE waxwing.jobs j SET status = 'ready', turn = d.turn
-  FROM (
-    SELECT id, nextval('waxwing.turns') AS turn FROM (
-      SELECT * FROM (
-        SELECT id, namespace, queue, grp, due FROM waxwing.jobs
-        WHERE status = 'scheduled' AND due <= now() ORDER BY due DESC LIMIT 1000) newest
-      WHERE (namespace, queue, grp) <> (job.namespace, job.queue, job.grp) ORDER BY due, id) ordered
-  ) d WHERE j.id = (SELECT id FROM waxwing.jobs WHERE id = d.id AND status || '' = 'scheduled'
-    AND due <= now() FOR UPDATE SKIP LOCKED);
-  RETURN true;
-END $$;
-
--- How long a ticket lasts without an extension. An abandoned event blocks its topic meanwhile.
-CREATE OR REPLACE FUNCTION waxwing._ticket_time(queue text)
-RETURNS interval LANGUAGE plpgsql IMMUTABLE AS $$
-BEGIN
-  RETURN CASE WHEN waxwing._is_state(queue) THEN interval '6 s' ELSE '15 s' END;
-END $$;
-
--- Stores the results of calls. Returns the tickets of those that must be stored again later, because
--- an open transaction holds the `key` or `once` of an effect.
---
--- | outcome  | detail          | meaning                                           |
--- | done     |                 | the answer is {"status":"done"}                   |
--- | answer   | the answer      | for an event, see `_answer_event`                 |
--- | error    | the reason      | a failed attempt                                  |
--- | unsent   | reason, or NULL | no attempt; the job keeps its turn                |
--- | down     | the reason      | no attempt; a job loses its turn, an event not    |
--- | running  |                 | the node still waits for the answer               |
-CREATE OR REPLACE FUNCTION waxwing._store(ids bigint[], tickets uuid[], outcomes text[], details text[])
-RETURNS SETOF uuid LANGUAGE plpgsql AS $$
-DECLARE
-  result record;
-  job waxwing.jobs;
-  hint text;
-  is_final boolean;
-BEGIN
-  UPDATE waxwing.jobs j SET status = 'done', ticket = NULL, error = NULL, due = now() + '24 h'
-  FROM unnest(ids, tickets, outcomes) r (id, ticket, outcome)
-  WHERE r.outcome = 'done' AND j.id = r.id AND j.ticket = r.ticket;
-  FOR result IN SELECT * FROM unnest(ids, tickets, outcomes, details) r (id, ticket, outcome, detail)
-    WHERE r.outcome <> 'done'
-  LOOP
-    is_final := false;
-    IF result.outcome = 'answer' THEN
-      BEGIN
-        -- A lock from outside this block would make a multixact, whose dead index entries stay.
-        SELECT * INTO job FROM waxwing.jobs WHERE id = result.id AND ticket = result.ticket FOR UPDATE;
-        IF FOUND AND waxwing._is_state(job.queue) THEN
-          PERFORM waxwing._answer_event(job, result.detail::json);
-        ELSIF FOUND THEN
-          PERFORM waxwing._answer_at_once(job, result.detail::json);
-        END IF;
-        CONTINUE;
-      EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
-        result.outcome := 'running';
-        RETURN NEXT result.ticket;
-      WHEN OTHERS THEN
-        GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
-        result.outcome := 'error';
-        result.detail := concat_ws('; ', 'the answer is invalid: ' || SQLERRM, nullif(hint, ''));
-        is_final := SQLSTATE = 'WX508';
-      END;
-    END IF;
-    SELECT * INTO job FROM waxwing.jobs WHERE id = result.id AND ticket = result.ticket FOR UPDATE;
-    CONTINUE WHEN NOT FOUND;
-    IF result.outcome = 'running' THEN
-      UPDATE waxwing.jobs SET due = clock_timestamp() + waxwing._ticket_time(queue)
-      WHERE id = job.id;
-    ELSIF result.outcome = 'error' THEN
-      PERFORM waxwing._fail_attempt(job, result.detail, is_final);
-    ELSIF job.expires IS NOT NULL THEN
-      PERFORM waxwing._drop_event(job, CASE result.outcome WHEN 'unsent' THEN 'down' ELSE 'failed' END);
-    ELSE
-      UPDATE waxwing.jobs SET status = 'ready', ticket = NULL, attempt = attempt - 1,
-        due = ready_since,
-        -- `_outage` looks for these words.
-        error = coalesce(CASE WHEN waxwing._is_state(queue) THEN 'the handler is down: ' ELSE '' END
-          || result.detail, error),
-        turn = CASE WHEN result.outcome = 'down' AND NOT waxwing._is_state(queue)
-          THEN nextval('waxwing.turns') ELSE turn END
-      WHERE id = job.id;
-    END IF;
-  END LOOP;
-END $$;
-
-DROP FUNCTION IF EXISTS waxwing._round(
-  text, bigint[], text[], text[], text[], boolean, integer, text[], text[], integer[], text, text);
-
--- One step of the dispatcher. It stores results, and starts up to `slots` jobs from the offered
--- queues. It then lists up to 64 queues with ready jobs that follow a given one.
---
--- | a row with     | is                                    |
--- | an id          | a job                                 |
--- | only a queue   | a part of the list                    |
--- | only a ticket  | a result that must be stored again    |
--- | nothing        | the request for another sweep         |
---
--- An event has a version, and the last members of its call as payload. A node of version 1 passes
--- no `node_version`, and receives no events.
-CREATE OR REPLACE FUNCTION waxwing._round(
-  me text, ids bigint[], tickets text[], outcomes text[], details text[], sweeps boolean,
-  slots integer, namespaces text[], names text[], counts integer[],
-  after_namespace text, after_queue text, node_version integer DEFAULT 1
-) RETURNS TABLE (
-  of_namespace text, of_queue text, job_id bigint, job_ticket text, job_kind text, job_group text,
-  job_attempt integer, job_payload text, queue_timeout float8, queue_calls integer,
-  state_version bigint, is_of_page boolean
-) LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
-SET plan_cache_mode = force_generic_plan SET enable_mergejoin = off SET enable_hashjoin = off
-SET lock_timeout = '2s' AS $$
-DECLARE
-  q waxwing.queues;
-  taken waxwing.jobs[];
-  got integer;
-BEGIN
-  IF node_version > 1 THEN
-    -- The node wakes its own tasks.
-    PERFORM set_config('waxwing.notify', 'off', true);
-  END IF;
-  IF cardinality(ids) > 0 THEN
-    FOR job_ticket IN SELECT waxwing._store(ids, tickets::uuid[], outcomes, details) LOOP
-      RETURN NEXT;
-    END LOOP;
-    job_ticket := NULL;
-  ELSE
-    -- If a crash loses this commit, the jobs start again.
-    PERFORM set_config('synchronous_commit', 'off', true);
-  END IF;
-  IF NOT waxwing._leads(me) THEN
-    RETURN;
-  END IF;
-  IF sweeps THEN
-    IF waxwing._sweep() THEN
-      RETURN NEXT;
-    END IF;
-  END IF;
-  FOR i IN 1..cardinality(names) LOOP
-    EXIT WHEN slots <= 0;
-    -- A lock would write to the disk in each idle round, and wait for the workers that pull.
-    CONTINUE WHEN (SELECT grp FROM waxwing.jobs WHERE namespace = namespaces[i]
-        AND queue = names[i] AND status = 'ready' ORDER BY grp LIMIT 1) IS NULL;
-    q := waxwing._settings(namespaces[i], names[i]);
-    CONTINUE WHEN q.pull OR q.paused;
-    q := waxwing._lock_queue(namespaces[i], names[i]);
-    CONTINUE WHEN q.pull;
-    taken := array(
-      SELECT j FROM waxwing._take(q, least(slots, counts[i]), waxwing._ticket_time(q.name)) j);
-    slots := slots - cardinality(taken);
-    IF waxwing._is_state(q.name) THEN
-      -- This statement follows the take, so it sees the state that the last event has stored.
-      RETURN QUERY SELECT namespaces[i], names[i], j.id, j.ticket::text, j.kind,
-        j.grp COLLATE "default", j.attempt,
-        format('"time":%s,"state":%s,"version":%s,%s',
-          floor(extract(epoch FROM clock_timestamp()) * 1000), coalesce(s.state, 'null'),
-          coalesce(s.version, 0), substr(j.payload::text, 2)) COLLATE "default",
-        q.timeout, q.calls, coalesce(s.version, 0), j.expires IS NOT NULL
-      FROM unnest(taken) j
-      LEFT JOIN waxwing.states s ON s.namespace = j.namespace AND s.topic = j.grp;
-    ELSE
-      RETURN QUERY SELECT namespaces[i], names[i], j.id, j.ticket::text, j.kind,
-        j.grp COLLATE "default", j.attempt, j.payload::text, q.timeout, q.calls, NULL::bigint, false
-      FROM unnest(taken) j;
-    END IF;
-  END LOOP;
-  got := 0;
-  WHILE got < 64 LOOP
-    SELECT namespace, queue INTO of_namespace, of_queue FROM waxwing.jobs
-    WHERE status = 'ready' AND namespace = after_namespace AND queue > after_queue
-    ORDER BY queue, grp LIMIT 1;
-    IF NOT FOUND THEN
-      SELECT namespace, queue INTO of_namespace, of_queue FROM waxwing.jobs
-      WHERE status = 'ready' AND namespace > after_namespace ORDER BY namespace, queue LIMIT 1;
-      EXIT WHEN NOT FOUND;
-    END IF;
-    after_namespace := of_namespace;
-    after_queue := of_queue;
-    q := waxwing._settings(of_namespace, of_queue);
-    IF (q.pull OR q.paused) IS NOT TRUE AND (node_version > 1 OR NOT waxwing._is_state(of_queue)) THEN
-      got := got + 1;
-      RETURN NEXT;
-    END IF;
-  END LOOP;
 END $$;
 
 -- Enqueues the job of a cron entry that is due, and stores its next time. Does nothing if the

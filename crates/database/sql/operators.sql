@@ -362,7 +362,19 @@ RETURNS json LANGUAGE sql SET jit = off AS $$
   FROM waxwing.meta m
 $$;
 
-REVOKE ALL ON ALL FUNCTIONS IN SCHEMA waxwing FROM PUBLIC;
+-- The role of a watch owns the function that `_as_role` names, and needs `_check_functions`.
+DO $$
+DECLARE
+  f record;
+BEGIN
+  FOR f IN SELECT oid, proname, proowner FROM pg_proc WHERE pronamespace = 'waxwing'::regnamespace
+  LOOP
+    EXECUTE CASE WHEN f.proname = waxwing._as_role(pg_get_userbyid(f.proowner))
+      THEN format('GRANT EXECUTE ON FUNCTION %s TO %s',
+        waxwing._check_functions(), f.proowner::regrole)
+      ELSE format('REVOKE ALL ON FUNCTION %s FROM PUBLIC', f.oid::regprocedure) END;
+  END LOOP;
+END $$;
 
 -- Nodes call these functions with the owner's rights. A role that may create functions in the schema
 -- public could otherwise overload the built-in ones that they use.
@@ -373,7 +385,7 @@ BEGIN
   FOR entry IN SELECT oid FROM pg_proc
     WHERE pronamespace = 'waxwing'::regnamespace AND proname <> 'changes_check'
       AND (proname !~ '^_' OR proname IN ('_round', '_send_all', '_next_messages', '_lead', '_resign',
-        '_advance_cron'))
+        '_advance_cron', '_run_round'))
   LOOP
     EXECUTE format('ALTER FUNCTION %s SET search_path = pg_catalog, pg_temp', entry);
   END LOOP;

@@ -1,9 +1,10 @@
--- Version 2 of the schema: the tables, and the checks that all functions share.
+-- Version 3 of the schema: the tables, and the checks that all functions share.
 --
 -- Invariants:
 --
 -- - Only the owner of the schema can read or write a table.
--- - A function whose name begins with _ checks no rights, and only the owner may call it.
+-- - A function whose name begins with _ checks no rights, and only the owner may call it. The roles
+--   of watches may also call those in `_check_functions`, which have only their caller's rights.
 
 DO $$
 BEGIN
@@ -43,8 +44,8 @@ CREATE TABLE IF NOT EXISTS waxwing.meta (
   dispatcher text,
   until timestamptz
 ) WITH (fillfactor = 20);
-INSERT INTO waxwing.meta (version, lowest) VALUES (2, 1)
-ON CONFLICT (one) DO UPDATE SET version = 2;
+INSERT INTO waxwing.meta (version, lowest) VALUES (3, 1)
+ON CONFLICT (one) DO UPDATE SET version = 3;
 
 CREATE TABLE IF NOT EXISTS waxwing.grants (role name PRIMARY KEY, namespaces text[] NOT NULL);
 
@@ -115,6 +116,19 @@ ALTER TABLE waxwing.jobs ADD IF NOT EXISTS budget integer, ADD IF NOT EXISTS rep
 -- A query with `status || ''` can use no other index of the status, whatever the statistics are.
 CREATE INDEX IF NOT EXISTS jobs_held ON waxwing.jobs (namespace, grp) WHERE status || '' = 'held';
 CREATE INDEX IF NOT EXISTS jobs_expiring ON waxwing.jobs (expires) WHERE expires IS NOT NULL;
+
+-- The last event of each queue that has found its handler down. The outage lasts while it waits.
+CREATE TABLE IF NOT EXISTS waxwing.outages (
+  namespace text COLLATE "C" NOT NULL,
+  queue text COLLATE "C" NOT NULL,
+  event bigint NOT NULL,
+  PRIMARY KEY (namespace, queue)
+);
+-- Version 2 has only the text of the error.
+INSERT INTO waxwing.outages SELECT namespace, queue, id FROM waxwing.jobs
+WHERE queue LIKE '\_state:%' AND status IN ('ready', 'running')
+  AND starts_with(error, 'the handler is down: ')
+ON CONFLICT DO NOTHING;
 
 CREATE TABLE IF NOT EXISTS waxwing.states (
   namespace text COLLATE "C" NOT NULL,

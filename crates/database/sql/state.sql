@@ -10,6 +10,12 @@ CREATE OR REPLACE FUNCTION waxwing._is_state(queue text) RETURNS boolean LANGUAG
   SELECT starts_with(queue, '_state:')
 $$;
 
+-- Whether a page waits for this event. No other job expires.
+CREATE OR REPLACE FUNCTION waxwing._is_of_page(job waxwing.jobs)
+RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
+  SELECT job.expires IS NOT NULL
+$$;
+
 CREATE OR REPLACE FUNCTION waxwing._queue_of(topic text) RETURNS text LANGUAGE sql IMMUTABLE AS $$
   SELECT '_state:' || coalesce(substring(topic FROM '^([A-Za-z0-9._-]{1,57}):'), '')
 $$;
@@ -118,6 +124,31 @@ BEGIN
     END;
     RETURN NEXT;
   END LOOP;
+END $$;
+
+-- Whether an event of this topic waits for its next attempt.
+CREATE OR REPLACE FUNCTION waxwing._is_blocked(in_namespace text, topic text)
+RETURNS boolean LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM FROM waxwing.jobs WHERE namespace = in_namespace AND grp = topic AND status || '' = 'held';
+  RETURN FOUND;
+END $$;
+
+-- Locks the first ready event of each topic. A topic starts no event if another transaction has
+-- locked its first one.
+CREATE OR REPLACE FUNCTION waxwing._lock_events(q waxwing.queues, topics text[])
+RETURNS bigint[] LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN array(
+    SELECT unlocked.id FROM unnest(topics) topic, LATERAL (
+      SELECT id FROM waxwing.jobs
+      WHERE namespace = q.namespace AND queue = q.name AND status = 'ready'
+        AND grp = topic COLLATE "C"
+      ORDER BY priority, turn LIMIT 1
+    ) oldest, LATERAL (
+      SELECT id FROM waxwing.jobs WHERE id = oldest.id AND status || '' = 'ready'
+      FOR UPDATE SKIP LOCKED
+    ) unlocked);
 END $$;
 
 -- Sends a JSON object to the node that waits for this event. `reply_to` has the node's topic and its
@@ -281,7 +312,7 @@ BEGIN
     END LOOP;
   END IF;
   PERFORM waxwing._reply(job, 'answer', summary ||
-    CASE WHEN job.expires IS NULL THEN '' ELSE ',"effects":' || to_json(for_page) END || '}');
+    CASE WHEN waxwing._is_of_page(job) THEN ',"effects":' || to_json(for_page) ELSE '' END || '}');
 END $$;
 
 -- Makes held events ready, which keep their turn. Drops the events of pages that are too late.
@@ -303,14 +334,10 @@ END $$;
 -- reach the handler.
 CREATE OR REPLACE FUNCTION waxwing._outage(in_namespace text, in_queue text)
 RETURNS text LANGUAGE sql STABLE SET enable_seqscan = off SET jit = off AS $$
-  SELECT oldest.error FROM unnest('{running,ready}'::text[]) s, LATERAL (
-    SELECT j.error FROM waxwing.jobs j
-    WHERE j.queue = in_queue COLLATE "C" AND j.namespace = in_namespace COLLATE "C"
-      AND j.status = s COLLATE "C"
-    ORDER BY j.due LIMIT 100) oldest
-  WHERE starts_with(oldest.error, 'the handler is down: ') AND NOT EXISTS (
-    SELECT FROM waxwing.queues WHERE namespace = in_namespace AND name = in_queue AND paused)
-  LIMIT 1
+  SELECT j.error FROM waxwing.outages o JOIN waxwing.jobs j ON j.id = o.event
+  WHERE o.namespace = in_namespace AND o.queue = in_queue AND j.status || '' IN ('running', 'ready')
+    AND NOT EXISTS (
+      SELECT FROM waxwing.queues WHERE namespace = in_namespace AND name = in_queue AND paused)
 $$;
 
 -- The following functions are for operators, like those in operators.sql.

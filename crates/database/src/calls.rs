@@ -1,6 +1,7 @@
 //! The calls for jobs and events, and what their answers mean. `waxwing._answer` reads the members
 //! of a job's answer, so that handlers and workers that pull have the same rules.
 
+use std::error::Error;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -8,6 +9,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use tokio_postgres::Row;
+use tokio_postgres::types::{FromSql, Type};
 use waxwing_handlers::{Answer, split_answers};
 use waxwing_pubsub::web::is_reserved;
 use waxwing_webhook::{Call, RequestError};
@@ -72,14 +74,33 @@ struct Head<'a> {
     effects: Option<&'a RawValue>,
 }
 
-/// Reads a row of `waxwing._round` that is a job or an event.
+/// The text of a `json` column. With a cast to `text`, each function of a round would copy it.
+struct Json<'a>(&'a str);
+
+impl<'a> FromSql<'a> for Json<'a> {
+    fn from_sql(_: &Type, raw: &'a [u8]) -> Result<Self, Box<dyn Error + Sync + Send>> {
+        Ok(Self(str::from_utf8(raw)?))
+    }
+
+    fn accepts(column: &Type) -> bool {
+        *column == Type::JSON
+    }
+}
+
+/// Reads a row of `waxwing._run_round` that is a job or an event.
 pub(crate) fn call_of(row: &Row, now_ms: u64) -> (Ticket, Call) {
-    let (job, attempt, payload): (i64, i32, &str) = (row.get(2), row.get(6), row.get(7));
-    let [namespace, queue, kind, group] = [0, 1, 4, 5].map(|at| Value::String(row.get(at)));
-    let version: Option<i64> = row.get(10);
-    let (label, body) = if version.is_some() {
+    let (job, attempt, Json(payload)): (i64, i32, _) =
+        (row.get("id"), row.get("attempt"), row.get("payload"));
+    let [namespace, queue, kind, group] =
+        ["namespace", "queue", "kind", "grp"].map(|name| Value::String(row.get(name)));
+    let is_event = row.get::<_, &str>("type") == "event";
+    let version: Option<i64> = is_event.then(|| row.get("version"));
+    let (label, body) = if let Some(version) = version {
+        let (time, Json(state)): (i64, _) = (row.get("time_ms"), row.get("state"));
+        // The payload of an event is an object with the other members of its call.
+        let others = payload.strip_prefix('{').unwrap_or(payload);
         let body = format!(
-            r#"{{"id":"event_{job}","namespace":{namespace},"topic":{group},"attempt":{attempt},{payload}"#
+            r#"{{"id":"event_{job}","namespace":{namespace},"topic":{group},"attempt":{attempt},"time":{time},"state":{state},"version":{version},{others}"#
         );
         ("event", body)
     } else {
@@ -90,14 +111,14 @@ pub(crate) fn call_of(row: &Row, now_ms: u64) -> (Ticket, Call) {
     };
     let id = format!("{label}_{job}").into();
     let call = Call { id, kind: label, body: body.into(), needs_body: true };
-    let has_reserved_name = row.get(11) && is_reserved(row.get(4));
-    (Ticket { job, text: row.get(3), version, has_reserved_name }, call)
+    let has_reserved_name = row.get("is_of_page") && is_reserved(row.get("kind"));
+    (Ticket { job, text: row.get("ticket"), version, has_reserved_name }, call)
 }
 
 /// The time limit and the length of lists of the job's queue.
 pub(crate) fn settings_of(row: &Row) -> (Duration, Option<usize>) {
-    let timeout = Duration::try_from_secs_f64(row.get(8)).unwrap_or_default();
-    (timeout, row.get::<_, Option<i32>>(9).and_then(|calls| calls.try_into().ok()))
+    let timeout = Duration::try_from_secs_f64(row.get("timeout")).unwrap_or_default();
+    (timeout, row.get::<_, Option<i32>>("calls").and_then(|calls| calls.try_into().ok()))
 }
 
 /// Why the handler is down, if the error shows that. A timeout concerns only its jobs.

@@ -116,11 +116,11 @@ impl Database {
 
 fn call_of(function: &str, arguments: usize) -> String {
     let places: Vec<String> = (1..=arguments).map(|at| format!("${at}")).collect();
-    format!("SELECT waxwing.{function}({})::text", places.join(", "))
+    format!("SELECT waxwing.{function}({})::text AS result", places.join(", "))
 }
 
 fn json_of(rows: &[Row]) -> Result<String, DatabaseError> {
-    rows.first().and_then(|row| row.get(0)).ok_or_else(DatabaseError::no_schema)
+    rows.first().and_then(|row| row.get("result")).ok_or_else(DatabaseError::no_schema)
 }
 
 fn no_answer() -> DatabaseError {

@@ -7,7 +7,7 @@ use tokio_postgres::types::Type;
 use crate::{Database, DatabaseError, Schedule};
 
 const DUE: &str =
-    "SELECT namespace, name, pattern, zone, (extract(epoch FROM now()) * 1000)::bigint
+    "SELECT namespace, name, pattern, zone, (extract(epoch FROM now()) * 1000)::bigint AS now_ms
     FROM waxwing.crons WHERE next_at IS NULL OR next_at <= now() ORDER BY next_at LIMIT 1000";
 const ADVANCE: &str = "SELECT waxwing._advance_cron(namespace, name, pattern, zone, next_ms, fault)
     FROM unnest($1, $2, $3, $4, $5, $6) due (namespace, name, pattern, zone, next_ms, fault)";
@@ -18,10 +18,11 @@ pub(crate) async fn advance(database: &Database) -> Result<(), DatabaseError> {
         return Ok(());
     }
     let [namespaces, names, patterns, zones]: [Vec<&str>; 4] =
-        std::array::from_fn(|column| due.iter().map(|row| row.get(column)).collect());
+        ["namespace", "name", "pattern", "zone"]
+            .map(|column| due.iter().map(|row| row.get(column)).collect());
     let (times, faults): (Vec<Option<i64>>, Vec<Option<String>>) = (due.iter())
-        .map(|row| match Schedule::parse(row.get(2), row.get(3)) {
-            Ok(schedule) => (schedule.next_after(row.get(4)), None),
+        .map(|row| match Schedule::parse(row.get("pattern"), row.get("zone")) {
+            Ok(schedule) => (schedule.next_after(row.get("now_ms")), None),
             Err(fault) => (None, Some(fault)),
         })
         .unzip();

@@ -37,8 +37,8 @@ const UNSERVED_MAX: usize = 100;
 /// The time between two polls doubles from the first to the second while there is no work.
 pub(crate) const POLL_MIN: Duration = Duration::from_millis(1);
 pub(crate) const POLL_MAX: Duration = Duration::from_millis(100);
-const LEAD: &str = "SELECT waxwing._lead($1, $2, $3),
-    (SELECT split_part(dispatcher, '/', 1) FROM waxwing.meta WHERE until > now())";
+const LEAD: &str = "SELECT waxwing._lead($1, $2, $3) AS has_role,
+    (SELECT split_part(dispatcher, '/', 1) FROM waxwing.meta WHERE until > now()) AS dispatcher";
 /// Pause after a failed call to the database.
 pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
@@ -262,8 +262,8 @@ impl Shared {
             [(&self.me, Type::TEXT), (&cluster, Type::TEXT), (&wait, Type::FLOAT8)];
         let (had_role, sent) = (self.has_role(), self.deps.clock.now());
         let rows = self.database.rows(LEAD, &arguments).await?;
-        let has_role = rows.first().is_some_and(|row| row.get(0));
-        let other = rows.first().filter(|_| !has_role).and_then(|row| row.get(1));
+        let has_role = rows.first().is_some_and(|row| row.get("has_role"));
+        let other = rows.first().filter(|_| !has_role).and_then(|row| row.get("dispatcher"));
         let mut state = self.state.lock();
         (state.until, state.other) = (has_role.then(|| sent + ROLE_TIME), other);
         drop(state);

@@ -1,6 +1,7 @@
 //! Errors of the database, each with the next step.
 
-use std::error::Error as _;
+use std::error::Error;
+use std::io;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}; {hint}")]
@@ -12,6 +13,7 @@ pub struct DatabaseError {
 }
 
 const MIGRATE: &str = "run: waxwing database migrate";
+const CHECK_SERVER: &str = "check that PostgreSQL runs, and the host and the port in the URL";
 
 impl DatabaseError {
     pub(crate) fn new(code: &'static str, message: impl Into<String>, hint: &str) -> Self {
@@ -19,13 +21,10 @@ impl DatabaseError {
     }
 
     pub(crate) fn down(why: &str) -> Self {
-        let hint = if why.contains("TLS") {
-            "check sslmode and sslrootcert in the URL, and the certificate of the server"
-        } else if why.contains("password missing") {
-            "add the password to the URL"
-        } else {
-            "check that PostgreSQL runs, and the host and the port in the URL"
-        };
+        Self::down_with_hint(why, CHECK_SERVER)
+    }
+
+    fn down_with_hint(why: &str, hint: &str) -> Self {
         Self::new("database_down", format!("cannot use the database: {why}"), hint)
     }
 
@@ -43,11 +42,24 @@ impl DatabaseError {
     }
 }
 
+/// The next step for the cause of a failed connection.
+fn hint_for(cause: &(dyn Error + 'static)) -> &'static str {
+    match cause.downcast_ref::<io::Error>().map(io::Error::get_ref) {
+        Some(Some(inner)) if inner.is::<rustls::Error>() => {
+            "check sslmode and sslrootcert in the URL, and the certificate of the server"
+        }
+        Some(_) => CHECK_SERVER,
+        // The driver has refused the server's terms. Its reasons have no types.
+        None => "check sslmode in the URL, or add the password if it is missing",
+    }
+}
+
 impl From<tokio_postgres::Error> for DatabaseError {
     fn from(error: tokio_postgres::Error) -> Self {
         let Some(refusal) = error.as_db_error() else {
             let cause = error.source().map(|cause| format!(": {cause}")).unwrap_or_default();
-            return Self::down(&format!("{error}{cause}"));
+            let hint = error.source().map_or(CHECK_SERVER, hint_for);
+            return Self::down_with_hint(&format!("{error}{cause}"), hint);
         };
         Self::of_state(refusal.code().code(), refusal.message(), refusal.hint().unwrap_or_default())
     }

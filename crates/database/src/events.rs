@@ -315,8 +315,11 @@ async fn store(shared: &Shared, batch: Vec<Unstored>) {
 
 /// Reads a row of `waxwing._send_all`.
 fn read(row: &Row) -> Result<Stored, DatabaseError> {
-    if let Some(state) = row.get(3) {
-        return Err(DatabaseError::of_state(state, row.get(4), row.get(5)));
+    if let Some(state) = row.get("error_state") {
+        return Err(DatabaseError::of_state(state, row.get("error_text"), row.get("error_hint")));
     }
-    Ok(Stored { event: SentEvent { id: row.get(0), reply: row.get(2) }, will_reply: row.get(1) })
+    Ok(Stored {
+        event: SentEvent { id: row.get("event_id"), reply: row.get("earlier_reply") },
+        will_reply: row.get("will_reply"),
+    })
 }

@@ -27,7 +27,7 @@ use crate::dispatcher::{POLL_MAX, POLL_MIN, RETRY_PAUSE, Shared};
 use crate::schema::VERSION;
 
 const CALLS_MAX: usize = 1_024;
-/// As in `waxwing._round`.
+/// As in `waxwing._ready_queues`.
 const LISTED_MAX: usize = 64;
 /// Number of queues that are offered without being listed. That saves their next job one round.
 const RECENT_MAX: usize = 4;
@@ -37,8 +37,9 @@ const LIST_BYTES_MAX: usize = 512 << 10;
 const EXTEND_INTERVAL: Duration = Duration::from_secs(2);
 /// The health of a queue's handler is dropped if it has had no failure for this time.
 const OUTAGE_TIME: Duration = Duration::from_secs(60);
-const ROUND: &str =
-    "SELECT * FROM waxwing._round($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)";
+const ROUND: &str = "SELECT * FROM waxwing._run_round(me => $1, node_version => $2,
+    results => ($3, $4::uuid[], $5, $6), sweeps => $7, offers => ($8, $9, $10, $11),
+    lists_after => ($12, $13))";
 const NO_STATE: &str = "no rule gives this topic a state and a handler; set state = true in its \
                         rule in waxwing.app.toml; without that file: waxwing namespace rule --state";
 
@@ -54,9 +55,37 @@ impl QueueName {
         self.queue.starts_with("_state:")
     }
 
-    /// `None` for a row without a queue.
-    fn of(row: &Row) -> Option<Self> {
-        Some(Self { namespace: row.get::<_, Option<String>>(0)?, queue: row.get(1) })
+    fn of(row: &Row) -> Self {
+        Self { namespace: row.get("namespace"), queue: row.get("queue") }
+    }
+}
+
+/// The rows of a round by their type. `waxwing.round_row` explains the types.
+#[derive(Debug, Default)]
+struct RoundRows {
+    postponed: HashSet<String>,
+    sweeps_again: bool,
+    /// The jobs or events of one queue follow each other.
+    started: Vec<Row>,
+    listed: Vec<QueueName>,
+}
+
+impl RoundRows {
+    fn of(rows: Vec<Row>) -> Self {
+        let mut round = Self::default();
+        for row in rows {
+            match row.get::<_, &str>("type") {
+                "postponed" => {
+                    round.postponed.insert(row.get("ticket"));
+                }
+                "sweep_again" => round.sweeps_again = true,
+                "job" | "event" => round.started.push(row),
+                "ready_queue" => round.listed.push(QueueName::of(&row)),
+                // A newer schema may add types.
+                _ => {}
+            }
+        }
+        round
     }
 }
 
@@ -217,42 +246,31 @@ impl Rounds {
         if extends {
             self.results.append(&mut self.postponed);
         }
-        let rows = self.call(&offers, slots, sweeps, extends).await?;
+        let RoundRows { postponed, sweeps_again, started, listed } =
+            self.call(&offers, slots, sweeps, extends).await?;
         // Results can add messages and replies.
         if self.results.iter().any(|(_, outcome)| *outcome != Outcome::Done) {
             self.shared.new_messages.notify_one();
         }
-        let is_job = |row: &Row| row.get::<_, Option<i64>>(2).is_some();
-        let unstored: HashSet<&str> = rows
-            .iter()
-            .filter(|row| !is_job(row))
-            .filter_map(|row| row.get::<_, Option<&str>>(3))
-            .collect();
         let results = self.results.drain(..);
-        self.postponed.extend(results.filter(|(ticket, _)| unstored.contains(&*ticket.text)));
+        self.postponed.extend(results.filter(|(ticket, _)| postponed.contains(&ticket.text)));
         if extends {
             self.next_extension = now + EXTEND_INTERVAL;
             self.outages.retain(|_, outage| now.since(outage.last_failure) < OUTAGE_TIME);
         }
-        if sweeps {
+        if sweeps && !sweeps_again {
             self.next_sweep = now + POLL_MAX / 2;
         }
-        let (mut has_more, mut listed) = (false, Vec::new());
+        let mut has_more = sweeps_again;
         let of_one_queue = |one: &Row, next: &Row| {
-            let text = |row, at| Row::get::<_, &str>(row, at);
-            is_job(one) && is_job(next) && [0, 1].iter().all(|at| text(one, *at) == text(next, *at))
+            let is_equal = |name: &str| one.get::<_, &str>(name) == next.get::<_, &str>(name);
+            is_equal("namespace") && is_equal("queue")
         };
-        for rows in rows.chunk_by(of_one_queue) {
-            match QueueName::of(&rows[0]) {
-                None if rows[0].get::<_, Option<&str>>(3).is_some() => {}
-                None => (has_more, self.next_sweep) = (true, now),
-                Some(name) if !is_job(&rows[0]) => listed.push(name),
-                Some(name) => {
-                    if let Some(offer) = offers.iter().find(|offer| offer.name == name) {
-                        self.start(offer, rows);
-                        has_more |= rows.len() == offer.count || !self.results.is_empty();
-                    }
-                }
+        for rows in started.chunk_by(of_one_queue) {
+            let name = QueueName::of(&rows[0]);
+            if let Some(offer) = offers.iter().find(|offer| offer.name == name) {
+                self.start(offer, rows);
+                has_more |= rows.len() == offer.count || !self.results.is_empty();
             }
         }
         let is_complete = self.cursor == QueueName::default() && listed.len() < LISTED_MAX;
@@ -270,7 +288,7 @@ impl Rounds {
         slots: usize,
         sweeps: bool,
         extends: bool,
-    ) -> Result<Vec<Row>, DatabaseError> {
+    ) -> Result<RoundRows, DatabaseError> {
         let running = self.running.iter().filter(|_| extends);
         let ended = self.results.iter().map(|(ticket, outcome)| (ticket, outcome.columns()));
         let all = ended.chain(running.map(|ticket| (ticket, Outcome::Running.columns())));
@@ -284,6 +302,7 @@ impl Rounds {
         let slots = slots as i32;
         let arguments: [Argument<'_>; 13] = [
             (&self.shared.me, Type::TEXT),
+            (&VERSION, Type::INT4),
             (&ids, Type::INT8_ARRAY),
             (&tickets, Type::TEXT_ARRAY),
             (&outcomes, Type::TEXT_ARRAY),
@@ -295,9 +314,8 @@ impl Rounds {
             (&counts, Type::INT4_ARRAY),
             (&self.cursor.namespace, Type::TEXT),
             (&self.cursor.queue, Type::TEXT),
-            (&VERSION, Type::INT4),
         ];
-        self.shared.database.rows(ROUND, &arguments).await
+        self.shared.database.rows(ROUND, &arguments).await.map(RoundRows::of)
     }
 
     /// Sends the calls for some jobs of one queue.
@@ -312,7 +330,8 @@ impl Rounds {
         }
         let authenticator = self.shared.deps.broker.authenticator();
         let namespace = Namespace::parse(&offer.name.namespace).ok();
-        let handler_of = |row: &Row| authenticator.state_handler(namespace.as_ref()?, row.get(5));
+        let handler_of =
+            |row: &Row| authenticator.state_handler(namespace.as_ref()?, row.get("grp"));
         let events: Vec<_> = rows.iter().map(|row| (handler_of(row), row)).collect();
         for events in events.chunk_by(|one, next| one.0 == next.0) {
             let rows = events.iter().map(|(_, row)| *row);

@@ -23,7 +23,7 @@ use crate::connection::Argument;
 use crate::dispatcher::{POLL_MAX, POLL_MIN, RETRY_PAUSE, Shared};
 
 const NEXT: &str = "SELECT id, namespace, topic, event, payload::text, old::text, columns, keys,
-    too_large FROM waxwing._next_messages($1, $2)";
+    too_large, keys IS NOT NULL AS is_change FROM waxwing._next_messages($1, $2)";
 /// Size limit of the messages that are published together.
 const RUN_BYTES_MAX: usize = 64 << 10;
 
@@ -54,7 +54,7 @@ async fn empty(shared: &Shared) -> bool {
         if rows.is_empty() || !shared.dispatches() || !publish(shared, &rows).await {
             break;
         }
-        (published, had_rows) = (rows.iter().map(|row| row.get(0)).collect(), true);
+        (published, had_rows) = (rows.iter().map(|row| row.get("id")).collect(), true);
     }
     had_rows
 }
@@ -69,7 +69,7 @@ async fn publish(shared: &Shared, rows: &[Row]) -> bool {
             Ok((namespace, of_row)) => {
                 messages.extend(of_row.into_iter().map(|message| (namespace.clone(), message)));
             }
-            Err(why) => dropped.add(1, row.get(1), row.get(2), why),
+            Err(why) => dropped.add(1, row.get("namespace"), row.get("topic"), why),
         }
     }
     let (mut enqueued, mut bytes) = (Vec::new(), 0);
@@ -116,26 +116,29 @@ async fn publish(shared: &Shared, rows: &[Row]) -> bool {
 }
 
 fn read<'a>(shared: &Shared, row: &'a Row) -> Result<(Namespace, Vec<Message<'a>>), String> {
-    let namespace = Namespace::parse_internal(row.get(1)).map_err(|bad| bad.to_string())?;
-    let (topic, new): (&str, Option<&str>) = (row.get(2), row.get(4));
+    let namespace =
+        Namespace::parse_internal(row.get("namespace")).map_err(|bad| bad.to_string())?;
+    let (topic, new): (&str, Option<&str>) = (row.get("topic"), row.get("payload"));
     let payload_max = shared.deps.broker.payload_max(&namespace);
-    let messages = match row.get::<_, Option<Vec<&str>>>(7) {
-        None => {
-            let payload = new.unwrap_or("null");
-            if payload.len() > payload_max {
-                return Err(format!(
-                    "the payload has more than {payload_max} bytes; send less, or raise the limit"
-                ));
-            }
-            vec![Message { topic: topic.into(), event: row.get(3), payload: payload.into() }]
-        }
-        Some(keys) => {
-            let (old, columns, too_large) = (row.get(5), row.get(6), row.get(8));
-            let change = Change { template: topic, new, old, columns, keys, too_large };
-            change.messages(payload_max).map_err(|error| error.to_string())?
-        }
-    };
-    Ok((namespace, messages))
+    if row.get("is_change") {
+        let change = Change {
+            template: topic,
+            new,
+            old: row.get("old"),
+            columns: row.get("columns"),
+            keys: row.get("keys"),
+            too_large: row.get("too_large"),
+        };
+        return Ok((namespace, change.messages(payload_max).map_err(|error| error.to_string())?));
+    }
+    let payload = new.unwrap_or("null");
+    if payload.len() > payload_max {
+        return Err(format!(
+            "the payload has more than {payload_max} bytes; send less, or raise the limit"
+        ));
+    }
+    let message = Message { topic: topic.into(), event: row.get("event"), payload: payload.into() };
+    Ok((namespace, vec![message]))
 }
 
 /// The messages of a batch that can't be published. The log gets one line for all of them.

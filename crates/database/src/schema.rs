@@ -10,10 +10,11 @@ use tokio_postgres::error::SqlState;
 
 use crate::{Database, DatabaseError};
 
-pub(crate) const VERSION: i32 = 2;
-const FILES: [&str; 6] = [
+pub(crate) const VERSION: i32 = 3;
+const FILES: [&str; 7] = [
     include_str!("../sql/schema.sql"),
     include_str!("../sql/jobs.sql"),
+    include_str!("../sql/rounds.sql"),
     include_str!("../sql/outbox.sql"),
     include_str!("../sql/state.sql"),
     include_str!("../sql/changes.sql"),
@@ -35,7 +36,7 @@ impl Database {
     pub async fn migrate(&self) -> Result<bool, DatabaseError> {
         for _ in 0..TRIES {
             match self.check_schema().await {
-                Err(error) if error == DatabaseError::no_schema() => {}
+                Err(error) if error.code == "database_schema" => {}
                 checked => return checked.map(|()| false),
             }
             match self.client().await?.batch_execute(&migration_sql()).await {
@@ -57,7 +58,7 @@ impl Database {
     /// Fails unless this program can use the schema.
     pub(crate) async fn check_schema(&self) -> Result<(), DatabaseError> {
         let rows = self.rows("SELECT version, lowest FROM waxwing.meta", &[]).await?;
-        match rows.first().map(|row| (row.get::<_, i32>(0), row.get::<_, i32>(1))) {
+        match rows.first().map(|row| (row.get::<_, i32>("version"), row.get::<_, i32>("lowest"))) {
             Some((version, lowest)) if lowest > VERSION => Err(DatabaseError::new(
                 "database_too_new",
                 format!("the schema has version {version}, and this program knows {VERSION}"),

@@ -162,8 +162,8 @@ impl ServerCertVerifier for Verifier {
             let (parsed, all) = (ParsedCertificate::try_from(certificate)?, self.algorithms.all);
             match verify_server_cert_signed_by_trust_anchor(&parsed, roots, chain, now, all) {
                 // This error comes after the check of the dates, and has no variant in rustls.
-                Err(error)
-                    if format!("{error:?}").contains("CaUsedAsEndEntity")
+                Err(rustls::Error::InvalidCertificate(CertificateError::Other(error)))
+                    if matches!(error.0.downcast_ref(), Some(webpki::Error::CaUsedAsEndEntity))
                         && self.own.iter().any(|own| own.as_ref() == certificate.as_ref()) => {}
                 result => result?,
             }

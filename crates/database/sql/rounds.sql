@@ -1,0 +1,303 @@
+-- The dispatcher's round, `_run_round`, and its steps.
+--
+-- Invariant: a round is one statement. Each node can store results, but only the dispatcher starts
+-- jobs.
+
+-- The arrays in one value have the same length.
+DO $$
+BEGIN
+  IF to_regtype('waxwing.round_row') IS NULL THEN
+    CREATE TYPE waxwing.queue_name AS (namespace text, queue text);
+    -- The arguments of `_store`.
+    CREATE TYPE waxwing.results AS (ids bigint[], tickets uuid[], outcomes text[], details text[]);
+    -- Each of these queues may start its count of jobs, and all of them together `slots`.
+    CREATE TYPE waxwing.offers AS (slots integer, namespaces text[], queues text[], counts integer[]);
+    -- | type        | meaning                              | columns          |
+    -- | postponed   | the node must send this result again | ticket           |
+    -- | sweep_again | more jobs are due                    |                  |
+    -- | job         | a job has started                    | up to is_of_page |
+    -- | event       | an event has started                 | all              |
+    -- | ready_queue | this queue has ready jobs            | namespace, queue |
+    CREATE TYPE waxwing.round_row AS (
+      type text, namespace text, queue text, id bigint, ticket text, kind text, grp text,
+      attempt integer, payload json, timeout float8, calls integer, is_of_page boolean,
+      state json, version bigint, time_ms bigint);
+  END IF;
+END $$;
+
+-- Makes jobs ready whose time has come or whose ticket has ended, and deletes old ones. Returns
+-- whether more of them wait. Only a worker's silence counts as an attempt, not a node's.
+CREATE OR REPLACE FUNCTION waxwing._sweep() RETURNS boolean LANGUAGE plpgsql AS $$
+DECLARE
+  job waxwing.jobs;
+  moved integer;
+BEGIN
+  FOR job IN SELECT * FROM waxwing.jobs WHERE status = 'running' AND due <= now()
+    ORDER BY due LIMIT 1000 FOR UPDATE SKIP LOCKED
+  LOOP
+    IF (SELECT pull FROM waxwing.queues WHERE namespace = job.namespace AND name = job.queue) THEN
+      PERFORM waxwing._fail_attempt(job, 'the worker has not finished or extended the job in time');
+    ELSE
+      UPDATE waxwing.jobs SET status = 'ready', ticket = NULL, attempt = attempt - 1, due = ready_since
+      WHERE id = job.id;
+    END IF;
+  END LOOP;
+  PERFORM waxwing._sweep_events();
+  DELETE FROM waxwing.jobs WHERE id = ANY (array(
+    SELECT old.id FROM unnest('{done,failed}'::text[]) s, LATERAL (
+      SELECT id FROM waxwing.jobs
+      WHERE status = s COLLATE "C" AND status <> 'ready' AND due <= now()
+      ORDER BY due LIMIT 1000 FOR UPDATE SKIP LOCKED) old));
+  UPDATE waxwing.jobs j SET status = 'ready', turn = d.turn
+  FROM (
+    SELECT id, nextval('waxwing.turns') AS turn FROM (
+      SELECT id FROM waxwing.jobs WHERE status = 'scheduled' AND due <= now()
+      ORDER BY due LIMIT 1000 FOR UPDATE SKIP LOCKED) ordered
+  ) d WHERE j.id = d.id;
+  GET DIAGNOSTICS moved = ROW_COUNT;
+  IF moved < 1000 THEN
+    RETURN false;
+  END IF;
+  -- Many jobs are due. The newest jobs of other groups don't wait for the group at the front.
+  SELECT * INTO job FROM waxwing.jobs WHERE status = 'scheduled' ORDER BY due LIMIT 1;
+  UPDATE waxwing.jobs j SET status = 'ready', turn = d.turn
+  FROM (
+    SELECT id, nextval('waxwing.turns') AS turn FROM (
+      SELECT * FROM (
+        SELECT id, namespace, queue, grp, due FROM waxwing.jobs
+        WHERE status = 'scheduled' AND due <= now() ORDER BY due DESC LIMIT 1000) newest
+      WHERE (namespace, queue, grp) <> (job.namespace, job.queue, job.grp) ORDER BY due, id) ordered
+  ) d WHERE j.id = (SELECT id FROM waxwing.jobs WHERE id = d.id AND status || '' = 'scheduled'
+    AND due <= now() FOR UPDATE SKIP LOCKED);
+  RETURN true;
+END $$;
+
+-- How long a ticket lasts without an extension. An abandoned event blocks its topic meanwhile.
+CREATE OR REPLACE FUNCTION waxwing._ticket_time(queue text)
+RETURNS interval LANGUAGE plpgsql IMMUTABLE AS $$
+BEGIN
+  RETURN CASE WHEN waxwing._is_state(queue) THEN interval '6 s' ELSE '15 s' END;
+END $$;
+
+-- Makes a job ready again whose handler is down. Its start is no attempt.
+CREATE OR REPLACE FUNCTION waxwing._put_back(job waxwing.jobs, outcome text, reason text)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF waxwing._is_state(job.queue) THEN
+    reason := 'the handler is down: ' || reason;
+    INSERT INTO waxwing.outages VALUES (job.namespace, job.queue, job.id)
+    ON CONFLICT (namespace, queue) DO UPDATE SET event = job.id;
+  ELSIF outcome = 'down' THEN
+    job.turn := nextval('waxwing.turns');
+  END IF;
+  UPDATE waxwing.jobs SET status = 'ready', ticket = NULL, attempt = attempt - 1, due = ready_since,
+    error = coalesce(reason, error), turn = job.turn
+  WHERE id = job.id;
+END $$;
+
+-- Stores the results of calls. Returns the tickets of those that must be stored again later, because
+-- an open transaction holds the `key` or `once` of an effect.
+--
+-- | outcome  | detail          | meaning                                           |
+-- | done     |                 | the answer is {"status":"done"}                   |
+-- | answer   | the answer      | for an event, see `_answer_event`                 |
+-- | error    | the reason      | a failed attempt                                  |
+-- | unsent   | the reason      | no attempt; the job keeps its turn                |
+-- | down     | the reason      | no attempt; a job loses its turn, an event not    |
+-- | running  |                 | the node still waits for the answer               |
+CREATE OR REPLACE FUNCTION waxwing._store(ids bigint[], tickets uuid[], outcomes text[], details text[])
+RETURNS SETOF uuid LANGUAGE plpgsql AS $$
+DECLARE
+  result record;
+  job waxwing.jobs;
+  hint text;
+  is_final boolean;
+BEGIN
+  UPDATE waxwing.jobs j SET status = 'done', ticket = NULL, error = NULL, due = now() + '24 h'
+  FROM unnest(ids, tickets, outcomes) r (id, ticket, outcome)
+  WHERE r.outcome = 'done' AND j.id = r.id AND j.ticket = r.ticket;
+  FOR result IN SELECT * FROM unnest(ids, tickets, outcomes, details) r (id, ticket, outcome, detail)
+    WHERE r.outcome <> 'done'
+  LOOP
+    is_final := false;
+    IF result.outcome = 'answer' THEN
+      BEGIN
+        -- A lock from outside this block would make a multixact, whose dead index entries stay.
+        SELECT * INTO job FROM waxwing.jobs WHERE id = result.id AND ticket = result.ticket FOR UPDATE;
+        IF FOUND AND waxwing._is_state(job.queue) THEN
+          PERFORM waxwing._answer_event(job, result.detail::json);
+        ELSIF FOUND THEN
+          PERFORM waxwing._answer_at_once(job, result.detail::json);
+        END IF;
+        CONTINUE;
+      EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+        result.outcome := 'running';
+        RETURN NEXT result.ticket;
+      WHEN OTHERS THEN
+        GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
+        result.outcome := 'error';
+        result.detail := concat_ws('; ', 'the answer is invalid: ' || SQLERRM, nullif(hint, ''));
+        is_final := SQLSTATE = 'WX508';
+      END;
+    END IF;
+    SELECT * INTO job FROM waxwing.jobs WHERE id = result.id AND ticket = result.ticket FOR UPDATE;
+    CONTINUE WHEN NOT FOUND;
+    IF result.outcome = 'running' THEN
+      UPDATE waxwing.jobs SET due = clock_timestamp() + waxwing._ticket_time(queue)
+      WHERE id = job.id;
+    ELSIF result.outcome = 'error' THEN
+      PERFORM waxwing._fail_attempt(job, result.detail, is_final);
+    ELSIF waxwing._is_of_page(job) THEN
+      PERFORM waxwing._drop_event(job, CASE result.outcome WHEN 'unsent' THEN 'down' ELSE 'failed' END);
+    ELSE
+      PERFORM waxwing._put_back(job, result.outcome, result.detail);
+    END IF;
+  END LOOP;
+END $$;
+
+-- Whether nodes start the jobs of this queue.
+CREATE OR REPLACE FUNCTION waxwing._is_dispatched(namespace text, queue text)
+RETURNS boolean LANGUAGE plpgsql AS $$
+DECLARE
+  q waxwing.queues := waxwing._settings(namespace, queue);
+BEGIN
+  RETURN (q.pull OR q.paused) IS NOT TRUE;
+END $$;
+
+-- Starts jobs and events in the offered queues.
+CREATE OR REPLACE FUNCTION waxwing._start_offered(offers waxwing.offers)
+RETURNS SETOF waxwing.round_row LANGUAGE plpgsql AS $$
+DECLARE
+  slots integer := offers.slots;
+  q waxwing.queues;
+  wanted integer;
+  events waxwing.jobs[];
+  started integer;
+BEGIN
+  FOR i IN 1..cardinality(offers.queues) LOOP
+    EXIT WHEN slots <= 0;
+    -- A lock would write to the disk in each idle round, and wait for the workers that pull.
+    PERFORM FROM waxwing.jobs WHERE namespace = offers.namespaces[i] AND queue = offers.queues[i]
+      AND status = 'ready' ORDER BY grp LIMIT 1;
+    CONTINUE WHEN NOT FOUND OR NOT waxwing._is_dispatched(offers.namespaces[i], offers.queues[i]);
+    q := waxwing._lock_queue(offers.namespaces[i], offers.queues[i]);
+    CONTINUE WHEN q.pull;
+    wanted := least(slots, offers.counts[i]);
+    IF waxwing._is_state(q.name) THEN
+      events := array(SELECT j FROM waxwing._take(q, wanted, waxwing._ticket_time(q.name)) j);
+      -- This statement follows the take, so it sees the state that the last event has stored.
+      RETURN QUERY SELECT 'event', j.namespace, j.queue, j.id, j.ticket::text, j.kind, j.grp,
+        j.attempt, j.payload, q.timeout, q.calls, waxwing._is_of_page(j), coalesce(s.state, 'null'),
+        coalesce(s.version, 0), floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint
+      FROM unnest(events) j
+      LEFT JOIN waxwing.states s ON s.namespace = j.namespace AND s.topic = j.grp;
+    ELSE
+      RETURN QUERY SELECT 'job', j.namespace, j.queue, j.id, j.ticket::text, j.kind, j.grp,
+        j.attempt, j.payload, q.timeout, q.calls, false, NULL::json, NULL::bigint, NULL::bigint
+      FROM waxwing._take(q, wanted, waxwing._ticket_time(q.name)) j;
+    END IF;
+    GET DIAGNOSTICS started = ROW_COUNT;
+    slots := slots - started;
+  END LOOP;
+END $$;
+
+-- Lists up to 64 queues with ready jobs that follow a given queue.
+CREATE OR REPLACE FUNCTION waxwing._ready_queues(after waxwing.queue_name, with_events boolean)
+RETURNS waxwing.queue_name[] LANGUAGE plpgsql AS $$
+DECLARE
+  following waxwing.queue_name;
+  listed waxwing.queue_name[] := '{}';
+BEGIN
+  WHILE cardinality(listed) < 64 LOOP
+    SELECT namespace, queue INTO following FROM waxwing.jobs
+    WHERE status = 'ready' AND namespace = after.namespace AND queue > after.queue
+    ORDER BY queue, grp LIMIT 1;
+    IF NOT FOUND THEN
+      SELECT namespace, queue INTO following FROM waxwing.jobs
+      WHERE status = 'ready' AND namespace > after.namespace ORDER BY namespace, queue LIMIT 1;
+      EXIT WHEN NOT FOUND;
+    END IF;
+    after := following;
+    CONTINUE WHEN waxwing._is_state(following.queue) AND NOT with_events;
+    IF waxwing._is_dispatched(following.namespace, following.queue) THEN
+      listed := listed || following;
+    END IF;
+  END LOOP;
+  RETURN listed;
+END $$;
+
+-- A row that is neither a job nor an event.
+CREATE OR REPLACE FUNCTION waxwing._notice(
+  type text, ticket uuid DEFAULT NULL, name waxwing.queue_name DEFAULT NULL,
+  OUT notice waxwing.round_row
+) LANGUAGE plpgsql AS $$
+BEGIN
+  notice.type := type;
+  notice.ticket := ticket;
+  notice.namespace := name.namespace;
+  notice.queue := name.queue;
+END $$;
+
+-- Stores results, sweeps, starts jobs, and lists the queues for the next round. A node of version 1
+-- knows no events, and needs a NOTIFY to wake its own tasks.
+CREATE OR REPLACE FUNCTION waxwing._run_round(
+  me text, node_version integer, results waxwing.results, sweeps boolean, offers waxwing.offers,
+  lists_after waxwing.queue_name
+) RETURNS SETOF waxwing.round_row LANGUAGE plpgsql
+SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_mergejoin = off SET enable_hashjoin = off
+SET lock_timeout = '2s' AS $$
+DECLARE
+  ticket uuid;
+  name waxwing.queue_name;
+  -- An assignment is faster than PERFORM.
+  setting text;
+BEGIN
+  IF node_version > 1 THEN
+    setting := set_config('waxwing.notify', 'off', true);
+  END IF;
+  IF cardinality(results.ids) > 0 THEN
+    FOR ticket IN
+      SELECT waxwing._store(results.ids, results.tickets, results.outcomes, results.details)
+    LOOP
+      RETURN NEXT waxwing._notice('postponed', ticket => ticket);
+    END LOOP;
+  ELSE
+    -- If a crash loses this commit, the jobs start again.
+    setting := set_config('synchronous_commit', 'off', true);
+  END IF;
+  IF NOT waxwing._leads(me) THEN
+    RETURN;
+  END IF;
+  IF sweeps THEN
+    IF waxwing._sweep() THEN
+      RETURN NEXT waxwing._notice('sweep_again');
+    END IF;
+  END IF;
+  RETURN QUERY SELECT * FROM waxwing._start_offered(offers);
+  FOREACH name IN ARRAY waxwing._ready_queues(lists_after, with_events => node_version > 1) LOOP
+    RETURN NEXT waxwing._notice('ready_queue', name => name);
+  END LOOP;
+END $$;
+
+DROP FUNCTION IF EXISTS waxwing._round(
+  text, bigint[], text[], text[], text[], boolean, integer, text[], text[], integer[], text, text);
+
+-- `_run_round` for nodes of the versions 1 and 2. They need the unused columns of a row to be NULL.
+CREATE OR REPLACE FUNCTION waxwing._round(
+  me text, ids bigint[], tickets text[], outcomes text[], details text[], sweeps boolean,
+  slots integer, namespaces text[], names text[], counts integer[],
+  after_namespace text, after_queue text, node_version integer DEFAULT 1
+) RETURNS TABLE (
+  of_namespace text, of_queue text, job_id bigint, job_ticket text, job_kind text, job_group text,
+  job_attempt integer, job_payload text, queue_timeout float8, queue_calls integer,
+  state_version bigint, is_of_page boolean
+) LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN QUERY SELECT r.namespace, r.queue, r.id, r.ticket, r.kind, r.grp, r.attempt,
+    CASE r.type WHEN 'event' THEN format('"time":%s,"state":%s,"version":%s,%s',
+      r.time_ms, r.state, r.version, substr(r.payload::text, 2)) ELSE r.payload::text END,
+    r.timeout, r.calls, r.version, r.is_of_page
+  FROM waxwing._run_round(me, node_version, (ids, tickets::uuid[], outcomes, details), sweeps,
+    (slots, namespaces, names, counts), (after_namespace, after_queue)) r;
+END $$;
