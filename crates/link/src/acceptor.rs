@@ -7,7 +7,6 @@ use std::future::{Ready, ready};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use http::{HeaderValue, header};
 use tonic::Status;
 use tonic::body::Body;
 use tonic::server::NamedService;
@@ -15,23 +14,21 @@ use tonic::transport::Server;
 use tower_service::Service;
 use waxwing_base::types::{LinkEpoch, NodeName};
 use waxwing_membership::LinkEvidence;
-use waxwing_proto::frames::FrameBody;
 use waxwing_runtime::metrics::names;
 use waxwing_runtime::net::Listener;
 use waxwing_runtime::supervise::{Shutdown, Task};
 
 use super::calls::CallService;
-use super::deframer::Deframer;
 use super::epochs::CurrentIncarnations;
 use super::error::LinkError;
 use super::fence::ReaderGuard;
-use super::frame::{Frame, Refusal, RefusalCode};
-use super::guard::{self, ConnectionGuard};
+use super::frame::{Refusal, RefusalCode};
+use super::guard;
+use super::handshake::{Admission, Handshake};
 use super::monitor::{PeerName, bytes_counter};
-use super::session::{Input, Output, Session, Up};
-use super::stream::{LinkReader, decode};
-use super::writer::{WriterBody, WriterHandle};
-use super::{Direction, FRAME_LEN_MAX, LinksInner, OPEN_PATH, SERVICE_NAME, nonce};
+use super::session::{Session, Up};
+use super::stream::LinkReader;
+use super::{Direction, FRAME_LEN_MAX, LinksInner, OPEN_PATH, SERVICE_NAME};
 
 /// Connections have this much time to end after the node starts to stop.
 const STOP_MAX: std::time::Duration = std::time::Duration::from_secs(2);
@@ -86,190 +83,88 @@ impl Service<http::Request<Body>> for LinkService {
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        ready(Ok(self.open(request)))
+        ready(Ok(self.open(request).unwrap_or_else(Status::into_http)))
     }
 }
 
 impl LinkService {
-    fn open(&self, request: http::Request<Body>) -> http::Response<Body> {
+    fn open(&self, request: http::Request<Body>) -> Result<http::Response<Body>, Status> {
         if request.uri().path() != OPEN_PATH {
-            return Status::unimplemented("unknown method: this service has only Open").into_http();
+            return Err(Status::unimplemented("unknown method: this service has only Open"));
         }
-        let Some(guard) = request.extensions().get::<ConnectionGuard>().cloned() else {
-            return Status::internal("the connection has no guard").into_http();
-        };
-        if !guard.begin() {
-            return Status::failed_precondition("this connection already has a link").into_http();
-        }
-        let limits = &self.shared.config.limits;
-        let writer = WriterHandle::new(limits);
-        let body = WriterBody::new(writer.clone(), self.shared.clock, limits.clone());
-        let handshake = Handshake {
-            shared: self.shared.clone(),
-            shutdown: self.shutdown.clone(),
-            frames: Deframer::new(request.into_body(), limits.handshake_bytes),
-            ending: CloseOnDrop { writer, guard },
-        };
-        self.shared.supervisor.spawn(Task::LinkHandshake, handshake.run());
-        let mut response = http::Response::new(Body::new(FrameBody::response(body)));
-        let grpc = HeaderValue::from_static("application/grpc");
-        response.headers_mut().insert(header::CONTENT_TYPE, grpc);
-        response
+        let (handshake, response) = Handshake::open(&self.shared, &self.shutdown, request)?;
+        self.shared.supervisor.spawn(Task::LinkHandshake, accept(handshake));
+        Ok(response)
     }
 }
 
-/// One caller, before its link is up.
-struct Handshake {
-    shared: Arc<LinksInner>,
-    shutdown: Shutdown,
-    frames: Deframer<Body>,
-    ending: CloseOnDrop,
-}
-
-/// Name of a caller. The hello claims it, and a certificate or the proof proves it.
-#[derive(Default)]
-struct Caller {
-    name: Option<NodeName>,
-    is_proven: bool,
-}
-
-/// Ends the stream and then the connection when dropped, however the task ended.
-pub(super) struct CloseOnDrop {
-    pub(super) writer: Arc<WriterHandle>,
-    pub(super) guard: ConnectionGuard,
-}
-
-impl Drop for CloseOnDrop {
-    fn drop(&mut self) {
-        self.writer.close(None);
-        self.guard.end();
-    }
-}
-
-impl Handshake {
-    async fn run(mut self) {
-        let limit = self.shared.config.limits.handshake;
-        let shutdown = self.shutdown.clone();
-        let mut caller = Caller::default();
-        let result = tokio::select! {
-            result = tokio::time::timeout(limit, self.handshake(&mut caller)) => {
-                result.unwrap_or(Err(LinkError::HandshakeTimeout(limit)))
-            }
-            () = shutdown.cancelled() => Err(LinkError::Stopped),
-        };
-        match result {
-            Ok((session, up, reader_guard)) => self.begin(session, up, reader_guard),
-            Err(LinkError::Stopped) => {}
-            Err(error) => {
-                if let LinkError::WeRefused(refusal) = &error {
-                    self.ending.writer.close(Some(Frame::Refused(refusal.clone())));
-                }
-                let now = self.shared.clock.now();
-                let name = match &caller.name {
-                    Some(name) if caller.is_proven => PeerName::Known(name),
-                    name => PeerName::Claimed(name.as_ref()),
-                };
-                self.shared.monitor.problem(name, Direction::In, &error, now);
-            }
+async fn accept(mut handshake: Handshake) {
+    match handshake.run(handshake.shared.credentials()).await {
+        Ok((session, up, reader_guard)) => start_reader(handshake, session, up, reader_guard),
+        Err(LinkError::Stopped) => {}
+        Err(error) => {
+            let Handshake { shared, caller, .. } = &handshake;
+            let name = match &caller.name {
+                Some(name) if caller.is_proven => PeerName::Known(name),
+                name => PeerName::Claimed(name.as_ref()),
+            };
+            shared.monitor.problem(name, Direction::In, &error, shared.clock.now());
         }
     }
-
-    async fn handshake(
-        &mut self,
-        caller: &mut Caller,
-    ) -> Result<(Session, Up, ReaderGuard), LinkError> {
-        let credentials = self.shared.credentials();
-        let own = self.shared.directory.me().incarnation;
-        let mut session = Session::accept(credentials, own, nonce()?);
-        let mut input = Input::Frame(decode(self.frames.next().await?)?);
-        let mut reader_guard = None;
-        loop {
-            if let Input::Frame(Frame::Hello(hello)) = &input {
-                if !self.ending.guard.may_be(&hello.from) {
-                    let reason = "the certificate names another node";
-                    return Err(LinkError::WeRefused(Refusal::new(RefusalCode::WrongNode, reason)));
-                }
-                let is_proven = self.ending.guard.has_certificate();
-                *caller = Caller { name: Some(hello.from.clone()), is_proven };
-            }
-            match session.handle(input)? {
-                Output::Send(frame) => {
-                    self.ending.writer.send_handshake(frame);
-                    input = Input::Frame(decode(self.frames.next().await?)?);
-                }
-                Output::BeginEpoch { peer, epoch } => {
-                    caller.is_proven = true;
-                    let new = self::begin_epoch(&self.shared, &self.shutdown, &peer, epoch).await;
-                    input = Input::EpochBegun(new.map(|new| reader_guard.insert(new).had_epoch));
-                }
-                Output::Up(up) => {
-                    let reader_guard = reader_guard.expect("a link is up only after its claim");
-                    return Ok((session, up, reader_guard));
-                }
-                Output::Refuse { refusal, is_proven, .. } => {
-                    caller.is_proven |= is_proven;
-                    return Err(LinkError::WeRefused(refusal));
-                }
-                Output::Refused(refusal) => return Err(LinkError::PeerRefused(refusal)),
-                output @ (Output::Control(_)
-                | Output::State(_)
-                | Output::Content { .. }
-                | Output::Ping { .. }
-                | Output::Pong { .. }
-                | Output::Acknowledged { .. }) => {
-                    unreachable!("{output:?} before the link is up")
-                }
-            }
-        }
-    }
-
-    fn begin(self, mut session: Session, up: Up, reader_guard: ReaderGuard) {
-        let Self { shared, shutdown, mut frames, ending } = self;
-        let must_end = reader_guard.end();
-        let supervisor = shared.supervisor.clone();
-        frames.proven(FRAME_LEN_MAX, bytes_counter(&up.peer, Direction::In));
-        // This must precede the accepted frame, after which the dialer may send more.
-        ending.guard.proven();
-        supervisor.spawn(Task::LinkReader(up.peer.clone()), async move {
-            let ending = ending;
-            let writer = ending.writer.clone();
-            let reader =
-                LinkReader::accepted(shared.clone(), up, writer, reader_guard, &mut session);
-            let error = reader.read(&mut session, &mut frames, must_end).await;
-            let peer = reader.link().peer.clone();
-            drop(reader);
-            if shutdown.is_cancelled() {
-                return;
-            }
-            let now = shared.clock.now();
-            shared.monitor.problem(PeerName::Known(&peer), Direction::In, &error, now);
-        });
-    }
 }
 
-/// Claims the epoch of an authenticated peer, and waits until the older epoch's reader has ended.
-async fn begin_epoch(
-    shared: &LinksInner,
-    shutdown: &Shutdown,
-    peer: &NodeName,
-    epoch: LinkEpoch,
-) -> Result<ReaderGuard, Refusal> {
-    let directory = &shared.directory;
-    let current = directory.watch().borrow().get(peer).map(|member| member.incarnation);
-    let known = CurrentIncarnations { own: directory.me().incarnation, peer: current };
-    if let Some(current) = current
-        && current < epoch.sender
-    {
-        directory.evidence(peer, current, LinkEvidence::OtherIncarnation(epoch.sender));
+fn start_reader(handshake: Handshake, mut session: Session, up: Up, reader_guard: ReaderGuard) {
+    let Handshake { shared, shutdown, mut frames, ending, .. } = handshake;
+    let must_end = reader_guard.end();
+    let supervisor = shared.supervisor.clone();
+    frames.proven(FRAME_LEN_MAX, bytes_counter(&up.peer, Direction::In));
+    // This must precede the accepted frame, after which the dialer may send more.
+    ending.guard.proven();
+    supervisor.spawn(Task::LinkReader(up.peer.clone()), async move {
+        let ending = ending;
+        let writer = ending.writer.clone();
+        let reader = LinkReader::accepted(shared.clone(), up, writer, reader_guard, &mut session);
+        let error = reader.read(&mut session, &mut frames, must_end).await;
+        let peer = reader.link().peer.clone();
+        drop(reader);
+        if shutdown.is_cancelled() {
+            return;
+        }
+        let now = shared.clock.now();
+        shared.monitor.problem(PeerName::Known(&peer), Direction::In, &error, now);
+    });
+}
+
+impl Admission for ReaderGuard {
+    /// Claims the peer's epoch, and waits until the older epoch's reader has ended.
+    async fn admit(
+        shared: &LinksInner,
+        shutdown: &Shutdown,
+        peer: &NodeName,
+        epoch: LinkEpoch,
+    ) -> Result<Self, Refusal> {
+        let directory = &shared.directory;
+        let current = directory.watch().borrow().get(peer).map(|member| member.incarnation);
+        let known = CurrentIncarnations { own: directory.me().incarnation, peer: current };
+        if let Some(current) = current
+            && current < epoch.sender
+        {
+            directory.evidence(peer, current, LinkEvidence::OtherIncarnation(epoch.sender));
+        }
+        let reader_guard = shared.fence.begin_epoch(peer, epoch, known, shutdown)?;
+        if reader_guard.has_older_reader() {
+            metrics::counter!(names::LINK_SUPERSEDED, "peer" => peer.as_str().to_owned())
+                .increment(1);
+        }
+        reader_guard.wait_for_older().await;
+        if reader_guard.is_over() {
+            let reason = "replaced by a newer connection from the same node";
+            return Err(Refusal::new(RefusalCode::StaleIncarnation, reason));
+        }
+        Ok(reader_guard)
     }
-    let reader_guard = shared.fence.begin_epoch(peer, epoch, known, shutdown)?;
-    if reader_guard.has_older_reader() {
-        metrics::counter!(names::LINK_SUPERSEDED, "peer" => peer.as_str().to_owned()).increment(1);
+
+    fn had_epoch(&self) -> bool {
+        self.had_epoch
     }
-    reader_guard.wait_for_older().await;
-    if reader_guard.is_over() {
-        let reason = "replaced by a newer connection from the same node";
-        return Err(Refusal::new(RefusalCode::StaleIncarnation, reason));
-    }
-    Ok(reader_guard)
 }

@@ -6,7 +6,7 @@
 //! - `frame`, `codec`, `proof`: frames, their encoding and authentication.
 //! - `session`, `sequence`, `window`, `epochs`: protocol state, without I/O.
 //! - `windows`, `writer`, `stream`: a running link, and the state that outlives it.
-//! - `dialer`, `fence`, `acceptor`: how links start.
+//! - `dialer`, `fence`, `acceptor`, `handshake`: how links start.
 //! - `monitor`: status, metrics and log.
 //! - `calls`: requests between members, on separate connections.
 
@@ -22,6 +22,7 @@ mod fence;
 mod frame;
 pub mod fuzz;
 mod guard;
+mod handshake;
 mod links;
 mod monitor;
 mod proof;
