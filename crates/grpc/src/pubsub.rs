@@ -6,32 +6,23 @@
 mod convert;
 
 use std::convert::Infallible;
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use http::{Request, Response};
-use prost::Message;
+use tonic::Status;
 use tonic::body::Body;
-use tonic::server::{Grpc, NamedService, UnaryService};
-use tonic::{Code, Status};
+use tonic::server::{NamedService, UnaryService};
 use tower_service::Service;
-use waxwing_broker::{Attachment, AuthContext, ConnectRequest, HistoryDeletion};
-use waxwing_proto::frames::PREFIX_LEN;
+use waxwing_broker::{Attachment, ConnectRequest, HistoryDeletion};
 use waxwing_proto::v1;
-use waxwing_runtime::supervise::Task;
 
 use super::GrpcDeps;
+use super::calls::{BoxFuture, Call, stream, unary};
 use super::codec::{self, ListenerEncoder};
-use super::convert::{authenticate, status, status_of};
-use super::reading::FrameReader;
-use super::session::{caller, status_of_reading};
-use super::subscriptions::codec::{self as subscriptions, Names};
+use super::convert::status_of;
+use super::subscriptions::codec as subscriptions;
 use super::subscriptions::parse;
-use super::writing::{self, Opened};
-
-type BoxFuture<T, E> = Pin<Box<dyn Future<Output = Result<T, E>> + Send>>;
 
 #[derive(Debug, Clone)]
 pub(super) struct PubSubService {
@@ -60,9 +51,7 @@ impl Service<Request<Body>> for PubSubService {
                 "/waxwing.v1.PubSub/DeleteHistory" => {
                     unary::<v1::DeleteHistoryRequest>(deps, request).await
                 }
-                "/waxwing.v1.PubSub/Subscribe" => {
-                    listen(&deps, request).unwrap_or_else(Status::into_http)
-                }
+                "/waxwing.v1.PubSub/Subscribe" => stream(deps, request, subscribe),
                 _ => Status::unimplemented(
                     "the methods are Publish, Subscribe, History and DeleteHistory",
                 )
@@ -70,27 +59,6 @@ impl Service<Request<Body>> for PubSubService {
             })
         })
     }
-}
-
-async fn unary<R>(deps: Arc<GrpcDeps>, request: Request<Body>) -> Response<Body>
-where
-    R: Message + Default + 'static,
-    Call: UnaryService<R, Response: Message + 'static>,
-{
-    let auth = match authenticate(deps.broker.authenticator(), request.headers()) {
-        Ok(auth) => auth,
-        Err(status) => return status.into_http(),
-    };
-    let frame_max = deps.limits.get().frame;
-    let codec = tonic_prost::ProstCodec::<<Call as UnaryService<R>>::Response, R>::default();
-    let mut grpc = Grpc::new(codec).max_decoding_message_size(frame_max);
-    grpc.unary(Call { deps, auth }, request).await
-}
-
-/// A unary call of an authenticated client.
-struct Call {
-    deps: Arc<GrpcDeps>,
-    auth: AuthContext,
 }
 
 impl UnaryService<v1::PublishRequest> for Call {
@@ -146,66 +114,12 @@ impl UnaryService<v1::DeleteHistoryRequest> for Call {
     }
 }
 
-fn listen(deps: &Arc<GrpcDeps>, request: Request<Body>) -> Result<Response<Body>, Status> {
-    let auth = authenticate(deps.broker.authenticator(), request.headers())?;
-    let address = caller(&request);
-    let client = request.headers().get(http::header::USER_AGENT);
-    let client = client.map(|agent| String::from_utf8_lossy(agent.as_bytes()).into_owned());
-    let connect_request = ConnectRequest {
-        auth,
-        front: super::FRONT,
-        client: client.unwrap_or_default(),
-        address: address.clone(),
-        token: Vec::new(),
-        epoch: 0,
-        // The client does not receive the token, so it cannot resume.
-        linger: Some(std::time::Duration::ZERO),
-        overlap: false,
-    };
-    let (opened, response) = writing::response();
-    let reader = FrameReader::new(request.into_body());
-    let task = Task::Session(format!("grpc {address}"));
-    deps.supervisor.spawn_session(task, run(deps.clone(), connect_request, reader, opened));
-    Ok(response)
-}
-
-async fn run(
+async fn subscribe(
     deps: Arc<GrpcDeps>,
     connect_request: ConnectRequest,
-    reader: FrameReader,
-    mut opened: Opened,
-) {
-    let subscribed = tokio::select! {
-        biased;
-        () = opened.closed() => return,
-        subscribed = subscribe(&deps, connect_request, reader) => subscribed,
-    };
-    match subscribed {
-        Err(status) => {
-            let _ = opened.send(Err(status));
-        }
-        Ok(attachment) => {
-            if opened.send(Ok(attachment.receiver())).is_ok() {
-                attachment.closed().cancelled().await;
-            }
-        }
-    }
-}
-
-async fn subscribe(
-    deps: &GrpcDeps,
-    connect_request: ConnectRequest,
-    mut reader: FrameReader,
+    request: v1::SubscribeRequest,
 ) -> Result<Attachment, Status> {
-    let limits = deps.limits.get();
-    let first = tokio::time::timeout(limits.handshake, reader.read(limits.frame)).await;
-    let first = first.map_err(|_| {
-        status(Code::FailedPrecondition, "no_request", "no request within limits.handshake")
-    })?;
-    let missing = || status(Code::InvalidArgument, "malformed", "the request is missing");
-    let frames = first.map_err(|error| status_of_reading(&error))?.ok_or_else(missing)?;
-    let names = decode(&frames)?;
-
+    let names = subscriptions::names(request);
     let refuse = |error| status_of(&error);
     let attachment = deps.broker.open(connect_request, &ListenerEncoder).await.map_err(refuse)?;
     let parsed = parse(&attachment, &names).map_err(refuse)?;
@@ -220,13 +134,4 @@ async fn subscribe(
     let answer = subscriptions::listening(&names, &pending, &confirmed);
     attachment.activate(pending, &confirmed, answer);
     Ok(attachment)
-}
-
-/// Decodes the first of the complete messages. The call has only one.
-fn decode(frames: &[u8]) -> Result<Names, Status> {
-    let len = frames[1..PREFIX_LEN].iter().fold(0, |len, byte| len << 8 | usize::from(*byte));
-    let request = v1::SubscribeRequest::decode(&frames[PREFIX_LEN..PREFIX_LEN + len]);
-    request
-        .map(subscriptions::names)
-        .map_err(|error| status(Code::InvalidArgument, "malformed", error.to_string()))
 }
