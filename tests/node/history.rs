@@ -1,14 +1,12 @@
 //! Topics with history in a cluster: clients that return, links that break, and nodes that end.
 
-use std::collections::HashMap;
 use std::pin::pin;
-use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_tests::in_process::{Cluster, connect, options, publish, texts};
 use cluster_tests::wait::within;
 use futures_util::poll;
-use waxwing_base::history_rules::{HistoryRules, Keep, NamespaceHistory, PatternHistory};
+use waxwing_base::history_rules::{HistoryRules, Keep, PatternHistory};
 use waxwing_base::types::Namespace;
 use waxwing_broker::AuthContext;
 use waxwing_client::{Client, Event, Events, Options, Publish};
@@ -46,11 +44,8 @@ fn numbers(range: std::ops::RangeInclusive<u32>) -> Vec<String> {
 
 /// Lets a node keep the messages of all topics.
 pub(crate) fn keep_all(node: &NodeHandle, keep: Keep) {
-    let glob = b"*".as_slice().into();
-    let all = PatternHistory { glob, history: Some(Some(keep)), latest: Some(keep.latest) };
-    let history = Arc::new(NamespaceHistory([all].into()));
-    let by_name = HashMap::from([("default".into(), history)]);
-    node.router().set_history_rules(HistoryRules::new(by_name, Vec::new()));
+    let all = PatternHistory::keeping("*", keep);
+    node.router().set_history_rules(HistoryRules::of_default_namespace(&[all]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -114,6 +114,13 @@ pub struct PatternHistory {
     pub latest: Option<bool>,
 }
 
+impl PatternHistory {
+    /// A rule that sets both `history` and `latest`.
+    pub fn keeping(glob: &str, keep: Keep) -> Self {
+        Self { glob: glob.as_bytes().into(), history: Some(Some(keep)), latest: Some(keep.latest) }
+    }
+}
+
 /// The history settings of a namespace, in the order in which its rules count.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NamespaceHistory(pub Box<[PatternHistory]>);
@@ -147,6 +154,12 @@ impl HistoryRules {
         templates: Vec<(Box<str>, Arc<NamespaceHistory>)>,
     ) -> Self {
         Self { by_name, templates }
+    }
+
+    /// Rules in which only the default namespace has history.
+    pub fn of_default_namespace(patterns: &[PatternHistory]) -> Self {
+        let history = Arc::new(NamespaceHistory(patterns.into()));
+        Self::new([(Namespace::default().as_str().into(), history)].into(), Vec::new())
     }
 
     /// Whether no topic has history.
@@ -216,17 +229,8 @@ mod tests {
         hasher.topic(&Namespace::default(), name, 100).unwrap()
     }
 
-    /// A pattern with its `history` and `latest`.
-    type Rule<'a> = (&'a str, Option<Option<Keep>>, Option<bool>);
-
-    fn rules(globs: &[Rule<'_>]) -> Arc<HistoryRules> {
-        let patterns = globs.iter().map(|(glob, history, latest)| PatternHistory {
-            glob: glob.as_bytes().into(),
-            history: *history,
-            latest: *latest,
-        });
-        let history = Arc::new(NamespaceHistory(patterns.collect()));
-        Arc::new(HistoryRules::new([("default".into(), history)].into(), Vec::new()))
+    fn rule(glob: &str, history: Option<Option<Keep>>, latest: Option<bool>) -> PatternHistory {
+        PatternHistory { glob: glob.as_bytes().into(), history, latest }
     }
 
     #[test]
@@ -250,11 +254,11 @@ mod tests {
 
     #[test]
     fn each_setting_has_its_own_rule() {
-        let rules = rules(&[
-            ("room:vip*", None, Some(true)),
-            ("room:*", Some(Some(Keep::DEFAULT)), None),
-            ("state:*", None, Some(true)),
-            ("*", Some(None), None),
+        let rules = HistoryRules::of_default_namespace(&[
+            rule("room:vip*", None, Some(true)),
+            rule("room:*", Some(Some(Keep::DEFAULT)), None),
+            rule("state:*", None, Some(true)),
+            rule("*", Some(None), None),
         ]);
         let of = |name| rules.of(&topic(name));
         assert_eq!(of("room:vip"), Some(Keep { latest: true, ..Keep::DEFAULT }));

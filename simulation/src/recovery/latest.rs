@@ -4,7 +4,6 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_tests::client::{Client, Got};
@@ -12,7 +11,7 @@ use cluster_tests::connector::Nodes;
 use cluster_tests::history::Recorder;
 use cluster_tests::rng::Rng;
 use tonic::transport::Channel;
-use waxwing_base::history_rules::{HistoryRules, Keep, NamespaceHistory, PatternHistory};
+use waxwing_base::history_rules::{HistoryRules, Keep, PatternHistory};
 use waxwing_proto::v1::pub_sub_client::PubSubClient;
 use waxwing_proto::v1::{
     Confirm, DeleteHistoryRequest, Hello, HistoryRequest, PublishRequest, PublishResponse,
@@ -57,11 +56,8 @@ struct LatestClient {
 
 /// All topics keep their latest message.
 pub(super) fn rules() -> HistoryRules {
-    let keep = Keep { messages: 1, age: AGE, ..Keep::DEFAULT };
-    let (glob, history) = (b"*".as_slice().into(), Some(Some(keep)));
-    let all = PatternHistory { glob, history, latest: Some(true) };
-    let history = Arc::new(NamespaceHistory([all].into()));
-    HistoryRules::new([("default".into(), history)].into(), Vec::new())
+    let keep = Keep { messages: 1, age: AGE, latest: true, ..Keep::DEFAULT };
+    HistoryRules::of_default_namespace(&[PatternHistory::keeping("*", keep)])
 }
 
 pub(super) async fn run(

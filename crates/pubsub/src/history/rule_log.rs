@@ -90,7 +90,7 @@ impl RuleLog {
 mod tests {
     use std::sync::Arc;
 
-    use waxwing_base::history_rules::{HistoryRules, Keep, NamespaceHistory, PatternHistory};
+    use waxwing_base::history_rules::{HistoryRules, Keep, PatternHistory};
     use waxwing_base::types::{ClusterName, Namespace, Topic, TopicHasher};
 
     use super::RuleLog;
@@ -100,27 +100,20 @@ mod tests {
         hasher.topic(&Namespace::default(), name, 100).unwrap()
     }
 
-    /// A pattern with its `history` and `latest`.
-    type Rule<'a> = (&'a str, Option<Option<Keep>>, Option<bool>);
-
-    fn rules(globs: &[Rule<'_>]) -> Arc<HistoryRules> {
-        let patterns = globs.iter().map(|(glob, history, latest)| PatternHistory {
-            glob: glob.as_bytes().into(),
-            history: *history,
-            latest: *latest,
-        });
-        let history = Arc::new(NamespaceHistory(patterns.collect()));
-        Arc::new(HistoryRules::new([("default".into(), history)].into(), Vec::new()))
+    fn rules(patterns: &[PatternHistory]) -> Arc<HistoryRules> {
+        Arc::new(HistoryRules::of_default_namespace(patterns))
     }
 
     #[test]
     fn history_begins_with_the_rule() {
         let (kept, other) = (topic("room:1"), topic("state:1"));
-        let room = ("room:*", Some(Some(Keep::DEFAULT)), None);
+        let room = || PatternHistory::keeping("room:*", Keep::DEFAULT);
+        let state =
+            PatternHistory { glob: b"state:*"[..].into(), history: None, latest: Some(true) };
         let mut log = RuleLog::default();
-        log.replace(rules(&[room]), 1);
+        log.replace(rules(&[room()]), 1);
         assert_eq!((log.began(&kept), log.began(&other)), (0, u64::MAX));
-        log.replace(rules(&[room, ("state:*", None, Some(true))]), 5);
+        log.replace(rules(&[room(), state]), 5);
         log.tick(7);
         assert_eq!((log.began(&kept), log.began(&other)), (0, u64::MAX));
         log.tick(9);
@@ -134,7 +127,7 @@ mod tests {
         let mut log = RuleLog::default();
         for messages in 1..100 {
             let keep = Keep { messages, ..Keep::DEFAULT };
-            log.replace(rules(&[("room:*", Some(Some(keep)), None)]), 5);
+            log.replace(rules(&[PatternHistory::keeping("room:*", keep)]), 5);
         }
         assert_eq!(log.began(&kept), u64::MAX, "publishes may still follow earlier rules");
         log.tick(7);

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::net::UdpSocket;
-use waxwing_base::history_rules::{HistoryRules, Keep, NamespaceHistory, PatternHistory};
+use waxwing_base::history_rules::{HistoryRules, Keep, PatternHistory};
 use waxwing_base::types::{Incarnation, Namespace, NodeName, SessionId, Time, Topic, TopicHasher};
 use waxwing_config::Config;
 use waxwing_config::limits::LimitsHandle;
@@ -145,13 +145,8 @@ impl Node {
         let config = RouterConfig { cluster: config.cluster.name, name: config.node.name };
         let (limits, clock) = (LimitsHandle::default(), Clock::new());
         let handle = Router::start(config, own, limits, &supervisor, clock);
-        let all = PatternHistory {
-            glob: b"*".as_slice().into(),
-            history: Some(Some(Keep::DEFAULT)),
-            latest: None,
-        };
-        let history = Arc::new(NamespaceHistory([all].into()));
-        handle.set_history_rules(HistoryRules::new([("default".into(), history)].into(), vec![]));
+        let all = PatternHistory::keeping("*", Keep::DEFAULT);
+        handle.set_history_rules(HistoryRules::of_default_namespace(&[all]));
         let (router, other) = (handle.0, Arc::new(other));
         router.history.peers.set(other.clone()).unwrap();
         let shutdown = supervisor.shutdown().clone();

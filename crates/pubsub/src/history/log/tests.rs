@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proptest::prelude::*;
-use waxwing_base::history_rules::{HistoryRules, Keep, NamespaceHistory, PatternHistory};
+use waxwing_base::history_rules::{HistoryRules, Keep, PatternHistory};
 use waxwing_base::types::{
     ClusterName, Incarnation, Namespace, NodeName, Time, Topic, TopicHasher,
 };
@@ -44,10 +44,7 @@ pub(crate) fn batch(
 
 /// Rules that give all topics of the default namespace these settings.
 pub(crate) fn rules_for_all(keep: Keep) -> HistoryRules {
-    let (glob, latest) = (b"*".as_slice().into(), Some(keep.latest));
-    let all = PatternHistory { glob, history: Some(Some(keep)), latest };
-    let history = Arc::new(NamespaceHistory([all].into()));
-    HistoryRules::new([("default".into(), history)].into(), Vec::new())
+    HistoryRules::of_default_namespace(&[PatternHistory::keeping("*", keep)])
 }
 
 pub(crate) const LATEST: Keep = Keep { latest: true, ..Keep::DEFAULT };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use waxwing_base::history_rules::{HistoryRules, Keep, NamespaceHistory, PatternHistory};
+use waxwing_base::history_rules::{HistoryRules, Keep, PatternHistory};
 
 use super::*;
 use crate::MessagesBuilder;
@@ -227,10 +227,8 @@ async fn reader_gets_gap_for_message_without_log() {
 #[test]
 fn marks_reach_subscribers_that_have_everything() {
     let registry = registry();
-    let (history, latest) = (Some(Some(Keep::DEFAULT)), None);
-    let rule = PatternHistory { glob: b"kept*".as_slice().into(), history, latest };
-    let history = Arc::new(NamespaceHistory([rule].into()));
-    let rules = HistoryRules::new([("default".into(), history)].into(), Vec::new());
+    let rules =
+        HistoryRules::of_default_namespace(&[PatternHistory::keeping("kept*", Keep::DEFAULT)]);
     registry.history().rules.write().replace(Arc::new(rules), 1);
 
     let kept = topic("kept");

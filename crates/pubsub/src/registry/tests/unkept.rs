@@ -1,10 +1,6 @@
 //! Tests of events that a topic with history does not keep.
 
-use std::collections::HashMap;
-
-use waxwing_base::history_rules::{
-    HistoryRules, Keep, KeptEvents, NamespaceHistory, PatternHistory,
-};
+use waxwing_base::history_rules::{HistoryRules, Keep, KeptEvents, PatternHistory};
 
 use super::*;
 use crate::MessagesBuilder;
@@ -24,10 +20,8 @@ impl KeptEvents for Events {
 
 /// The topic `room` keeps `chat`, and messages without an event.
 fn registry() -> Registry {
-    let history = Some(Keep::parse("9").unwrap());
-    let room = PatternHistory { glob: b"room"[..].into(), history, latest: None };
-    let by_name = HashMap::from([("default".into(), Arc::new(NamespaceHistory([room].into())))]);
-    let rules = HistoryRules::new(by_name, Vec::new());
+    let room = PatternHistory::keeping("room", Keep { messages: 9, ..Keep::DEFAULT });
+    let rules = HistoryRules::of_default_namespace(&[room]);
     let registry = Registry::default();
     registry.history().turn_on();
     registry.history().rules.write().replace(Arc::new(rules), 1);
