@@ -6,8 +6,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use waxwing_broker::{AuthContext, BrokerError};
@@ -17,6 +15,7 @@ use super::schedule::PartId;
 use super::view::{TOPICS_MAX, View, Viewer, object_text};
 
 const NAME_LEN_MAX: usize = 255;
+const MISSING: &str = "it has no claim live";
 const SHAPE: &str = "its claim live must be an object with name, and optionally with the objects \
                      args and state, a list of up to 32 topics, track and shared";
 
@@ -26,12 +25,6 @@ pub struct Claim {
     /// As if the part were shared.
     view: View,
     is_shared: bool,
-}
-
-#[derive(Deserialize)]
-struct Claims<'a> {
-    #[serde(borrow)]
-    live: Option<RawClaim<'a>>,
 }
 
 #[derive(Deserialize)]
@@ -47,8 +40,8 @@ struct RawClaim<'a> {
 }
 
 impl Claim {
-    /// Reads the claim of a token. `auth` must be the result of its authentication.
-    pub fn of(auth: &AuthContext, token: &str, channel: &str) -> Result<Self, PartError> {
+    /// Reads the claim of the client's verified token.
+    pub fn of(auth: &AuthContext, channel: &str) -> Result<Self, PartError> {
         if auth.live_handler(channel).is_none() {
             return Err(PartError::Off);
         }
@@ -56,9 +49,8 @@ impl Claim {
             let why = "only the tokens of an app, or of an issuer with live = true, grant parts";
             return Err(PartError::Token(why));
         }
-        let claims = token.trim().split('.').nth(1).unwrap_or_default();
-        let claims = URL_SAFE_NO_PAD.decode(claims.trim_end_matches('=')).unwrap_or_default();
-        let claim = Self::parse(&claims, channel).map_err(PartError::Token)?;
+        let live = auth.live_claim().ok_or(PartError::Token(MISSING))?;
+        let claim = Self::parse(live.as_bytes(), channel).map_err(PartError::Token)?;
         auth.may_subscribe_by_name(channel).map_err(|error| match error {
             BrokerError::Removed => error.into(),
             _ => PartError::Token("its claim subscribe must list lv: and the id of the element"),
@@ -67,10 +59,9 @@ impl Claim {
         Ok(claim)
     }
 
-    pub(crate) fn parse(claims: &[u8], channel: &str) -> Result<Self, &'static str> {
-        let Claims { live } = serde_json::from_slice(claims).map_err(|_| SHAPE)?;
-        let RawClaim { name, args, state, topics, track, shared } =
-            live.ok_or("it has no claim live")?;
+    pub(crate) fn parse(live: &[u8], channel: &str) -> Result<Self, &'static str> {
+        let live: Option<RawClaim<'_>> = serde_json::from_slice(live).map_err(|_| SHAPE)?;
+        let RawClaim { name, args, state, topics, track, shared } = live.ok_or(MISSING)?;
         let topics = topics.unwrap_or_default();
         if !(1..=NAME_LEN_MAX).contains(&name.len()) || topics.len() > TOPICS_MAX {
             return Err(SHAPE);
@@ -128,7 +119,7 @@ mod tests {
     use super::{Claim, SHAPE};
 
     fn parse(live: &str) -> Result<Claim, &'static str> {
-        Claim::parse(format!(r#"{{"sub":"ann","live":{live}}}"#).as_bytes(), "lv:a")
+        Claim::parse(live.as_bytes(), "lv:a")
     }
 
     #[test]

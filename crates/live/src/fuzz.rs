@@ -36,7 +36,7 @@ pub fn event(input: &[u8]) -> Option<String> {
     Some(members(&PageEvent::parse(input).ok()?).to_string())
 }
 
-/// The part in the claims of a token.
+/// The claim `live` of a token.
 pub fn claim(input: &[u8]) -> Option<String> {
     Some(format!("{:?}", Claim::parse(input, "lv:a").ok()?))
 }

@@ -68,6 +68,8 @@ pub struct Grant {
     pub info: Option<Box<str>>,
     /// Whether the issuer may grant the parts of live pages.
     pub grants_parts: bool,
+    /// The claim `live` of the token, as JSON. `None` unless the issuer may grant parts.
+    pub live: Option<Arc<str>>,
     /// The further tokens of a live page. They add no rights. The grant ends with any of them.
     pub others: Vec<Arc<Grant>>,
     /// Digest of the entry that granted the rights.
@@ -94,6 +96,7 @@ impl Grant {
             namespace: self.namespace.clone(),
             rules: Rules::all_topics(),
             info: self.info.clone(),
+            live: self.live.clone(),
             others: Vec::new(),
             ..*self
         }
@@ -123,6 +126,7 @@ impl Grant {
             issued_s,
             info,
             grants_parts: false,
+            live: None,
             others: Vec::new(),
             by,
         }

@@ -185,6 +185,7 @@ impl Issuers {
             issued_s: token.seconds("iat"),
             info: issuer.info(&token),
             grants_parts: issuer.grants_parts,
+            live: issuer.live(&token),
             others: Vec::new(),
             by: issuer.digest(key),
         }))

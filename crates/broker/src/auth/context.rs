@@ -290,6 +290,11 @@ impl AuthContext {
         self.grant.as_ref().is_some_and(|grant| grant.grants_parts)
     }
 
+    /// The claim `live` of the verified token, as JSON.
+    pub fn live_claim(&self) -> Option<&str> {
+        self.grant.as_ref()?.live.as_deref()
+    }
+
     /// Checks only the client's right, and no rule of the topic.
     pub fn may_subscribe_by_name(&self, topic: &str) -> Result<(), BrokerError> {
         self.check(Action::Subscribe(topic.as_bytes()))

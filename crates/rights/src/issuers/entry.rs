@@ -347,6 +347,14 @@ impl Issuer {
             self.info.iter().map(String::as_str).filter_map(find).collect();
         serde_json::to_string(&found).ok().filter(|_| !found.is_empty()).map(Into::into)
     }
+
+    /// The claim `live` with its original bytes, if this issuer may grant parts.
+    pub(super) fn live(&self, token: &Jwt<'_>) -> Option<Arc<str>> {
+        if !self.grants_parts || !token.claims.contains_key("live") {
+            return None;
+        }
+        find_raw(&token.payload, "live").map(|live| live.get().into())
+    }
 }
 
 /// The value at this path in a JSON object.

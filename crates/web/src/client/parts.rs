@@ -171,7 +171,7 @@ impl Client {
             let users = other.auth.subject().zip(auth.subject());
             other.auth.namespace() == auth.namespace() && users.is_none_or(|(a, b)| a == b)
         };
-        let claim = Claim::of(&auth, token, topic).and_then(|claim| {
+        let claim = Claim::of(&auth, topic).and_then(|claim| {
             self.parts().iter().all(fits).then_some(claim).ok_or(PartError::OtherUser)
         });
         let claim = claim.inspect_err(|error| {
