@@ -31,9 +31,14 @@ pub struct Page {
     pub wants_deltas: bool,
 }
 
+/// Identifies one `Html` on this node, so that parts can share a diff without comparing texts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct HtmlId(pub(crate) u64);
+
 /// The result of a render. All parts that show it share it.
 #[derive(Debug)]
 pub(crate) struct Html {
+    pub(crate) id: HtmlId,
     text: Box<str>,
     title: Option<String>,
     /// The bytes that the node keeps. `None` if there is no room for this text.
@@ -42,6 +47,7 @@ pub(crate) struct Html {
 
 impl Html {
     pub(crate) fn new(
+        id: HtmlId,
         text: String,
         title: Option<String>,
         kept: &Arc<AtomicU64>,
@@ -50,7 +56,7 @@ impl Html {
         let len = (text.len() + title.as_ref().map_or(0, String::len)) as u64;
         let add = |bytes: u64| Some(bytes + len).filter(|sum| *sum <= max as u64);
         let has_room = kept.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).is_ok();
-        Self { text: text.into(), title, kept: has_room.then(|| kept.clone()) }
+        Self { id, text: text.into(), title, kept: has_room.then(|| kept.clone()) }
     }
 
     /// Whether a part may keep this for its next delta.

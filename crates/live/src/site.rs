@@ -30,7 +30,7 @@ pub(crate) use events::WaitingEvent;
 
 use super::answer::Rendered;
 use super::call::Subject;
-use super::frames::{Html, Page};
+use super::frames::{Html, HtmlId, Page};
 use super::schedule::{PartId, Schedule, ScheduleLimits, Step};
 use super::seal::Sealer;
 use super::view::View;
@@ -263,7 +263,8 @@ impl Site {
 
     fn html(&self, text: String, title: Option<String>) -> Arc<Html> {
         let max = self.shared.deps.limits.get().live_bytes;
-        Arc::new(Html::new(text, title, &self.shared.html_bytes, max))
+        let id = HtmlId(self.shared.last_html.fetch_add(1, Ordering::Relaxed));
+        Arc::new(Html::new(id, text, title, &self.shared.html_bytes, max))
     }
 
     /// Sends a frame, and returns whether the page has room for more. If not, pass the part to

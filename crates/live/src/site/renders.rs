@@ -10,13 +10,14 @@ use bytes::Bytes;
 use serde_json::json;
 use waxwing_base::types::Time;
 use waxwing_handlers::HandlerError;
+use waxwing_pubsub::WebForm;
 
 use super::{Done, OpenJoin, Site, share_turn};
 use crate::PartError;
 use crate::answer::Rendered;
 use crate::call::Caller;
 use crate::claim::check_not_removed;
-use crate::frames::{Html, join_response, object};
+use crate::frames::{Html, HtmlId, join_response, object};
 use crate::schedule::{PartId, Render};
 use crate::view::View;
 
@@ -37,19 +38,27 @@ struct Encoded {
     /// The members of the first diff, by `wants_deltas`.
     first: HashMap<bool, String>,
     /// Most pages use the same references for their first join.
-    joins: HashMap<(Wire, Box<str>, OpenJoin), Bytes>,
-    /// By the address of the old HTML.
-    diffs: HashMap<(Wire, usize), Diff>,
+    joins: HashMap<JoinKey, Bytes>,
+    /// `None` if nothing has changed.
+    diffs: HashMap<DiffKey, Option<Bytes>>,
 }
 
-/// The index of a page's form, and `wants_deltas`.
-type Wire = (usize, bool);
+/// Joins with the same key receive the same reply.
+#[derive(PartialEq, Eq, Hash)]
+struct JoinKey {
+    form: WebForm,
+    wants_deltas: bool,
+    join_ref: Box<str>,
+    join: OpenJoin,
+}
 
-struct Diff {
-    /// `None` if nothing has changed.
-    frame: Option<Bytes>,
-    /// Keeps its address in use.
-    _old: Option<Arc<Html>>,
+/// Parts with the same key receive the same diff.
+#[derive(PartialEq, Eq, Hash)]
+struct DiffKey {
+    form: WebForm,
+    wants_deltas: bool,
+    /// `None` if the node has not kept the HTML that the part shows.
+    old: Option<HtmlId>,
 }
 
 impl Site {
@@ -153,11 +162,10 @@ impl Site {
         let part = self.parts.get_mut(&id)?;
         let old = std::mem::replace(&mut part.html, html.is_kept().then(|| html.clone()));
         part.failure = None;
-        let (page, wants_deltas) = (&part.page, part.page.wants_deltas);
-        let wire = (page.form.index(), wants_deltas);
+        let (page, form, wants_deltas) = (&part.page, part.page.form, part.page.wants_deltas);
         if let Some(join) = part.join.take() {
-            let key = (wire, page.join_ref.clone(), *join);
-            let reply = encoded.joins.entry(key).or_insert_with_key(|(_, _, join)| {
+            let key = JoinKey { form, wants_deltas, join_ref: page.join_ref.clone(), join: *join };
+            let reply = encoded.joins.entry(key).or_insert_with_key(|JoinKey { join, .. }| {
                 let first = || html.diff(None, wants_deltas).join(",");
                 let diff = encoded.first.entry(wants_deltas).or_insert_with(first);
                 let response = join_response(diff, join.version.as_deref());
@@ -165,12 +173,11 @@ impl Site {
             });
             return Some(reply.clone());
         }
-        let address = old.as_ref().map_or(0, |old| Arc::as_ptr(old).addr());
-        let diff = encoded.diffs.entry((wire, address)).or_insert_with(|| {
+        let key = DiffKey { form, wants_deltas, old: old.as_ref().map(|old| old.id) };
+        let frame = encoded.diffs.entry(key).or_insert_with(|| {
             let diff = html.diff(old.as_deref(), wants_deltas);
-            let frame = (!diff.is_empty()).then(|| page.broadcast(channel, "diff", &object(&diff)));
-            Diff { frame, _old: old }
+            (!diff.is_empty()).then(|| page.broadcast(channel, "diff", &object(&diff)))
         });
-        diff.frame.clone()
+        frame.clone()
     }
 }
