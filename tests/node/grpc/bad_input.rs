@@ -30,15 +30,14 @@ async fn first_request_must_be_hello() {
 async fn connection_without_hello_is_closed() {
     let limits = Limits { handshake: Duration::from_millis(200), ..Limits::default() };
     let node = TestNode::with_limits(limits).await;
+    let mut idle = node.session().await;
     let mut client = node.stream().await;
     assert_eq!(client.end_codes().await, (Code::FailedPrecondition, "no_hello".to_owned()));
     // No byte, an incomplete preface, and another protocol.
     for sent in [&b""[..], b"PRI * HTTP/2.0\r\n", b"GET / HTTP/1.1\r\nHost: a\r\n\r\n"] {
         closed_after(node.bound().grpc, sent).await;
     }
-    // The limit doesn't apply after the hello.
-    let mut idle = node.session().await;
-    tokio::time::sleep(Duration::from_millis(400)).await;
+    // The limit has closed younger connections, so it doesn't apply after the hello.
     idle.subscribe(&["t"], &[]).await;
 }
 

@@ -46,15 +46,14 @@ async fn subscribe_beyond_topic_limit_is_rejected() {
     let mut client = node.session().await;
     client.subscribe(&["a", "b"], &[]).await;
     // The node counts its topics once a second, so it may accept a few more before.
-    for n in 1_u64.. {
+    let mut n = 0;
+    until("the node rejects a new topic", async || {
+        n += 1;
         client.send_one(n, Kind::Subscribe(names(&[&format!("c{n}")], &[]))).await;
         let error = client.reply().await.topics.into_iter().find_map(|topic| topic.error);
-        if let Some(error) = error {
-            assert_eq!(error.code, "too_many_topics");
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+        error.inspect(|error| assert_eq!(error.code, "too_many_topics")).is_some()
+    })
+    .await;
     // A subscription to an existing topic adds no topic.
     node.session().await.subscribe(&["a"], &[]).await;
 }

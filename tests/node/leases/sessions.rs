@@ -12,6 +12,14 @@ use waxwing_proto::v1;
 
 use super::{Leases, TTL, acquire_request, now, session_request, wait_for_voters};
 
+/// Waits until the leader has expired a new lease whose TTL is longer than `TTL`.
+async fn outlast_ttl(leases: &mut Leases) {
+    let ttl = Some((TTL + TTL / 2).try_into().unwrap());
+    leases.granted(v1::AcquireLeaseRequest { ttl, ..acquire_request("timer") }).await;
+    leases.wait_for("timer", |lease| lease.is_some()).await;
+    leases.wait_for("timer", |lease| lease.is_none()).await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn session_keeps_its_leases_until_it_ends() {
     let mut cluster = Cluster::start(&["a", "b", "c"]).await;
@@ -34,7 +42,7 @@ async fn session_keeps_its_leases_until_it_ends() {
         (&*info.state, &*info.node, &info.session_id),
         ("attached", "a", &session.welcome.session_id)
     );
-    tokio::time::sleep(TTL + TTL / 2).await;
+    outlast_ttl(&mut at_b).await;
     assert_eq!(at_b.rejected(acquire_request("kept")).await, kept.token);
     session.bye().await;
     at_b.wait_for("bye", |lease| lease.is_none()).await;
@@ -64,7 +72,7 @@ async fn session_keeps_its_leases_until_it_ends() {
         lease.is_some_and(|lease| lease.state == "attached" && lease.node == "c")
     })
     .await;
-    tokio::time::sleep(TTL + TTL / 2).await;
+    outlast_ttl(&mut at_b).await;
     assert_eq!(at_b.rejected(acquire_request("moved")).await, moved.token);
     let mut at_c = Leases::at(&c).await;
     assert_eq!(at_c.granted(session_request("moved", &session)).await.token, moved.token);
