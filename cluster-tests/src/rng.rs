@@ -1,4 +1,6 @@
 //! Deterministic random numbers, derived from a seed.
+//!
+//! The simulation's stored seeds depend on the exact numbers, which a release of `rand` may change.
 
 use std::ops::Range;
 use std::time::Duration;

@@ -28,7 +28,7 @@ struct DatagramRngs {
 }
 
 impl DatagramRngs {
-    const fn new() -> Self {
+    fn new() -> Self {
         let never = Odds::NEVER;
         Self { loss: Rng::new(never), duplication: Rng::new(never), reordering: Rng::new(never) }
     }

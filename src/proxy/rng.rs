@@ -1,5 +1,8 @@
 //! Reproducible random decisions. The same seed has the same effect on the same datagrams.
 
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
+
 /// A probability, and the seed of the random numbers that it is compared with.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Odds {
@@ -22,12 +25,12 @@ impl Odds {
 #[derive(Debug, Clone)]
 pub(super) struct Rng {
     odds: Odds,
-    state: u64,
+    numbers: SmallRng,
 }
 
 impl Rng {
-    pub(super) const fn new(odds: Odds) -> Self {
-        Self { odds, state: odds.seed }
+    pub(super) fn new(odds: Odds) -> Self {
+        Self { odds, numbers: SmallRng::seed_from_u64(odds.seed) }
     }
 
     /// Restarts the sequence if the odds were set again.
@@ -38,23 +41,12 @@ impl Rng {
     }
 
     pub(super) fn hits(&mut self) -> bool {
-        // An f64 represents up to 53 bits exactly.
-        let unit = (self.next() >> 11) as f64 / (1_u64 << 53) as f64;
-        unit < self.odds.p
+        self.numbers.random::<f64>() < self.odds.p
     }
 
     /// Returns a number from 1 to `limit`.
     pub(super) fn up_to(&mut self, limit: u64) -> u64 {
-        1 + self.next() % limit.max(1)
-    }
-
-    /// SplitMix64, which accepts every seed, including 0.
-    const fn next(&mut self) -> u64 {
-        self.state = self.state.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut z = self.state;
-        z = (z ^ (z >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        z ^ (z >> 31)
+        self.numbers.random_range(1..=limit.max(1))
     }
 }
 

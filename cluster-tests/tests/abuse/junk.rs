@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cluster_tests::client::TIMEOUT;
 use cluster_tests::cluster::{Cluster, Options};
+use cluster_tests::rng::Rng;
 use cluster_tests::{gate, witness::Witness};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UdpSocket};
@@ -13,14 +14,8 @@ use waxwing_runtime::metrics::names;
 
 /// Pseudorandom bytes, derived from a seed.
 fn noise(seed: u64, length: usize) -> Vec<u8> {
-    let mut state = seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1;
-    let next = || {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        state.to_le_bytes()[3]
-    };
-    std::iter::repeat_with(next).take(length).collect()
+    let mut rng = Rng::new(seed);
+    (0..length).map(|_| rng.draw() as u8).collect()
 }
 
 /// Sends `junk`, even if the node stops reading. Then reads until the node closes the connection or

@@ -27,6 +27,8 @@ mod types;
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 use waxwing_base::types::{Time, TokenBytes};
 
 use super::message::ServerError;
@@ -89,7 +91,7 @@ pub(crate) struct Session {
     presences: Presences,
     ids: u64,
     attachments: u32,
-    random: u64,
+    rng: SmallRng,
     outputs: VecDeque<Output>,
 }
 
@@ -118,7 +120,7 @@ impl Session {
             presences: Presences::default(),
             ids: 0,
             attachments: 0,
-            random: seed,
+            rng: SmallRng::seed_from_u64(seed),
             outputs: VecDeque::new(),
         }
     }
@@ -278,7 +280,7 @@ impl Session {
             && dial.is_due(now)
         {
             // No address is left, so the client waits and starts another round.
-            let random = next_random(&mut self.random);
+            let random = self.rng.random();
             dial.wait(now, random, self.current.is_some());
             self.start_round();
         }
@@ -319,7 +321,7 @@ impl Session {
     /// All known addresses, starting at a random one, so that the clients of a failed node spread
     /// over the others. `last` moves to the end.
     fn all_addresses(&mut self, last: &str) -> VecDeque<String> {
-        let random = self.random();
+        let random = self.rng.random();
         let configured = self.settings.addresses.iter();
         dial::candidates(self.endpoints.iter(), configured, random, |address| address == last)
     }
@@ -342,10 +344,6 @@ impl Session {
     fn request_id(&mut self) -> u64 {
         next_id(&mut self.ids)
     }
-
-    fn random(&mut self) -> u64 {
-        next_random(&mut self.random)
-    }
 }
 
 /// Whether the node has ignored a request, because the session has a newer attachment. The next
@@ -358,13 +356,4 @@ fn is_superseded(error: Option<&ServerError>) -> bool {
 fn next_id(ids: &mut u64) -> u64 {
     *ids += 2;
     *ids
-}
-
-/// SplitMix64.
-fn next_random(state: &mut u64) -> u64 {
-    *state = state.wrapping_add(0x9E37_79B9_7F4A_7C15);
-    let mut z = *state;
-    z = (z ^ (z >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-    z ^ (z >> 31)
 }

@@ -80,27 +80,22 @@ fn time_for(rate: Rate, parts: i128) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::{Bucket, Rate};
+    use rand::rngs::SmallRng;
+    use rand::{RngExt as _, SeedableRng as _};
 
-    /// Deterministic xorshift generator, which is good enough for this test.
-    fn random(seed: &mut u64) -> u64 {
-        *seed ^= *seed << 13;
-        *seed ^= *seed >> 7;
-        *seed ^= *seed << 17;
-        *seed
-    }
+    use super::{Bucket, Rate};
 
     #[test]
     fn bucket_admits_at_most_burst_and_rate() {
         for seed in 1..400_u64 {
-            let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+            let mut rng = SmallRng::seed_from_u64(seed);
             let rate =
-                Rate { per_second: random(&mut state) % 5_000, burst: random(&mut state) % 300 };
+                Rate { per_second: rng.random_range(0..5_000), burst: rng.random_range(0..300) };
             let mut bucket = Bucket::full(rate, 0);
             let (mut now, mut admitted) = (0_u64, Vec::new());
             for _ in 0..200 {
-                now += random(&mut state) % 20_000;
-                let tokens = random(&mut state) % 40;
+                now += rng.random_range(0..20_000_u64);
+                let tokens: u64 = rng.random_range(0..40);
                 let before = bucket;
                 match bucket.take(rate, tokens, now) {
                     Ok(()) => admitted.push((now, tokens)),
@@ -131,14 +126,14 @@ mod tests {
     #[test]
     fn charged_tokens_are_refilled_first() {
         for seed in 1..400_u64 {
-            let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-            let per_second = 1 + random(&mut state) % 5_000;
-            let rate = Rate { per_second, burst: 1 + random(&mut state) % 300 };
+            let mut rng = SmallRng::seed_from_u64(seed);
+            let per_second = rng.random_range(1..=5_000);
+            let rate = Rate { per_second, burst: rng.random_range(1..=300) };
             let mut bucket = Bucket::full(rate, 0);
             let (mut now, mut sum, mut largest) = (0_u64, 0_u64, 0_u64);
             for _ in 0..200 {
-                now += random(&mut state) % 20_000;
-                let tokens = random(&mut state) % 1_000;
+                now += rng.random_range(0..20_000_u64);
+                let tokens: u64 = rng.random_range(0..1_000);
                 let mut early = bucket;
                 match bucket.has_any(rate, now) {
                     Ok(()) => {

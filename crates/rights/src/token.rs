@@ -73,6 +73,9 @@ pub fn inspect(token: &str) -> Option<(serde_json::Value, serde_json::Value)> {
 
 #[cfg(test)]
 mod tests {
+    use rand::rngs::SmallRng;
+    use rand::{RngExt as _, SeedableRng as _};
+
     use super::{Audience, Claims, Signer, TOKEN_LEN_MAX};
     use crate::AccessPolicy;
     use crate::raw::RawRights;
@@ -97,13 +100,8 @@ mod tests {
         assert!(access.authenticate(token.as_bytes(), 999).is_ok());
         let alphabet = b"ABab01-_.=+ \0\xff";
         for seed in 1..20_000_u64 {
-            let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-            let mut random = |below: usize| {
-                state ^= state << 13;
-                state ^= state >> 7;
-                state ^= state << 17;
-                (state % below as u64) as usize
-            };
+            let mut rng = SmallRng::seed_from_u64(seed);
+            let mut random = |below: usize| rng.random_range(0..below);
             let mut changed = token.clone().into_bytes();
             for _ in 0..=random(3) {
                 if changed.len() < 2 {

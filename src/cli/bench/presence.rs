@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use hdrhistogram::Histogram;
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 use waxwing_base::types::Time;
 use waxwing_client::{Client, Event, Events, Track};
 
@@ -209,11 +211,10 @@ async fn singles(
     let topic = format!("{name}:singles");
     watcher.watch(&*topic).await?;
     let progress = Progress::new(&context.globals, "one by one", args.singles.into());
-    let mut random = 1_u64;
+    let mut rng = SmallRng::seed_from_u64(1);
     for number in 0..args.singles {
         // A random wait, so that presences start at any time between two diffs.
-        random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        tokio::time::sleep(Duration::from_millis(20 + (random >> 33) % 60)).await;
+        tokio::time::sleep(Duration::from_millis(rng.random_range(20..80))).await;
         let key = format!("one{number:08}");
         let start = context.clock.now();
         let seen = seen(&mut events, &key);

@@ -3,7 +3,8 @@
 
 use waxwing_membership::{Member, MemberState, Members};
 
-/// A fast random number generator, unsuitable for secrets.
+/// A fast random number generator, unsuitable for secrets. The simulation's stored seeds depend on
+/// its exact numbers, which a release of `rand` may change.
 #[derive(Debug)]
 pub(crate) struct Random(u64);
 

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 use waxwing_base::types::{ClusterName, Namespace, Time, TopicHasher};
 use waxwing_pubsub::{Messages, MessagesBuilder};
 use waxwing_rights::bucket::Rate;
@@ -17,13 +19,8 @@ fn released_usage_is_not_counted() {
     let namespace = Namespace::default();
     let topics: Vec<_> =
         (0..6).map(|i| hasher.topic(&namespace, &format!("t{i}"), 10).unwrap()).collect();
-    let mut state = 0x9e37_79b9_7f4a_7c15_u64;
-    let mut random = |below: usize| {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        (state % below as u64) as usize
-    };
+    let mut rng = SmallRng::seed_from_u64(1);
+    let mut random = |below: usize| rng.random_range(0..below);
     // The expected usage. `None` in `held` is a pattern.
     let (mut permits, mut held, mut watches) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..10_000 {

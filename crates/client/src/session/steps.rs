@@ -1,5 +1,6 @@
 //! Handles the inputs of a session. `advance` then does what has become possible.
 
+use rand::RngExt as _;
 use waxwing_base::types::Time;
 
 use super::dial::{Attempt, Dial, Stage};
@@ -266,7 +267,7 @@ impl Session {
     }
 
     pub(super) fn attempt_failed(&mut self, reason: String, now: Time) {
-        let random = self.random();
+        let random = self.rng.random();
         let Some(dial) = &mut self.dial else { return };
         let Some(attempt) = dial.attempt.take() else { return };
         self.outputs.push_back(Output::Drop(attempt.id));

@@ -1,25 +1,18 @@
 //! A full state that is read in pieces during changes equals one that is read at once.
 
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
+
 use super::*;
-
-struct Rng(u64);
-
-impl Rng {
-    fn below(&mut self, most: u64) -> u64 {
-        self.0 =
-            self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % most
-    }
-}
 
 /// A session at node a tracks, updates or untracks. Or a session at node c takes over, or a gets
 /// the data of c.
-fn random_change(nodes: &mut Nodes, rng: &mut Rng) {
-    let key = format!("key{:02}", rng.below(30));
-    let number = 1 + rng.below(3) as u8;
-    match rng.below(8) {
+fn random_change(nodes: &mut Nodes, rng: &mut SmallRng) {
+    let key = format!("key{:02}", rng.random_range(0..30));
+    let number = rng.random_range(1..=3_u8);
+    match rng.random_range(0..8) {
         0..4 => {
-            let meta = ["x", "y"][rng.below(2) as usize];
+            let meta = ["x", "y"][rng.random_range(0..2_usize)];
             nodes.track(0, &owner(number, 1, 5_000), &track(&key, "1", meta, 0));
         }
         4..6 => {
@@ -36,18 +29,18 @@ fn random_change(nodes: &mut Nodes, rng: &mut Rng) {
 #[test]
 fn full_state_read_in_pieces_is_consistent() {
     for seed in 0..200 {
-        let (mut nodes, mut rng) = (Nodes::new(3), Rng(seed));
+        let (mut nodes, mut rng) = (Nodes::new(3), SmallRng::seed_from_u64(seed));
         for _ in 0..60 {
             random_change(&mut nodes, &mut rng);
         }
         let a = nodes.all[0].me().clone();
         let mut scan = FullStateScan::new(&a);
-        let piece = 1 + rng.below(6) as usize;
+        let piece = rng.random_range(1..=6_usize);
         let mut in_pieces = loop {
             match nodes.all[0].read_full_state(&mut scan, piece, nodes.now) {
                 // New claims are read last, so the scan ends only if changes are few.
                 ScanProgress::More => {
-                    (0..rng.below(3)).for_each(|_| random_change(&mut nodes, &mut rng))
+                    (0..rng.random_range(0..3)).for_each(|_| random_change(&mut nodes, &mut rng))
                 }
                 ScanProgress::FullState(full_state) => break full_state,
                 ScanProgress::Nothing => panic!("seed {seed}: nothing"),

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use super::super::InjectedBug;
 use super::tiny::{RARE, Tiny, TinyStep};
 
-/// Linear congruential generator.
-fn random(state: &mut u64) -> usize {
+/// Linear congruential generator. The stored seeds depend on its exact numbers.
+pub(super) fn random(state: &mut u64, below: usize) -> usize {
     *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-    (*state >> 33) as usize
+    (*state >> 33) as usize % below
 }
 
 /// Weight of each step. Crashes and passing time are rare, because they would hide everything else.
@@ -36,7 +36,7 @@ fn walk(
     injected_bug: Option<InjectedBug>,
 ) -> Result<BTreeMap<&'static str, u64>, String> {
     let mut state = seed;
-    random(&mut state);
+    random(&mut state, 1);
     let mut tiny = Tiny::new(injected_bug);
     let mut done = Vec::new();
     // Most walks have no crashes, so that no leave is excused.
@@ -46,11 +46,11 @@ fn walk(
         TinyStep::Reincarnate { .. } => seed % 4 == 3,
         _ => true,
     };
-    let length = 5 + random(&mut state) % 40;
+    let length = 5 + random(&mut state, 40);
     for _ in 0..length {
         let choices: Vec<TinyStep> = tiny.choices().into_iter().filter(is_allowed).collect();
         let total: usize = choices.iter().map(|step| weight(*step)).sum();
-        let mut at = random(&mut state) % total;
+        let mut at = random(&mut state, total);
         let chosen = choices.into_iter().find(|step| {
             let here = at < weight(*step);
             at = at.wrapping_sub(weight(*step));

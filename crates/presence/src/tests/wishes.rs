@@ -2,6 +2,7 @@
 //! In the end, its last request must hold on all nodes.
 
 use super::super::InjectedBug;
+use super::walks::random;
 use super::*;
 
 const LINGER: u64 = 5_000;
@@ -23,12 +24,6 @@ enum Step {
     Pull { to: usize, from: usize, of: usize },
     /// A node gets the full state of a replica from another node.
     FullState { to: usize, from: usize, of: usize },
-}
-
-/// Linear congruential generator.
-fn random(state: &mut u64, below: usize) -> usize {
-    *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-    (*state >> 33) as usize % below
 }
 
 fn step(state: &mut u64) -> Step {

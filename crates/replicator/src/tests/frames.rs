@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 use waxwing_base::types::{Replica, Time, Topic};
 use waxwing_membership::MemberState;
 use waxwing_presence::{
@@ -11,7 +13,7 @@ use waxwing_presence::{
 };
 use waxwing_runtime::supervise::Clock;
 
-use super::nodes::{Random, TestCluster, hasher, owner, replica, session, topic};
+use super::nodes::{TestCluster, hasher, owner, replica, session, topic};
 use crate::codec::{self, CodecError, Frame};
 use crate::{META_LEN_MAX, Query};
 
@@ -189,7 +191,7 @@ fn invalid_frames_are_rejected() {
 
 #[test]
 fn garbage_never_panics() {
-    let mut random = Random::new(1);
+    let mut rng = SmallRng::seed_from_u64(1);
     let good = codec::encode(Frame::Delta {
         shard: shard_of(&topic("room")),
         delta: delta(&replica("b", 1), &topic("room"), 0, 3),
@@ -198,11 +200,11 @@ fn garbage_never_panics() {
     cluster.link("b", "a");
     for _ in 0..20_000 {
         let mut bytes = good.to_vec();
-        for _ in 0..=random.below(4) {
-            let at = random.below(bytes.len());
-            bytes[at] = random.below(256) as u8;
+        for _ in 0..=rng.random_range(0..4) {
+            let at = rng.random_range(0..bytes.len());
+            bytes[at] = rng.random();
         }
-        bytes.truncate(random.below(bytes.len()) + 1);
+        bytes.truncate(rng.random_range(0..bytes.len()) + 1);
         // The frame is accepted, rejected, or ends the link. All three are valid.
         let _outcome = cluster.give("b", "a", bytes.into());
     }

@@ -18,23 +18,6 @@ use waxwing_runtime::supervise::Clock;
 
 use crate::{Replicator, ReplicatorConfig, ReplicatorHandle};
 
-/// Splitmix. The same seed gives the same numbers.
-pub(super) struct Random(u64);
-
-impl Random {
-    pub(super) const fn new(seed: u64) -> Self {
-        Self(seed)
-    }
-
-    pub(super) fn below(&mut self, most: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((z ^ (z >> 31)) % most as u64) as usize
-    }
-}
-
 pub(super) fn cluster() -> ClusterName {
     ClusterName::parse("test").expect("a name")
 }

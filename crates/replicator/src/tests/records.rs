@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 use waxwing_base::types::{Namespace, Topic};
 use waxwing_membership::MemberState;
 use waxwing_presence::{Owner, Track, VisiblePresence};
 
-use super::nodes::{Random, TestCluster, hasher, owner, session, topic};
+use super::nodes::{TestCluster, hasher, owner, session, topic};
 use crate::{Query, RecordChange, Records, ReplicatorHandle};
 
 fn namespace() -> Namespace {
@@ -38,7 +40,7 @@ fn text(shown: Option<&VisiblePresence>) -> Option<String> {
 #[test]
 fn reader_receives_last_change_of_each_record() {
     for seed in 0..50 {
-        let mut random = Random::new(seed);
+        let mut rng = SmallRng::seed_from_u64(seed);
         let mut cluster = TestCluster::new(&["a", "b"]);
         cluster.link("a", "b");
         cluster.settle(|_, _| false);
@@ -56,17 +58,17 @@ fn reader_receives_last_change_of_each_record() {
             }
         };
         for epoch in 1..60 {
-            let owner = Owner { epoch, ..owner(1 + random.below(3) as u8) };
-            let node = cluster.handle(["a", "b"][random.below(2)]);
-            if random.below(4) == 0 {
+            let owner = Owner { epoch, ..owner(rng.random_range(1..=3)) };
+            let node = cluster.handle(["a", "b"][rng.random_range(0..2)]);
+            if rng.random_ratio(1, 4) {
                 node.ended(owner.session);
             } else {
-                write(node, &owner, &topics[random.below(3)], &epoch.to_string());
+                write(node, &owner, &topics[rng.random_range(0..3)], &epoch.to_string());
             }
-            if random.below(3) == 0 {
+            if rng.random_ratio(1, 3) {
                 cluster.settle(|_, _| false);
             }
-            if random.below(3) == 0 {
+            if rng.random_ratio(1, 3) {
                 follow();
             }
         }

@@ -7,10 +7,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 use waxwing_base::types::{Time, Topic};
 use waxwing_presence::{Count, Owner, Reference, Track, Untrack, shard_of};
 
-use super::nodes::{Random, replica, session, topic};
+use super::nodes::{replica, session, topic};
 use crate::shard::Shards;
 use crate::update::{Listed, Update, UpdateKind, WatchId, Watcher, Watching};
 use crate::watch::{Ticker, Watches};
@@ -158,7 +160,7 @@ impl Reader {
 }
 
 struct Simulation {
-    random: Random,
+    rng: SmallRng,
     now: Time,
     shards: Shards,
     watches: Watches,
@@ -170,7 +172,7 @@ struct Simulation {
 impl Simulation {
     fn new(seed: u64) -> Self {
         Self {
-            random: Random::new(seed),
+            rng: SmallRng::seed_from_u64(seed),
             now: Time::from_millis(1_000),
             shards: Shards::new(&replica("a", 1)),
             // Small chunks, so that lists change while they are read.
@@ -184,7 +186,7 @@ impl Simulation {
     fn tick(&mut self) -> Result<(), String> {
         let _next = self.ticker.run(&self.shards, &self.watches, self.now);
         for reader in &mut self.readers {
-            if self.random.below(3) > 0 {
+            if self.rng.random_ratio(2, 3) {
                 reader.read_all()?;
                 reader.check(&self.shards, &reader.id.topic.clone())?;
             }
@@ -193,17 +195,17 @@ impl Simulation {
     }
 
     fn change(&mut self) {
-        let topic = self.topics[self.random.below(self.topics.len())].clone();
-        let key: Box<str> = ["ann", "ben", "cai"][self.random.below(3)].into();
-        let id: Option<Box<str>> = Some(["1", "2"][self.random.below(2)].into());
+        let topic = self.topics[self.rng.random_range(0..self.topics.len())].clone();
+        let key: Box<str> = ["ann", "ben", "cai"][self.rng.random_range(0..3)].into();
+        let id: Option<Box<str>> = Some(["1", "2"][self.rng.random_range(0..2)].into());
         let owner = Owner {
-            session: session(self.random.below(3) as u8),
+            session: session(self.rng.random_range(0..3)),
             epoch: 1,
             linger: Duration::from_secs(5),
         };
         let now = self.now;
-        let leaves = self.random.below(3) == 0;
-        let meta = [b"x", b"y"][self.random.below(2)].to_vec();
+        let leaves = self.rng.random_ratio(1, 3);
+        let meta = [b"x", b"y"][self.rng.random_range(0..2)].to_vec();
         let (result, _) = self.shards.change(shard_of(&topic), now, |tracker, diff| {
             if leaves {
                 let untrack = Untrack { topic: topic.clone(), key, id, release: None };
@@ -219,13 +221,13 @@ impl Simulation {
     }
 
     fn step(&mut self) -> Result<(), String> {
-        match self.random.below(12) {
+        match self.rng.random_range(0..12) {
             0 => {
-                let topic = self.topics[self.random.below(self.topics.len())].clone();
-                let counts_only = self.random.below(5) == 0;
-                let list_max = [None, None, Some(2)][self.random.below(3)];
+                let topic = self.topics[self.rng.random_range(0..self.topics.len())].clone();
+                let counts_only = self.rng.random_ratio(1, 5);
+                let list_max = [None, None, Some(2)][self.rng.random_range(0..3)];
                 let watching = Watching { counts_only, list_max };
-                let room = [1, 2, 5, 1_000][self.random.below(4)];
+                let room = [1, 2, 5, 1_000][self.rng.random_range(0..4)];
                 let mailbox = Arc::new(Mailbox { room, waiting: Mutex::default() });
                 let id = self.watches.watch(&self.shards, &topic, watching, mailbox.clone());
                 self.readers.push(Reader {
@@ -240,16 +242,16 @@ impl Simulation {
                 });
             }
             1 if !self.readers.is_empty() => {
-                let reader = self.readers.swap_remove(self.random.below(self.readers.len()));
+                let reader = self.readers.swap_remove(self.rng.random_range(0..self.readers.len()));
                 self.watches.unwatch(&self.shards, &reader.id);
                 assert_eq!(self.watches.count(), self.readers.len() as u64);
             }
             2..=3 => {
-                self.now = self.now + Duration::from_millis(self.random.below(60) as u64);
+                self.now = self.now + Duration::from_millis(self.rng.random_range(0..60));
                 self.tick()?;
             }
             4 if !self.readers.is_empty() => {
-                let reader = &self.readers[self.random.below(self.readers.len())];
+                let reader = &self.readers[self.rng.random_range(0..self.readers.len())];
                 self.watches.repeat_counts(&reader.id);
             }
             _ => self.change(),

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 use waxwing_base::types::{
     ClusterName, Incarnation, Namespace, NodeName, Replica, SessionId, Time, Topic, TopicHasher,
@@ -159,11 +161,8 @@ fn listed(shown: &VisiblePresence) -> Listed {
 /// compares only `phx_ref` has the right list.
 #[test]
 fn phoenix_client_shows_tracked_presences() {
-    let mut state = 7_u64;
-    let mut random = |below: u64| {
-        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        (state >> 33) % below
-    };
+    let mut rng = SmallRng::seed_from_u64(7);
+    let mut random = |below: u64| rng.random_range(0..below);
     let (mut room, mut client) = (Room::new(), Client::default());
     room.list().iter().for_each(|part| client.receive(part));
     for step in 0..2_000 {

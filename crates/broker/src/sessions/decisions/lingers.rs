@@ -74,6 +74,8 @@ impl Lingers {
 
 #[cfg(test)]
 mod tests {
+    use rand::rngs::SmallRng;
+    use rand::{RngExt as _, SeedableRng as _};
     use waxwing_base::types::{Namespace, SessionId, Time};
 
     use super::Lingers;
@@ -94,13 +96,8 @@ mod tests {
     fn largest_namespace_loses_next_sessions_to_end() {
         let names: Vec<_> = (0..4).map(|n| Namespace::parse(&format!("n{n}")).unwrap()).collect();
         for seed in 1..200_u64 {
-            let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-            let mut random = |below: u64| {
-                state ^= state << 13;
-                state ^= state >> 7;
-                state ^= state << 17;
-                state % below
-            };
+            let mut rng = SmallRng::seed_from_u64(seed);
+            let mut random = |below: u64| rng.random_range(0..below);
             let (mut lingers, mut all) = (Lingers::default(), Vec::new());
             for n in 0..60_u8 {
                 // Namespace 0 usually has the most sessions.

@@ -2,6 +2,8 @@
 //! step, and the interrupted one completely or not at all. openraft must start from every result.
 
 use openraft::StorageHelper;
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 
 use super::super::disk::Disk;
 use super::super::{Changed, Store, StoreError, records};
@@ -12,16 +14,6 @@ use super::{
 
 fn store_on(disk: &Faulty) -> Result<Store, StoreError> {
     Store::load_or_create(Disk::on(disk.clone())?, &cluster(), 1)
-}
-
-/// Random numbers that repeat for the same seed (splitmix64).
-fn random_numbers(mut seed: u64) -> impl FnMut() -> u64 {
-    move || {
-        seed = seed.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mixed = (seed ^ (seed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        mixed ^ (mixed >> 31)
-    }
 }
 
 /// Reads the store as openraft does when it starts, and applies what is committed.
@@ -38,7 +30,8 @@ async fn start_openraft(mut store: Store) {
 /// acknowledged steps, with or without the interrupted one.
 async fn crash_after(ops: u64, seed: u64) {
     let disk = Faulty::failing_after(ops);
-    let mut random = random_numbers(seed.wrapping_add(ops));
+    let mut rng = SmallRng::seed_from_u64(seed.wrapping_add(ops));
+    let mut random = || rng.random::<u64>();
     // The file has another name until it is complete, so it would be created again.
     let Ok(store) = store_on(&disk) else { return };
     let mut member = TestMember::of(store);
