@@ -23,6 +23,8 @@ pub(super) struct Findings<'a> {
     pub(super) left_out: &'a [NodeName],
     pub(super) members_max: usize,
     pub(super) isolated: Option<&'a str>,
+    /// Whether this node is isolated because other members refuse it.
+    pub(super) is_refused: bool,
     pub(super) skewed: &'a [Skew],
     /// Recent source of datagrams that no key of this node opens.
     pub(super) unknown_key: Option<SocketAddr>,
@@ -55,7 +57,7 @@ pub(super) fn list(found: &Findings<'_>, before: &[Problem], now: Time) -> Vec<P
         );
     }
     if let Some(why) = found.isolated {
-        let hint = if why.starts_with(REFUSED) {
+        let hint = if found.is_refused {
             "change node.name or limits.members if the message names them, and start this node again"
         } else {
             "check from another host that TCP and UDP reach the peer port of this node"
@@ -112,9 +114,6 @@ pub(super) fn unreachable(advertised: &str, source: SocketAddr) -> String {
     )
 }
 
-/// All texts of `refused` begin with this.
-const REFUSED: &str = "refused by the cluster: ";
-
 /// Describes why other members refuse this node.
 pub(super) fn refused(name: &NodeName, refusal: Refusal) -> String {
     let why = match refusal {
@@ -122,7 +121,7 @@ pub(super) fn refused(name: &NodeName, refusal: Refusal) -> String {
         Refusal::Floor(floor) => format!("incarnations of `{name}` up to {floor} are outdated"),
         Refusal::Full { max } => format!("it has its maximum of {max} members"),
     };
-    format!("{REFUSED}{why}")
+    format!("refused by the cluster: {why}")
 }
 
 #[cfg(test)]
@@ -135,6 +134,7 @@ mod tests {
             left_out: &[],
             members_max: 3,
             isolated: None,
+            is_refused: false,
             skewed: &[],
             unknown_key: None,
             unanswered: None,
@@ -167,7 +167,7 @@ mod tests {
             ..nothing()
         };
         let refused = refused(&node("a"), Refusal::Full { max: 3 });
-        let refused = Findings { isolated: Some(refused.as_str()), ..nothing() };
+        let refused = Findings { isolated: Some(refused.as_str()), is_refused: true, ..nothing() };
         let problems = [found, refused].map(|found| list(&found, &[], Time::ZERO)).concat();
         assert_eq!(problems.len(), 7);
         for Problem { hint, .. } in problems {

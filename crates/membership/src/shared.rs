@@ -228,6 +228,7 @@ impl MembershipInner {
             left_out: &merged.left_out,
             members_max: self.config.members_max,
             isolated: core.isolated.as_deref(),
+            is_refused: core.refused.is_some(),
             skewed: &self.gossip_socket.skewed(),
             unknown_key: self.gossip_socket.unknown_key(),
             unanswered: unanswered.as_deref(),

@@ -22,6 +22,10 @@ _TOKEN_LENGTH_MAX = 8192
 _PATTERNS_MAX = 256
 
 
+class TokenTooLongError(WaxwingError):
+    """A token has more bytes than nodes accept."""
+
+
 def token(
     secret: str | None = None,
     *,
@@ -71,7 +75,7 @@ def token(
     signed = f"{text}.{_base64(sign(text.encode()))}"
     if len(signed) > _TOKEN_LENGTH_MAX:
         hint = f"nodes accept at most {_TOKEN_LENGTH_MAX}; use patterns, or less info"
-        raise WaxwingError(f"the token has {len(signed)} bytes", hint=hint)
+        raise TokenTooLongError(f"the token has {len(signed)} bytes", hint=hint)
     return signed
 
 

@@ -5,6 +5,9 @@ import { checkTenant } from '../key.js';
 import { encode, type Json } from '../model.js';
 import { runtime } from '../runtime.js';
 
+/** A token has more bytes than nodes accept. */
+export class TokenTooLongError extends WaxwingError {}
+
 export interface TokenOptions {
   user?: string;
   /** Patterns that the user may subscribe to, such as `room:*`. Pass text from a user through `literal`. */
@@ -72,7 +75,7 @@ export function token(options: TokenOptions): string {
   const text = `${toPart({ alg: isPrivateKey ? 'EdDSA' : 'HS256', typ: 'JWT', kid })}.${toPart(payload)}`;
   const signed = `${text}.${toBase64Url((isPrivateKey ? signWithKey : signWithSecret)(key, text))}`;
   if (signed.length <= TOKEN_LENGTH_MAX) return signed;
-  throw new WaxwingError(
+  throw new TokenTooLongError(
     'invalid',
     `the token has ${signed.length} bytes`,
     `nodes accept at most ${TOKEN_LENGTH_MAX}; use patterns, or less info`,

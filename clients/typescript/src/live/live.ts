@@ -6,7 +6,7 @@ import { matches } from '../glob.js';
 import { refuse, type Decide } from '../http/calls.js';
 import { expressHandler, handler } from '../http/handler.js';
 import { Routes } from '../http/routes.js';
-import { token } from '../http/token.js';
+import { token, TokenTooLongError } from '../http/token.js';
 import { checkNames, TOKEN_LENGTH_MAX, toJson } from '../input.js';
 import { encode, type Json } from '../model.js';
 import { runtime } from '../runtime.js';
@@ -208,7 +208,7 @@ function sign(app: App, id: string, call: FirstCall, claim: Values, expires?: nu
   try {
     return token({ ...issuer, ...rights, user, info, namespace, expires });
   } catch (error) {
-    if (!String(error).includes('the token has')) throw error;
+    if (!(error instanceof TokenTooLongError)) throw error;
     const text = `the token of the part '${name}' has more than ${TOKEN_LENGTH_MAX} bytes`;
     throw new WaxwingError('invalid', text, 'keep ids in args and state, and load data in render');
   }

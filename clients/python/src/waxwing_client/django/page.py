@@ -16,7 +16,7 @@ from django.utils.safestring import SafeString, mark_safe
 
 from .._convert import plain
 from .._options import check_tenant
-from ..errors import WaxwingError
+from ..tokens import TokenTooLongError
 from ._calls import LANGUAGE, ZONE, create, dump_state, read_args, run, state_of
 from .client import client
 from .part import Live, Refused, find
@@ -64,9 +64,7 @@ def render_live(
     rights = {"subscribe": f"lv:{id}", "claims": {"live": claim}}
     try:
         token = client().token(call["user"], namespace=namespace, info=call["info"], **rights)
-    except WaxwingError as error:
-        if not str(error).startswith("the token has"):
-            raise
+    except TokenTooLongError as error:
         hint = "keep ids in args and state, and load data in the render"
         raise ValueError(f"the token of {name} is too long; {hint}") from error
     # Only the main part follows the address.
