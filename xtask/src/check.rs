@@ -4,6 +4,7 @@ use std::io::{Error, Result};
 use std::process::Command;
 
 use crate::apt::{self, Need};
+use crate::changes;
 use crate::shell::{Run as _, command, usage};
 use crate::workspace::{self, Package, target};
 
@@ -38,8 +39,8 @@ Usage: cargo xtask check [--all] [--fix]
   --all  all crates
   --fix  first fix the format and simple lints
 
-A crate has changed if one of its files differs from the branch main, with or without a commit.
-Crates that depend on it are not checked. `cargo xtask ci` checks everything.
+A crate has changed if one of its files differs from the upstream main, with or without a commit.
+Crates that depend on it are not checked. `cargo xtask ci` checks all crates.
 ";
 
 /// Selects the tests that need PostgreSQL. Cargo's `--tests` and `--all-targets` leave them out,
@@ -98,6 +99,8 @@ pub(crate) fn test(arguments: &[&str]) -> Result<()> {
             vec!["--package", &package.name]
         }
         None => {
+            // A test of xtask creates a repository.
+            apt::install(&[apt::required("command -v git", "git")])?;
             build_all()?;
             vec!["--workspace"]
         }
@@ -137,9 +140,9 @@ pub(crate) fn check(arguments: &[&str]) -> Result<()> {
         return Err(usage(format!("unknown argument {other:?}")));
     }
     let packages = workspace::packages()?;
-    let changed = match changed_files()? {
+    let changed = match changes::against_main(&workspace::root())? {
         Some(files) if !arguments.contains(&"--all") => {
-            workspace::owners(&packages, &files.split('\0').collect::<Vec<_>>())
+            workspace::owners(&packages, &files.iter().map(String::as_str).collect::<Vec<_>>())
         }
         _ => packages.iter().collect(),
     };
@@ -171,16 +174,4 @@ pub(crate) fn check(arguments: &[&str]) -> Result<()> {
 
 fn select<'a>(packages: impl Iterator<Item = &'a Package>) -> Vec<&'a str> {
     packages.flat_map(|package| ["-p", &package.name]).collect()
-}
-
-/// Returns the files that differ from main, separated by zero bytes. Returns `None` without such a
-/// branch.
-fn changed_files() -> Result<Option<String>> {
-    // On main itself, the commits that are not pushed count as changes.
-    let is_main = command("git branch --show-current").read().is_ok_and(|name| name == "main");
-    let branches = if is_main { ["origin/main", "main"] } else { ["main", "origin/main"] };
-    let exists = |branch: &&str| command("git merge-base HEAD").arg(branch).succeeds();
-    let Some(main) = branches.into_iter().find(exists) else { return Ok(None) };
-    let changed = command("git diff -z --name-only --no-renames --merge-base").arg(main).read()?;
-    Ok(Some(changed + &command("git ls-files -z --others --exclude-standard").read()?))
 }

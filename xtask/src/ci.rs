@@ -2,7 +2,8 @@
 //!
 //! Each step is a process group with its own log. No process of a step outlives the step or xtask.
 
-pub(crate) mod released;
+pub(crate) mod paths;
+mod released;
 pub(crate) mod steps;
 
 use std::fs::{self, File};
@@ -15,15 +16,21 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use self::steps::STEPS;
+use crate::changes;
 use crate::shell::{Run as _, command, usage};
 use crate::workspace::{root, target};
 
 const HELP: &str = "\
-Runs all checks, or some of their steps.
+Runs the checks of a change side by side, with logs in target/ci/logs.
 
-Usage: cargo xtask ci                  all steps, side by side, with logs in target/ci/logs
+Usage: cargo xtask ci                  the quick steps, and the slow steps that the change affects
+       cargo xtask ci --full           all steps
+       cargo xtask ci --plan           list the steps that the first form would run
        cargo xtask ci STEP ...         these steps, after the steps that they need
        cargo xtask ci --only STEP ...  only these steps
+
+The change is the difference from the upstream main. If there is none, it is the commits of the last
+24 hours. xtask/src/ci/paths.rs lists the paths that each slow step depends on.
 
 Needs Linux. The steps install their tools into target/ci, and packages of Debian as root. A failed
 step does not stop the others. A check that can't run reports \"not run\".
@@ -63,6 +70,16 @@ impl Priority {
     }
 }
 
+/// When a step runs without `--full`.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum When {
+    Always,
+    /// If a file has changed whose path begins with a word of this list.
+    Changed(&'static str),
+    Never,
+}
+
+#[derive(Clone, Copy)]
 pub(crate) struct CiStep {
     pub(crate) name: &'static str,
     about: &'static str,
@@ -70,6 +87,7 @@ pub(crate) struct CiStep {
     pub(crate) needs: &'static [&'static str],
     lanes: &'static [Lane],
     priority: Priority,
+    pub(crate) when: When,
     run: fn() -> Result<()>,
 }
 
@@ -88,13 +106,26 @@ pub(crate) struct Outcome {
 }
 
 pub(crate) fn help() -> String {
-    let steps = STEPS.iter().map(|step| format!("  {:18} {}\n", step.name, step.about));
+    let steps = STEPS.iter().map(|step| {
+        let tier = match step.when {
+            When::Always => "quick",
+            When::Changed(_) => "slow",
+            When::Never => "--full",
+        };
+        format!("  {:18} {tier:7} {}\n", step.name, step.about)
+    });
     HELP.to_owned() + &steps.collect::<String>()
 }
 
 pub(crate) fn ci(arguments: &[&str]) -> Result<()> {
     let (with_needs, mut names) = match arguments {
-        [] => return run_all(),
+        [] => return run_steps(&affected_by(changes::recent(&root())?.as_deref())),
+        ["--full"] => return run_steps(STEPS),
+        ["--plan"] => {
+            let steps = affected_by(changes::recent(&root())?.as_deref());
+            steps.iter().for_each(|step| println!("{}", step.name));
+            return Ok(());
+        }
         ["--only"] => return Err(usage("--only needs a step")),
         ["--only", names @ ..] => (false, names.to_vec()),
         names => (true, names.to_vec()),
@@ -111,6 +142,17 @@ pub(crate) fn ci(arguments: &[&str]) -> Result<()> {
     STEPS.iter().filter(|step| names.contains(&step.name)).try_for_each(|step| (step.run)())
 }
 
+/// Returns the steps for a change of these files. With `None`, any file may have changed.
+pub(crate) fn affected_by(files: Option<&[String]>) -> Vec<CiStep> {
+    let has_changed = |path| files.is_none_or(|files| files.iter().any(|it| it.starts_with(path)));
+    let is_affected = |step: &CiStep| match step.when {
+        When::Always => true,
+        When::Changed(own) => own.split(' ').chain(paths::ALL_STEPS.split(' ')).any(has_changed),
+        When::Never => false,
+    };
+    STEPS.iter().copied().filter(is_affected).collect()
+}
+
 fn log(step: &CiStep) -> PathBuf {
     target(format!("ci/logs/{}.log", step.name))
 }
@@ -119,12 +161,12 @@ fn read_log(step: &CiStep) -> String {
     String::from_utf8_lossy(&fs::read(log(step)).unwrap_or_default()).into_owned()
 }
 
-fn run_all() -> Result<()> {
+fn run_steps(steps: &[CiStep]) -> Result<()> {
     /// The number of lines that a step which has passed prints of its log.
     const LINES: usize = 25;
     let xtask = env::current_exe()?;
     fs::create_dir_all(target("ci/logs"))?;
-    let outcomes = schedule(STEPS, |step| {
+    let outcomes = schedule(steps, |step| {
         println!("==== {}: started", step.name);
         let mut process = step.priority.command();
         process.env("CARGO_MANIFEST_DIR", root().join("xtask"));
@@ -139,7 +181,7 @@ fn run_all() -> Result<()> {
         println!("\n==== {}: {verdict}\n{}\n", step.name, lines[first..].join("\n"));
         result.is_ok()
     });
-    report(&outcomes)
+    report(steps, &outcomes)
 }
 
 /// Runs each step as soon as its needs and its lanes allow. `run` returns whether it has passed.
@@ -200,11 +242,11 @@ pub(crate) fn run_in_group(process: &mut Command, log: &Path) -> Result<()> {
     if status.success() { Ok(()) } else { Err(Error::other(status.to_string())) }
 }
 
-fn report(outcomes: &[Outcome]) -> Result<()> {
+fn report(steps: &[CiStep], outcomes: &[Outcome]) -> Result<()> {
     let time = |time: Duration| format!("{}:{:02}", time.as_secs() / 60, time.as_secs() % 60);
     let (mut failed, mut not_run) = (Vec::new(), Vec::new());
     println!("{:18} {:>6} {:>6}  result", "step", "start", "time");
-    for (step, Outcome { verdict, start, end }) in STEPS.iter().zip(outcomes) {
+    for (step, Outcome { verdict, start, end }) in steps.iter().zip(outcomes) {
         let result = match verdict {
             Verdict::Passed => "passed",
             Verdict::Failed => "FAILED",
@@ -221,6 +263,11 @@ fn report(outcomes: &[Outcome]) -> Result<()> {
     }
     let total = outcomes.iter().map(|outcome| outcome.end).max().unwrap_or_default();
     println!("{:18} {:>13}\n", "all", time(total));
+    let mut others: Vec<_> = STEPS.iter().map(|step| step.name).collect();
+    others.retain(|name| steps.iter().all(|step| step.name != *name));
+    if !others.is_empty() {
+        not_run.push(format!("{}: not run (--full runs these steps)", others.join(", ")));
+    }
     not_run.push("docker build: not run (it downloads images)".to_owned());
     println!("{}\n", not_run.join("\n"));
     if !failed.is_empty() {

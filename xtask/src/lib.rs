@@ -3,10 +3,13 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "this is a command line")]
 
 mod apt;
+mod changes;
 mod check;
 mod ci;
+mod dev;
 mod fuzz;
 mod package;
+mod release;
 mod runs;
 mod shell;
 #[cfg(test)]
@@ -25,14 +28,16 @@ Builds, tests and packages Waxwing.
 Usage: cargo xtask COMMAND [ARGUMENTS]
 
 Commands:
+  dev      Build the program quickly, and start three nodes with the demo
   test     Run all tests, or those of one crate
   check    Check format, lints and unit tests of the crates that you have changed
-  ci       Run all checks, or some of their steps
+  ci       Run the checks of a change, or all checks
   sim      Simulate clusters with faults
   soak     Run real nodes under load and faults, for minutes
   bench    Measure speed and memory
   fuzz     Fuzz the parsers
   package  Build the program and the packages of a release
+  release  Run all checks, date the changelog, and record the files of this version
 
 `cargo xtask COMMAND --help` describes a command. Paths are relative to the repository.
 ";
@@ -63,6 +68,7 @@ fn run(arguments: &[&str]) -> Result<()> {
         [name, arguments @ ..] => (*name, arguments),
     };
     let (help, command): (String, Task) = match name {
+        "dev" => (dev::HELP.into(), dev::dev),
         "test" => (check::TEST_HELP.into(), check::test),
         "check" => (check::CHECK_HELP.into(), check::check),
         "ci" => (ci::help(), ci::ci),
@@ -71,6 +77,7 @@ fn run(arguments: &[&str]) -> Result<()> {
         "bench" => (runs::BENCH_HELP.into(), runs::bench),
         "fuzz" => (fuzz::HELP.into(), fuzz::fuzz),
         "package" => (package::HELP.into(), package::package),
+        "release" => (release::HELP.into(), release::release),
         _ => return Err(usage(format!("there is no command {name:?}; see `cargo xtask --help`"))),
     };
     if let ["--help" | "-h", ..] = arguments {

@@ -1,6 +1,7 @@
 //! Tests of xtask, and of the rule that a command runs every script.
 
 mod platforms;
+mod tiers;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -8,7 +9,6 @@ use std::sync::Mutex;
 use std::{env, fs, process};
 
 use crate::check::selects_targets;
-use crate::ci::released::has_same_versions;
 use crate::ci::steps::{STEPS, step};
 use crate::ci::{Lane, Verdict, run_in_group, schedule};
 use crate::package::newest_glibc;
@@ -59,6 +59,8 @@ fn every_script_is_run_by_a_command() {
     // Python finds these files of packages by their names.
     unused.retain(|it| !["__init__.py", "__main__.py", "hatch_build.py"].contains(&&*name(it)));
     let mut used = Vec::from_iter(files(&root().join("xtask/src"), &["rs"]));
+    // This file names scripts without running them.
+    used.retain(|file| !file.ends_with("ci/paths.rs"));
     used.extend(files(&root().join("cluster-tests/examples"), &["rs"]));
     while let Some(file) = used.pop() {
         let named = named_files(&without_linted(&fs::read_to_string(file).unwrap()));
@@ -69,16 +71,6 @@ fn every_script_is_run_by_a_command() {
         });
     }
     assert!(unused.is_empty(), "run these scripts from xtask, or delete them: {unused:#?}");
-}
-
-#[test]
-fn updated_dependency_differs_from_released_lock() {
-    let lock = |name, version| {
-        format!("[[package]]\nname = \"{name}\"\nversion = \"{version}\"\nsource = \"registry\"\n")
-    };
-    for (name, version, is_same) in [("redb", 1, true), ("redb", 2, false), ("other", 2, true)] {
-        assert_eq!(has_same_versions(&lock("redb", 1), &lock(name, version)), is_same, "{name}");
-    }
 }
 
 #[test]

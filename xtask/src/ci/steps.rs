@@ -1,12 +1,14 @@
 //! The steps of `cargo xtask ci`.
 
+use std::ffi::OsString;
 use std::fs;
 use std::io::Result;
 use std::path::PathBuf;
 use std::process::Command;
 
 use super::Lane::{Cargo, First, Second};
-use super::{CiStep, Lane, Priority, released};
+use super::released::Releases::{Latest, Older};
+use super::{CiStep, Lane, Priority, When, paths, released};
 use crate::apt::{self, Need, optional, required};
 use crate::check;
 use crate::shell::{Run as _, command, path_with, program};
@@ -17,7 +19,15 @@ pub(crate) const fn step(
     about: &'static str,
     run: fn() -> Result<()>,
 ) -> CiStep {
-    CiStep { name, about, needs: &[], lanes: &[], priority: Priority::Normal, run }
+    CiStep {
+        name,
+        about,
+        needs: &[],
+        lanes: &[],
+        priority: Priority::Normal,
+        when: When::Always,
+        run,
+    }
 }
 
 impl CiStep {
@@ -28,6 +38,16 @@ impl CiStep {
 
     pub(crate) const fn lanes(mut self, lanes: &'static [Lane]) -> Self {
         self.lanes = lanes;
+        self
+    }
+
+    const fn if_changed(mut self, paths: &'static str) -> Self {
+        self.when = When::Changed(paths);
+        self
+    }
+
+    const fn only_full(mut self) -> Self {
+        self.when = When::Never;
         self
     }
 
@@ -49,73 +69,101 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("apt", "install packages of Debian", || apt::install(DEBIAN)),
     step("pip", "install packages for Python", pip).needs(&["apt"]),
     step("npm", "install packages for Node.js", npm).needs(&["apt"]),
-    step("released-sources", "extract the released commits", released::extract),
     step("deny", "licences, sources and advisories of dependencies", deny),
     step("build", "build the program, the examples and the tests", check::build_all)
         .lanes(&[Cargo]),
-    step("instructions", "instruction counts of the hot paths", || run("scripts/checks/instructions.py"))
+    step("proto", "the code that is generated from proto/", proto).if_changed(paths::PROTO).last(),
+    step("instructions", "instruction counts of the hot paths", instructions)
+        .if_changed(paths::INSTRUCTIONS)
         .needs(&["apt"])
         .last(),
     step("script-lints", "format, lints and types of Python scripts", script_lints)
         .needs(&["pip"])
         .idle(),
-    step("simulation", "simulate 120 clusters", simulation).needs(&["build"]).last(),
-    step("tests", "all tests of the workspace", || run("cargo xtask test"))
+    step("simulation", "simulate 20 clusters", || simulation("120", "20")).needs(&["build"]).last(),
+    step("long-simulation", "simulate 120 more clusters", || simulation("0", "120"))
+        .if_changed(paths::SIMULATION)
+        .needs(&["build"])
+        .last(),
+    step("latest-program", "build the latest release", || released::build(Latest))
+        .if_changed(paths::UPGRADE)
+        .idle(),
+    step("older-programs", "build the older releases", || released::build(Older))
+        .only_full()
+        .needs(&["latest-program"])
+        .idle(),
+    step("tests", "all tests of the workspace", tests)
         .needs(&["build", "apt"])
         .lanes(&[Cargo, First, Second]),
     step("balancer", "a rolling restart behind haproxy", || python("scripts/checks/balancer.py"))
+        .if_changed(paths::BALANCER)
         .needs(TOOLS)
         .lanes(&[Cargo, First, Second]),
-    step("released-programs", "build the released programs", released::build)
-        .needs(&["released-sources", "build"])
-        .lanes(&[Cargo])
-        .idle(),
-    step("lints", "format and clippy", lints).lanes(&[Cargo]).idle(),
-    step("docs", "the documentation of the code", docs).lanes(&[Cargo]).idle(),
+    step("lints", "format and clippy", lints).idle(),
+    step("docs", "the documentation of the code", docs).needs(&["lints"]).idle(),
     step("clients", "clients of other projects", || run("scripts/checks/clients.sh"))
+        .if_changed(paths::FOREIGN_CLIENTS)
         .needs(TOOLS)
         .lanes(&[First]),
     step("containers", "docker-compose.yml", || with_node("scripts/checks/compose-test.sh"))
+        .if_changed(paths::CONTAINERS)
         .needs(TOOLS)
         .lanes(&[First]),
     step("python", "the Python client", || run("clients/python/scripts/check.sh"))
         .needs(TOOLS)
         .lanes(&[First]),
     step("cluster", "a full disk, two groups, TLS", || python("scripts/checks/cluster_checks.py"))
+        .if_changed(paths::CLUSTER)
         .needs(TOOLS)
         .lanes(&[First]),
     step("viewers", "calls and deltas for 300 viewers of a live page", viewers)
+        .if_changed(paths::VIEWERS)
         .needs(&["build", "pip"])
         .lanes(&[First]),
-    step("released-clients", "the released clients with this program", released::clients)
-        .needs(&["released-sources", "build", "pip", "npm"])
+    step("latest-clients", "the clients of the latest release", || released::clients(Latest))
+        .if_changed(paths::RELEASED_CLIENTS)
+        .needs(TOOLS)
         .lanes(&[First]),
-    step("deployment", "the deployment files", || with_node("scripts/checks/deploy-test.sh"))
+    step("older-clients", "the clients of the older releases", || released::clients(Older))
+        .only_full()
         .needs(TOOLS)
         .lanes(&[First]),
     step("interface", "released commands, options, routes and metrics", released::interface)
         .needs(&["build", "apt"])
         .lanes(&[First]),
-    step("jobs", "jobs and state under faults; row policies", database_faults)
-        .needs(&["build", "pip"])
-        .lanes(&[First]),
-    step("browsers", "phoenix.js, supabase-js, pages", || with_node("scripts/checks/web-clients/run.mjs"))
-        .needs(TOOLS)
-        .lanes(&[Second]),
-    step("handlers", "handlers in Python, JavaScript and PHP", handlers)
-        .needs(TOOLS)
-        .lanes(&[Second]),
+    step("browsers", "phoenix.js, supabase-js, pages", browsers).needs(TOOLS).lanes(&[First]),
     // These two share a lane, because both build the client for Node.js in the same folder.
-    step("packages", "build and install all packages", packages).needs(TOOLS).lanes(&[Second]),
     step("typescript", "the client for Node.js and browsers", typescript)
         .needs(TOOLS)
         .lanes(&[Second]),
+    step("packages", "build and install all packages", packages)
+        .if_changed(paths::PACKAGES)
+        .needs(TOOLS)
+        .lanes(&[Second]),
+    step("handlers", "handlers in Python, JavaScript and PHP", handlers)
+        .if_changed(paths::HANDLERS)
+        .needs(TOOLS)
+        .lanes(&[Second]),
+    step("deployment", "the deployment files", || with_node("scripts/checks/deploy-test.sh"))
+        .if_changed(paths::DEPLOYMENT)
+        .needs(TOOLS)
+        .lanes(&[Second]),
+    step("jobs", "jobs and state under faults; row policies", database_faults)
+        .if_changed(paths::JOBS)
+        .needs(&["build", "pip"])
+        .lanes(&[Second]),
     // It has a time limit, so only idle steps run beside it.
     step("starters", "waxwing new, until the board is in two windows", starters)
+        .if_changed(paths::STARTERS)
         .needs(TOOLS)
         .lanes(&[First, Second]),
-    step("upgrade", "from each release to this program and back", released::upgrade)
-        .needs(&["released-programs", "build", "apt"])
+    step("upgrade", "from the latest release and back", || released::upgrade(Latest))
+        .if_changed(paths::UPGRADE)
+        .needs(&["latest-program", "build", "apt"])
+        .lanes(&[First, Second]),
+    step("older-upgrades", "from each older release and back", || released::upgrade(Older))
+        .only_full()
+        .needs(&["older-programs", "build", "apt"])
         .lanes(&[First, Second]),
 ];
 
@@ -157,11 +205,12 @@ const DEBIAN: &[Need] = &[
 ];
 
 /// The scripts that have type annotations and follow the rules of the Python client.
-const TYPED_SCRIPTS: &str = "scripts/checks/nodes.py scripts/bench/run.py scripts/bench/measurements \
-    scripts/checks/postgres.py scripts/checks/database_faults.py scripts/checks/state_faults.py scripts/checks/database_run \
-    scripts/checks/cluster_checks.py scripts/checks/deploy_nodes.py scripts/checks/released_clients.py \
-    scripts/checks/changes_policies.py scripts/checks/deploy_generated.py scripts/checks/web-clients/python_clients.py \
-    scripts/checks/web-clients/python_changes.py";
+const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/measurements \
+    scripts/checks/nodes.py scripts/checks/postgres.py scripts/checks/database_faults.py \
+    scripts/checks/state_faults.py scripts/checks/database_run scripts/checks/cluster_checks.py \
+    scripts/checks/deploy_nodes.py scripts/checks/released_clients.py \
+    scripts/checks/changes_policies.py scripts/checks/deploy_generated.py \
+    scripts/checks/web-clients/python_clients.py scripts/checks/web-clients/python_changes.py";
 
 pub(super) fn node() -> PathBuf {
     target("debug/waxwing")
@@ -203,25 +252,55 @@ fn pip() -> Result<()> {
 }
 
 fn npm() -> Result<()> {
-    ["clients/typescript", "examples/handlers", "scripts/checks/clients", "scripts/checks/web-clients"]
-        .iter()
-        .try_for_each(|folder| command("npm ci --no-audit --no-fund").current_dir(folder).run())
+    [
+        "clients/typescript",
+        "examples/handlers",
+        "scripts/checks/clients",
+        "scripts/checks/web-clients",
+    ]
+    .iter()
+    .try_for_each(|folder| command("npm ci --no-audit --no-fund").current_dir(folder).run())
+}
+
+/// Installs a command of Cargo if it is missing, and returns a `PATH` that has it.
+fn install_cargo_command(name: &str) -> Result<OsString> {
+    let package = format!("cargo-{name}");
+    let folder = target("ci").join(&package);
+    let path = path_with(folder.join("bin"));
+    if !command("cargo").args([name, "--version"]).env("PATH", &path).succeeds() {
+        // conda-forge has the program. Cargo needs some minutes to build it.
+        let mut conda = command("micromamba create --quiet --yes -c conda-forge -p");
+        if conda.arg(&folder).arg(&package).run().is_err() {
+            command("cargo install --locked --root").arg(&folder).arg(&package).run()?;
+        }
+    }
+    Ok(path)
+}
+
+fn tests() -> Result<()> {
+    script("cargo xtask test").env("PATH", install_cargo_command("nextest")?).run()
+}
+
+fn proto() -> Result<()> {
+    let mut cargo = command("cargo test --locked --manifest-path proto/generator/Cargo.toml");
+    cargo.arg("--target-dir").arg(target("proto")).run()
+}
+
+fn instructions() -> Result<()> {
+    run("scripts/checks/instructions.py")
+}
+
+fn browsers() -> Result<()> {
+    with_node("scripts/checks/web-clients/run.mjs")
 }
 
 fn deny() -> Result<()> {
-    let folder = target("ci/cargo-deny");
+    let path = install_cargo_command("deny")?;
     let deny = |words: &str| {
         let mut deny = command(words);
-        deny.env("PATH", path_with(folder.join("bin")));
+        deny.env("PATH", &path);
         deny
     };
-    if !deny("cargo deny --version").succeeds() {
-        // conda-forge has the program. Cargo needs some minutes to build it.
-        let mut conda = command("micromamba create --quiet --yes -c conda-forge cargo-deny -p");
-        if conda.arg(&folder).run().is_err() {
-            command("nice -n 19 cargo install --locked cargo-deny --root").arg(&folder).run()?;
-        }
-    }
     deny("cargo deny --locked --log-level error check licenses bans sources").run()?;
     if deny("timeout 60 cargo deny fetch db").succeeds() {
         return deny("cargo deny --locked check advisories").run();
@@ -239,12 +318,16 @@ fn script_lints() -> Result<()> {
             .env("RUFF_CACHE_DIR", target("ci/ruff"))
             .run()?;
     }
-    Ok(())
+    python_script("-m doctest scripts/bench/measurements/compare.py")
+        .env("PYTHONPATH", "scripts/checks:scripts/bench")
+        .run()
 }
 
-fn simulation() -> Result<()> {
+fn simulation(first_seed: &str, count: &str) -> Result<()> {
     // `cargo xtask sim` would wait for Cargo's lock.
-    program(target("debug/examples/simulation")).args(["sweep", "0", "120", "--jobs", "2"]).run()
+    program(target("debug/examples/simulation"))
+        .args(["sweep", first_seed, count, "--jobs", "2"])
+        .run()
 }
 
 fn install_linters() -> Result<()> {
@@ -256,24 +339,25 @@ fn install_linters() -> Result<()> {
     Ok(())
 }
 
+/// Cargo locks its build folder. In a folder of their own, the linters can run beside the tests.
+fn lint_target() -> PathBuf {
+    target("ci/lints")
+}
+
 fn lints() -> Result<()> {
     install_linters()?;
     let clippy = |targets| {
         script("cargo clippy --workspace --locked --keep-going")
             .args([targets, "--", "-Dwarnings"])
+            .env("CARGO_TARGET_DIR", lint_target())
             .run()
     };
     run("cargo fmt --all --check").and(clippy("--all-targets")).and(clippy(check::DATABASE_TESTS))
 }
 
 fn docs() -> Result<()> {
-    install_linters()?;
-    let clippy = PathBuf::from(command("rustc --print sysroot").read()?).join("bin/clippy-driver");
-    // With the features and the variables of `lints`, Cargo does not check the crates again.
     command("cargo doc --workspace --no-deps --document-private-items --locked --keep-going")
-        .args(["--features", "waxwing-client/testing"])
-        .env("RUSTC_WORKSPACE_WRAPPER", clippy)
-        .env("CLIPPY_ARGS", "-Dwarnings__CLIPPY_HACKERY__")
+        .env("CARGO_TARGET_DIR", lint_target())
         .env("RUSTDOCFLAGS", "-Dwarnings")
         .run()
 }

@@ -1,0 +1,62 @@
+//! The paths that the slow steps depend on. A list has beginnings of paths, separated by spaces.
+//!
+//! A step names the code that it tests beyond the steps that always run, and its own scripts.
+
+/// A change here can affect each slow step.
+pub(crate) const ALL_STEPS: &str = "Cargo. .cargo/ .ci/ xtask/src/ci scripts/checks/nodes. \
+    scripts/requirements.txt";
+
+pub(super) const PROTO: &str = "proto/ crates/proto/generated/";
+
+pub(super) const INSTRUCTIONS: &str = "scripts/checks/instructions.py crates/hot-paths/ \
+    crates/base/ crates/scheduler/ crates/proto/ crates/pubsub/ crates/presence/ crates/web/ \
+    crates/resp/src/frame.rs crates/link/src/frame.rs crates/link/src/codec.rs";
+
+pub(super) const SIMULATION: &str = "simulation/ cluster-tests/src/ crates/base/ crates/runtime/ \
+    crates/scheduler/ crates/pubsub/ crates/presence/ crates/membership/ crates/link/ \
+    crates/router/ crates/replicator/ crates/control/ crates/broker/ crates/grpc/ crates/node/";
+
+pub(super) const BALANCER: &str = "scripts/checks/balancer.py scripts/deploy/haproxy.cfg \
+    crates/node/ crates/broker/src/sessions crates/runtime/src/net crates/grpc/ crates/http/ \
+    crates/resp/ crates/client/ clients/python/src/waxwing_client/session/";
+
+pub(super) const FOREIGN_CLIENTS: &str = "scripts/checks/clients scripts/checks/reflection_client \
+    proto/ crates/resp/ crates/grpc/ crates/http/ crates/front/ crates/admin/ crates/client/ \
+    examples/";
+
+pub(super) const CONTAINERS: &str = "scripts/checks/compose-test.sh scripts/compose-access.sh \
+    Dockerfile .dockerignore docker-compose.yml crates/config/ src/cli/certs src/cli/keys \
+    src/cli/health src/cli/start";
+
+pub(super) const CLUSTER: &str = "scripts/checks/cluster_checks.py crates/control/ crates/link/ \
+    crates/membership/ crates/node/ crates/rights/ crates/runtime/src/tls src/cli/certs";
+
+pub(super) const VIEWERS: &str = "scripts/bench/ crates/live/ crates/webhook/ crates/web/";
+
+pub(super) const RELEASED_CLIENTS: &str = "scripts/checks/released_clients.py testdata/released/ \
+    clients/ proto/ crates/grpc/ crates/http/ crates/web/ crates/front/ crates/broker/ \
+    crates/handlers/ crates/webhook/ crates/rights/ crates/live/";
+
+pub(super) const DEPLOYMENT: &str = "scripts/checks/deploy scripts/deploy/ scripts/packages/helm/ \
+    scripts/checks/web-clients/first-app.mjs scripts/compose-access.sh docker-compose.yml \
+    src/cli/init src/cli/app crates/config/ crates/rights/ crates/runtime/src/metrics \
+    examples/first-app/ docs/production.md";
+
+pub(super) const JOBS: &str = "scripts/checks/database_ scripts/checks/state_faults.py \
+    scripts/checks/changes_policies.py scripts/checks/postgres.py crates/database/ \
+    crates/changes/ crates/handlers/ crates/webhook/ src/postgres.rs";
+
+pub(super) const HANDLERS: &str = "scripts/checks/handlers/ scripts/checks/web-clients/ \
+    examples/handlers/ crates/handlers/ crates/webhook/ crates/web/";
+
+pub(super) const PACKAGES: &str = "scripts/packages/ scripts/deploy/ xtask/src/package.rs \
+    Dockerfile clients/ src/";
+
+pub(super) const STARTERS: &str = "scripts/checks/web-clients/ examples/starters/ clients/ \
+    src/cli/new src/cli/dev crates/live/";
+
+/// Everything that nodes store, or send to each other.
+pub(super) const UPGRADE: &str = "scripts/checks/upgrade.py testdata/released/ proto/ crates/base/ \
+    crates/config/ crates/rights/ crates/pubsub/ crates/presence/ crates/membership/ crates/link/ \
+    crates/router/ crates/replicator/ crates/control/ crates/broker/ crates/status/ crates/node/ \
+    crates/runtime/src/tls";

@@ -1,0 +1,72 @@
+//! Which steps of CI run for a change.
+
+use std::{env, fs, process};
+
+use crate::changes;
+use crate::ci::steps::STEPS;
+use crate::ci::{When, affected_by, paths};
+use crate::shell::{Run as _, command};
+use crate::workspace::{names_in, root};
+
+fn slow_steps(files: Option<&[String]>) -> Vec<&'static str> {
+    let steps = affected_by(files).into_iter();
+    steps.filter(|step| step.when != When::Always).map(|step| step.name).collect()
+}
+
+#[test]
+fn changed_file_adds_its_slow_steps() {
+    let all = slow_steps(None);
+    assert!(all.contains(&"upgrade") && !all.contains(&"older-upgrades"), "{all:?}");
+    for (file, wanted) in [
+        ("docs/cli.md", &[][..]),
+        ("crates/database/sql/jobs.sql", &["jobs"]),
+        ("crates/link/src/lib.rs", &["long-simulation", "latest-program", "cluster", "upgrade"]),
+        ("Cargo.lock", &all),
+    ] {
+        assert_eq!(slow_steps(Some(&[file.to_owned()])), wanted, "{file}");
+    }
+}
+
+#[test]
+fn step_never_runs_without_its_needs() {
+    for step in STEPS.iter().filter(|step| step.when != When::Never) {
+        for need in STEPS.iter().filter(|other| step.needs.contains(&other.name)) {
+            assert!([When::Always, step.when].contains(&need.when), "{}", step.name);
+        }
+    }
+}
+
+#[test]
+fn each_path_of_a_step_exists() {
+    for step in STEPS {
+        let When::Changed(own) = step.when else { continue };
+        for path in own.split(' ').chain(paths::ALL_STEPS.split(' ')) {
+            let (folder, start) = path.rsplit_once('/').unwrap_or(("", path));
+            let names = names_in(&root().join(folder)).unwrap();
+            assert!(names.iter().any(|name| name.starts_with(start)), "{}: {path}", step.name);
+        }
+    }
+}
+
+#[test]
+fn change_is_difference_or_last_day() {
+    const COMMIT: &str = r#"commit() {
+        touch "$1" && git add . && git -c user.name=test -c user.email=test@localhost commit -qm "$1"
+    }"#;
+    let folder = env::temp_dir().join(format!("waxwing-xtask-{}.git", process::id()));
+    fs::create_dir(&folder).unwrap();
+    for (script, wanted) in [
+        ("true", None),
+        ("git init -qb main; export GIT_COMMITTER_DATE=2020-01-01T00:00; commit old", Some("")),
+        ("commit first; commit 'zweite Änderung'", Some("zweite Änderung,first")),
+        ("git update-ref refs/remotes/origin/main HEAD; commit unpushed", Some("unpushed")),
+        ("git mv old moved; touch untracked", Some("moved,old,unpushed,untracked")),
+    ] {
+        let mut shell = command("sh -ec");
+        shell.arg(format!("{COMMIT}\n{script}")).env("GIT_CONFIG_GLOBAL", "/dev/null");
+        shell.current_dir(&folder).run().unwrap();
+        let changed = changes::recent(&folder).unwrap().map(|files| files.join(","));
+        assert_eq!(changed.as_deref(), wanted, "{script}");
+    }
+    fs::remove_dir_all(folder).unwrap();
+}
