@@ -58,6 +58,7 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use futures_util::FutureExt as _;
 
 pub use failure::Usage;
 pub use globals::{ColorWhen, Globals, OutputForm};
@@ -170,13 +171,17 @@ pub enum Command {
 
 impl Cli {
     /// Number of worker threads of the runtime. `None` means one per core.
-    pub fn threads(&self) -> Option<usize> {
+    fn threads(&self) -> Option<usize> {
         match &self.command {
             Command::Start(args) => args.threads,
             _ => Some(2),
         }
     }
 }
+
+/// The warning of a debug build that runs a node or measures.
+const NOT_OPTIMIZED: &str = "this program is not optimized, so it is several times slower than a \
+    release; build it with: cargo build --release";
 
 /// Parses the arguments. Returns the exit code if there is nothing to run, which is after help, a
 /// version or a usage error. Their text is already printed.
@@ -210,8 +215,29 @@ fn parse_and_complete(args: impl IntoIterator<Item = OsString>) -> Result<Cli, c
     Ok(cli)
 }
 
-/// Runs the command and returns its exit code.
-pub async fn run(cli: Cli) -> ExitCode {
+/// Runs the command and returns its exit code. If this function were `async`, `main.rs` would
+/// compile all commands again.
+pub fn run(cli: Cli) -> ExitCode {
+    /// Tokio looks for ready sockets after running this many tasks. Its default is 61, which delays
+    /// established connections when many new ones arrive: each handshake keeps a task busy.
+    const SOCKETS_AFTER_TASKS: u32 = 13;
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    if let Some(threads) = cli.threads() {
+        builder.worker_threads(threads);
+    }
+    let runtime = match builder.event_interval(SOCKETS_AFTER_TASKS).enable_all().build() {
+        Ok(runtime) => runtime,
+        Err(error) => return failure::tell(&anyhow::anyhow!("can't start threads: {error}")),
+    };
+    waxwing_memory::return_free_memory(&runtime);
+    // Without the box, each of the ways in which Tokio can poll it gets a copy of all commands.
+    let code = runtime.block_on(run_command(cli).boxed_local());
+    // A blocked read of stdin must not keep the program running.
+    runtime.shutdown_background();
+    code
+}
+
+async fn run_command(cli: Cli) -> ExitCode {
     signals::install();
     cli.globals.color.apply();
     let globals = &cli.globals;
@@ -260,9 +286,4 @@ pub async fn run(cli: Cli) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => failure::tell(&error),
     }
-}
-
-/// Reports that the runtime can't start its threads.
-pub fn cannot_run(error: &std::io::Error) -> ExitCode {
-    failure::tell(&anyhow::anyhow!("can't start threads: {error}"))
 }

@@ -28,21 +28,6 @@ WARM_UP, REPETITIONS = 100, 400
 # Makes the C library copy memory in the same way on all processors.
 TUNABLES = "glibc.cpu.hwcaps=-AVX2,-AVX512F,-AVX512VL,-AVX_Fast_Unaligned_Load,-ERMS"
 
-# Dependencies that the hot paths use. The others are not optimized, which saves minutes.
-OPTIMIZED = (
-    "bytes",
-    "foldhash",
-    "hashbrown",
-    "lock_api",
-    "memchr",
-    "parking_lot",
-    "prost",
-    "serde_json",
-    "smallvec",
-    "triomphe",
-    "tungstenite",
-)
-
 # Each tool reports the instructions of a program on stderr.
 COUNTERS = {
     "processor": (("perf", "stat", "-x,", "-e", "instructions:u", "--"), r"^(\d+),.*instructions"),
@@ -93,17 +78,11 @@ def usable_counters(program: Path) -> list[str]:
 
 
 def build() -> Path:
-    command = ["cargo", "build", "--release", "--locked"]
+    command = ["cargo", "build", "--profile", "dist", "--locked"]
     command += ["--package", "hot-paths", "--example", "hot-paths"]
-    levels = {'package."*"': 0, **{f"package.{name}": 3 for name in OPTIMIZED}}
-    # Functions can become part of their callers, as in published programs.
-    settings = ["opt-level=3", "debug=false", "lto=false", "codegen-units=16"]
-    settings += [f"{name}.opt-level={level}" for name, level in levels.items()]
-    for setting in settings:
-        command += ["--config", f"profile.release.{setting}"]
     subprocess.run(command, cwd=ROOT, check=True)
     target = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
-    return target / "release/examples/hot-paths"
+    return target / "dist/examples/hot-paths"
 
 
 def measure(program: Path, counter: str) -> Counts:

@@ -21,7 +21,8 @@ use std::time::Duration;
 use clap::Subcommand;
 use waxwing_runtime::supervise::descriptors::raise_file_limit;
 
-use super::{Globals, Usage};
+use super::output::print_notice;
+use super::{Globals, NOT_OPTIMIZED, Usage};
 
 #[derive(Debug, clap::Args)]
 #[command(
@@ -51,6 +52,9 @@ enum What {
 }
 
 pub(super) async fn run(args: BenchArgs, globals: &Globals) -> anyhow::Result<()> {
+    if cfg!(debug_assertions) {
+        print_notice(globals, &format!("warning: {NOT_OPTIMIZED}"));
+    }
     // If this fails, a connection attempt reports it.
     let _ = raise_file_limit();
     match args.what {

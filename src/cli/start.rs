@@ -6,6 +6,7 @@ use waxwing_node::{Node, ReloadSignal, Signals, memory, telemetry};
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::descriptors::{Descriptors, raise_file_limit};
 
+use super::NOT_OPTIMIZED;
 use super::dev::open;
 use super::settings::SettingArgs;
 use super::signals::OwnHandlers;
@@ -38,6 +39,9 @@ pub(super) async fn run(args: StartArgs) -> anyhow::Result<()> {
     let log = telemetry::init(config.log.format, &config.log.level, colours)?;
     for warning in warnings {
         log::warn!("{warning}");
+    }
+    if cfg!(debug_assertions) && !config.web.development {
+        log::warn!("{NOT_OPTIMIZED}");
     }
     if let Some(warning) = memory::warning(&config) {
         log::warn!("{warning}");

@@ -81,3 +81,19 @@ fn closed_pipe_is_not_an_error() {
     let ran = Output::from(child.wait_with_output().expect("wait"));
     assert_eq!((ran.code, ran.stderr.as_str()), (0, ""));
 }
+
+#[test]
+fn unoptimized_program_warns_outside_of_dev() {
+    // Each command fails after its warning, because this port is in use and does not answer.
+    let used = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = used.local_addr().unwrap().to_string();
+    for (args, warns) in [
+        (&["start", "--listen-grpc"][..], cfg!(debug_assertions)),
+        (&["bench", "pubsub", "--timeout", "100ms", "--node"], cfg!(debug_assertions)),
+        (&["start", "--development", "--listen-grpc"], false),
+    ] {
+        let Output { stderr, .. } = run(&[args, &[&address]].concat());
+        assert!(stderr.contains(&address), "{args:?}: {stderr}");
+        assert_eq!(stderr.contains("not optimized"), warns, "{args:?}: {stderr}");
+    }
+}

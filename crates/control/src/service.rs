@@ -28,6 +28,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{mpsc, oneshot, watch};
 use waxwing_base::types::{ClusterName, NodeName};
@@ -208,13 +209,19 @@ impl Control {
     }
 
     /// Keeps this node in a group until the shutdown. See `reconcile`.
-    pub async fn run(self, shutdown: Shutdown) {
-        reconcile::run(self.shared, shutdown).await;
+    pub fn run(self, shutdown: Shutdown) -> BoxFuture<'static, ()> {
+        // The box keeps `node` from compiling this task again.
+        Box::pin(async move {
+            reconcile::run(self.shared, shutdown).await;
+        })
     }
 
     /// Writes the submitted changes until the shutdown.
-    pub async fn write(self, shutdown: Shutdown) {
-        writer::run(&self.shared, shutdown).await;
+    pub fn write(self, shutdown: Shutdown) -> BoxFuture<'static, ()> {
+        // The box keeps `node` from compiling this task again.
+        Box::pin(async move {
+            writer::run(&self.shared, shutdown).await;
+        })
     }
 }
 

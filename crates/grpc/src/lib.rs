@@ -1,6 +1,7 @@
 //! The gRPC front. One port serves sessions, unary calls, admin, control, health and reflection.
 
 mod accept;
+mod calls;
 mod codec;
 mod context;
 pub mod convert;
@@ -30,6 +31,7 @@ pub use codec::duration;
 pub use context::RequestContext;
 pub use deadline::CALL_MAX;
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use health::HealthState;
 use presence::PresenceService;
 use pubsub::PubSubService;
@@ -114,80 +116,83 @@ impl GrpcFront {
 
     /// Serves until the shutdown. Then ends all attachments, and closes the connections after
     /// `STOP_GRACE`. A drain closes the port earlier.
-    pub async fn run(self, listener: Listener, shutdown: Shutdown) {
-        let Self { deps, operator_services } = self;
-        let OperatorServices { add_admin, add_control, add_reflection } = operator_services;
-        let health_state = HealthState::new(deps.clone());
-        let health = HealthServer::new(health_state.service());
-        let health = without_key(health.max_decoding_message_size(UNAUTHENTICATED_BYTES_MAX));
-        // On connections with reserved file descriptors, only these services answer.
-        let reserved_routes = add_admin(Routes::new(health.clone()), &deps);
-        let reserved_routes = reserved_routes.into_axum_router().fallback(accept::refuse);
-        let routes = Routes::new(SessionService { deps: deps.clone() })
-            .add_service(PubSubService { deps: deps.clone() })
-            .add_service(PresenceService { deps: deps.clone() });
-        let routes = add_control(add_admin(routes, &deps), &deps);
-        // These services need no key: an orchestrator's probe has none, and the descriptors are
-        // public.
-        let routes = add_reflection(routes.add_service(health)).prepare();
+    pub fn run(self, listener: Listener, shutdown: Shutdown) -> BoxFuture<'static, ()> {
+        // The box keeps `node` from compiling the whole server again.
+        Box::pin(async move {
+            let Self { deps, operator_services } = self;
+            let OperatorServices { add_admin, add_control, add_reflection } = operator_services;
+            let health_state = HealthState::new(deps.clone());
+            let health = HealthServer::new(health_state.service());
+            let health = without_key(health.max_decoding_message_size(UNAUTHENTICATED_BYTES_MAX));
+            // On connections with reserved file descriptors, only these services answer.
+            let reserved_routes = add_admin(Routes::new(health.clone()), &deps);
+            let reserved_routes = reserved_routes.into_axum_router().fallback(accept::refuse);
+            let routes = Routes::new(SessionService { deps: deps.clone() })
+                .add_service(PubSubService { deps: deps.clone() })
+                .add_service(PresenceService { deps: deps.clone() });
+            let routes = add_control(add_admin(routes, &deps), &deps);
+            // These services need no key: an orchestrator's probe has none, and the descriptors are
+            // public.
+            let routes = add_reflection(routes.add_service(health)).prepare();
 
-        let cut = Shutdown::new();
-        let _cut_at_the_end = cut.clone().drop_guard();
-        let (to_reserved, mut reserved) = mpsc::channel(RESERVED_BACKLOG);
-        let connections = accept::connections(
-            listener,
-            deps.tls.clone(),
-            deps.limits.clone(),
-            if deps.broker.authenticator().requires_auth() {
-                UNAUTHENTICATED_BYTES_MAX
-            } else {
-                usize::MAX
-            },
-            cut.clone(),
-            Descriptors::of_process(),
-            to_reserved,
-        );
-        let serve_reserved = server::serve(
-            &deps,
-            Routes::from(reserved_routes).prepare(),
-            futures_util::stream::poll_fn(move |cx| reserved.poll_recv(cx)),
-            shutdown.clone(),
-        );
-        let serve_reserved = async {
-            serve_reserved.await;
-            // At the shutdown, the clients still have to read their last messages.
-            std::future::pending::<()>().await;
-        };
-        let drain = deps.broker.drain_signals();
-        // The stream continues without the listener. Its end would close the open connections.
-        let connections = connections
-            .take_until(drain.ports_closed.clone().cancelled_owned())
-            .chain(futures_util::stream::pending());
-        let limits = deps.limits.clone();
-        let authenticator = deps.broker.authenticator().clone();
-        let too_large = move || {
-            count_limit("frame");
-            let max = limits.get().frame;
-            format!(
-                "the message is larger than limits.frame, {max} bytes; split it, or raise limits.frame"
-            )
-        };
-        let routes = ServiceExt::<http::Request<Body>>::map_response(routes, move |response| {
-            name_limit(response, &too_large)
-        });
-        let routes = routes.map_request(move |request| note_request(request, &authenticator));
-        let serve = server::serve(&deps, routes, connections, drain.sessions_ended.clone());
-        let stop = async {
-            shutdown.cancelled().await;
-            deps.broker.close_all("the node stops");
-            tokio::time::sleep(STOP_GRACE).await;
-        };
-        tokio::select! {
-            () = Box::pin(serve) => shutdown.cancelled().await,
-            () = stop => {}
-            () = health_state.update() => {}
-            () = serve_reserved => {}
-        }
+            let cut = Shutdown::new();
+            let _cut_at_the_end = cut.clone().drop_guard();
+            let (to_reserved, mut reserved) = mpsc::channel(RESERVED_BACKLOG);
+            let connections = accept::connections(
+                listener,
+                deps.tls.clone(),
+                deps.limits.clone(),
+                if deps.broker.authenticator().requires_auth() {
+                    UNAUTHENTICATED_BYTES_MAX
+                } else {
+                    usize::MAX
+                },
+                cut.clone(),
+                Descriptors::of_process(),
+                to_reserved,
+            );
+            let serve_reserved = server::serve(
+                &deps,
+                Routes::from(reserved_routes).prepare(),
+                futures_util::stream::poll_fn(move |cx| reserved.poll_recv(cx)),
+                shutdown.clone(),
+            );
+            let serve_reserved = async {
+                serve_reserved.await;
+                // At the shutdown, the clients still have to read their last messages.
+                std::future::pending::<()>().await;
+            };
+            let drain = deps.broker.drain_signals();
+            // The stream continues without the listener. Its end would close the open connections.
+            let connections = connections
+                .take_until(drain.ports_closed.clone().cancelled_owned())
+                .chain(futures_util::stream::pending());
+            let limits = deps.limits.clone();
+            let authenticator = deps.broker.authenticator().clone();
+            let too_large = move || {
+                count_limit("frame");
+                let max = limits.get().frame;
+                format!(
+                    "the message is larger than limits.frame, {max} bytes; split it, or raise limits.frame"
+                )
+            };
+            let routes = ServiceExt::<http::Request<Body>>::map_response(routes, move |response| {
+                name_limit(response, &too_large)
+            });
+            let routes = routes.map_request(move |request| note_request(request, &authenticator));
+            let serve = server::serve(&deps, routes, connections, drain.sessions_ended.clone());
+            let stop = async {
+                shutdown.cancelled().await;
+                deps.broker.close_all("the node stops");
+                tokio::time::sleep(STOP_GRACE).await;
+            };
+            tokio::select! {
+                () = Box::pin(serve) => shutdown.cancelled().await,
+                () = stop => {}
+                () = health_state.update() => {}
+                () = serve_reserved => {}
+            }
+        })
     }
 }
 

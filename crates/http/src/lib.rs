@@ -29,6 +29,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
 use waxwing_broker::Broker;
 use waxwing_config::limits::LimitsHandle;
@@ -108,16 +109,27 @@ impl HttpFront {
 
     /// Serves until `shutdown`, then waits for requests in progress. The caller binds `listener`,
     /// so that a port in use makes the node's start fail.
-    pub async fn run(self, listener: TcpListener, shutdown: Shutdown) {
-        let routes = server::Routes {
-            all: routes(self.context.clone()),
-            reserved: reserved_routes(self.context.clone()),
-        };
-        let Self { supervisor, tls, context } = &self;
-        let limits = &context.limits;
-        let requires_auth = context.broker.authenticator().requires_auth();
-        server::run(supervisor, limits, requires_auth, tls.as_ref(), routes, listener, shutdown)
+    pub fn run(self, listener: TcpListener, shutdown: Shutdown) -> BoxFuture<'static, ()> {
+        // The box keeps `node` from compiling the whole server again.
+        Box::pin(async move {
+            let routes = server::Routes {
+                all: routes(self.context.clone()),
+                reserved: reserved_routes(self.context.clone()),
+            };
+            let Self { supervisor, tls, context } = &self;
+            let limits = &context.limits;
+            let requires_auth = context.broker.authenticator().requires_auth();
+            server::run(
+                supervisor,
+                limits,
+                requires_auth,
+                tls.as_ref(),
+                routes,
+                listener,
+                shutdown,
+            )
             .await;
+        })
     }
 }
 

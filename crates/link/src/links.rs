@@ -7,6 +7,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use parking_lot::RwLock;
 use waxwing_base::types::{Incarnation, NodeName};
 use waxwing_config::Secret;
@@ -135,10 +136,13 @@ impl Links {
     }
 
     /// Dials and accepts until `shutdown`. Returns when all links have ended.
-    pub async fn run(self, listener: Listener, shutdown: Shutdown) {
-        let accepting = acceptor::serve(self.shared.clone(), listener, shutdown.clone());
-        let dialing = follow_members(self.shared, shutdown);
-        tokio::join!(Box::pin(accepting), dialing);
+    pub fn run(self, listener: Listener, shutdown: Shutdown) -> BoxFuture<'static, ()> {
+        // The box keeps `node` from compiling both ends of a link again.
+        Box::pin(async move {
+            let accepting = acceptor::serve(self.shared.clone(), listener, shutdown.clone());
+            let dialing = follow_members(self.shared, shutdown);
+            tokio::join!(Box::pin(accepting), dialing);
+        })
     }
 }
 

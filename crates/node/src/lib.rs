@@ -28,6 +28,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 use waxwing_broker::Broker;
 use waxwing_config::Config;
@@ -122,12 +123,13 @@ impl Node {
     }
 
     /// Like `start`, with another network and clock than the host's.
-    pub async fn start_in(
+    pub fn start_in(
         config: Config,
         log: LogLevel,
         environment: Environment,
-    ) -> anyhow::Result<Self> {
-        Box::pin(boot::start(config, log, environment)).await
+    ) -> BoxFuture<'static, anyhow::Result<Self>> {
+        // The box keeps the program and the tests from compiling the whole node again.
+        Box::pin(boot::start(config, log, environment))
     }
 
     pub fn handle(&self) -> NodeHandle {

@@ -32,6 +32,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
 use waxwing_base::types::{Namespace, Time};
 use waxwing_broker::{Broker, EventEncoder, GoAway, Welcome};
@@ -118,8 +119,11 @@ impl RespFront {
     }
 
     /// Serves until `shutdown`, then closes all connections.
-    pub async fn run(self, listener: TcpListener, shutdown: Shutdown) {
-        server::run(&self.shared, listener, shutdown).await;
+    pub fn run(self, listener: TcpListener, shutdown: Shutdown) -> BoxFuture<'static, ()> {
+        // The box keeps `node` from compiling the whole server again.
+        Box::pin(async move {
+            server::run(&self.shared, listener, shutdown).await;
+        })
     }
 }
 

@@ -29,6 +29,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use futures_util::{Stream, stream};
 use waxwing_base::types::Namespace;
 use waxwing_broker::View;
@@ -57,15 +58,18 @@ impl StatusHandle {
     }
 
     /// The state of all nodes now, with `past`.
-    pub async fn overview(&self, view: &View) -> Overview {
-        // Callers share the rounds, so frequent requests cost the other nodes no more.
-        if let Some(round) = self.watcher(view.clone()).round().await {
-            return round.overview(view);
-        }
-        // This node has drained.
-        let namespaces: Vec<_> = view.namespace().cloned().into_iter().collect();
-        let collected = self.collect(true, &namespaces).await;
-        Round::first(collected, namespaces).overview(view)
+    pub fn overview<'a>(&'a self, view: &'a View) -> BoxFuture<'a, Overview> {
+        // The box keeps each caller's crate from compiling the calls to peers again.
+        Box::pin(async move {
+            // Callers share the rounds, so frequent requests cost the other nodes no more.
+            if let Some(round) = self.watcher(view.clone()).round().await {
+                return round.overview(view);
+            }
+            // This node has drained.
+            let namespaces: Vec<_> = view.namespace().cloned().into_iter().collect();
+            let collected = self.collect(true, &namespaces).await;
+            Round::first(collected, namespaces).overview(view)
+        })
     }
 
     /// Requests the summaries of all nodes.

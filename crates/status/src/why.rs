@@ -22,6 +22,7 @@ mod this_node;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use waxwing_broker::{BrokerError, FOUND_MAX, View};
 
@@ -67,9 +68,16 @@ pub struct SilentNode {
 
 impl StatusHandle {
     /// Finds out why the client of the question gets no messages. Fails if the question is invalid.
-    pub async fn why(&self, question: &Question, view: &View) -> Result<Answer, BrokerError> {
-        let readings = question.readings()?;
-        Ok(Answer::of(self.facts(readings, view).await))
+    pub fn why<'a>(
+        &'a self,
+        question: &'a Question,
+        view: &'a View,
+    ) -> BoxFuture<'a, Result<Answer, BrokerError>> {
+        // The box keeps `admin` and `http` from compiling the search again.
+        Box::pin(async move {
+            let readings = question.readings()?;
+            Ok(Answer::of(self.facts(readings, view).await))
+        })
     }
 }
 

@@ -46,6 +46,7 @@ use std::time::Duration;
 
 use axum::extract::Request;
 use axum::response::Response;
+use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use waxwing_broker::{AuthContext, Authenticator, Broker};
@@ -150,7 +151,10 @@ impl WebFront {
     }
 
     /// Serves until `shutdown`. Accepts no connections once the node has closed its ports.
-    pub async fn run(self, listener: TcpListener, shutdown: Shutdown) {
-        listener::run(&self.shared, listener, shutdown).await;
+    pub fn run(self, listener: TcpListener, shutdown: Shutdown) -> BoxFuture<'static, ()> {
+        // The box keeps `node` from compiling the whole server again.
+        Box::pin(async move {
+            listener::run(&self.shared, listener, shutdown).await;
+        })
     }
 }

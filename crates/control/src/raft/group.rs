@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use openraft::error::{ClientWriteError, InitializeError, RaftError};
 use openraft::{Config, Raft, SnapshotPolicy};
 use parking_lot::Mutex;
@@ -123,31 +124,35 @@ fn config() -> Config {
 impl Group {
     /// Starts openraft with a store that has joined a group. `changed` wakes the readers of the
     /// state.
-    pub async fn start(
+    pub fn start(
         store: &mut Store,
         transport: Arc<dyn RpcTransport>,
         clock: Clock,
         changed: Changed,
-    ) -> Result<Self, GroupError> {
-        let me = store.identity().raft_id;
-        let group = store.identity().group.ok_or(GroupError::NoGroup)?;
-        let network = Network::new(transport, (group, me), store.durable_progress(), clock);
-        let (log, machine, reader) = store.split(changed);
-        let config = config().validate().map_err(|error| GroupError::Raft(error.to_string()))?;
-        let raft = Raft::new(me, Arc::new(config), network.clone(), log, machine).await;
-        let raft = raft.map_err(|error| GroupError::Raft(error.to_string()))?;
-        let _ = network.metrics.set(raft.metrics());
-        let incoming = Mutex::new(None);
-        Ok(Self {
-            shared: Arc::new(GroupInner {
-                raft,
-                network,
-                reader,
-                clock,
-                heard: AtomicU64::new(0),
-                voters_problem: Mutex::default(),
-                incoming,
-            }),
+    ) -> BoxFuture<'_, Result<Self, GroupError>> {
+        // Without the box, each crate that awaits this would compile openraft's core again.
+        Box::pin(async move {
+            let me = store.identity().raft_id;
+            let group = store.identity().group.ok_or(GroupError::NoGroup)?;
+            let network = Network::new(transport, (group, me), store.durable_progress(), clock);
+            let (log, machine, reader) = store.split(changed);
+            let config =
+                config().validate().map_err(|error| GroupError::Raft(error.to_string()))?;
+            let raft = Raft::new(me, Arc::new(config), network.clone(), log, machine).await;
+            let raft = raft.map_err(|error| GroupError::Raft(error.to_string()))?;
+            let _ = network.metrics.set(raft.metrics());
+            let incoming = Mutex::new(None);
+            Ok(Self {
+                shared: Arc::new(GroupInner {
+                    raft,
+                    network,
+                    reader,
+                    clock,
+                    heard: AtomicU64::new(0),
+                    voters_problem: Mutex::default(),
+                    incoming,
+                }),
+            })
         })
     }
 
