@@ -44,11 +44,13 @@ Usage: cargo xtask soak MINUTES SEED                five nodes, a mixed load and
 The exit code is 1 if a guarantee is broken, and 2 if the run is inconclusive.
 
 The first form writes target/soak/SEED.json, and keeps the histories that break a guarantee in
-target/soak/histories. Its one-way cuts need root. `restart` needs `npm ci` in scripts/checks/web-clients,
-and `crowd` needs 11,000 open files. RATE is in messages per second. Its default is half of the
-highest rate without a gap. `jobs`, `state` and `changes` install PostgreSQL as root on Debian. They
-need psycopg and websockets in the Python that PYTHON names; `cargo xtask ci pip` creates such a
-Python, target/ci/venv/bin/python.
+target/soak/histories. Its one-way cuts need root. `restart` needs `npm ci` in
+scripts/checks/web-clients, and `crowd` needs 11,000 open files.
+
+RATE is in messages per second. Its default is half of the highest rate without a gap.
+
+`jobs`, `state` and `changes` install PostgreSQL as root on Debian. They need psycopg and websockets
+in the Python that PYTHON names. `cargo xtask ci pip` creates one, target/ci/venv/bin/python.
 ";
 
 pub(crate) const BENCH_HELP: &str = "\

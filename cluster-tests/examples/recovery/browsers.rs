@@ -12,7 +12,8 @@ use serde::Deserialize;
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 
-const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/checks/web-clients/returning.mjs");
+const SCRIPT: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/checks/web-clients/returning.mjs");
 const JOINED_WITHIN: Duration = Duration::from_secs(60);
 const READ_TIMEOUT: Duration = Duration::from_millis(200);
 

@@ -117,7 +117,7 @@ impl GrpcFront {
     /// Serves until the shutdown. Then ends all attachments, and closes the connections after
     /// `STOP_GRACE`. A drain closes the port earlier.
     pub fn run(self, listener: Listener, shutdown: Shutdown) -> BoxFuture<'static, ()> {
-        // The box keeps `node` from compiling the whole server again.
+        // The box keeps `node` from compiling the server again.
         Box::pin(async move {
             let Self { deps, operator_services } = self;
             let OperatorServices { add_admin, add_control, add_reflection } = operator_services;

@@ -110,7 +110,7 @@ impl HttpFront {
     /// Serves until `shutdown`, then waits for requests in progress. The caller binds `listener`,
     /// so that a port in use makes the node's start fail.
     pub fn run(self, listener: TcpListener, shutdown: Shutdown) -> BoxFuture<'static, ()> {
-        // The box keeps `node` from compiling the whole server again.
+        // The box keeps `node` from compiling the server again.
         Box::pin(async move {
             let routes = server::Routes {
                 all: routes(self.context.clone()),

@@ -128,7 +128,7 @@ impl Node {
         log: LogLevel,
         environment: Environment,
     ) -> BoxFuture<'static, anyhow::Result<Self>> {
-        // The box keeps the program and the tests from compiling the whole node again.
+        // The box keeps the program and the tests from compiling the node again.
         Box::pin(boot::start(config, log, environment))
     }
 

@@ -120,7 +120,7 @@ impl RespFront {
 
     /// Serves until `shutdown`, then closes all connections.
     pub fn run(self, listener: TcpListener, shutdown: Shutdown) -> BoxFuture<'static, ()> {
-        // The box keeps `node` from compiling the whole server again.
+        // The box keeps `node` from compiling the server again.
         Box::pin(async move {
             server::run(&self.shared, listener, shutdown).await;
         })

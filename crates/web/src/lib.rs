@@ -152,7 +152,7 @@ impl WebFront {
 
     /// Serves until `shutdown`. Accepts no connections once the node has closed its ports.
     pub fn run(self, listener: TcpListener, shutdown: Shutdown) -> BoxFuture<'static, ()> {
-        // The box keeps `node` from compiling the whole server again.
+        // The box keeps `node` from compiling the server again.
         Box::pin(async move {
             listener::run(&self.shared, listener, shutdown).await;
         })

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import os
 import random
 import shutil
 import signal
@@ -112,6 +113,8 @@ def main(run: Callable[[Path, Path, int, float, int], None], description: str) -
     parser.add_argument("--seed", type=int, default=1, help="chooses the faults and the load")
     parser.add_argument("--ports", type=int, help=f"the first of {PORTS} ports; default: free ones")
     given = parser.parse_args()
+    # The module `postgres` finds the server with this program.
+    os.environ.setdefault("WAXWING_BIN", str(given.program.resolve()))
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     folder = Path(tempfile.mkdtemp(prefix="waxwing-faults-"))
     say(f"seed {given.seed}, logs in {folder}")

@@ -35,25 +35,27 @@ pub(super) const VIEWERS: &str = "scripts/bench/ crates/live/ crates/webhook/ cr
 
 pub(super) const RELEASED_CLIENTS: &str = "scripts/checks/released_clients.py testdata/released/ \
     clients/ proto/ crates/grpc/ crates/http/ crates/web/ crates/front/ crates/broker/ \
-    crates/handlers/ crates/webhook/ crates/rights/ crates/live/";
+    crates/handlers/ crates/webhook/ crates/rights/ crates/live/ crates/database/";
 
 pub(super) const DEPLOYMENT: &str = "scripts/checks/deploy scripts/deploy/ scripts/packages/helm/ \
     scripts/checks/web-clients/first-app.mjs scripts/compose-access.sh docker-compose.yml \
     src/cli/init src/cli/app crates/config/ crates/rights/ crates/runtime/src/metrics \
-    examples/first-app/ docs/production.md";
+    examples/first-app/ docs/production.md clients/python/src/ crates/runtime/src/tls crates/node/ \
+    src/cli/certs src/cli/keys";
 
 pub(super) const JOBS: &str = "scripts/checks/database_ scripts/checks/state_faults.py \
-    scripts/checks/changes_policies.py scripts/checks/postgres.py crates/database/ \
-    crates/changes/ crates/handlers/ crates/webhook/ src/postgres.rs";
+    scripts/checks/changes_policies.py scripts/checks/postgres.py crates/database/ crates/changes/ \
+    crates/handlers/ crates/webhook/ src/postgres.rs";
 
 pub(super) const HANDLERS: &str = "scripts/checks/handlers/ scripts/checks/web-clients/ \
-    examples/handlers/ crates/handlers/ crates/webhook/ crates/web/";
+    examples/handlers/ crates/handlers/ crates/webhook/ crates/web/ examples/web/token.mjs \
+    scripts/deploy/haproxy.cfg";
 
 pub(super) const PACKAGES: &str = "scripts/packages/ scripts/deploy/ xtask/src/package.rs \
     Dockerfile clients/ src/";
 
 pub(super) const STARTERS: &str = "scripts/checks/web-clients/ examples/starters/ clients/ \
-    src/cli/new src/cli/dev crates/live/";
+    src/cli/new src/cli/dev crates/live/ src/cli/init src/cli/app";
 
 /// Everything that nodes store, or send to each other.
 pub(super) const UPGRADE: &str = "scripts/checks/upgrade.py testdata/released/ proto/ crates/base/ \

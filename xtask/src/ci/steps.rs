@@ -209,6 +209,7 @@ const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/measurements \
     scripts/checks/nodes.py scripts/checks/postgres.py scripts/checks/database_faults.py \
     scripts/checks/state_faults.py scripts/checks/database_run scripts/checks/cluster_checks.py \
     scripts/checks/deploy_nodes.py scripts/checks/released_clients.py \
+    scripts/checks/released_app.py \
     scripts/checks/changes_policies.py scripts/checks/deploy_generated.py \
     scripts/checks/web-clients/python_clients.py scripts/checks/web-clients/python_changes.py";
 

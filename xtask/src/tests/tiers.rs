@@ -19,7 +19,7 @@ fn changed_file_adds_its_slow_steps() {
     assert!(all.contains(&"upgrade") && !all.contains(&"older-upgrades"), "{all:?}");
     for (file, wanted) in [
         ("docs/cli.md", &[][..]),
-        ("crates/database/sql/jobs.sql", &["jobs"]),
+        ("crates/database/sql/jobs.sql", &["latest-clients", "jobs"]),
         ("crates/link/src/lib.rs", &["long-simulation", "latest-program", "cluster", "upgrade"]),
         ("Cargo.lock", &all),
     ] {
