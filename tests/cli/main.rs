@@ -84,16 +84,17 @@ fn closed_pipe_is_not_an_error() {
 
 #[test]
 fn unoptimized_program_warns_outside_of_dev() {
-    // Each command fails after its warning, because this port is in use and does not answer.
-    let used = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = used.local_addr().unwrap().to_string();
-    for (args, warns) in [
-        (&["start", "--listen-grpc"][..], cfg!(debug_assertions)),
-        (&["bench", "pubsub", "--timeout", "100ms", "--node"], cfg!(debug_assertions)),
-        (&["start", "--development", "--listen-grpc"], false),
+    // Each command fails after its warning: `start` can't listen, and `bench` can't connect.
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let used = listener.local_addr().unwrap().to_string();
+    let closed = format!("127.0.0.1:{}", cluster_tests::ports::reserve_row(1));
+    for (args, address, warns) in [
+        (&["start", "--listen-grpc"][..], &used, cfg!(debug_assertions)),
+        (&["bench", "pubsub", "--node"], &closed, cfg!(debug_assertions)),
+        (&["start", "--development", "--listen-grpc"], &used, false),
     ] {
-        let Output { stderr, .. } = run(&[args, &[&address]].concat());
-        assert!(stderr.contains(&address), "{args:?}: {stderr}");
+        let Output { stderr, .. } = run(&[args, &[address.as_str()]].concat());
+        assert!(stderr.contains(address), "{args:?}: {stderr}");
         assert_eq!(stderr.contains("not optimized"), warns, "{args:?}: {stderr}");
     }
 }
