@@ -188,14 +188,45 @@ def test_failed_call_spares_the_others() -> None:
         call("end"),
         call("bid", type="timer"),
         call("bid", topic="no route"),
+        call("bid", {"renamed": 1}),
+        call("bid", {"amount": "much"}),
+        call("end", {"client": json.loads("[" * 200 + "]" * 200)}, type="timer"),
         call("pause", state=stored),
         call("", type="leave", client="c", user="ann", state=stored),
     )
     advice = ["Lot.price is wrong", "write @event", "write @timer", "Routes.state"]
+    advice += ["amount: the payload lacks it", "accept this payload", "levels"]
     for answer, text in zip(failed, advice, strict=True):
         assert (answer["status"], text in answer["error"]) == ("failed", True)
     assert "state" not in unchanged
     assert left["state"] == stored | {"bidders": []}
+
+
+def test_probe_reaches_no_function() -> None:
+    body = b'{"type": "probe"}'
+    headers = sign(body, HANDLER_SECRET)
+    assert respond(lambda it: pytest.fail(it.id), HANDLER_SECRET, headers, body) == (200, b"{}")
+
+
+def test_method_cannot_wait_for_own_topic() -> None:
+    fake = Fake()
+
+    class Relay(StateTopic, pattern="relay:*"):
+        count: int = 0
+
+        @event
+        def outer(self, to: str, tenant: str | None = None) -> None:
+            fake.send_event(to, "inner", namespace=tenant)
+
+        @event
+        def inner(self) -> None:
+            self.count += 1
+
+    with pytest.raises(WaxwingError, match=r"use self\.send"):
+        fake.send_event("relay:1", "outer", {"to": "relay:1"})
+    assert fake.read_state("relay:1").state is None
+    for payload in ({"to": "relay:2"}, {"to": "relay:1", "tenant": "other"}):
+        assert fake.send_event("relay:1", "outer", payload).status == "ok"
 
 
 def test_module_needs_no_django() -> None:

@@ -1,5 +1,6 @@
 // What the package uses of Node.js. In the build for edge functions, `runtime.edge.ts` replaces this
 // file. No other file outside `node/` may import a module of Node.js, or use `Buffer` or `process`.
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { createHmac, createPrivateKey, sign } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Client } from './node/client.js';
@@ -20,6 +21,11 @@ export interface Runtime {
   canPin: boolean;
   pinnedFetch: typeof pinnedFetch;
   loadClient(): Promise<typeof Client>;
+  /** A value that follows asynchronous calls. Edge functions have none. */
+  createStorage?<Value>(): {
+    run<Result>(value: Value, run: () => Result): Result;
+    getStore(): Value | undefined;
+  };
 }
 
 export const runtime: Runtime = {
@@ -33,6 +39,7 @@ export const runtime: Runtime = {
     const key = createPrivateKey(pem);
     return key.asymmetricKeyType === 'ed25519' ? sign(null, data, key) : undefined;
   },
+  createStorage: () => new AsyncLocalStorage(),
   canPin: true,
   pinnedFetch,
   // Loaded late, because functions that only use HTTP start faster without gRPC.

@@ -75,6 +75,17 @@ def objects_of(data: bytes) -> Iterator[bytes]:
             start = 0
 
 
+def names_of(data: bytes) -> set[bytes]:
+    """Return the names in a JSON object that a node has written, without reading the values."""
+    names, depth = set(), 0
+    for found in _TEXT_OR_BRACKET.finditer(data):
+        if found.lastindex:
+            depth += 1 if found[1] else -1
+        elif depth == 1 and data.startswith(b":", found.end()):
+            names.add(found[0][1:-1])
+    return names
+
+
 def _brackets(data: bytes) -> Iterator[tuple[int, int]]:
     """Yield the index of each bracket outside of texts, and the depth after it."""
     depth = 0

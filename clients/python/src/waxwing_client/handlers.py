@@ -24,7 +24,7 @@ from inspect import isawaitable
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from ._app import COPY, VARIABLE, find_app
-from ._json import DEPTH_MAX, dumps, loads_flat, objects_of, utf8
+from ._json import DEPTH_MAX, dumps, loads_flat, names_of, objects_of, utf8
 from ._pattern import matches
 from .errors import SettingError, WaxwingError
 
@@ -164,14 +164,16 @@ class Request:
 
     calls: list[Call]
     is_list: bool
-    #: The places of the calls that Python can't read. They are not in `calls`, and are refused.
+    #: The places of the calls that Python can't read. They are not in `calls`.
     unreadable: tuple[int, ...] = ()
+    #: The places and the answers of unreadable calls and of probes.
+    _answered: tuple[tuple[int, Answer], ...] = ()
 
     def answer(self, answers: Sequence[Answer]) -> bytes:
         """Return the body of the response, which has the status 200."""
         bodies = [answer or {} for answer in answers]
-        for index in self.unreadable:
-            bodies.insert(index, refuse("bad_payload", _UNREADABLE) or {})
+        for index, answer in self._answered:
+            bodies.insert(index, answer or {})
         return utf8(dumps(bodies if self.is_list else bodies[0]))
 
 
@@ -187,16 +189,27 @@ def read(secret: str | None, headers: Mapping[str, str], body: bytes) -> Request
         body,
     )
     is_list = body.lstrip().startswith(b"[")
-    calls, unreadable = [], []
+    calls, unreadable, answered = [], [], list[tuple[int, Answer]]()
     # The calls of a list come from different pages, so one payload must not fail the others.
     for index, text in enumerate(objects_of(body) if is_list else [body]):
         try:
             row = loads_flat(text, DEPTH_MAX + 1)
         except ValueError:
             unreadable.append(index)
+            answered.append((index, _answer_unreadable(names_of(text))))
+            continue
+        if row.get("type") == "probe":
+            answered.append((index, None))
         else:
             calls.append(_call(row))
-    return Request(calls, is_list, tuple(unreadable))
+    return Request(calls, is_list, tuple(unreadable), tuple(answered))
+
+
+def _answer_unreadable(names: set[bytes]) -> Answer:
+    """Refuse a call, unless the refusal would end a stored event for which no page waits."""
+    if b"version" in names and b"client" not in names:
+        return {"status": "failed", "error": f"the state or {_UNREADABLE}; use simpler values"}
+    return refuse("bad_payload", _UNREADABLE)
 
 
 def respond(

@@ -15,6 +15,7 @@ from typing import Any, ClassVar, TypeVar, get_origin, get_type_hints
 from . import handlers
 from ._convert import convert, plain
 from ._jobs import error_text, event_row, job_row
+from ._own_topic import running
 from ._pattern import matches
 from .errors import WaxwingError
 from .handlers import Call, Effect
@@ -77,8 +78,8 @@ class StateTopic:
 
     Annotated names are the state, and need a default. They can hold JSON values, `Decimal`, `UUID`,
     dates, times and enums. The new state and the effects commit together. A method can run twice
-    for one event, so enqueue a job for other work. An exception is a failed attempt. So is an event
-    from a backend that has no method.
+    for one event, so enqueue a job for other work. An exception is a failed attempt. So is a timer,
+    or an event from a backend, that has no method or does not fit its parameters.
 
     The topics need a rule with `state = true`. In Django, define the class in `topics.py` of an
     installed app, where `handler` finds it. Elsewhere, pass it to `Routes.state`.
@@ -214,7 +215,8 @@ def _run(cls: type[StateTopic], call: Call) -> dict[str, Any]:
     before, names = plain(values), set(vars(topic))
 
     method = getattr(topic, _method_name(cls, call))
-    response = method(**_arguments(method, call))
+    with running(call):
+        response = method(**_arguments(method, call))
     if not isinstance(response, Mapping | None):
         hint = "return a dict or nothing, or raise Refused"
         raise TypeError(f"{method.__name__} returns a {type(response).__name__}; {hint}")
@@ -267,8 +269,10 @@ def _arguments(method: Callable[..., Any], call: Call) -> dict[str, Any]:
             elif is_required:
                 raise ValueError("the payload lacks it")
         except ValueError as error:
-            if not call.client:  # SQL, timers and other topics receive no reply.
-                _log.warning("%s (%.200r) is refused: %s: %s", call.id, call.topic, name, error)
+            # A refusal would end the event, and only a page is sure to read the reply.
+            if not call.client or call.type == "leave":
+                text = f"{method.__qualname__} can't read the parameter {name}: {error}"
+                raise TypeError(f"{text}; let the method accept this payload") from None
             raise Refused("bad_argument", f"{name}: {error}") from None
     return arguments
 

@@ -53,6 +53,11 @@ export class Routes {
       ({ type, pattern, event }) =>
         type === call.type && (event === '*' || event === call.event) && matches(pattern, call.topic),
     );
+    // A refusal would end an event or a timer for which no page waits.
+    if (!route && 'version' in call && !call.client) {
+      const hint = 'define it with stateful(), and pass the result to liveHandler';
+      throw new WaxwingError('no_route', `the topic '${call.topic}' has no route`, hint);
+    }
     if (!route) return call.type === 'leave' ? {} : refuse('no_route', `the handler has no route for this ${call.type}`);
     const answer = (await route.decide(call)) ?? {};
     // Nodes read no answer to a leave, and a short function such as `() => set.delete(user)` has one.

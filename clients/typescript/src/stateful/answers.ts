@@ -7,11 +7,19 @@ import { copy, isObject, isRefusal, returnsState, type Values } from '../live/an
 import type { Json } from '../model.js';
 import { eventRow, type StateAnswer, type StateCall, type StateEffect } from '../state.js';
 import type { StatefulDefinition, StatefulEvent } from './model.js';
+import { runBlocking } from './own-topic.js';
 
 export type Definition = StatefulDefinition<Values>;
 
-/** Runs the function for a call. An exception is a failed attempt. */
-export async function answerState(definition: Definition, call: StateCall): Promise<StateAnswer> {
+/** The classes that a warning has named. */
+const warned = new Set<string>();
+
+/** Runs the function for a call. An exception is a failed attempt. In a test, so is a warning. */
+export async function answerState(
+  definition: Definition,
+  call: StateCall,
+  { isTest = false } = {},
+): Promise<StateAnswer> {
   const { type, topic, event = type } = call;
   const fail = (text: string, hint: string): never => {
     throw new WaxwingError('invalid', `'${event}' of the topic '${topic}' ${text}`, hint);
@@ -20,22 +28,33 @@ export async function answerState(definition: Definition, call: StateCall): Prom
   if (!run) {
     if (type === 'timer') fail('is an unknown timer', 'add it to `timers`');
     if (type === 'leave') return {};
-    // SQL and other topics don't receive the refusal.
-    if (call.client === undefined) console.error(`waxwing: '${topic}' has no event '${event}'`);
+    // During a deployment, the next attempt may reach a process that has the function.
+    if (call.client === undefined) {
+      const text = `the topic '${topic}' has no event '${event}'`;
+      throw new WaxwingError('unknown_event', text, 'add it to `events` or `backendEvents`');
+    }
     return refuse('unknown_event', 'the topic does not list this event for this sender');
   }
   if (call.state !== null && !isObject(call.state)) {
     fail('has a stored state that is no object', 'run `waxwing state delete` for the topic');
   }
+  const warn = (name: string, kind: string) => {
+    const text = `has a ${kind} in '${name}' of its state, which returns as plain JSON`;
+    const hint = 'store a number, a text or a plain object, such as date.getTime()';
+    if (isTest) fail(text, hint);
+    if (!warned.has(kind)) console.error(`waxwing: '${topic}' ${text}; ${hint}`);
+    warned.add(kind);
+  };
+  if (call.state === null) stateText(definition.state, fail, warn);
   const state = copy({ ...definition.state, ...(call.state as Values | null) });
   const before = JSON.stringify(state);
   const answer: StateAnswer = {};
-  const result = await run(contextOf(definition, call, state, answer, fail));
+  const result = await runBlocking(call, () => run(contextOf(definition, call, state, answer, fail)));
   if (isRefusal(result)) return { status: 'error', response: result.response };
   if (returnsState(result, state, before)) {
     fail('has returned a new state', 'change `state` in place, and return nothing');
   }
-  if (answer.state !== null && stateText(state, fail) !== before) answer.state = state;
+  if (answer.state !== null && stateText(state, fail, warn) !== before) answer.state = state;
   const isForPages = ({ type }: StateEffect) => type === 'publish' || type === 'push';
   if (type === 'join' && ('state' in answer || answer.effects?.some((it) => !isForPages(it)))) {
     fail('can only publish, push and reply', 'change the state in an event');
@@ -45,15 +64,26 @@ export async function answerState(definition: Definition, call: StateCall): Prom
 
 type Fail = (text: string, hint: string) => never;
 
-/** Returns the JSON of a state, unless JSON would lose a value. */
-export function stateText(state: object, fail: Fail): string {
-  return JSON.stringify(state, (name, value: unknown) => {
+/** Returns the JSON of a state, unless it loses a value. `warn` receives each lost class. */
+export function stateText(
+  state: object,
+  fail: Fail,
+  warn?: (name: string, kind: string) => void,
+): string {
+  return JSON.stringify(state, function (this: Record<string, unknown>, name, value: unknown) {
     const isLost =
       ['function', 'bigint'].includes(typeof value) ||
       (typeof value === 'number' && !Number.isFinite(value)) ||
       [Set, Map, Promise].some((it) => value instanceof it);
     const hint = 'use finite numbers, lists and plain objects, and await promises';
-    return isLost ? fail(`has no JSON in '${name}' of its state`, hint) : value;
+    if (isLost) fail(`has no JSON in '${name}' of its state`, hint);
+    // `value` is the result of `toJSON`.
+    const given = this[name];
+    if (name && given && typeof given === 'object') {
+      const kind = (Object.getPrototypeOf(given) as object | null)?.constructor?.name;
+      if (kind && kind !== 'Object' && kind !== 'Array') warn?.(name, kind);
+    }
+    return value;
   });
 }
 

@@ -94,7 +94,7 @@ export class TestTopic<State> {
   private async call(members: Partial<StateCall>) {
     const { topic, time, version, stored: state } = this;
     const call = copy<StateCall>({ namespace: 'default', topic, time, version, state, ...members });
-    const answer = await answerState(this.definition, call);
+    const answer = await answerState(this.definition, call, { isTest: true });
     if (answer.state !== undefined) {
       this.stored = answer.state as object | null;
       this.version = this.stored ? version + 1 : 0;

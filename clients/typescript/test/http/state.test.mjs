@@ -75,8 +75,7 @@ test('late timer knows when it was due', async () => {
   assert.deepEqual(topic.state, { due: 3000, time: 60_000 });
 });
 
-test('refused calls change nothing', async (t) => {
-  t.mock.method(console, 'error', () => {});
+test('refused calls change nothing', async () => {
   const topic = game.test('game:1', { state: { moves: 3 } });
   await assert.rejects(topic.send('move', { cheats: true }), { code: 'cheat' });
   await assert.rejects(topic.join(), { code: 'login' });
@@ -108,11 +107,47 @@ test('one route answers each call of a list', async (t) => {
     [{ ...call, event: 'pause' }, { effects: [{ type: 'timer', event: 'idle', after: null }] }],
     [{ ...call, event: 'crash' }, { status: 'failed', error: 'no board' }],
     [{ ...call, event: 'move', version: undefined }, refuse('no_state', message)],
+    [{ type: 'probe', topic: '' }, {}],
     [{ type: 'join', topic: 'room:1' }, { response: { room: 1 } }],
     [job, { status: 'done', effects: [ping] }],
   ];
   assert.deepEqual(await post(handle, cases.map(([it]) => it)), cases.map(([, it]) => it));
   for (const [one, answer] of cases) assert.deepEqual(await post(handle, one), answer);
+});
+
+test('unknown event fails unless a page waits', async (t) => {
+  t.mock.method(console, 'error', () => {});
+  const handle = liveHandler(game, { app: VECTORS.value });
+  for (const topic of ['game:1', 'other:1']) {
+    const call = { type: 'event', topic, event: 'renamed', state: null, version: 0 };
+    const answers = await post(handle, [call, { ...call, type: 'timer' }, { ...call, client: 'c' }]);
+    assert.deepEqual(answers.map((it) => it.status), ['failed', 'failed', 'error']);
+  }
+});
+
+test('handler stores a Date and warns once', async (t) => {
+  const { mock } = t.mock.method(console, 'error', () => {});
+  const events = { run: ({ state }) => void (state.at = new Date(0)) };
+  const handle = liveHandler(stateful('a', { state: {}, events }), { app: VECTORS.value });
+  const call = { type: 'event', topic: 'a', event: 'run', state: null, version: 0 };
+  const [{ state }] = await post(handle, [call, call]);
+  assert.deepEqual([state.at, mock.callCount()], ['1970-01-01T00:00:00.000Z', 1]);
+  assert.match(mock.calls[0].arguments[0], /a Date in 'at'/);
+});
+
+test('function cannot await its own topic', async (t) => {
+  const fetch = t.mock.fn(async () => new Response('{"status":"ok"}'));
+  const waxwing = http('http://127.0.0.1:7402', { app: '', fetch });
+  const send = (run) => stateful('a', { state: {}, events: { run } }).test('a').send('run');
+  await assert.rejects(send(() => waxwing.send('a', 'inner')), /waits for its own topic/);
+  assert.equal(fetch.mock.callCount(), 0);
+  let unawaited;
+  await send(async () => {
+    await waxwing.send('b', 'inner');
+    await waxwing.send('a', 'inner', {}, { namespace: 'other' });
+    unawaited = waxwing.send('a', 'inner');
+  });
+  assert.equal((await unawaited).status, 'ok');
 });
 
 test('mistakes get an error with the next step', async () => {
@@ -132,6 +167,7 @@ test('mistakes get an error with the next step', async () => {
   for (const [run, advice] of [
     [() => ({ n: 1 }), /in place/],
     [({ state, payload }) => (state.n += payload.missing), /finite numbers/],
+    [({ state }) => void (state.n = [{ at: new Date() }]), /a Date in 'at'.*getTime/],
     [({ timer }) => timer('edn', 1), /add it to `timers`/],
     [({ timer }) => timer('end', '5s'), /pass seconds or a Date/],
     [({ publish }) => publish({}), /write publish/],
