@@ -30,8 +30,8 @@ BUGS = [
             "UPDATE waxwing.jobs SET key = NULL WHERE namespace = job.namespace",
         ),
         "refused bid counts": (
-            "error_state := NULL;",
-            "error_state := CASE WHEN event_id % 4 = 0 THEN 'WX429' END;"
+            "earlier_reply := job.reply;",
+            "IF event_id % 4 = 0 THEN outcome := 'refused'; END IF; error_state := 'WX429';"
             " error_text := 'planted'; error_hint := '';",
         ),
     },

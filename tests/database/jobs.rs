@@ -66,6 +66,7 @@ async fn answer_decides_result_and_effects() {
     app.set_queue("single", json!({"attempts": 1})).await;
     for (answer, expected) in [
         (error, "no luck"),
+        (done(json!([{"type": "publish", "namespace": "other"}])), "another namespace"),
         (json!({}), r#"answer {"status": "done"}"#),
         (json!({"status": "later", "after": "soon"}), "give seconds"),
         (done(json!([publish("lost"), {"type": "dance"}])), "use publish, job or send"),

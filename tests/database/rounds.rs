@@ -57,3 +57,62 @@ async fn rounds_keep_order_and_bounded_cost() {
         FROM waxwing.take('q')"#;
     assert_contains(&sql.error(finish).await, &["cannot use the effect send"]);
 }
+
+#[tokio::test]
+async fn unreadable_error_text_keeps_its_status() {
+    let postgres = Postgres::start().await;
+    let sql = postgres.connect().await;
+    sql.run(r#"SELECT waxwing.queue_set('default', 'q', '{"pull": true}')"#).await;
+    for finish in ["finish(id, ticket, answer::json)", "job_finish('default', id::text, answer)"] {
+        for (sent, stored) in [
+            (r"a\u0000\u0000b", "a\u{fffd}\u{fffd}b"),
+            (r"\\u0000 \\\u0000", "\\u0000 \\\u{fffd}"),
+            (r"\ud83d\ud83d\ude00\uDC80", "\u{fffd}\u{1f600}\u{fffd}"),
+        ] {
+            let id = sql.text("SELECT waxwing.enqueue('q', 'k')").await;
+            sql.run(&format!(
+                r#"SELECT waxwing.{finish} FROM waxwing.take('q'),
+                   format('{{"ticket":"%s","status":"failed","error":"{sent}"}}', ticket) answer"#
+            ))
+            .await;
+            let job = sql.json(&format!("SELECT waxwing.job_show(NULL, '{id}')")).await;
+            assert_eq!([&job["status"], &job["error"]], ["failed", stored], "{finish}");
+        }
+    }
+    let with_effect = r#"SELECT waxwing.enqueue('q', 'k');
+        SELECT waxwing.finish(id, ticket, '{"status": "done", "effects": ["\u0000"]}')
+        FROM waxwing.take('q')"#;
+    assert_contains(&sql.error(with_effect).await, &["the member effects", "base64"]);
+}
+
+#[tokio::test]
+async fn old_nodes_store_events_of_all_sources() {
+    let postgres = Postgres::start().await;
+    let sql = postgres.connect().await;
+    let send = r#"SELECT coalesce(error_state, will_reply::text) FROM waxwing._send_all(
+        array_fill('default'::text, '{4}'), '{"",page,leave,request}',
+        array_fill('{"event": "e"}'::text, '{4}'), '{t,f,f,t}', '{NULL,NULL,id,NULL}',
+        '{a 1,a 2,NULL,a 3}', '{NULL,4,NULL,NULL}')"#;
+    assert_eq!(sql.column(send).await, ["WX400", "true", "false", "true"]);
+    let stored =
+        "SELECT concat_ws(' ', grp, once, expires > created) FROM waxwing.jobs ORDER BY id";
+    assert_eq!(sql.column(stored).await, ["page t", "leave id", "request"]);
+}
+
+#[tokio::test]
+async fn migration_lets_answers_cancel_failed_timers() {
+    let postgres = Postgres::start_empty().await;
+    let sql = postgres.connect().await;
+    sql.run(include_str!("../../testdata/schemas/2.sql")).await;
+    sql.run(
+        "INSERT INTO waxwing.jobs (namespace, queue, grp, status, kind, key, payload)
+         SELECT 'default', '_state:', 'game', status, kind, key, waxwing._call(type, kind, '{}', '')
+         FROM (VALUES ('timer', 'failed', 'a', NULL), ('timer', 'failed', 'a', NULL),
+           ('timer', 'failed', 'b', NULL), ('timer', 'scheduled', 'b', 'b'),
+           ('event', 'failed', 'a', NULL)) rows (type, status, kind, key)",
+    )
+    .await;
+    sql.run(&waxwing_database::migration_sql()).await;
+    let keys = "SELECT concat(id, key) FROM waxwing.jobs ORDER BY id";
+    assert_eq!(sql.column(keys).await, ["2a", "4b", "5"]);
+}

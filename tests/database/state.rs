@@ -236,6 +236,26 @@ async fn timers_fire_unless_replaced_or_cancelled() {
 }
 
 #[tokio::test]
+async fn failed_timer_is_retried_unless_cancelled() {
+    let app = App::start().await;
+    app.set_queue("_state:game", json!({"attempts": 1})).await;
+    let effects = ["cancelled", "kept", "moved"].map(|name| {
+        let mut effect = timer(name, 0);
+        effect["payload"] = json!({"answers": [{"status": "failed", "error": "not yet"}]});
+        effect
+    });
+    send(&app.sql, "game:1", "set", json!({"effects": effects})).await;
+    let failed = "FROM waxwing.jobs WHERE status = 'failed'";
+    app.sql.until(&format!("SELECT count(*) {failed}"), "3").await;
+    let effects = [timer("moved", "1h"), timer("cancelled", Value::Null)];
+    send(&app.sql, "game:1", "change", json!({"effects": effects})).await;
+    until_state(&app.sql, "game:1", json!(["set", "change"])).await;
+    let retry = format!("SELECT waxwing.job_retry(NULL, id::text)->>'kind' {failed}");
+    assert_eq!(app.sql.column(&retry).await, ["kept"]);
+    until_state(&app.sql, "game:1", json!(["set", "change", "kept"])).await;
+}
+
+#[tokio::test]
 async fn state_and_timers_survive_crash_of_everything() {
     let mut app = App::start().await;
     let mut page = Page::join(&app.node, "ann", "game:1").await;
@@ -324,6 +344,9 @@ async fn failing_event_blocks_only_its_topic() {
     assert_eq!(page.error("game:3", "crash", "{}").await["reason"], "handler_no_answer");
     page.send("game:3", "next", "{}").await;
     assert_eq!(app.handler.until("game:3", 2, "event").await, ["crash", "next"]);
+
+    let error = page.error("game:3", "grow", "{}").await;
+    assert_contains(error, &["payload_too_large", "changed nothing", "256 KiB"]);
 
     app.set_queue("_state:game", json!({"paused": true})).await;
     page.0.send(r#"["1","2","game:3","late",{}]"#.to_owned()).await;

@@ -2,6 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use cluster_tests::http;
 use cluster_tests::in_process::TestNode;
@@ -34,7 +35,7 @@ fn key(at: u8) -> (String, String) {
     generate(&[at + 1; RANDOM_LEN])
 }
 
-/// The event `add` counts, `refuse` is refused, and others fail.
+/// The event `add` counts, `refuse` and `zero` are refused, and others fail.
 fn answer(call: &Value) -> (u16, Value) {
     let count = call["state"]["count"].as_u64().unwrap_or(0) + 1;
     let timer = json!({"type": "timer", "event": "end", "after": "1h"});
@@ -45,6 +46,8 @@ fn answer(call: &Value) -> (u16, Value) {
             (200, json!({"status": "ok", "state": state, "response": response, "effects": [timer]}))
         }
         Some("refuse") => (200, json!({"status": "error", "response": {"reason": "full"}})),
+        Some("zero") => (200, json!({"status": "error", "response": {"reason": "a\0"}})),
+        Some("keep_zero") => (200, json!({"state": "a\0"})),
         _ => (500, json!({})),
     }
 }
@@ -253,4 +256,36 @@ async fn operator_finds_and_frees_a_blocked_topic() {
     assert_contains(game.sql.text(outages).await, &["_state:game", down]);
     game.run("queue set _state:game --pause", 0).await;
     assert_eq!(game.sql.text(outages).await, "[]");
+}
+
+#[tokio::test]
+async fn zero_byte_fails_state_but_no_response() {
+    let game = Game::start(Postgres::start().await).await;
+    let refused = game.run("state send game:1 zero --wait 60s -o json", 1).await;
+    assert_contains(refused, &[r#""status":"error","response":{"reason":"a"#]);
+    let failed = game.run("state send game:1 keep_zero --wait 60s", 1).await;
+    assert_contains(failed, &["the member state contains", "base64"]);
+}
+
+#[tokio::test]
+async fn outage_behind_proxy_costs_no_attempt() {
+    let mut game = Game::start(Postgres::start().await).await;
+    let address = game.backend.take().unwrap().address();
+    let is_down = Arc::new(AtomicBool::new(true));
+    let switch = is_down.clone();
+    let proxy = Backend::start_at(address, move |call: Value| {
+        let fails = is_down.load(Ordering::Relaxed) || call["event"] == "crash";
+        std::future::ready(if fails { (502, json!({})) } else { answer(&call) })
+    })
+    .await;
+    game.run("queue set _state:game --attempts 2", 0).await;
+    game.sql.run("SELECT waxwing.send('game:1', e) FROM unnest('{add,crash}'::text[]) e").await;
+    let calls = proxy.until("event", 7).await;
+    assert!(calls.iter().all(|it| it["event"] == "add" && it["attempt"] == 1), "{calls:?}");
+    assert_contains(game.run("state show game:1", 0).await, &["the handler is down", "502"]);
+
+    // An event that fails alone uses its attempts.
+    switch.store(false, Ordering::Relaxed);
+    game.sql.until("SELECT kind FROM waxwing.jobs WHERE status = 'failed'", "crash").await;
+    assert_eq!(game.sql.text("SELECT version FROM waxwing.states").await, "1");
 }

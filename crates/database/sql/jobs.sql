@@ -205,7 +205,7 @@ BEGIN
 END $$;
 
 -- Starts up to `wanted` jobs of a locked queue. The groups after `last_group` go first, and share
--- the free slots equally. A timer keeps its key, so that an answer can cancel it until it is done.
+-- the free slots equally. A timer keeps its key, so that an answer can still cancel it.
 CREATE OR REPLACE FUNCTION waxwing._take(q waxwing.queues, wanted integer, held interval)
 RETURNS SETOF waxwing.jobs LANGUAGE plpgsql AS $$
 DECLARE
@@ -266,7 +266,6 @@ DECLARE
 BEGIN
   UPDATE waxwing.jobs
   SET ticket = NULL, error = left(reason, 2000), reply_to = NULL, expires = NULL,
-    key = CASE WHEN NOT is_last THEN key END,
     status = CASE WHEN is_last THEN 'failed' WHEN waxwing._is_state(queue) THEN 'held'
       ELSE 'scheduled' END,
     due = clock_timestamp() + CASE WHEN is_last THEN interval '14 days'
@@ -277,6 +276,49 @@ BEGIN
   PERFORM waxwing._reply(job, 'failure', '"failed"');
 END $$;
 
+-- PostgreSQL reads no member of JSON that has \u0000 or half of a surrogate pair anywhere. Replaces
+-- them with U+FFFD in the texts of an answer, and refuses them in its state and its effects.
+CREATE OR REPLACE FUNCTION waxwing._readable(answer json) RETURNS json LANGUAGE plpgsql AS $$
+DECLARE
+  marked text := answer;
+  other json;
+BEGIN
+  IF strpos(marked, '\u0000') + strpos(marked, '\ud') + strpos(marked, '\uD') = 0 THEN
+    RETURN answer;
+  END IF;
+  -- Complete pairs are common, and parsing is faster than the patterns.
+  BEGIN
+    other := answer->'status';
+    RETURN answer;
+  EXCEPTION WHEN data_exception THEN
+    NULL;
+  END;
+  -- JSON has no control characters. So chr(1) can hide valid escapes, and chr(2) mark the others.
+  marked := regexp_replace(replace(marked, '\\', chr(1) || chr(1)),
+    '\\(ud[89ab]..)\\(ud[c-f]..)', chr(1) || '\1' || chr(1) || '\2', 'gi');
+  marked := replace(regexp_replace(marked, '\\u(?:0000|d[89a-f]..)', chr(2), 'gi'), chr(1), '\');
+  answer := replace(marked, chr(2), '\ufffd');
+  other := replace(marked, chr(2), '?');
+  -- A member has a mark if it depends on the replacement. `_answer_event` wraps its answer.
+  PERFORM waxwing._refuse(400,
+    format('the member %s contains \u0000 or half of a surrogate pair', member),
+    'remove this character, or encode the value as base64')
+  FROM unnest('{state,effects}'::text[]) member
+  WHERE answer->>member <> other->>member OR answer->'answer'->>member <> other->'answer'->>member;
+  RETURN answer;
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._publish_effect(job waxwing.jobs, effect json, own_topic text)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF effect->>'namespace' <> job.namespace THEN
+    PERFORM waxwing._refuse(400, 'an effect names another namespace',
+      'remove the member, or publish with a request of its own');
+  END IF;
+  PERFORM waxwing._publish(job.namespace, coalesce(effect->>'topic', own_topic), effect->>'event',
+    coalesce(effect->'payload', '{}'));
+END $$;
+
 -- Stores the answer for a running job that is locked. Raises an error for an invalid answer.
 CREATE OR REPLACE FUNCTION waxwing._answer(job waxwing.jobs, answer json)
 RETURNS void LANGUAGE plpgsql AS $$
@@ -284,7 +326,7 @@ DECLARE
   effects json;
   effect json;
 BEGIN
-  PERFORM waxwing._check_zero(answer::text);
+  answer := waxwing._readable(answer);
   IF answer->>'status' = 'later' THEN
     UPDATE waxwing.jobs SET status = 'scheduled', ticket = NULL, attempt = attempt - 1,
       due = clock_timestamp() + waxwing._after(answer->>'after')
@@ -303,8 +345,7 @@ BEGIN
     END IF;
     FOR effect IN SELECT json_array_elements(effects) LOOP
       IF effect->>'type' = 'publish' THEN
-        PERFORM waxwing._publish(
-          job.namespace, effect->>'topic', effect->>'event', coalesce(effect->'payload', '{}'));
+        PERFORM waxwing._publish_effect(job, effect, own_topic => NULL);
       ELSIF effect->>'type' = 'job' THEN
         PERFORM waxwing._enqueue_json(job.namespace, effect->>'queue', effect, '{type,queue}');
       ELSIF effect->>'type' = 'send' THEN

@@ -102,6 +102,7 @@ END $$;
 -- | done     |                 | the answer is {"status":"done"}                   |
 -- | answer   | the answer      | for an event, see `_answer_event`                 |
 -- | error    | the reason      | a failed attempt                                  |
+-- | oversize | the reason      | a failed attempt; a page learns the cause         |
 -- | unsent   | the reason      | no attempt; the job keeps its turn                |
 -- | down     | the reason      | no attempt; a job loses its turn, an event not    |
 -- | running  |                 | the node still waits for the answer               |
@@ -135,7 +136,7 @@ BEGIN
         RETURN NEXT result.ticket;
       WHEN OTHERS THEN
         GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
-        result.outcome := 'error';
+        result.outcome := CASE SQLSTATE WHEN 'WX413' THEN 'oversize' ELSE 'error' END;
         result.detail := concat_ws('; ', 'the answer is invalid: ' || SQLERRM, nullif(hint, ''));
         is_final := SQLSTATE = 'WX508';
       END;
@@ -147,6 +148,10 @@ BEGIN
       WHERE id = job.id;
     ELSIF result.outcome = 'error' THEN
       PERFORM waxwing._fail_attempt(job, result.detail, is_final);
+    ELSIF result.outcome = 'oversize' THEN
+      PERFORM waxwing._reply(job, 'failure', '"oversize"');
+      job.reply_to := NULL;
+      PERFORM waxwing._fail_attempt(job, result.detail);
     ELSIF waxwing._is_of_page(job) THEN
       PERFORM waxwing._drop_event(job, CASE result.outcome WHEN 'unsent' THEN 'down' ELSE 'failed' END);
     ELSE

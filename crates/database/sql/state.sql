@@ -5,6 +5,19 @@
 --
 -- - A topic starts no event while another one is running or held.
 -- - The new state, the effects, the reply and the end of an event commit together.
+-- - A timer keeps its key even if it has failed, so an answer can always replace or cancel it.
+
+-- In version 2, a failed timer has no key. A newer timer with its name has replaced it.
+WITH timers AS (
+  SELECT id, id < max(id) OVER (PARTITION BY namespace, grp, kind) OR EXISTS (
+    SELECT FROM waxwing.jobs newer WHERE newer.namespace = j.namespace AND newer.queue = j.queue
+      AND newer.grp = j.grp AND newer.key = j.kind) AS is_replaced
+  FROM waxwing.jobs j WHERE status = 'failed' AND key IS NULL AND starts_with(queue, '_state:')
+    AND starts_with(payload::text, '{"type":"timer"')
+), replaced AS (
+  DELETE FROM waxwing.jobs j USING timers t WHERE j.id = t.id AND t.is_replaced
+)
+UPDATE waxwing.jobs j SET key = kind FROM timers t WHERE j.id = t.id AND NOT t.is_replaced;
 
 CREATE OR REPLACE FUNCTION waxwing._is_state(queue text) RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
   SELECT starts_with(queue, '_state:')
@@ -82,41 +95,54 @@ BEGIN
     coalesce(r->'payload', '{}'), ',"user":' || to_json(r->>'user')), r->>'once', NULL, reply_to);
 END $$;
 
--- Stores the events that a node has received, and returns one row for each. A body is a request, or
--- the members of a call. Only the event of a page has seconds within which it must start.
-CREATE OR REPLACE FUNCTION waxwing._send_all(
-  namespaces text[], topics text[], bodies text[], are_requests boolean[], onces text[],
+-- Stores the events that a node has received, and returns one row for each.
+--
+-- | source  | body                  | also uses                              |
+-- | page    | the members of a call | `seconds`, within which it must start  |
+-- | leave   | the members of a call | `onces`                                |
+-- | request | see `_send_request`   |                                        |
+--
+-- | outcome  | meaning                                     | columns                 |
+-- | awaited  | a reply follows                             | event_id                |
+-- | stored   | no reply follows                            | event_id                |
+-- | answered | an event with the same `once` is done       | event_id, earlier_reply |
+-- | refused  | the event is not stored                     | those of the error      |
+CREATE OR REPLACE FUNCTION waxwing._store_events(
+  namespaces text[], topics text[], bodies text[], sources text[], onces text[],
   replies_to text[], seconds float8[]
 ) RETURNS TABLE (
-  event_id bigint, will_reply boolean, earlier_reply text, error_state text, error_text text,
+  outcome text, event_id bigint, earlier_reply text, error_state text, error_text text,
   error_hint text
-) LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 SET plan_cache_mode = force_generic_plan SET lock_timeout = '200ms' AS $$
 DECLARE
   job waxwing.jobs;
 BEGIN
   FOR i IN 1..cardinality(topics) LOOP
     BEGIN
-      IF seconds[i] IS NOT NULL AND EXISTS (
+      IF sources[i] = 'page' AND EXISTS (
         SELECT FROM waxwing.jobs WHERE namespace = namespaces[i] AND status = 'ready'
           AND queue = waxwing._queue_of(topics[i]) AND grp = topics[i]
         ORDER BY priority, turn OFFSET 999
       ) THEN
         PERFORM waxwing._refuse(429, '1,000 events of this topic wait', 'try again');
       END IF;
-      event_id := CASE WHEN are_requests[i]
-        THEN waxwing._send_request(namespaces[i], topics[i], bodies[i], replies_to[i])
-        ELSE waxwing._send(namespaces[i], topics[i], bodies[i]::json, onces[i], NULL, replies_to[i],
-          clock_timestamp() + seconds[i] * interval '1 s') END;
+      event_id := CASE sources[i]
+        WHEN 'page' THEN waxwing._send(namespaces[i], topics[i], bodies[i]::json, with_once => NULL,
+          replies_to => replies_to[i], starts_by => clock_timestamp() + seconds[i] * interval '1 s')
+        WHEN 'leave' THEN waxwing._send(namespaces[i], topics[i], bodies[i]::json, onces[i])
+        ELSE waxwing._send_request(namespaces[i], topics[i], bodies[i], replies_to[i]) END;
       SELECT * INTO job FROM waxwing.jobs WHERE id = event_id;
-      IF job.status = 'failed' AND are_requests[i] THEN
+      IF job.status = 'failed' AND sources[i] = 'request' THEN
         PERFORM waxwing._refuse(409, 'the first event with this value of once has failed',
           'look at it with: waxwing job show ' || job.id);
       END IF;
-      will_reply := (job.reply_to = replies_to[i]) IS TRUE;
+      outcome := CASE WHEN job.status = 'done' THEN 'answered'
+        WHEN job.reply_to = replies_to[i] THEN 'awaited' ELSE 'stored' END;
       earlier_reply := job.reply;
-      error_state := NULL;
     EXCEPTION WHEN OTHERS THEN
+      outcome := 'refused';
       GET STACKED DIAGNOSTICS
         error_state = RETURNED_SQLSTATE, error_text = MESSAGE_TEXT, error_hint = PG_EXCEPTION_HINT;
       -- An open transaction may hold the `once` of many events.
@@ -125,6 +151,22 @@ BEGIN
     RETURN NEXT;
   END LOOP;
 END $$;
+
+-- `_store_events` for nodes of version 2. They send seconds only for pages, and read each
+-- `error_state` as a refusal.
+CREATE OR REPLACE FUNCTION waxwing._send_all(
+  namespaces text[], topics text[], bodies text[], are_requests boolean[], onces text[],
+  replies_to text[], seconds float8[]
+) RETURNS TABLE (
+  event_id bigint, will_reply boolean, earlier_reply text, error_state text, error_text text,
+  error_hint text
+) LANGUAGE sql AS $$
+  SELECT event_id, outcome = 'awaited', earlier_reply,
+    CASE outcome WHEN 'refused' THEN error_state END, error_text, error_hint
+  FROM waxwing._store_events(namespaces, topics, bodies, array(
+    SELECT CASE WHEN is_request THEN 'request' WHEN wait IS NULL THEN 'leave' ELSE 'page' END
+    FROM unnest(are_requests, seconds) e (is_request, wait)), onces, replies_to, seconds)
+$$;
 
 -- Whether an event of this topic waits for its next attempt.
 CREATE OR REPLACE FUNCTION waxwing._is_blocked(in_namespace text, topic text)
@@ -218,6 +260,7 @@ BEGIN
   ELSIF NOT FOUND AND EXISTS (
     SELECT FROM waxwing.jobs
     WHERE namespace = job.namespace AND queue = job.queue AND grp = job.grp AND key IS NOT NULL
+      AND status <> 'failed'
     ORDER BY key OFFSET 99
   ) THEN
     PERFORM waxwing._refuse(400, 'the topic would have more than 100 timers',
@@ -253,7 +296,7 @@ DECLARE
   share integer;
   summary text;
 BEGIN
-  PERFORM waxwing._check_zero(result::text);
+  result := waxwing._readable(result);
   answer := result->'answer';
   new_state := answer->'state';
   SELECT version INTO stored FROM waxwing.states
@@ -297,8 +340,7 @@ BEGIN
     FOREACH effect IN ARRAY effects LOOP
       CASE effect->>'type'
       WHEN 'publish' THEN
-        PERFORM waxwing._publish(job.namespace, coalesce(effect->>'topic', job.grp),
-          effect->>'event', coalesce(effect->'payload', '{}'));
+        PERFORM waxwing._publish_effect(job, effect, own_topic => job.grp);
       WHEN 'job' THEN
         PERFORM waxwing._enqueue_json(job.namespace, effect->>'queue', effect, '{type,queue}');
       WHEN 'send' THEN

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde::Deserialize;
-use serde_json::Value;
 use serde_json::value::RawValue;
+use serde_json::{Value, json};
 use tokio_postgres::Row;
 use tokio_postgres::types::{FromSql, Type};
 use waxwing_handlers::{Answer, split_answers};
 use waxwing_pubsub::web::is_reserved;
-use waxwing_webhook::{Call, RequestError};
+use waxwing_webhook::{Call, RequestError, random_id};
 
 /// A job that this node has started.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -34,6 +34,7 @@ pub(crate) enum Outcome {
     /// The argument of `waxwing._answer_event`.
     Event(String),
     Error(String),
+    Oversize(String),
     Unsent(String),
     Down(String),
     Running,
@@ -45,6 +46,7 @@ impl Outcome {
             Self::Done => ("done", None),
             Self::Answer(answer) | Self::Event(answer) => ("answer", Some(answer)),
             Self::Error(reason) => ("error", Some(reason)),
+            Self::Oversize(reason) => ("oversize", Some(reason)),
             Self::Unsent(reason) => ("unsent", Some(reason)),
             Self::Down(reason) => ("down", Some(reason)),
             Self::Running => ("running", None),
@@ -61,7 +63,7 @@ impl Outcome {
                 Ok(Head { status: "later", .. }) => "later",
                 _ => "error",
             },
-            Self::Error(_) => "error",
+            Self::Error(_) | Self::Oversize(_) => "error",
             Self::Unsent(_) | Self::Down(_) | Self::Running => "handler_down",
         }
     }
@@ -121,9 +123,43 @@ pub(crate) fn settings_of(row: &Row) -> (Duration, Option<usize>) {
     (timeout, row.get::<_, Option<i32>>("calls").and_then(|calls| calls.try_into().ok()))
 }
 
-/// Why the handler is down, if the error shows that. A timeout concerns only its jobs.
-pub(crate) fn outage(error: &RequestError) -> Option<String> {
-    (error.is_down() && !matches!(error, RequestError::TimedOut(_))).then(|| describe(error, false))
+/// A call without work. It has the members that handlers read in all calls.
+pub(crate) fn probe(namespace: &str, now_ms: u64) -> Call {
+    let id = random_id("probe");
+    let body = json!({
+        "id": id, "type": "probe", "time": now_ms, "namespace": namespace, "topic": "",
+        "client": "", "payload": {},
+    });
+    Call { id, kind: "probe", body: body.to_string().into(), needs_body: false }
+}
+
+const fn status_of(error: &RequestError) -> Option<u16> {
+    match error {
+        RequestError::Status(status) | RequestError::RetryAfter { status, .. } => Some(*status),
+        _ => None,
+    }
+}
+
+/// Whether the handler is down. A proxy fails in the same way for an outage and for a call that
+/// crashes its worker, so only a probe can tell them apart.
+pub(crate) async fn is_down(
+    error: &RequestError,
+    probe: impl Future<Output = Result<Bytes, RequestError>>,
+) -> bool {
+    let is_broken = |error: &RequestError| matches!(error, RequestError::Broken(_));
+    if matches!(status_of(error), Some(502 | 503)) {
+        probe.await.is_err_and(|it| it.is_down() && !is_broken(&it))
+    } else if is_broken(error) {
+        // A proxy for TCP closes each connection.
+        probe.await.is_err_and(|it| is_broken(&it))
+    } else {
+        matches!(error, RequestError::Unreachable(_))
+    }
+}
+
+/// Why the queue should slow down. A 504 may be an outage, which then costs fewer attempts.
+pub(crate) fn outage(error: &RequestError, is_down: bool) -> Option<String> {
+    (is_down || status_of(error) == Some(504)).then(|| describe(error, false))
 }
 
 fn describe(error: &RequestError, is_job: bool) -> String {
@@ -133,8 +169,12 @@ fn describe(error: &RequestError, is_job: bool) -> String {
         RequestError::Invalid(_) => r#"check the address, and answer {"status": "done"}"#,
         other => other.advice(),
     };
-    // PostgreSQL would refuse all results for one zero byte.
-    format!("{error}; {advice}").replace('\0', "")
+    storable(&format!("{error}; {advice}"))
+}
+
+/// PostgreSQL would refuse all results for one zero byte.
+fn storable(text: &str) -> String {
+    text.replace('\0', "\u{fffd}")
 }
 
 fn of_event(answer: &RawValue, version: i64, ticket: &Ticket) -> Outcome {
@@ -150,18 +190,18 @@ fn of_event(answer: &RawValue, version: i64, ticket: &Ticket) -> Outcome {
         ),
         Ok(_) => Outcome::Event(format!(r#"{{"version":{version},"answer":{answer}}}"#)),
         Err(what) => Outcome::Error(match serde_json::from_str(answer.get()) {
-            Ok(Failure { status, error }) if status == "failed" => error.replace('\0', ""),
+            Ok(Failure { status, error }) if status == "failed" => storable(&error),
             _ => describe(&RequestError::Invalid(what), false),
         }),
     }
 }
 
-/// One outcome for each call of a request. `was_down` refers to the time before the request.
+/// One outcome for each call of a request.
 pub(crate) fn outcomes(
     answer: &Result<Bytes, RequestError>,
     tickets: &[Ticket],
     is_list: bool,
-    was_down: bool,
+    is_down: bool,
 ) -> Vec<Outcome> {
     let (calls, is_job) = (tickets.len(), tickets.iter().all(|it| it.version.is_none()));
     let of_job = |answer: &RawValue| match serde_json::from_str(answer.get()) {
@@ -181,10 +221,11 @@ pub(crate) fn outcomes(
     {
         Ok(answers) => return answers.into_iter().zip(tickets).map(read).collect(),
         Err(error @ RequestError::Unreachable(_)) => Outcome::Unsent(describe(&error, is_job)),
-        Err(error) => match outage(&error) {
-            Some(reason) if was_down => Outcome::Down(reason),
-            _ => Outcome::Error(describe(&error, is_job)),
-        },
+        Err(error) if is_down => Outcome::Down(describe(&error, is_job)),
+        Err(error @ RequestError::TooLong) if calls == 1 => {
+            Outcome::Oversize(describe(&error, is_job))
+        }
+        Err(error) => Outcome::Error(describe(&error, is_job)),
     };
     vec![failure; calls]
 }
@@ -193,32 +234,45 @@ pub(crate) fn outcomes(
 mod tests {
     use std::time::Duration;
 
+    use futures_util::FutureExt as _;
     use waxwing_webhook::RequestError;
 
-    use super::{Ticket, outcomes};
+    use super::{Ticket, is_down, outcomes};
 
     #[test]
     fn only_requests_to_working_handlers_count_as_attempts() {
         let tickets =
             [Ticket { job: 1, text: String::new(), version: None, has_reserved_name: false }];
         let body = |text: &'static str| Ok(text.into());
-        for (answer, was_down, expected) in [
-            (body(r#"{"status": "done", "effects": []}"#), false, "done"),
-            (body(r#"{"status": "done", "effects": [1]}"#), false, "answer"),
-            (body(r#"["done", null]"#), false, "answer"),
-            (body(""), false, "answer"),
-            (body("<html>"), true, "error"),
-            (Err(RequestError::Unreachable(String::new())), false, "unsent"),
-            (Err(RequestError::Status(503)), false, "error"),
-            (Err(RequestError::Status(503)), true, "down"),
-            (Err(RequestError::Status(500)), true, "error"),
-            (Err(RequestError::TimedOut(Duration::ZERO)), true, "error"),
+        let status = |status| Err(RequestError::Status(status));
+        let broken = || Err(RequestError::Broken(String::new()));
+        let unreachable = || Err(RequestError::Unreachable(String::new()));
+        let timed_out = || Err(RequestError::TimedOut(Duration::ZERO));
+        let paused = || Err(RequestError::RetryAfter { status: 503, pause: Duration::ZERO });
+        for (answer, probed, expected) in [
+            (body(r#"{"status": "done", "effects": []}"#), None, "done"),
+            (body(r#"{"status": "done", "effects": [1]}"#), None, "answer"),
+            (body(r#"["done", null]"#), None, "answer"),
+            (body(""), None, "answer"),
+            (body("<html>"), None, "error"),
+            (unreachable(), None, "unsent"),
+            (status(502), Some(status(503)), "down"),
+            (status(502), Some(timed_out()), "down"),
+            (paused(), Some(paused()), "down"),
+            (broken(), Some(broken()), "down"),
+            (broken(), Some(unreachable()), "error"),
+            (status(502), Some(body("")), "error"),
+            (status(502), Some(broken()), "error"),
+            (status(503), Some(status(500)), "error"),
+            (status(504), None, "error"),
+            (status(500), None, "error"),
+            (timed_out(), None, "error"),
+            (Err(RequestError::TooLong), None, "oversize"),
         ] {
-            assert_eq!(
-                outcomes(&answer, &tickets, false, was_down)[0].columns().0,
-                expected,
-                "{answer:?}"
-            );
+            let probe = async { probed.clone().expect("this answer needs no probe") };
+            let down = answer.as_ref().is_err_and(|it| is_down(it, probe).now_or_never().unwrap());
+            let outcome = outcomes(&answer, &tickets, false, down).remove(0);
+            assert_eq!(outcome.columns().0, expected, "{answer:?}, {probed:?}");
         }
     }
 }

@@ -37,7 +37,9 @@ const WAITING_MAX: usize = 10_000;
 const WAITING_BYTES_MAX: usize = 64 << 20;
 /// Each event is a subtransaction, and PostgreSQL gets slower with more than 64 of them.
 const BATCH_MAX: usize = 60;
-const SEND_ALL: &str = "SELECT * FROM waxwing._send_all($1, $2, $3, $4, $5, $6, $7)";
+const STORE: &str = "SELECT * FROM waxwing._store_events($1, $2, $3, $4, $5, $6, $7)";
+const OVERSIZE: &str = "the event has changed nothing, because the new state or an effect exceeds \
+                        256 KiB; store less, and run `waxwing state show` for the details";
 
 /// An event that is stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -53,6 +55,16 @@ enum Source {
     /// A `leave`, with the id of its call.
     Leave(String),
     Request,
+}
+
+impl Source {
+    const fn name(&self) -> &'static str {
+        match self {
+            Self::Page => "page",
+            Self::Leave(_) => "leave",
+            Self::Request => "request",
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -230,6 +242,10 @@ impl StateStore for Dispatcher {
                 (Some(answer), _) => Answer::read(&answer).map_err(|_| HandlerError::NoAnswer),
                 (None, Some("busy")) => Err(HandlerError::StateBusy),
                 (None, Some("down")) => Err(HandlerError::Down),
+                (None, Some("oversize")) => Err(HandlerError::Refused {
+                    code: "payload_too_large",
+                    message: OVERSIZE.into(),
+                }),
                 (None, _) => Err(HandlerError::NoAnswer),
             }
         })
@@ -292,20 +308,19 @@ async fn store(shared: &Shared, batch: Vec<Unstored>) {
     let (topics, bodies) = (texts(|it| Some(&it.topic)), texts(|it| Some(&it.body)));
     let onces = texts(|it| if let Source::Leave(id) = &it.source { Some(id) } else { None });
     let replies_to = texts(|it| it.reply_to.as_deref());
-    let are_requests: Vec<bool> = batch.iter().map(|it| it.source == Source::Request).collect();
+    let sources = texts(|it| Some(it.source.name()));
     let left = |it: &Unstored| (it.since + START_WITHIN).since(now).as_secs_f64();
-    let seconds: Vec<_> =
-        batch.iter().map(|it| (it.source == Source::Page).then(|| left(it))).collect();
+    let seconds: Vec<_> = batch.iter().map(left).collect();
     let arguments: [Argument<'_>; 7] = [
         (&namespaces, Type::TEXT_ARRAY),
         (&topics, Type::TEXT_ARRAY),
         (&bodies, Type::TEXT_ARRAY),
-        (&are_requests, Type::BOOL_ARRAY),
+        (&sources, Type::TEXT_ARRAY),
         (&onces, Type::TEXT_ARRAY),
         (&replies_to, Type::TEXT_ARRAY),
         (&seconds, Type::FLOAT8_ARRAY),
     ];
-    let rows = shared.database.rows(SEND_ALL, &arguments).await;
+    let rows = shared.database.rows(STORE, &arguments).await;
     shared.new_jobs.notify_one();
     for (at, event) in batch.into_iter().enumerate() {
         let stored = rows.as_ref().map_err(Clone::clone).and_then(|rows| read(&rows[at]));
@@ -313,13 +328,16 @@ async fn store(shared: &Shared, batch: Vec<Unstored>) {
     }
 }
 
-/// Reads a row of `waxwing._send_all`.
+/// Reads a row of `waxwing._store_events`.
 fn read(row: &Row) -> Result<Stored, DatabaseError> {
-    if let Some(state) = row.get("error_state") {
-        return Err(DatabaseError::of_state(state, row.get("error_text"), row.get("error_hint")));
+    let outcome: &str = row.get("outcome");
+    if outcome == "refused" {
+        let [state, text, hint] = ["error_state", "error_text", "error_hint"].map(|it| row.get(it));
+        return Err(DatabaseError::of_state(state, text, hint));
     }
+    let reply = (outcome == "answered").then(|| row.get("earlier_reply"));
     Ok(Stored {
-        event: SentEvent { id: row.get("event_id"), reply: row.get("earlier_reply") },
-        will_reply: row.get("will_reply"),
+        event: SentEvent { id: row.get("event_id"), reply },
+        will_reply: outcome == "awaited",
     })
 }

@@ -21,7 +21,7 @@ use waxwing_runtime::supervise::Task;
 use waxwing_webhook::{Call, Health, Request};
 
 use crate::DatabaseError;
-use crate::calls::{Outcome, Ticket, call_of, outage, outcomes, settings_of};
+use crate::calls::{Outcome, Ticket, call_of, is_down, outage, outcomes, probe, settings_of};
 use crate::connection::Argument;
 use crate::dispatcher::{POLL_MAX, POLL_MIN, RETRY_PAUSE, Shared};
 use crate::schema::VERSION;
@@ -371,14 +371,23 @@ impl Rounds {
 
     fn send(&mut self, name: &QueueName, request: Request, tickets: Vec<Ticket>, is_list: bool) {
         self.running.extend(tickets.iter().cloned());
-        let was_down = self.outages.get(name).is_some_and(|outage| outage.health.is_down());
         let (deps, name, ended) = (&self.shared.deps, name.clone(), self.ended.clone());
-        let (sent, shutdown) = (deps.transport.send(request), deps.supervisor.shutdown().clone());
+        let (transport, handler, clock) =
+            (deps.transport.clone(), request.handler.clone(), deps.clock);
+        let (sent, shutdown) = (transport.send(request), deps.supervisor.shutdown().clone());
         deps.supervisor.spawn_unlisted(Task::HandlerCalls, async move {
             let Some(answer) = shutdown.run_until_cancelled(sent).await else { return };
-            let outcomes = outcomes(&answer, &tickets, is_list, was_down);
+            let probed = async {
+                let calls = [probe(&name.namespace, clock.unix_ms())];
+                transport.send(Request::of(handler, &calls, clock.unix_ms(), is_list)).await
+            };
+            let decided = async {
+                if let Err(error) = &answer { is_down(error, probed).await } else { false }
+            };
+            let Some(is_down) = shutdown.run_until_cancelled(decided).await else { return };
+            let outcomes = outcomes(&answer, &tickets, is_list, is_down);
             let results = tickets.into_iter().zip(outcomes).collect();
-            let outage = answer.as_ref().err().and_then(outage);
+            let outage = answer.as_ref().err().and_then(|error| outage(error, is_down));
             // Without a receiver, the tickets end and the jobs run again.
             let _ = ended.send(Ended { name, outage, results }).await;
         });

@@ -114,7 +114,7 @@ impl Connections {
             return Ok(Bytes::new());
         }
         body.map_err(|error| match error {
-            BodyError::TooLong => RequestError::Invalid("is longer than 1 MiB".to_owned()),
+            BodyError::TooLong => RequestError::TooLong,
             BodyError::Compressed(name) => {
                 RequestError::Invalid(format!("must not be compressed, but uses {name}"))
             }

@@ -66,6 +66,8 @@ pub enum RequestError {
     /// Like `Status`, with the header `Retry-After`.
     #[error("the answer has the status {status}, and requests a pause of {} s", pause.as_secs())]
     RetryAfter { status: u16, pause: Duration },
+    #[error("the answer is longer than 1 MiB")]
+    TooLong,
     #[error("the answer {0}")]
     Invalid(String),
 }
@@ -76,7 +78,7 @@ impl RequestError {
         match self {
             Self::Unreachable(_) | Self::TimedOut(_) | Self::Broken(_) => true,
             Self::Status(status) | Self::RetryAfter { status, .. } => matches!(status, 502..=504),
-            Self::Invalid(_) => false,
+            Self::TooLong | Self::Invalid(_) => false,
         }
     }
 
@@ -87,7 +89,7 @@ impl RequestError {
             Self::TimedOut(_) => "timeout",
             Self::Broken(_) => "broken",
             Self::Status(_) | Self::RetryAfter { .. } => "status",
-            Self::Invalid(_) => "invalid",
+            Self::TooLong | Self::Invalid(_) => "invalid",
         }
     }
 
@@ -126,6 +128,7 @@ impl RequestError {
             Self::Status(_) => {
                 "look at the log of the application, and answer with the status 200, also to refuse a client"
             }
+            Self::TooLong => "answer with less data, or allow fewer calls in a request",
             Self::Invalid(_) => {
                 r#"check the address, and answer with JSON, such as {} or {"status": "error", "response": {"reason": "members only"}}"#
             }
