@@ -49,7 +49,8 @@ export async function answerState(
   const state = copy({ ...definition.state, ...(call.state as Values | null) });
   const before = JSON.stringify(state);
   const answer: StateAnswer = {};
-  const result = await runBlocking(call, () => run(contextOf(definition, call, state, answer, fail)));
+  const context = contextOf(definition, call, state, answer, fail);
+  const result = await runBlocking(call, () => run(context));
   if (isRefusal(result)) return { status: 'error', response: result.response };
   if (returnsState(result, state, before)) {
     fail('has returned a new state', 'change `state` in place, and return nothing');
