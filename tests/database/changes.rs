@@ -3,6 +3,8 @@
 //! A channel receives changes in order. So a test shows that a change was not sent by expecting a
 //! later one next.
 
+mod versions;
+
 use cluster_tests::browser::{Browser, sign_token};
 use cluster_tests::cli;
 use cluster_tests::postgres::{Postgres, Sql};
@@ -46,9 +48,13 @@ const TABLES: &str = r#"
     CALL create_table('todos');"#;
 
 async fn database() -> Postgres {
+    database_with(&waxwing_database::migration_sql()).await
+}
+
+async fn database_with(schema: &str) -> Postgres {
     let postgres = Postgres::start_empty().await;
     let sql = postgres.connect().await;
-    for statements in [ROLES, &waxwing_database::migration_sql(), TABLES] {
+    for statements in [ROLES, schema, TABLES] {
         sql.run(statements).await;
     }
     postgres
@@ -56,7 +62,10 @@ async fn database() -> Postgres {
 
 /// Returns an application, and a session of the role `shop`.
 async fn start() -> (App, Sql) {
-    let postgres = database().await;
+    start_with(database().await).await
+}
+
+async fn start_with(postgres: Postgres) -> (App, Sql) {
     let (url, shop) = (postgres.url_of("node", "node"), postgres.connect().await);
     shop.run("SET ROLE shop").await;
     (Box::pin(App::with(postgres, &url)).await, shop)
@@ -199,17 +208,19 @@ async fn changes_have_supabase_frames_and_commit_order() {
     (numbered[0]["id"], numbered[1]["id"]) = (1.into(), 2.into());
     assert_eq!(ann.subscribe(bindings).await, json!({"postgres_changes": numbered}));
     shop.run("BEGIN; INSERT INTO todos VALUES (9, 'ann'); ROLLBACK").await;
-    shop.run(
-        "INSERT INTO todos VALUES (2, 'bob', 'b', 's'), (1, 'ann', 'a', 's');
-         UPDATE todos SET title = 'b'; DELETE FROM todos",
-    )
-    .await;
+    let mut statements = [
+        "INSERT INTO todos VALUES (2, 'bob', 'b', 's'), (1, 'ann', 'a', 's')",
+        "UPDATE todos SET title = 'b'",
+        "DELETE FROM todos",
+    ]
+    .into_iter();
     let row = |title| json!({"id": 1, "author": "ann", "title": title});
     for (ids, mut expected) in [
         (json!([1]), json!({"type": "INSERT", "record": row("a")})),
         (json!([1]), json!({"type": "UPDATE", "record": row("b"), "old_record": {"id": 1}})),
         (json!([1, 2]), json!({"type": "DELETE", "old_record": {"id": 1}})),
     ] {
+        shop.run(statements.next().unwrap()).await;
         let change = ann.change().await;
         let time = change["data"]["commit_timestamp"].as_str().unwrap();
         assert_eq!(time.replace(char::is_numeric, "0"), "0000-00-00T00:00:00.000Z");

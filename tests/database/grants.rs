@@ -65,8 +65,8 @@ async fn role_reaches_only_its_namespaces() {
                      AND has_function_privilege(oid, 'EXECUTE') ORDER BY proname";
     assert_eq!(
         shop.column(functions).await.join(" "),
-        "changed delete_watches enqueue extend finish publish read_change read_row realtime_send \
-         row_changed send store_roles store_watch take unwatch watch"
+        "changed delete_roles delete_watches enqueue extend finish publish read_change read_row \
+         realtime_send row_changed send store_roles store_watch take unwatch watch"
     );
     let tables = "SELECT relname FROM pg_class WHERE relnamespace = 'waxwing'::regnamespace \
                   AND has_table_privilege(oid, 'SELECT, INSERT, UPDATE, DELETE, TRIGGER')";

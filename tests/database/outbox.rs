@@ -1,5 +1,6 @@
 //! Tests of `waxwing.publish` and `waxwing.watch`.
 
+use cluster_tests::postgres::Postgres;
 use serde_json::{Value, json};
 
 use crate::app::{App, Key, assert_contains};
@@ -98,4 +99,38 @@ async fn watch_publishes_changed_rows() {
 
     let error = sql.error("SELECT waxwing.watch('orders', 'orders:{tenant}')").await;
     assert_contains(error, &["WX400", "no column 'tenant'"]);
+}
+
+#[tokio::test]
+async fn settings_of_writer_change_no_json() {
+    let postgres = Postgres::start().await;
+    let sql = postgres.connect().await;
+    // The cast shows the locale for `money`. A machine may have no locale with another currency.
+    sql.run(
+        "CREATE TYPE locale AS ENUM ('money'); CREATE ROLE reader;
+         CREATE FUNCTION shown(locale) RETURNS json RETURN to_json(current_setting('lc_monetary'));
+         CREATE CAST (locale AS json) WITH FUNCTION shown;
+         CREATE TABLE samples AS SELECT now(), daterange(current_date, NULL), interval '1 day 2 h',
+           0.1::float8 + 0.2 AS sum, bytea 'a', 'shown'::regproc, locale 'money';
+         SELECT waxwing.watch('samples', 'samples', roles => '{reader}');
+         UPDATE samples SET sum = sum",
+    )
+    .await;
+    let forms = "SELECT count(DISTINCT concat(payload::jsonb - 'time', old)) FROM waxwing.outbox";
+    for (name, value) in [
+        ("TimeZone", "Asia/Tokyo"),
+        ("DateStyle", "German, DMY"),
+        ("IntervalStyle", "iso_8601"),
+        ("extra_float_digits", "0"),
+        ("bytea_output", "escape"),
+        ("quote_all_identifiers", "on"),
+        ("search_path", "other"),
+        ("lc_monetary", "POSIX"),
+    ] {
+        sql.run(&format!("BEGIN; SET LOCAL {name} = '{value}'")).await;
+        sql.run("UPDATE public.samples SET sum = sum").await;
+        assert_eq!(sql.text(&format!("SELECT current_setting('{name}')")).await, value);
+        sql.run("COMMIT").await;
+        assert_eq!(sql.text(forms).await, "2", "one form for each kind of watch, with {name}");
+    }
 }

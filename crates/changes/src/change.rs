@@ -13,6 +13,9 @@ use crate::ChangesError;
 use crate::binding::Operation;
 use crate::table::Table;
 
+/// The limit of `waxwing.read_row`.
+const ROW_BYTES_MAX: usize = 1 << 20;
+
 #[derive(Debug)]
 pub(crate) struct Change<'a> {
     /// The place of the table in the feed.
@@ -22,14 +25,17 @@ pub(crate) struct Change<'a> {
     /// The new row, or the deleted one.
     pub(crate) row: Row<'a>,
     /// The old row of an update, if clients may receive more of it than the new row shows.
-    pub(crate) before: Option<Row<'a>>,
+    /// For a `removal`, the new row.
+    pub(crate) other: Option<Row<'a>>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Row<'a> {
     values: Vec<&'a RawValue>,
     /// A literal of the table's type.
     pub(crate) record: String,
+    /// The check uses only its key, and selects the row again.
+    pub(crate) is_looked_up: bool,
 }
 
 #[derive(Deserialize)]
@@ -58,9 +64,27 @@ impl<'a> Change<'a> {
             serde_json::from_slice(message).map_err(|_| ChangesError::Lost)?;
         let read = |row| Row::read(row, table).ok_or_else(|| table.changed());
         let (new, mut old) = (new.map(read).transpose()?, old.map(read).transpose()?);
+        let new = new.map(|row| Row { is_looked_up: table.looks_up, ..row });
         let row = new.or_else(|| old.take()).ok_or(ChangesError::Lost)?;
-        let before = old.filter(|old| table.has_old_rows || !old.has_key_of(&row, table));
-        Ok(Self { table: at, operation, time, row, before })
+        let other = old.filter(|old| table.has_old_rows || !old.has_key_of(&row, table));
+        Ok(Self { table: at, operation, time, row, other })
+    }
+
+    /// The deletion of the old key, if this update has changed the key. It is for the clients whose
+    /// look-up of the new key finds nothing. They would otherwise keep the old row for ever.
+    pub(crate) fn removal(&self) -> Option<Self> {
+        let row = self.other.as_ref().filter(|_| self.row.is_looked_up)?.clone();
+        Some(Self { operation: Operation::Delete, row, other: Some(self.row.clone()), ..*self })
+    }
+
+    /// This change with the newer version of its row that a look-up has found.
+    pub(crate) fn with_version(&self, json: &'a str, table: &Table) -> Result<Self, ChangesError> {
+        if json.len() > ROW_BYTES_MAX {
+            return Err(ChangesError::RowTooLarge);
+        }
+        let json = serde_json::from_str(json).map_err(|_| ChangesError::Lost)?;
+        let row = Row::read(WrittenRow { json, text: String::new() }, table);
+        Ok(Self { row: row.ok_or_else(|| table.changed())?, other: self.other.clone(), ..*self })
     }
 
     /// The member `data` with these columns.
@@ -72,7 +96,7 @@ impl<'a> Change<'a> {
                 shown.map(|at| format!("{}:{}", name(*at), row.values[*at])).collect();
             format!("{{{}}}", members.join(","))
         };
-        let old = match &self.before {
+        let old = match self.other.as_ref().filter(|_| self.operation == Operation::Update) {
             None => object(&self.row, table.has_old_rows),
             Some(before) if sees_before => object(before, table.has_old_rows),
             Some(before) if before.has_key_of(&self.row, table) => object(before, false),
@@ -106,11 +130,11 @@ impl<'a> Row<'a> {
         if values.len() != json.len() {
             None
         } else if order.is_sorted() {
-            Some(Self { values, record: text })
+            Some(Self { values, record: text, is_looked_up: false })
         } else {
             // A partition can have its columns in another order.
             let record = reordered(&text, &order).filter(|_| table.is_partitioned)?;
-            Some(Self { values, record })
+            Some(Self { values, record, is_looked_up: false })
         }
     }
 

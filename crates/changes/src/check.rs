@@ -1,5 +1,6 @@
 //! The calls to PostgreSQL: what a role sees of tables, and which rows a token may see.
 
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 use waxwing_base::types::Namespace;
 
+use crate::change::Row;
 use crate::feed::FeedKey;
 use crate::table::Table;
 use crate::{ChangesError, Shared};
@@ -26,18 +28,30 @@ pub(crate) struct Check {
     filters: Arc<[Arc<str>]>,
 }
 
-/// Rows by their numbers, which begin at 1 and rise.
+/// Rows by their numbers, which begin at 1.
 #[derive(Debug, Default)]
 pub(crate) struct Visible {
+    /// In rising order.
     pub(crate) rows: Vec<usize>,
     /// The rows that also pass each filter.
     pub(crate) filters: Vec<Vec<usize>>,
+    /// The versions that replace rows which have changed again.
+    pub(crate) newer: HashMap<usize, Version>,
+}
+
+/// A row as a look-up has found it.
+#[derive(Debug)]
+pub(crate) struct Version {
+    /// Its number in `Visible::filters`.
+    pub(crate) number: usize,
+    pub(crate) json: Arc<str>,
 }
 
 #[derive(Deserialize)]
 struct Checked {
     table: Option<Table>,
     viewers: Option<Vec<ViewerResult>>,
+    versions: Option<Vec<String>>,
     error: Option<String>,
 }
 
@@ -46,8 +60,27 @@ struct Checked {
 struct ViewerResult {
     rows: Vec<usize>,
     filters: Vec<Vec<usize>>,
+    changed: Vec<usize>,
+    newer: Vec<usize>,
     reason: Option<String>,
     error: String,
+}
+
+impl Visible {
+    pub(crate) fn has(&self, number: usize) -> bool {
+        self.rows.binary_search(&number).is_ok() || self.newer.contains_key(&number)
+    }
+}
+
+impl ViewerResult {
+    fn visible(self, versions: &HashMap<usize, Arc<str>>) -> Option<Visible> {
+        let Self { mut rows, filters, changed, newer, .. } = self;
+        let version =
+            |(row, number)| Some((row, Version { number, json: versions.get(&number)?.clone() }));
+        let newer = changed.into_iter().zip(newer).map(version).collect::<Option<_>>()?;
+        rows.sort_unstable();
+        Some(Visible { rows, filters, newer })
+    }
 }
 
 impl Check {
@@ -65,10 +98,12 @@ impl Check {
         !self.filters.is_empty()
     }
 
-    fn json(&self, rows: &[usize]) -> String {
+    fn json(&self, numbers: &[usize], all: &[&Row<'_>]) -> String {
+        let (keys, rows): (Vec<usize>, Vec<usize>) =
+            numbers.iter().partition(|number| all[**number - 1].is_looked_up);
         let (claims, filters) =
             (json!(self.claims.as_deref().unwrap_or("{}")), self.filters.join(","));
-        format!(r#"{{"claims":{claims},"rows":{rows:?},"filters":[{filters}]}}"#)
+        format!(r#"{{"claims":{claims},"rows":{rows:?},"keys":{keys:?},"filters":[{filters}]}}"#)
     }
 }
 
@@ -103,16 +138,25 @@ pub(crate) async fn run(
     shared: &Shared,
     feed: &FeedKey,
     table: usize,
-    records: &[&str],
+    rows: &[&Row<'_>],
     viewers: &[(&Check, &[usize])],
 ) -> Result<Vec<Result<Visible, ChangesError>>, ChangesError> {
-    let is_join = records.is_empty();
+    let is_join = rows.is_empty();
+    let records: Vec<&str> = rows.iter().map(|row| &*row.record).collect();
     let (table, records) = (&feed.tables[table], json!(records).to_string());
     let (mut results, mut slow) = (Vec::with_capacity(viewers.len()), 0);
+    // Each call may return the same versions.
+    let mut known = HashSet::<Arc<str>>::new();
+    let mut share = |json: String| {
+        let json = known.get(&*json).cloned().unwrap_or_else(|| json.into());
+        known.insert(json.clone());
+        json
+    };
     while results.len() < viewers.len() && slow < SLOW_MAX {
         let next = viewers[results.len()..].iter().take(VIEWERS_MAX);
-        let listed: Vec<String> = next.clone().map(|(check, rows)| check.json(rows)).collect();
-        let request = format!(r#"{{"rows":{records},"viewers":[{}]}}"#, listed.join(","));
+        let listed: Vec<String> = next.clone().map(|(check, own)| check.json(own, rows)).collect();
+        let (looks_up, listed) = (table.looks_up, listed.join(","));
+        let request = format!(r#"{{"rows":{records},"looks_up":{looks_up},"viewers":[{listed}]}}"#);
         let arguments = [feed.namespace.as_str(), &feed.role, &table.id.to_string(), &request];
         let _permit = if feed.has_patterns && !is_join { shared.side_permit().await } else { None };
         let checked: Checked = shared.call("changes_check", &arguments).await?;
@@ -122,16 +166,18 @@ pub(crate) async fn run(
         let Some(answered) = checked.viewers.filter(|answered| !answered.is_empty()) else {
             return Err(ChangesError::PolicyFailed(checked.error.unwrap_or_default()));
         };
-        for ((check, _), ViewerResult { rows, filters, reason, error }) in next.zip(answered) {
-            results.push(match reason.as_deref() {
-                None => Ok(Visible { rows, filters }),
-                Some("invalid_filter") => Err(ChangesError::InvalidFilter(error)),
+        let versions = checked.versions.into_iter().flatten().map(&mut share);
+        let versions = (rows.len() + 1..).zip(versions).collect();
+        for ((check, _), result) in next.zip(answered) {
+            results.push(match result.reason.as_deref() {
+                None => result.visible(&versions).ok_or(ChangesError::Lost),
+                Some("invalid_filter") => Err(ChangesError::InvalidFilter(result.error)),
                 Some("policy_slow") => {
                     slow += 1;
                     shared.note_slow(table.id, feed.has_patterns, check.claims.as_ref());
                     Err(ChangesError::PolicySlow)
                 }
-                Some(_) => Err(ChangesError::PolicyFailed(error)),
+                Some(_) => Err(ChangesError::PolicyFailed(result.error)),
             });
         }
     }

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use waxwing_runtime::metrics::names;
 
-use crate::change::Change;
+use crate::binding::Operation;
+use crate::change::{Change, Row};
 use crate::check::{self, Check, Visible};
 use crate::feed::Feed;
 use crate::listeners::{Listener, ListenerId};
@@ -34,17 +35,20 @@ struct Wanted {
 /// The rows and checks of one table in a batch.
 #[derive(Default)]
 struct TableChecks<'a> {
-    records: Vec<&'a str>,
+    records: Vec<&'a Row<'a>>,
     places: HashMap<Check, usize>,
     /// The numbers of the rows that each check needs.
     rows: Vec<Vec<usize>>,
     results: Vec<Result<Visible, ChangesError>>,
 }
 
-/// The results of `Change::data` in a batch, by the change's place and the other arguments.
+/// The place of a change, the newer version of its row, and the arguments of `Change::data`.
+type DataKey<'a> = (usize, Option<&'a str>, &'a [usize], bool);
+
+/// The results of `Change::data` in a batch.
 #[derive(Default)]
 struct Encoded<'a> {
-    data: HashMap<(usize, &'a [usize], bool), String>,
+    data: HashMap<DataKey<'a>, String>,
     bytes: usize,
 }
 
@@ -52,22 +56,22 @@ impl Delivery<'_> {
     pub(crate) async fn deliver(&self, changes: &[Change<'_>]) -> Result<(), ChangesError> {
         let mut wanted = self.wanted(changes).await;
         let mut tables: HashMap<usize, TableChecks<'_>> = HashMap::new();
-        // The number of each change's row. Its old row has the next one.
+        // The number of each change's row. Its other row has the next one.
         let mut numbers = Vec::with_capacity(changes.len());
-        for Change { table, row, before, .. } in changes {
+        for Change { table, row, other, .. } in changes {
             let records = &mut tables.entry(*table).or_default().records;
             numbers.push(records.len() + 1);
-            records.extend(std::iter::once(row).chain(before).map(|row| &*row.record));
+            records.extend(std::iter::once(row).chain(other));
         }
         for Wanted { listener, changes: of_listener, checks } in wanted.values_mut() {
             for (at, _) in of_listener {
-                let Change { table, before, .. } = &changes[*at];
+                let Change { table, other, .. } = &changes[*at];
                 let of_table = tables.entry(*table).or_default();
                 let place = *checks.entry(*table).or_insert_with(|| {
                     let filters = listener.filters[*table].clone();
                     of_table.place(Check::new(&self.feed.key, *table, &listener.claims(), filters))
                 });
-                of_table.rows[place].extend(numbers[*at]..=numbers[*at] + before.iter().count());
+                of_table.rows[place].extend(numbers[*at]..=numbers[*at] + other.iter().count());
             }
         }
         for (at, table) in &mut tables {
@@ -76,7 +80,7 @@ impl Delivery<'_> {
         let mut encoded = Encoded::default();
         for wanted in wanted.values() {
             if let Err(error) = self.send(wanted, changes, &numbers, &tables, &mut encoded) {
-                wanted.listener.end(error);
+                wanted.listener.end(&error);
             }
             share_processor().await;
         }
@@ -119,28 +123,40 @@ impl Delivery<'_> {
         numbers: &[usize],
         tables: &'a HashMap<usize, TableChecks<'_>>,
         encoded: &mut Encoded<'a>,
-    ) -> Result<(), &'a ChangesError> {
+    ) -> Result<(), ChangesError> {
         let (mut out, mut count) = (Vec::new(), 0);
         for (at, places) in of_listener {
             let (change, number) = (&changes[*at], numbers[*at]);
-            let visible = tables[&change.table].results[checks[&change.table]].as_ref()?;
-            if visible.rows.binary_search(&number).is_err() {
+            let result = &tables[&change.table].results[checks[&change.table]];
+            let visible = result.as_ref().map_err(Clone::clone)?;
+            let sees_other = change.other.is_some() && visible.has(number + 1);
+            // A client that finds the new key receives the update, and needs no removal.
+            if !visible.has(number) || (sees_other && change.operation == Operation::Delete) {
                 continue;
             }
+            let (table, version) =
+                (&self.feed.key.tables[change.table], visible.newer.get(&number));
+            let (number, json) = version.map_or((number, None), |it| (it.number, Some(&*it.json)));
+            let newer = json.map(|json| change.with_version(json, table)).transpose()?;
+            let change = newer.as_ref().unwrap_or(change);
+            // A match with only the written version would reveal its value.
+            let still_equals = |(column, value): &(usize, String)| {
+                newer.is_none()
+                    || change.row.plain_value(*column).as_deref() == Some(value.as_str())
+            };
             let passes = |filter: &Arc<str>| {
                 let mut results = listener.filters[change.table].iter().zip(&visible.filters);
                 results.any(|(checked, rows)| checked == filter && rows.contains(&number))
             };
             let selectors = places.iter().map(|place| &listener.selectors[*place]);
+            let selectors = selectors.filter(|it| it.equal.as_ref().is_none_or(still_equals));
             let mut selectors: Vec<_> =
                 selectors.filter(|it| it.filter.as_ref().is_none_or(passes)).collect();
             selectors.sort_by_key(|selector| &selector.columns);
-            let sees_before = change.before.is_some() && visible.rows.contains(&(number + 1));
             for selectors in selectors.chunk_by(|one, next| one.columns == next.columns) {
-                let (table, columns) =
-                    (&self.feed.key.tables[change.table], &*selectors[0].columns);
-                let encode = || change.data(table, columns, sees_before);
-                let data = encoded.get((*at, columns, sees_before), encode);
+                let columns = &*selectors[0].columns;
+                let encode = || change.data(table, columns, sees_other);
+                let data = encoded.get((*at, json, columns, sees_other), encode);
                 listener.put(&selectors.iter().map(|it| it.id).collect::<Vec<_>>(), data, &mut out);
                 count += 1;
                 if out.len() >= PART_BYTES && !listener.send(std::mem::take(&mut out)) {
@@ -162,7 +178,7 @@ async fn share_processor() {
 }
 
 impl<'a> Encoded<'a> {
-    fn get(&mut self, key: (usize, &'a [usize], bool), encode: impl FnOnce() -> String) -> &str {
+    fn get(&mut self, key: DataKey<'a>, encode: impl FnOnce() -> String) -> &str {
         if self.bytes > ENCODED_BYTES_MAX {
             *self = Self::default();
         }

@@ -11,6 +11,10 @@ pub enum ChangesError {
     NotWatched { table: String, role: String },
     #[error("the role {role:?} may not read {table}; grant it SELECT, and USAGE on the schema")]
     Forbidden { table: String, role: String },
+    #[error(
+        "{table} has row security, but no primary key that the role {role:?} may read; add the key, or grant SELECT on its columns"
+    )]
+    NoReadableKey { table: String, role: String },
     #[error("{0}; correct the filter or select of the channel")]
     InvalidFilter(String),
     #[error("a policy of the table has failed: {0}; correct it, or grant the role what it needs")]
@@ -40,7 +44,7 @@ impl ChangesError {
     pub const fn code(&self) -> &'static str {
         match self {
             Self::NotWatched { .. } => "not_watched",
-            Self::Forbidden { .. } => "forbidden",
+            Self::Forbidden { .. } | Self::NoReadableKey { .. } => "forbidden",
             Self::InvalidFilter(_) => "invalid_filter",
             Self::PolicyFailed(_) => "policy_failed",
             Self::PolicySlow => "policy_slow",

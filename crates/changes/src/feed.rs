@@ -143,11 +143,11 @@ impl Running {
             let payloads: Vec<&[u8]> = messages.iter().map(|(payload, _)| payload).collect();
             for payload in payloads {
                 match Change::read(payload, at, &self.feed.key.tables[at]) {
-                    Ok(change) => changes.push(change),
+                    Ok(change) => changes.extend(change.removal().into_iter().chain([change])),
                     Err(error) => return delivery.deliver(&changes).await.and(Err(error)),
                 }
                 bytes += payload.len();
-                if changes.len() == CHANGES_MAX || bytes >= BYTES_MAX {
+                if changes.len() >= CHANGES_MAX || bytes >= BYTES_MAX {
                     delivery.deliver(&changes).await?;
                     (changes, bytes) = (Vec::new(), 0);
                 }

@@ -13,6 +13,8 @@
 //!
 //! - A channel receives each change in order, or it ends.
 //! - A row reaches a channel only after a check of this row with the channel's role and claims.
+//! - With `Table::looks_up`, a channel receives a row as its user's SELECT returns it. Of a deleted
+//!   or old row, it receives only the key.
 //! - Without such channels, this crate has no task and no connection.
 
 mod binding;
@@ -119,7 +121,7 @@ impl Viewer {
 
 impl Changes {
     pub fn new(deps: ChangesDeps) -> Self {
-        let database = Database::new(deps.dispatcher.address());
+        let database = deps.dispatcher.new_pool();
         let (feeds, join_turns, slow, next_log) = Default::default();
         let side_calls = Semaphore::new(SIDE_CALLS_MAX);
         Self(Arc::new(Shared { deps, database, feeds, side_calls, join_turns, slow, next_log }))

@@ -13,6 +13,7 @@ use crate::filter::{Condition, Operator};
 
 /// The result of `waxwing._describe`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Deserialize)]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts from the catalog")]
 pub(crate) struct Table {
     /// The id of its watch.
     pub(crate) id: i64,
@@ -21,7 +22,9 @@ pub(crate) struct Table {
     /// Changes whenever the triggers may have missed a row.
     triggers: String,
     pub(crate) has_policies: bool,
-    /// `REPLICA IDENTITY FULL`
+    /// The check reads each new row again, by its primary key and as the user.
+    pub(crate) looks_up: bool,
+    /// `REPLICA IDENTITY FULL`, and no look-ups.
     pub(crate) has_old_rows: bool,
     pub(crate) is_partitioned: bool,
     pub(crate) columns: Vec<Column>,
@@ -68,6 +71,7 @@ pub(crate) fn selectors(
         let (named, before) = (tables.iter().enumerate().filter(is_named), selectors.len());
         for (at, table) in named.clone() {
             if table.columns.iter().any(|column| column.is_readable) {
+                table.check_key(role)?;
                 selectors.push(table.selector(id, at, binding)?);
             }
         }
@@ -92,6 +96,16 @@ pub(crate) fn filters(selectors: &[Selector], table: usize) -> Arc<[Arc<str>]> {
 impl Table {
     pub(crate) fn changed(&self) -> ChangesError {
         ChangesError::TableChanged(format!("{}.{}", self.schema, self.name))
+    }
+
+    /// Fails if the role can't do the look-ups.
+    fn check_key(&self, role: &str) -> Result<(), ChangesError> {
+        let mut key = self.columns.iter().filter(|column| column.is_key).peekable();
+        if !self.looks_up || (key.peek().is_some() && key.all(|column| column.is_readable)) {
+            return Ok(());
+        }
+        let table = format!("{}.{}", self.schema, self.name);
+        Err(ChangesError::NoReadableKey { table, role: role.to_owned() })
     }
 
     fn selector(&self, id: usize, at: usize, binding: &Binding) -> Result<Selector, ChangesError> {

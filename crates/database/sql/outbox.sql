@@ -28,10 +28,11 @@ $$;
 
 -- The first trigger of a watch. It has only the writer's rights, because `to_json` runs the casts
 -- of the table's owner. It reads no JSON, so no value of a row can make the write fail. The
--- argument is the topic.
+-- argument is the topic. The end of changes.sql adds the settings for the format of values.
 CREATE OR REPLACE FUNCTION waxwing.read_change()
 RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
+  currency text := set_config('lc_monetary', NULL, true);
   new_row text := to_json(NEW);
   old_row text := to_json(OLD);
   too_large boolean := greatest(octet_length(new_row), octet_length(old_row)) > 1048576;
@@ -61,10 +62,14 @@ DECLARE
   w waxwing.watches;
 BEGIN
   SELECT * INTO w FROM waxwing.watches WHERE id = TG_ARGV[0]::bigint;
-  IF NOT FOUND OR parts[3] IS NULL THEN
+  IF NOT FOUND THEN
+    PERFORM waxwing._warn_of_lost_watch(TG_RELID);
+    RETURN NULL;
+  ELSIF parts[3] IS NULL THEN
     RETURN NULL;
   ELSIF w.relation <> TG_RELID THEN
     IF w.relation NOT IN (SELECT pg_partition_ancestors(TG_RELID)) THEN
+      PERFORM waxwing._warn_of_lost_watch(TG_RELID);
       RETURN NULL;
     END IF;
   END IF;
@@ -117,12 +122,13 @@ BEGIN
   RETURN watch;
 END $$;
 
-DROP FUNCTION IF EXISTS waxwing.watch(regclass, text, text[], text);
+DROP FUNCTION IF EXISTS waxwing.watch(regclass, text, text[], text),
+  waxwing.watch(regclass, text, text[], text, text[]);
 
 -- With `topic`, rows go to topics. With `roles`, they go to `postgres_changes`; see changes.sql.
 CREATE OR REPLACE FUNCTION waxwing.watch(
   relation regclass, topic text DEFAULT NULL, columns text[] DEFAULT NULL,
-  namespace text DEFAULT NULL, roles text[] DEFAULT NULL
+  namespace text DEFAULT NULL, roles text[] DEFAULT NULL, leak_hidden_versions boolean DEFAULT false
 ) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
   watch bigint;
@@ -132,6 +138,9 @@ BEGIN
   IF topic IS NULL AND (roles IS NULL OR columns IS NOT NULL) THEN
     RAISE EXCEPTION USING ERRCODE = 'WX400', MESSAGE = 'the watch has no topic',
       HINT = 'give it a topic, or only roles; GRANT SELECT limits the columns of a role';
+  ELSIF leak_hidden_versions AND roles IS NULL THEN
+    RAISE EXCEPTION USING ERRCODE = 'WX400', MESSAGE = 'leak_hidden_versions needs roles',
+      HINT = 'give the watch roles, or remove the option; a topic receives every version of a row';
   END IF;
   -- The triggers of a row run in the order of their names.
   IF topic IS NOT NULL THEN
@@ -140,7 +149,7 @@ BEGIN
     EXECUTE format(command, 'waxwing_' || watch || '_store', relation, 'changed', watch);
   END IF;
   IF roles IS NOT NULL THEN
-    SELECT waxwing.store_roles(relation, roles, namespace) INTO watch;
+    SELECT waxwing.store_roles(relation, roles, namespace, leak_hidden_versions) INTO watch;
     IF roles = '{}' THEN
       command := 'DROP TRIGGER IF EXISTS %I ON %s';
     END IF;
@@ -167,10 +176,17 @@ DECLARE
   watch text;
 BEGIN
   FOR watch IN SELECT waxwing.delete_watches(relation, topic)::text
-    UNION ALL SELECT 'roles_' || waxwing.store_roles(relation, NULL, NULL) WHERE topic IS NULL
+    UNION ALL SELECT 'roles_' || waxwing.delete_roles(relation) WHERE topic IS NULL
   LOOP
     EXECUTE format('DROP TRIGGER IF EXISTS %I ON %s', 'waxwing_' || watch || '_read', relation);
     EXECUTE format('DROP TRIGGER IF EXISTS %I ON %s', 'waxwing_' || watch || '_store', relation);
+  END LOOP;
+  -- A dump without data has the triggers, and not their watches.
+  FOR watch IN SELECT tgname FROM pg_trigger t JOIN pg_proc p ON p.oid = t.tgfoid
+    WHERE topic IS NULL AND tgrelid = relation AND tgparentid = 0
+      AND p.pronamespace = 'waxwing'::regnamespace
+  LOOP
+    EXECUTE format('DROP TRIGGER %I ON %s', watch, relation);
   END LOOP;
 END $$;
 

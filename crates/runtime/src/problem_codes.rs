@@ -104,6 +104,12 @@ problem_codes! {
     TOPIC_BLOCKED = Warning "topic_blocked",
         "An event of a topic with state has failed, and waits for its next attempt. The topic's later events wait behind it.",
         "Run `waxwing state show TOPIC` for the error. Correct the handler and run `waxwing job retry ID`, or drop the event with `waxwing job cancel ID`.";
+    WATCH_UNSAFE = Warning "watch_unsafe",
+        "A watched table has row security, but no primary key. Its users may receive values that were removed before they got access.",
+        "Give the table a primary key. To accept the risk instead, call `waxwing.watch` with `leak_hidden_versions => true`.";
+    RESTORE_INCOMPLETE = Warning "restore_incomplete",
+        "The database lacks rights, owners or watches, as after a restore from a dump without them.",
+        "Run `waxwing database migrate`. It repairs rights and owners, and prints the other steps.";
     OUTBOX_LATE = Warning "outbox_late",
         "A message has been in the database's outbox for 30 seconds or more.",
         "Look at the end of the dispatcher's log. `waxwing status` names this node.";

@@ -80,6 +80,27 @@ pub(super) struct DatabaseOverview {
     /// The queues of topics with state whose handler is down.
     #[serde(default)]
     pub outages: Vec<UnservedQueue>,
+    #[serde(default)]
+    pub unsafe_watches: Vec<UnsafeWatch>,
+    #[serde(default)]
+    pub restore_steps: Vec<RestoreStep>,
+}
+
+/// A right, owner or watch that a restored database lacks.
+#[derive(Debug, Clone, Default, Deserialize)]
+pub(super) struct RestoreStep {
+    pub subject: String,
+    pub message: String,
+    pub hint: String,
+}
+
+/// A watch that sends rows as they were written, in spite of row security.
+#[derive(Debug, Clone, Deserialize)]
+pub(super) struct UnsafeWatch {
+    pub namespace: String,
+    pub table: String,
+    /// `no_primary_key`, or `leak_hidden_versions` if the table's owner accepts the risk.
+    pub reason: String,
 }
 
 /// A topic with state whose first event has failed, and waits for its next attempt.
@@ -211,6 +232,11 @@ pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>
         all.extend(overview.outages.iter().map(|queue| unserved(queue, false)));
     }
     all.extend(overview.blocked_topics.iter().map(blocked));
+    let watches = overview.unsafe_watches.iter();
+    all.extend(watches.filter(|watch| watch.reason == "no_primary_key").map(without_key));
+    for RestoreStep { subject, message, hint } in &overview.restore_steps {
+        all.push(problem(codes::RESTORE_INCOMPLETE, subject, message.clone(), hint.as_str()));
+    }
     if let Some(age) = overview.outbox_oldest_seconds.filter(|age| *age >= OUTBOX_LATE_S) {
         let message = format!("a message has waited in the outbox for {}", lasting(age));
         let hint = match &overview.dispatcher {
@@ -242,6 +268,16 @@ fn blocked(blocked: &BlockedTopic) -> DetectedProblem {
         blocked.show_command()
     );
     let found = problem(codes::TOPIC_BLOCKED, &format!("{namespace} {topic}"), message, hint);
+    DetectedProblem { namespace: namespace.clone(), ..found }
+}
+
+fn without_key(UnsafeWatch { namespace, table, .. }: &UnsafeWatch) -> DetectedProblem {
+    let message = format!(
+        "the watch of {} in the namespace {namespace} is unsafe: users may receive values that were removed before they got access",
+        quoted(table)
+    );
+    let hint = "give the table a primary key";
+    let found = problem(codes::WATCH_UNSAFE, &format!("{namespace} {table}"), message, hint);
     DetectedProblem { namespace: namespace.clone(), ..found }
 }
 

@@ -3,7 +3,9 @@
 use waxwing_database::{DatabaseError, UnservedQueue};
 
 use super::{codes, healthy, report};
-use crate::database::{BlockedTopic, DatabaseInputs, DatabaseOverview, OpenTransaction};
+use crate::database::{
+    BlockedTopic, DatabaseInputs, DatabaseOverview, OpenTransaction, RestoreStep, UnsafeWatch,
+};
 use crate::inputs::StatusInputs;
 
 /// Node `b` dispatches. The oldest outbox row and the oldest transaction have these ages.
@@ -36,6 +38,20 @@ pub(super) fn blocked() -> DatabaseInputs {
     DatabaseInputs { overview: Some(overview), ..DatabaseInputs::default() }
 }
 
+pub(super) fn unsafe_watch(reason: &str) -> DatabaseInputs {
+    let watch =
+        UnsafeWatch { namespace: "shop".into(), table: "logs".into(), reason: reason.into() };
+    let overview = DatabaseOverview { unsafe_watches: vec![watch], ..DatabaseOverview::default() };
+    DatabaseInputs { overview: Some(overview), ..DatabaseInputs::default() }
+}
+
+pub(super) fn restored() -> DatabaseInputs {
+    let step =
+        RestoreStep { hint: "run `waxwing database migrate`".into(), ..RestoreStep::default() };
+    let overview = DatabaseOverview { restore_steps: vec![step], ..DatabaseOverview::default() };
+    DatabaseInputs { overview: Some(overview), ..DatabaseInputs::default() }
+}
+
 /// The other inputs are from before the error.
 pub(super) fn failing() -> DatabaseInputs {
     let (message, hint) = ("connection refused".into(), "start PostgreSQL".into());
@@ -58,6 +74,9 @@ fn database_faults_are_reported_as_their_problems() {
         (outage(false), &["warning queue_unserved"]),
         (outage(true), &[]),
         (blocked(), &["warning topic_blocked"]),
+        (unsafe_watch("no_primary_key"), &["warning watch_unsafe"]),
+        (unsafe_watch("leak_hidden_versions"), &[]),
+        (restored(), &["warning restore_incomplete"]),
         (failing(), &["error database_failing"]),
     ] {
         let inputs = inputs(database);

@@ -136,6 +136,8 @@ fn all() -> Vec<DetectedProblem> {
         found(|inputs| inputs.database = Some(database::failing())),
         found(|inputs| inputs.database = Some(database::unserved())),
         found(|inputs| inputs.database = Some(database::blocked())),
+        found(|inputs| inputs.database = Some(database::restored())),
+        found(|inputs| inputs.database = Some(database::unsafe_watch("no_primary_key"))),
         found(|inputs| inputs.database = Some(database::with_ages(60.0, 600.0))),
         certificate(13),
         certificate(-1),
