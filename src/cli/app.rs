@@ -73,7 +73,7 @@ struct SourceArgs {
 
 pub(super) fn run(args: &AppArgs, globals: &Globals) -> anyhow::Result<()> {
     match &args.command {
-        AppCommand::Prepare { dir } => Deployment(dir.clone()).prepare(),
+        AppCommand::Prepare { dir } => Deployment(dir.clone()).prepare(globals),
         AppCommand::Env(source) => {
             let value = source.derive(globals)?.expose();
             if globals.wants_json() {

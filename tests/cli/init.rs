@@ -178,6 +178,35 @@ fn existing_deployment_gets_no_new_secret() {
 }
 
 #[test]
+fn each_deployment_gets_and_keeps_its_name() {
+    let mut names = vec!["prod".to_owned()];
+    for (platform, file, before_name) in [
+        ("compose", "compose.yaml", "WAXWING_CLUSTER_NAME: "),
+        ("systemd --hosts a,b,c", "b.toml", "[cluster]\nname = \""),
+        ("kubernetes", "nodes.yaml", "WAXWING_CLUSTER_NAME, value: "),
+    ] {
+        let folder = Folder::named("shop");
+        let name_without = |deleted: &[&str]| {
+            for name in deleted {
+                fs::remove_file(folder.path.join("waxwing-deploy").join(name)).unwrap();
+            }
+            folder.ok(&format!("init --for {platform} --domain live.example.com"));
+            let text = folder.read(&format!("waxwing-deploy/{file}"));
+            let rest = text.split_once(before_name).unwrap().1;
+            rest.split(['"', ' ', '\n']).next().unwrap().to_owned()
+        };
+        let name = name_without(&[]);
+        assert!(!names.contains(&name), "{name}");
+        assert_eq!(name_without(&[file, "variables.env"]), name);
+        assert_eq!(name_without(&[file, "addresses.toml"]), name);
+        // Release 0.2.0 recorded no name.
+        folder.write(VARIABLES, "APP_URL=https://example.com\n");
+        assert_eq!(name_without(&[file, "addresses.toml"]), "prod");
+        names.push(name);
+    }
+}
+
+#[test]
 fn variables_of_production_are_required_and_plain() {
     let folder = Folder::named("shop");
     folder.run(COMPOSE).expect_error(0, "Set APP_URL in waxwing-deploy/variables.env");

@@ -18,8 +18,10 @@ use waxwing_rights::apps::{self, Apps};
 use waxwing_rights::derive::ClusterSecret;
 use waxwing_runtime::tls::DerivedAuthority;
 
+use crate::cli::Globals;
 use crate::cli::edit::replace;
 use crate::cli::failure::Hinted;
+use crate::cli::output::print_notice;
 
 pub(crate) const FOLDER: &str = "waxwing-deploy";
 pub(crate) const RECORD: &str = "addresses.toml";
@@ -35,6 +37,8 @@ pub(crate) struct Deployment(pub(crate) PathBuf);
 pub(crate) struct Record {
     /// The flags of `waxwing init`.
     pub(crate) options: String,
+    /// The name that `waxwing init` gave the cluster. Release 0.2.0 did not record it.
+    pub(crate) cluster: Option<String>,
     pub(crate) grpc: Vec<String>,
     pub(crate) http: Vec<String>,
     pub(crate) pages: Vec<String>,
@@ -132,7 +136,7 @@ impl Deployment {
     }
 
     /// Checks all files, and then writes the folder `applied`.
-    pub(super) fn prepare(&self) -> anyhow::Result<()> {
+    pub(super) fn prepare(&self, globals: &Globals) -> anyhow::Result<()> {
         self.required_record()?;
         let Expanded { apps, values, missing } = self.expand()?;
         let variables_file = self.file(VARIABLES);
@@ -149,7 +153,11 @@ impl Deployment {
                 .map_err(|what| anyhow::anyhow!("{variables_file}: {name} {what}"))?;
             variables += &format!("{name}={value}\n");
         }
-        self.check_numbers(&apps?)?;
+        let apps = apps?;
+        for typo in apps.iter().flat_map(|app| app.typos()) {
+            print_notice(globals, &format!("warning: {}: {}", apps::FILE, typo.message));
+        }
+        self.check_numbers(&apps)?;
         let secrets = self.secrets()?;
         self.check_step(&secrets)?;
 

@@ -29,7 +29,7 @@ pub(super) struct Plan {
 
 impl Plan {
     /// The name and the text of each file.
-    pub(super) fn files(&self) -> Vec<(String, String)> {
+    pub(super) fn files(&self, cluster: &str) -> Vec<(String, String)> {
         let (mut files, script, upstreams) = match self.platform {
             Platform::Compose => (
                 vec![("compose.yaml".to_owned(), self.compose())],
@@ -47,7 +47,8 @@ impl Plan {
         };
         files.push(("Caddyfile".to_owned(), include_str!("templates/Caddyfile").to_owned()));
         files.push(("apply.sh".to_owned(), [include_str!("templates/apply.sh"), script].concat()));
-        let values: [(&str, &str); 6] = [
+        let values: [(&str, &str); 7] = [
+            ("cluster", cluster),
             ("domain", &self.domain),
             ("upstreams", &upstreams.join(" ")),
             ("hosts", &self.hosts.join(" ")),
@@ -58,9 +59,15 @@ impl Plan {
         files.into_iter().map(|(name, text)| (name, fill(&text, &values))).collect()
     }
 
-    pub(super) fn record(&self, options: String) -> Record {
+    pub(super) fn record(&self, options: String, cluster: String) -> Record {
         let pages = vec![format!("https://{}", self.domain)];
-        Record { options, grpc: self.for_backends(7400), http: self.for_backends(7402), pages }
+        Record {
+            options,
+            cluster: Some(cluster),
+            grpc: self.for_backends(7400),
+            http: self.for_backends(7402),
+            pages,
+        }
     }
 
     /// What the operator must do before the nodes can start.
@@ -141,6 +148,7 @@ impl Plan {
     fn kubernetes(&self) -> Vec<(String, String)> {
         let manifest = from(include_str!("../../../scripts/deploy/kubernetes.yaml"), "apiVersion");
         let nodes = with_sections(manifest, include_str!("templates/kubernetes-sections.yaml"));
+        let nodes = nodes.replace("CLUSTER_NAME, value: prod", "CLUSTER_NAME, value: {{cluster}}");
         let policy = if self.image.is_some() { "IfNotPresent" } else { "Never" };
         let nodes = fill(&nodes, &[("policy", policy)]);
         let head = "# Three Waxwing nodes. If pods have only IPv6 addresses, listen on [::], and put $(POD_IP)\n\

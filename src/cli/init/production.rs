@@ -9,17 +9,20 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::ValueEnum as _;
 use waxwing_base::dotenv;
-use waxwing_base::types::NodeName;
 use waxwing_base::types::address::check;
+use waxwing_base::types::{ClusterName, NodeName};
 use waxwing_config::apps::{read_apps, read_dotenv};
 use waxwing_rights::apps;
 
 use super::files::{PRIVATE, PUBLIC, SCRIPT, append, create, ignore, new_secret};
 use super::platforms::{Plan, Platform};
-use crate::cli::app::deployment::{self, Deployment, RECORD, SECRET, VARIABLES};
+use crate::cli::app::deployment::{self, Deployment, RECORD, Record, SECRET, VARIABLES};
 use crate::cli::failure::Hinted;
 use crate::cli::output::print_notice;
 use crate::cli::{Globals, Usage};
+
+/// The start of a line in `variables.env`. This file stays when the others are written again.
+const NAME_LINE: &str = "# Keep this line for waxwing init. The cluster's name is ";
 
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Production")]
@@ -84,6 +87,7 @@ pub(super) fn write(args: &ProductionArgs, plan: &Plan, globals: &Globals) -> an
         );
         return Err(Hinted { what, hint }.into());
     }
+    let cluster = cluster_name(&deployment, earlier.as_ref())?;
     std::fs::create_dir_all(&deployment.0).with_context(|| format!("create {folder}"))?;
 
     let mut created = Vec::new();
@@ -103,11 +107,12 @@ pub(super) fn write(args: &ProductionArgs, plan: &Plan, globals: &Globals) -> an
     if earlier.is_none() {
         add(SECRET, &format!("{}\n", new_secret()?), PRIVATE)?;
     }
-    for (name, text) in plan.files() {
+    let head = "# The values that the variables of waxwing.app.toml have here.";
+    add(VARIABLES, &format!("{NAME_LINE}{cluster}\n{head}\n"), PUBLIC)?;
+    for (name, text) in plan.files(&cluster) {
         add(&name, &text, if name == "apply.sh" { SCRIPT } else { PUBLIC })?;
     }
-    add(VARIABLES, "# The values that the variables of waxwing.app.toml have here.\n", PUBLIC)?;
-    add(RECORD, &plan.record(options).text()?, PUBLIC)?;
+    add(RECORD, &plan.record(options, cluster).text()?, PUBLIC)?;
 
     let notice = |text: &str| print_notice(globals, text);
     if created.is_empty() {
@@ -128,6 +133,20 @@ pub(super) fn write(args: &ProductionArgs, plan: &Plan, globals: &Globals) -> an
     notice("\nNext:");
     steps.iter().zip(1..).for_each(|(step, number)| notice(&format!("{number}. {step}")));
     Ok(())
+}
+
+/// A new name for a new deployment. An existing one keeps the name that its data has.
+fn cluster_name(deployment: &Deployment, earlier: Option<&Record>) -> anyhow::Result<String> {
+    let path = deployment.file(VARIABLES);
+    if earlier.is_none() && !path.exists() {
+        return Ok(format!("cluster-{:08x}", getrandom::u32().context("create a random name")?));
+    }
+    let variables = read_dotenv(&path).map_err(anyhow::Error::msg)?;
+    let noted = variables.lines().find_map(|line| line.strip_prefix(NAME_LINE));
+    // All deployments of release 0.2.0 have the same name.
+    let name = earlier.and_then(|it| it.cluster.as_deref()).or(noted).unwrap_or("prod");
+    let name = ClusterName::parse(name.trim());
+    Ok(name.with_context(|| format!("read {RECORD} and {}", path.display()))?.to_string())
 }
 
 /// Adds the values of `--set`, and a line for each variable without one. Returns what is left to do.

@@ -20,7 +20,7 @@ x-node: &node
 
 x-environment: &environment
   WAXWING_NODE_DATA_DIR: /var/lib/waxwing
-  WAXWING_CLUSTER_NAME: prod
+  WAXWING_CLUSTER_NAME: {{cluster}}
   WAXWING_CLUSTER_SEEDS: a:7401,b:7401,c:7401
   WAXWING_CLUSTER_EXPECT: "3"
   WAXWING_CLUSTER_SECRET_FILE: /etc/waxwing/cluster.secret
