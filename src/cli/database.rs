@@ -1,5 +1,6 @@
 //! The commands that connect to PostgreSQL, and to no node. This file has `waxwing database`.
 
+mod claim;
 mod cron;
 mod job;
 mod queue;
@@ -11,6 +12,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::json;
 use waxwing_base::types::Namespace;
 use waxwing_config::apps::read_apps;
@@ -22,6 +24,7 @@ use super::control::confirm;
 use super::output::{self, Object, counted, escape, line, print_notice};
 use super::{Globals, Usage};
 use crate::postgres::Installation;
+use claim::ClaimArgs;
 pub(super) use cron::CronArgs;
 use cron::Preview;
 pub(super) use job::JobArgs;
@@ -50,7 +53,10 @@ impl Source {
     /// Clap does not parse the URL, because its errors would show the password.
     fn open(&self) -> Result<Database, Usage> {
         let file = std::env::var_os("WAXWING_DATABASE_URL_FILE").filter(|path| !path.is_empty());
-        let url = match (self.database.clone().filter(|url| !url.is_empty()), file) {
+        let given = self.database.clone().filter(|url| !url.is_empty());
+        let is_of_dev = given.is_none() && file.is_none();
+        let parse = if is_of_dev { Address::parse_without_variables } else { Address::parse };
+        let url = match (given, file) {
             (Some(url), _) => Ok(url),
             (None, Some(file)) => read_private(file.as_ref()),
             (None, None) if Path::new(URL_FILE).exists() => read_public(URL_FILE.as_ref()),
@@ -58,7 +64,7 @@ impl Source {
                                  URL, or run `waxwing dev --database` in this folder"
                 .to_owned()),
         };
-        let address = Address::parse(url.map_err(Usage)?.trim());
+        let address = parse(url.map_err(Usage)?.trim());
         Ok(Database::new(&address.map_err(|what| Usage(format!("database URL: {what}")))?))
     }
 }
@@ -77,7 +83,11 @@ pub struct DatabaseArgs {
 #[derive(Debug, clap::Subcommand)]
 enum DatabaseCommand {
     /// Create or upgrade the schema, and apply the queues and cron entries of the app file.
+    ///
+    /// After a restore, this also repairs the rights and owners.
     Migrate(MigrateArgs),
+    /// Give the database, such as a copy, to a cluster with another name or secret.
+    Claim(ClaimArgs),
     /// Drop the schema with all its jobs, messages, states and triggers.
     Remove {
         /// Do not ask for confirmation if jobs or messages wait, or a topic has state.
@@ -97,6 +107,9 @@ struct MigrateArgs {
     /// The role's namespaces, such as tenant-*. Default: those of the only app, or `default`.
     #[arg(long, value_name = "PATTERNS", value_delimiter = ',', requires = "grant")]
     namespaces: Vec<String>,
+    /// Give the schema to the role that the nodes use, as after a restore without owners.
+    #[arg(long, value_name = "ROLE")]
+    owner: Option<String>,
     /// Print the SQL for the application's own migrations, and connect to no database.
     #[arg(long)]
     print: bool,
@@ -149,6 +162,7 @@ impl DatabaseArgs {
         }
         match &self.command {
             DatabaseCommand::Migrate(args) => migrate(args, &self.source, globals).await,
+            DatabaseCommand::Claim(args) => args.run(&self.source.open()?, globals).await,
             DatabaseCommand::Remove { yes } => remove(&self.source.open()?, *yes, globals).await,
             DatabaseCommand::Installation => {
                 Ok(line(&Installation::find(None)?.describe().to_string())?)
@@ -164,7 +178,8 @@ pub(super) async fn migrate_and_apply(
 ) -> anyhow::Result<()> {
     let previews = previews(apps)?;
     apply(database, &app_calls(apps)).await?;
-    for notice in previews.iter().filter_map(|(_, preview)| preview.notice.as_ref()) {
+    let warnings = restore_warnings(database).await?;
+    for notice in previews.iter().filter_map(|(_, it)| it.notice.as_ref()).chain(&warnings) {
         // If stderr is closed, the message can't be reported.
         let _ = writeln!(anstream::stderr().lock(), "{}", escape(notice));
     }
@@ -178,6 +193,21 @@ async fn apply(database: &Database, calls: &[Call]) -> anyhow::Result<bool> {
         call.run(database).await?;
     }
     Ok(changed)
+}
+
+/// What a restore has lost, and a migration can't repair.
+async fn restore_warnings(database: &Database) -> anyhow::Result<Vec<String>> {
+    #[derive(Deserialize)]
+    struct Step {
+        message: String,
+        hint: String,
+    }
+    let steps: Vec<Step> = read_answer(&database.json("restore_steps", &[]).await?)?;
+    Ok(steps.iter().map(|Step { message, hint }| format!("warning: {message}; {hint}")).collect())
+}
+
+fn read_answer<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
+    serde_json::from_str(text).context("read the answer of the database")
 }
 
 async fn migrate(args: &MigrateArgs, source: &Source, globals: &Globals) -> anyhow::Result<()> {
@@ -198,18 +228,28 @@ async fn migrate(args: &MigrateArgs, source: &Source, globals: &Globals) -> anyh
         let arguments = vec![role.clone(), json!(namespaces).to_string()];
         calls.push(Call { function: "allow", arguments });
     }
+    if let Some(role) = &args.owner {
+        facts.push(format!("the role {role} owns the schema"));
+        calls.push(Call { function: "set_owner", arguments: vec![role.clone()] });
+    }
     if args.print {
         line("-- Run these statements in one transaction.")?;
         line(migration_sql().trim_end())?;
         calls.iter().try_for_each(|call| line(&call.sql()))?;
     } else {
-        let changed = apply(&source.open()?, &calls).await?;
+        let database = source.open()?;
+        let changed = apply(&database, &calls).await?;
+        let warnings = restore_warnings(&database).await?;
         if globals.wants_json() {
-            output::json(&Object::default().with("changed", &changed))?;
+            let mut result = Object::default().with("changed", &changed);
+            if !warnings.is_empty() {
+                result = result.with("warnings", &warnings);
+            }
+            output::json(&result)?;
         }
         let state = if changed { "migrated" } else { "up to date" };
         print_notice(globals, &format!("the schema waxwing is {state}"));
-        facts.iter().for_each(|fact| print_notice(globals, fact));
+        facts.iter().chain(&warnings).for_each(|fact| print_notice(globals, fact));
     }
     for notice in previews.iter().filter_map(|(_, preview)| preview.notice.as_ref()) {
         print_notice(globals, notice);
@@ -291,8 +331,7 @@ fn is_no_schema(error: &anyhow::Error) -> bool {
 }
 
 async fn overview(database: &Database, namespace: Option<&str>) -> anyhow::Result<Overview> {
-    let text = database.json("overview", &[namespace]).await?;
-    serde_json::from_str(&text).context("read the answer of the database")
+    read_answer(&database.json("overview", &[namespace]).await?)
 }
 
 /// The namespace of `-n`. Without one, a list shows all namespaces.

@@ -33,6 +33,7 @@ use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{mpsc, watch};
 use waxwing_config::Host;
+use waxwing_database::Address;
 use waxwing_rights::handler::check_url;
 use waxwing_rights::key::KeyHash;
 use waxwing_rights::token::Claims;
@@ -123,7 +124,7 @@ pub(super) async fn run(args: &DevArgs) -> anyhow::Result<()> {
     let mut database = None;
     if let Some(url) = &args.database {
         let port = args.base_port.saturating_add(DATABASE_PORT_OFFSET);
-        let open = DevDatabase::open(url.as_deref(), port, app.as_ref().map(AppFile::apps));
+        let open = DevDatabase::open(url.as_deref(), port, app.as_ref());
         database = Some(Box::pin(open).await?);
     }
     let logs = Logs::create().context("make a directory for the logs")?;
@@ -135,6 +136,10 @@ pub(super) async fn run(args: &DevArgs) -> anyhow::Result<()> {
     let of_app = app.as_ref().map(|app| app.variables(logs.path())).transpose()?;
     let mut variables = of_app.unwrap_or_default();
     variables.extend(database.as_ref().map(DevDatabase::variable));
+    if args.database == Some(None) {
+        // The user's `PG*` variables describe another server.
+        variables.extend(Address::variable_names().map(|name| (name, "".into())));
+    }
     let environment = Environment { dev_token: random_token()?, variables };
     let mut cluster = Cluster::start(plan, logs, environment, &supervisor, Clock::new())?;
     let outcome =

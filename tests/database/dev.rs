@@ -53,6 +53,8 @@ impl Dev {
             .current_dir(folder)
             // A killed `dev` leaves its logs there.
             .env("TMPDIR", folder)
+            // These describe another server.
+.envs([("PGSSLMODE", "require"), ("PGSERVICE", "other"), ("PGPORT", "1,2")])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::inherit())
@@ -96,10 +98,14 @@ async fn own_server_keeps_data_and_ends_with_dev() {
     first.child.kill().await.unwrap();
     let is_free = |port: u16| std::net::TcpListener::bind(("127.0.0.1", port)).is_ok();
     until("the node has ended", async || (base_port..base_port + 5).all(is_free)).await;
+    // A new checkout has another secret.
+    fs::remove_file(project.file(".env")).unwrap();
     let mut second = Dev::start(project.0.path(), base_port).await;
     assert_eq!(second.url, first.url);
     let sql = Sql::connect(&second.url).await.unwrap();
     assert_eq!(sql.text("SELECT id FROM orders").await, "7");
+    sql.run("SELECT waxwing.publish('room:1', 'hi')").await;
+    sql.until("SELECT count(*) FROM waxwing.outbox", "0").await;
 
     assert!(is_listening());
     second.child.stdin.as_mut().unwrap().write_all(b"q\n").await.unwrap();

@@ -6,6 +6,7 @@ mod app;
 #[expect(dead_code, reason = "the tests of the target `node` use the rest")]
 #[path = "../node/backend.rs"]
 mod backend;
+mod binding;
 mod changes;
 mod commands;
 mod connections;
@@ -14,8 +15,10 @@ mod grants;
 mod http;
 mod isolation;
 mod jobs;
+mod joins;
 mod limits;
 mod outbox;
+mod restore;
 mod rounds;
 mod schema;
 mod state;

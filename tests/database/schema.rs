@@ -1,12 +1,13 @@
-//! Tests of the schema that need no node.
+//! Tests of the schema and its migrations.
 
 use std::path::Path;
 
+use cluster_tests::in_process::TestNode;
 use cluster_tests::postgres::{Postgres, Sql};
 use serde_json::json;
 use waxwing_database::{Address, Database, migration_sql};
 
-use crate::app::assert_contains;
+use crate::app::{App, Handler, assert_contains};
 
 const VERSION: &str = "SELECT version FROM waxwing.meta";
 
@@ -131,11 +132,48 @@ async fn migration_keeps_states_timers_and_role_watches() {
         assert_eq!(checked["viewers"], json!([{"rows": [2, 3], "filters": [[2]]}]));
 
         migrate(&postgres, &released).await;
-        assert_eq!((sql.json(show).await, sql.json(check).await), (state, checked));
+        assert_eq!(sql.json(show).await, state);
+        assert_eq!(sql.json(check).await["viewers"], checked["viewers"]);
         let call = sql.json(round).await;
         assert_eq!(json!([call["event"], call["state"], call["version"]]), json!(["second", 7, 1]));
         // PostgreSQL drops only a role that has no rights left.
         sql.run("SELECT waxwing.unwatch('notes'); DROP ROLE reader").await;
+    }
+}
+
+/// A job, a later job, a message, a changed row, and a state with a timer and an event.
+const WAITING_WORK: &str = r#"
+    SELECT waxwing.send('game:1', 'first');
+    SELECT waxwing._answer_event(j, '{"version": 0, "answer": {"state": ["first"],
+      "effects": [{"type": "timer", "event": "end", "after": "1h"}]}}') FROM waxwing.jobs j;
+    SELECT waxwing.send('game:1', 'second'), waxwing.publish('orders', 'note', '"kept"');
+    SELECT waxwing.job_add('default', 'mail', '[{"kind": "a"}, {"kind": "b", "after": "1h"}]');
+    CREATE TABLE orders (id int PRIMARY KEY); SELECT waxwing.watch('orders', 'orders');
+    INSERT INTO orders VALUES (6);"#;
+
+#[tokio::test]
+async fn node_finishes_work_from_before_the_migration() {
+    for (_, released) in released_schemas().into_iter().filter(|(version, _)| *version >= 2) {
+        let (postgres, handler) = (Postgres::start_empty().await, Handler::start());
+        let (sql, config) = (postgres.connect().await, handler.config("a", &postgres.url()));
+        sql.run(&released).await;
+        sql.run(WAITING_WORK).await;
+        sql.run(&format!("SELECT waxwing._lead('old', '{}', 0)", config.cluster.name)).await;
+        // The old node has the role until the subscriber is there.
+        sql.run("UPDATE waxwing.meta SET until = now() + '1 h'").await;
+        migrate(&postgres, &released).await;
+        let app = App { node: Box::pin(TestNode::ready(config)).await, handler, sql, postgres };
+        let mut events = app.subscribe(&["orders"]).await;
+        app.sql.run("INSERT INTO orders VALUES (7); SELECT waxwing._resign('old')").await;
+
+        for (event, payload) in [("note", "kept"), ("insert", r#""id":6"#), ("insert", r#""id":7"#)]
+        {
+            assert_contains(events.expect_event(event).await, &[payload]);
+        }
+        app.sql.until("SELECT count(*) FROM waxwing.jobs WHERE status <> 'done'", "2").await;
+        app.sql.run("UPDATE waxwing.jobs SET due = now() WHERE status = 'scheduled'").await;
+        assert_eq!(app.handler.until("mail", 2, "kind").await, ["a", "b"]);
+        app.sql.until("SELECT state FROM waxwing.states", r#"["first","second","end"]"#).await;
     }
 }
 

@@ -15,7 +15,11 @@ async fn send(node: &TestNode, line: &str, body: &str) -> (u16, Value) {
     (response.status, serde_json::from_str(&response.body).unwrap())
 }
 
-async fn until_status(node: &TestNode, what: &str, is_met: impl Fn(&Value) -> bool) -> Value {
+pub(crate) async fn until_status(
+    node: &TestNode,
+    what: &str,
+    is_met: impl Fn(&Value) -> bool,
+) -> Value {
     eventually(what, async || {
         let (_, status) = send(node, "GET /status", "").await;
         let seen = json!([status["database"], status["problems"]]).to_string();
@@ -24,7 +28,7 @@ async fn until_status(node: &TestNode, what: &str, is_met: impl Fn(&Value) -> bo
     .await
 }
 
-fn has_problem(status: &Value, code: &str) -> bool {
+pub(crate) fn has_problem(status: &Value, code: &str) -> bool {
     status["problems"].as_array().unwrap().iter().any(|problem| problem["code"] == code)
 }
 

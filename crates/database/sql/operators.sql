@@ -210,7 +210,8 @@ END $$;
 CREATE OR REPLACE FUNCTION waxwing.job_finish(in_namespace text, job_id text, request text)
 RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 BEGIN
-  PERFORM waxwing.job_show(in_namespace, job_id), waxwing._check_zero(request);
+  PERFORM waxwing.job_show(in_namespace, job_id);
+  request := waxwing._readable(request::json);
   PERFORM waxwing.finish(
     ltrim(job_id, 'job_event')::bigint, (request::json->>'ticket')::uuid, request::json);
   -- The right to a queue includes no right to a topic with state.
@@ -297,14 +298,19 @@ BEGIN
   RETURN '{}';
 END $$;
 
+CREATE OR REPLACE FUNCTION waxwing._check_role(role text) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = role) THEN
+    PERFORM waxwing._refuse(404, format('there is no role %L', role),
+      'check the name, or create it with CREATE ROLE');
+  END IF;
+END $$;
+
 -- Lets a role use these namespaces, and no others.
 CREATE OR REPLACE FUNCTION waxwing.allow(grantee text, patterns text)
 RETURNS json LANGUAGE plpgsql AS $$
 BEGIN
-  IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = grantee) THEN
-    PERFORM waxwing._refuse(404, format('there is no role %L', grantee),
-      'check the name, or create it with CREATE ROLE');
-  END IF;
+  PERFORM waxwing._check_role(grantee);
   PERFORM waxwing._check_name('namespace', replace(p, '*', 'x'))
   FROM json_array_elements_text(patterns::json) p;
   INSERT INTO waxwing.grants VALUES (grantee, array(SELECT json_array_elements_text(patterns::json)))
@@ -313,7 +319,8 @@ BEGIN
   EXECUTE format('GRANT EXECUTE ON FUNCTION waxwing.publish, waxwing.enqueue, waxwing.take, '
     'waxwing.extend, waxwing.finish, waxwing.watch, waxwing.unwatch, waxwing.store_watch, '
     'waxwing.delete_watches, waxwing.read_change, waxwing.changed, waxwing.send, '
-    'waxwing.store_roles, waxwing.read_row, waxwing.row_changed, waxwing.realtime_send TO %I', grantee);
+    'waxwing.store_roles, waxwing.delete_roles, waxwing.read_row, waxwing.row_changed, '
+    'waxwing.realtime_send TO %I', grantee);
   RETURN '{}';
 END $$;
 
@@ -353,6 +360,8 @@ RETURNS json LANGUAGE sql SET jit = off AS $$
       FROM (SELECT q FROM queues WHERE waxwing._is_state(q->>'name')) of_events,
         waxwing._outage(q->>'namespace', q->>'name') reason
       WHERE reason IS NOT NULL LIMIT 20),
+    'unsafe_watches', waxwing._unsafe_watches(in_namespace),
+    'restore_steps', CASE WHEN in_namespace IS NULL THEN waxwing.restore_steps() ELSE '[]' END,
     'oldest_transaction', (
       SELECT json_build_object('pid', pid, 'seconds', round(extract(epoch FROM now() - xact_start)))
       FROM pg_stat_activity
@@ -361,43 +370,3 @@ RETURNS json LANGUAGE sql SET jit = off AS $$
       ORDER BY xact_start LIMIT 1))
   FROM waxwing.meta m
 $$;
-
--- The role of a watch owns the function that `_as_role` names, and needs `_check_functions`.
-DO $$
-DECLARE
-  f record;
-BEGIN
-  FOR f IN SELECT oid, proname, proowner FROM pg_proc WHERE pronamespace = 'waxwing'::regnamespace
-  LOOP
-    EXECUTE CASE WHEN f.proname = waxwing._as_role(pg_get_userbyid(f.proowner))
-      THEN format('GRANT EXECUTE ON FUNCTION %s TO %s',
-        waxwing._check_functions(), f.proowner::regrole)
-      ELSE format('REVOKE ALL ON FUNCTION %s FROM PUBLIC', f.oid::regprocedure) END;
-  END LOOP;
-END $$;
-
--- Nodes call these functions with the owner's rights. A role that may create functions in the schema
--- public could otherwise overload the built-in ones that they use.
-DO $$
-DECLARE
-  entry regprocedure;
-BEGIN
-  FOR entry IN SELECT oid FROM pg_proc
-    WHERE pronamespace = 'waxwing'::regnamespace AND proname <> 'changes_check'
-      AND (proname !~ '^_' OR proname IN ('_round', '_send_all', '_next_messages', '_lead', '_resign',
-        '_advance_cron', '_run_round'))
-  LOOP
-    EXECUTE format('ALTER FUNCTION %s SET search_path = pg_catalog, pg_temp', entry);
-  END LOOP;
-END $$;
-
--- Roles with a grant also get the functions that this version adds.
-DO $$
-BEGIN
-  PERFORM waxwing.allow(g.role, to_json(g.namespaces)::text)
-  FROM waxwing.grants g JOIN pg_roles r ON r.rolname = g.role;
-END $$;
-
-SELECT set_config(name, current_setting('waxwing.' || name), true)
-FROM unnest('{lock_timeout,search_path}'::text[]) name
-WHERE current_setting('waxwing.lock_timeout', true) <> '';

@@ -16,7 +16,7 @@ BEGIN
   END IF;
 END $$;
 
--- The end of operators.sql restores these settings for the application's own migration.
+-- finish.sql restores these settings for the application's own migration.
 SELECT pg_catalog.set_config('waxwing.lock_timeout', pg_catalog.current_setting('lock_timeout'), true),
   pg_catalog.set_config('waxwing.search_path', pg_catalog.current_setting('search_path'), true);
 -- This is shorter than PostgreSQL's `deadlock_timeout`. So the migration gives way, and not the
@@ -190,6 +190,22 @@ BEGIN
   RAISE EXCEPTION USING ERRCODE = 'WX' || status, MESSAGE = what, HINT = next_step;
 END $$;
 
+CREATE OR REPLACE FUNCTION waxwing._meta() RETURNS waxwing.meta LANGUAGE plpgsql STABLE AS $$
+DECLARE
+  m waxwing.meta;
+BEGIN
+  SELECT * INTO m FROM waxwing.meta;
+  IF NOT FOUND THEN
+    PERFORM waxwing._refuse(503, 'the schema waxwing is empty, as after a dump without data',
+      'run: waxwing database migrate');
+  END IF;
+  RETURN m;
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._default_namespace() RETURNS text LANGUAGE sql STABLE AS $$
+  SELECT (waxwing._meta()).namespace
+$$;
+
 CREATE OR REPLACE FUNCTION waxwing._matches(namespace text, pattern text)
 RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
   SELECT namespace LIKE replace(replace(pattern, '_', '\_'), '*', '%')
@@ -267,7 +283,7 @@ BEGIN
   END IF;
   IF wanted IS NULL THEN
     wanted := coalesce((SELECT p FROM unnest(patterns) p WHERE p NOT LIKE '%*%' LIMIT 1),
-      (SELECT m.namespace FROM waxwing.meta m));
+      waxwing._default_namespace());
   END IF;
   PERFORM waxwing._check_name('namespace', wanted);
   IF NOT EXISTS (SELECT FROM unnest(patterns) p WHERE waxwing._matches(wanted, p)) THEN
@@ -288,34 +304,3 @@ BEGIN
     PERFORM pg_notify('waxwing', channel);
   END IF;
 END $$;
-
--- Makes `me` the dispatcher for 5 s, if `me` has the role or the role has been free for `wait` s.
-CREATE OR REPLACE FUNCTION waxwing._lead(me text, of_cluster text, wait float8)
-RETURNS boolean LANGUAGE plpgsql AS $$
-DECLARE
-  m waxwing.meta;
-BEGIN
-  SELECT * INTO m FROM waxwing.meta;
-  IF m.cluster <> of_cluster THEN
-    RAISE EXCEPTION USING ERRCODE = 'WXCLU',
-      MESSAGE = format('the database belongs to the cluster %s', m.cluster),
-      HINT = 'give this cluster its own database; after a rename, or in a copy, run in SQL: '
-        'UPDATE waxwing.meta SET cluster = NULL';
-  END IF;
-  IF wait IS NULL OR m.dispatcher <> me AND m.until + wait * interval '1 s' > now() THEN
-    RETURN false;
-  END IF;
-  UPDATE waxwing.meta SET cluster = of_cluster, dispatcher = me, until = now() + interval '5 s'
-  WHERE coalesce(cluster, of_cluster) = of_cluster
-    AND (dispatcher IS NULL OR dispatcher = me OR until + wait * interval '1 s' <= now());
-  RETURN FOUND;
-END $$;
-
-CREATE OR REPLACE FUNCTION waxwing._leads(me text) RETURNS boolean LANGUAGE plpgsql AS $$
-BEGIN
-  RETURN EXISTS (SELECT FROM waxwing.meta WHERE one AND dispatcher = me AND until > now());
-END $$;
-
-CREATE OR REPLACE FUNCTION waxwing._resign(me text) RETURNS void LANGUAGE sql AS $$
-  UPDATE waxwing.meta SET until = least(until, now()) WHERE dispatcher = me
-$$;

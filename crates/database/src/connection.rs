@@ -4,6 +4,7 @@
 //! server that is paused or read-only.
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use deadpool_postgres::{Client, Manager, Pool};
@@ -13,11 +14,9 @@ use tokio::time::timeout;
 use tokio_postgres::Row;
 use tokio_postgres::types::{ToSql, Type};
 
-use crate::{Address, DatabaseError};
+use crate::{Address, ClusterIdentity, DatabaseError};
 
 const CONNECTIONS_MAX: usize = 4;
-/// With several hosts, each try begins with a random one.
-const CONNECT_TRIES: u32 = 3;
 /// Time limit for getting a connection, and again for the answer.
 pub(crate) const CALL_TIME_MAX: Duration = Duration::from_secs(10);
 
@@ -25,7 +24,12 @@ pub(crate) type Argument<'a> = (&'a (dyn ToSql + Sync), Type);
 
 /// Connects when a call needs it. Cheap to clone.
 #[derive(Clone)]
-pub struct Database(Pool);
+pub struct Database {
+    pool: Pool,
+    try_time: Duration,
+    /// Absent for the commands of an operator, who may use any database.
+    cluster: Option<Arc<ClusterIdentity>>,
+}
 
 impl fmt::Debug for Database {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -37,10 +41,16 @@ impl Database {
     pub fn new(address: &Address) -> Self {
         let manager = Manager::new(address.config.clone(), address.tls.clone());
         let pool = Pool::builder(manager).max_size(CONNECTIONS_MAX).build();
-        Self(pool.expect("a pool without time limits needs no runtime"))
+        let pool = pool.expect("a pool without time limits needs no runtime");
+        Self { pool, try_time: address.try_time(), cluster: None }
     }
 
-    /// Calls a function of `sql/operators.sql`, and returns its JSON.
+    /// Makes all calls fail while the database belongs to another cluster.
+    pub(crate) fn only_for(self, cluster: &Arc<ClusterIdentity>) -> Self {
+        Self { cluster: Some(cluster.clone()), ..self }
+    }
+
+    /// Calls a function that takes text, as in `sql/operators.sql`, and returns its JSON.
     pub async fn json(
         &self,
         function: &'static str,
@@ -87,26 +97,41 @@ impl Database {
     }
 
     /// Returns the connection to the pool, unless it has failed.
-    fn settle(
+    fn settle<T>(
         &self,
         client: Client,
-        result: Result<Result<Vec<Row>, tokio_postgres::Error>, Elapsed>,
-    ) -> Result<Vec<Row>, DatabaseError> {
+        result: Result<Result<T, tokio_postgres::Error>, Elapsed>,
+    ) -> Result<T, DatabaseError> {
         let result = match result {
             Ok(result) => result.map_err(DatabaseError::from),
             Err(_) => Err(no_answer()),
         };
         if result.as_ref().is_err_and(|error| error.code == "database_down") {
             drop(Client::take(client));
-            self.0.retain(|_, _| false);
+            self.pool.retain(|_, _| false);
         }
         result
     }
 
     pub(crate) async fn client(&self) -> Result<Client, DatabaseError> {
-        for _ in 0..CONNECT_TRIES {
-            if let Ok(client) = timeout(CALL_TIME_MAX / CONNECT_TRIES, Box::pin(self.0.get())).await
-            {
+        let client = self.unchecked_client().await?;
+        // A new connection may lead to another database.
+        let is_new = Client::metrics(&client).recycle_count == 0;
+        let Some(cluster) = self.cluster.as_ref().filter(|it| is_new || it.is_check_due()) else {
+            return Ok(client);
+        };
+        let checked = timeout(CALL_TIME_MAX, Box::pin(cluster.check(&client))).await;
+        match checked {
+            Ok(Ok(())) => Ok(client),
+            Ok(Err(error)) => self.settle(client, Ok(Err(error))),
+            Err(late) => self.settle(client, Err(late)),
+        }
+    }
+
+    async fn unchecked_client(&self) -> Result<Client, DatabaseError> {
+        // With several hosts, each try begins with a random one.
+        for _ in 0..CALL_TIME_MAX.as_millis().div_ceil(self.try_time.as_millis()) {
+            if let Ok(client) = timeout(self.try_time, Box::pin(self.pool.get())).await {
                 return Ok(client?);
             }
         }

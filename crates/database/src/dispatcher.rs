@@ -14,8 +14,9 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tokio_postgres::AsyncMessage;
 use tokio_postgres::types::Type;
-use waxwing_base::types::{ClusterName, Time};
+use waxwing_base::types::Time;
 use waxwing_broker::Broker;
+use waxwing_config::Secret;
 use waxwing_membership::{MemberState, MembershipHandle};
 use waxwing_router::RouterHandle;
 use waxwing_runtime::log;
@@ -25,9 +26,9 @@ use waxwing_webhook::{Transport, random_id};
 use crate::connection::{Argument, CALL_TIME_MAX};
 use crate::events::Events;
 use crate::jobs::QueueName;
-use crate::{Address, Database, DatabaseError, cron, events, jobs, outbox};
+use crate::{Address, ClusterIdentity, Database, DatabaseError, cron, events, jobs, outbox};
 
-/// As in `waxwing._lead`.
+/// As in `waxwing._request_role`.
 const ROLE_TIME: Duration = Duration::from_secs(5);
 const TRY_INTERVAL: Duration = Duration::from_secs(1);
 const OVERVIEW_INTERVAL: Duration = Duration::from_secs(5);
@@ -37,15 +38,16 @@ const UNSERVED_MAX: usize = 100;
 /// The time between two polls doubles from the first to the second while there is no work.
 pub(crate) const POLL_MIN: Duration = Duration::from_millis(1);
 pub(crate) const POLL_MAX: Duration = Duration::from_millis(100);
-const LEAD: &str = "SELECT waxwing._lead($1, $2, $3) AS has_role,
-    (SELECT split_part(dispatcher, '/', 1) FROM waxwing.meta WHERE until > now()) AS dispatcher";
+const REQUEST_ROLE: &str = "SELECT waxwing._request_role($1, $2, $3, $4) AS has_role";
+const DISPATCHER: &str =
+    "SELECT split_part(dispatcher, '/', 1) AS name FROM waxwing.meta WHERE until > now()";
 /// Pause after a failed call to the database.
 pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]
 pub struct DispatcherDeps {
     pub address: Address,
-    pub cluster: ClusterName,
+    pub cluster: Arc<ClusterIdentity>,
     pub transport: Arc<dyn Transport>,
     pub broker: Broker,
     pub router: RouterHandle,
@@ -112,8 +114,8 @@ impl Dispatcher {
     pub fn start(deps: DispatcherDeps) -> Self {
         let shared = Arc::new(Shared {
             me: format!("{}/{}", deps.broker.node(), random_id("start")),
-            database: Database::new(&deps.address),
-            for_requests: Database::new(&deps.address),
+            database: Database::new(&deps.address).only_for(&deps.cluster),
+            for_requests: Database::new(&deps.address).only_for(&deps.cluster),
             deps,
             events: Events::default(),
             new_jobs: Notify::new(),
@@ -135,6 +137,16 @@ impl Dispatcher {
 
     pub fn address(&self) -> &Address {
         &self.0.deps.address
+    }
+
+    /// Further connections, for calls that must not delay others.
+    pub fn new_pool(&self) -> Database {
+        Database::new(self.address()).only_for(&self.0.deps.cluster)
+    }
+
+    /// Replaces the cluster secrets after a reload.
+    pub fn set_secrets(&self, secrets: &[Secret]) {
+        self.0.deps.cluster.set_secrets(secrets);
     }
 
     /// The connections for requests. Fails if the database is not for this node or cluster.
@@ -253,21 +265,34 @@ impl Shared {
         down > members.live_peers().count() + 1
     }
 
-    /// Checks the schema and the cluster. With `wait`, also requests the role if it has been free
-    /// for this time.
-    async fn request_role(&self, wait: Option<Duration>) -> Result<(), DatabaseError> {
-        self.database.check_schema().await?;
-        let (cluster, wait) = (self.deps.cluster.to_string(), wait.map(|it| it.as_secs_f64()));
-        let arguments: [Argument<'_>; 3] =
-            [(&self.me, Type::TEXT), (&cluster, Type::TEXT), (&wait, Type::FLOAT8)];
+    /// Learns which other node has the role.
+    async fn follow(&self) -> Result<(), DatabaseError> {
+        self.state.lock().until = None;
+        let rows = self.database.rows(DISPATCHER, &[]).await?;
+        self.state.lock().other = rows.first().and_then(|row| row.get("name"));
+        Ok(())
+    }
+
+    /// Keeps the role, or takes it if it has been free for the time `wait`.
+    async fn request_role(&self, wait: Duration) -> Result<(), DatabaseError> {
+        let cluster = &self.deps.cluster;
+        let (name, fingerprints, wait) =
+            (cluster.name.as_str(), cluster.fingerprints(), wait.as_secs_f64());
+        let arguments: [Argument<'_>; 4] = [
+            (&self.me, Type::TEXT),
+            (&name, Type::TEXT),
+            (&fingerprints, Type::TEXT_ARRAY),
+            (&wait, Type::FLOAT8),
+        ];
         let (had_role, sent) = (self.has_role(), self.deps.clock.now());
-        let rows = self.database.rows(LEAD, &arguments).await?;
-        let has_role = rows.first().is_some_and(|row| row.get("has_role"));
-        let other = rows.first().filter(|_| !has_role).and_then(|row| row.get("dispatcher"));
+        let rows = self.database.rows(REQUEST_ROLE, &arguments).await?;
+        if !rows.first().is_some_and(|row| row.get("has_role")) {
+            return self.follow().await;
+        }
         let mut state = self.state.lock();
-        (state.until, state.other) = (has_role.then(|| sent + ROLE_TIME), other);
+        (state.until, state.other) = (Some(sent + ROLE_TIME), None);
         drop(state);
-        if has_role && !had_role {
+        if !had_role {
             log::info!("this node is the dispatcher");
             self.new_jobs.notify_one();
             self.new_messages.notify_one();
@@ -297,8 +322,13 @@ async fn hold_role(shared: Arc<Shared>) {
         // Without the topic rules, the node would not know handlers and history.
         let may_try =
             broker.authenticator().missing_rules().is_none() && clock.now() >= rests_until;
-        let wait = may_try.then_some(if is_cut_off { ROLE_TIME } else { Duration::ZERO });
-        shared.note("role", shared.request_role(wait).await);
+        let wait = if is_cut_off { ROLE_TIME } else { Duration::ZERO };
+        let result = match shared.database.check_schema().await {
+            Ok(()) if may_try => shared.request_role(wait).await,
+            Ok(()) => shared.follow().await,
+            unusable => unusable,
+        };
+        shared.note("role", result);
         let _ = timeout(TRY_INTERVAL, shared.drain_began.notified()).await;
     }
     if shared.has_role() {

@@ -50,7 +50,9 @@ fn hint_for(cause: &(dyn Error + 'static)) -> &'static str {
         }
         Some(_) => CHECK_SERVER,
         // The driver has refused the server's terms. Its reasons have no types.
-        None => "check sslmode in the URL, or add the password if it is missing",
+        None => {
+            "check sslmode and channel_binding in the URL and the PG* variables, or add the password if it is missing"
+        }
     }
 }
 
@@ -76,6 +78,7 @@ impl DatabaseError {
             "WX409" => ("conflict", own_hint),
             "WX413" => ("payload_too_large", own_hint),
             "WX429" => ("busy", own_hint),
+            "WX503" => ("database_schema", own_hint),
             "WXCLU" => ("database_of_other_cluster", own_hint),
             "55P03" => {
                 let message = "an open transaction holds this job, its key or its queue";
@@ -90,7 +93,7 @@ impl DatabaseError {
             }
             "42501" => (
                 "database_rights",
-                "use the role that owns the schema waxwing; to create the schema, it needs the right CREATE on the database",
+                "use the role that owns the schema waxwing; to create the schema, it needs the right CREATE on the database; after a restore without owners, run as the role that restored: waxwing database migrate --owner ROLE",
             ),
             state if state.starts_with("22") || state.starts_with("54") => {
                 ("invalid", "correct this value")

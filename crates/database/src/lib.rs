@@ -2,7 +2,7 @@
 //! One node, the *dispatcher*, calls handlers and publishes.
 //!
 //! - `address` and `tls` read a URL as libpq does. `connection` calls the functions, and `schema`
-//!   installs them.
+//!   installs them. `binding` checks that the database belongs to this cluster.
 //! - `dispatcher` holds the role and starts the other tasks: `jobs` with its `calls`, `outbox` with
 //!   its `changes`, and `cron` with its `schedule`.
 //! - `events` runs on each node. It stores the events of topics with state, and waits for replies.
@@ -13,6 +13,7 @@
 //! - No ordinary message waits for the database.
 
 mod address;
+mod binding;
 mod calls;
 mod changes;
 mod connection;
@@ -27,6 +28,7 @@ mod schema;
 mod tls;
 
 pub use address::Address;
+pub use binding::ClusterIdentity;
 pub use connection::Database;
 pub use dispatcher::{Dispatcher, DispatcherDeps, DispatcherReport, UnservedQueue};
 pub use error::DatabaseError;

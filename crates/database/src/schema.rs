@@ -11,14 +11,17 @@ use tokio_postgres::error::SqlState;
 use crate::{Database, DatabaseError};
 
 pub(crate) const VERSION: i32 = 3;
-const FILES: [&str; 7] = [
+const FILES: &[&str] = &[
     include_str!("../sql/schema.sql"),
+    include_str!("../sql/binding.sql"),
     include_str!("../sql/jobs.sql"),
     include_str!("../sql/rounds.sql"),
     include_str!("../sql/outbox.sql"),
     include_str!("../sql/state.sql"),
     include_str!("../sql/changes.sql"),
+    include_str!("../sql/restore.sql"),
     include_str!("../sql/operators.sql"),
+    include_str!("../sql/finish.sql"),
 ];
 /// Makes migrations wait for each other.
 const LOCK: &str = "SELECT pg_advisory_xact_lock(7400);";
@@ -32,12 +35,13 @@ pub fn migration_sql() -> String {
 }
 
 impl Database {
-    /// Returns whether the schema has changed.
+    /// Also repairs rights and owners. Returns whether the schema has changed.
     pub async fn migrate(&self) -> Result<bool, DatabaseError> {
         for _ in 0..TRIES {
             match self.check_schema().await {
                 Err(error) if error.code == "database_schema" => {}
-                checked => return checked.map(|()| false),
+                Err(error) => return Err(error),
+                Ok(()) => return Ok(self.json("repair", &[]).await? == "true"),
             }
             match self.client().await?.batch_execute(&migration_sql()).await {
                 Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => {}

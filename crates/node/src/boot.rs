@@ -15,7 +15,7 @@ use waxwing_config::Config;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_control::raft::transport::LinkTransport;
 use waxwing_control::service::{self, ClusterView, Control, ControlConfig};
-use waxwing_database::{Address, Dispatcher, DispatcherDeps};
+use waxwing_database::{Address, ClusterIdentity, Dispatcher, DispatcherDeps};
 use waxwing_grpc::{GrpcDeps, GrpcFront};
 use waxwing_handlers::{Handlers, HandlersDeps};
 use waxwing_http::{HttpDeps, HttpFront, TopicRoutes};
@@ -140,9 +140,10 @@ pub(super) async fn start(
     broker.start_removals(control.handle(), links.handle());
     let transport = || Arc::new(HttpTransport::new(config.security.handler_networks.clone()));
     let dispatcher = database.map(|address| {
+        let name = config.cluster.name.clone();
         Dispatcher::start(DispatcherDeps {
             address,
-            cluster: config.cluster.name.clone(),
+            cluster: Arc::new(ClusterIdentity::new(name, &config.cluster.secrets, clock)),
             transport: transport(),
             broker: broker.clone(),
             router: router.clone(),

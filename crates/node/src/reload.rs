@@ -74,6 +74,7 @@ fn read(parts: &Parts, log: &LogLevels, current: &mut Config) -> Result<Vec<Stri
     if before.cluster.secrets != current.cluster.secrets {
         parts.membership.set_secrets(&current.cluster.secrets);
         parts.links.set_secrets(&current.cluster.secrets);
+        parts.dispatcher.iter().for_each(|it| it.set_secrets(&current.cluster.secrets));
         changed.push(format!("{} cluster secrets", current.cluster.secrets.len()));
     }
     if !waiting.is_empty() {
@@ -94,7 +95,7 @@ fn take_access(
         }
         return None;
     };
-    for warning in access.quotas().warnings() {
+    for warning in access.warnings() {
         log::warn!("{warning}");
     }
     let (keys, issuers) = (access.keys(), access.issuers());

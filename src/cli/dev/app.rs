@@ -84,6 +84,10 @@ impl AppFile {
         &self.apps
     }
 
+    pub(super) fn secret_text(&self) -> &str {
+        &self.secret_text
+    }
+
     /// Returns the apps once after the nodes have applied a saved file.
     pub(super) fn take_changed(&mut self) -> Option<&Apps> {
         std::mem::take(&mut self.is_changed).then_some(&self.apps)

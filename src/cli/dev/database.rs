@@ -4,15 +4,20 @@
 
 use std::ffi::OsString;
 
-use waxwing_database::{Address, Database};
+use waxwing_base::types::NodeName;
+use waxwing_config::{Config, Secret};
+use waxwing_database::{Address, ClusterIdentity, Database};
 use waxwing_rights::apps::Apps;
+use waxwing_runtime::supervise::Clock;
 
+use super::app::AppFile;
 use super::postgres::Postgres;
 use crate::cli::Usage;
 use crate::cli::database::migrate_and_apply;
 
 pub(super) struct DevDatabase {
     database: Database,
+    cluster: ClusterIdentity,
     url: String,
     /// The URL to print. Only that of a server of `dev` has its password.
     shown: String,
@@ -24,18 +29,34 @@ impl DevDatabase {
     pub(super) async fn open(
         url: Option<&str>,
         port: u16,
-        apps: Option<&Apps>,
+        app: Option<&AppFile>,
     ) -> anyhow::Result<Self> {
         let (url, server) = match url {
             Some(url) => (url.to_owned(), None),
             None => Postgres::start(port).await.map(|it| (it.url().to_owned(), Some(it)))?,
         };
-        let address =
-            Address::parse(&url).map_err(|fault| Usage(format!("--database: {fault}")))?;
+        let parse =
+            if server.is_some() { Address::parse_without_variables } else { Address::parse };
+        let address = parse(&url).map_err(|fault| Usage(format!("--database: {fault}")))?;
         let database = Database::new(&address);
-        migrate_and_apply(&database, apps).await?;
+        // The empty secret keeps `dev` away from a cluster that has a secret and the default name.
+        let secret = Secret::new(app.map_or("", AppFile::secret_text).into());
+        let name = Config::defaults(NodeName::parse("a")?).cluster.name;
+        let cluster = ClusterIdentity::new(name, &[secret], Clock::new());
+        if server.is_some() {
+            database.migrate().await?;
+            database.release().await?;
+        }
         let shown = if server.is_some() { url.clone() } else { address.to_string() };
-        Ok(Self { database, url, shown, server })
+        let this = Self { database, cluster, url, shown, server };
+        this.store(app.map(AppFile::apps)).await?;
+        Ok(this)
+    }
+
+    /// Changes nothing in the database of another cluster.
+    async fn store(&self, apps: Option<&Apps>) -> anyhow::Result<()> {
+        self.database.check_cluster(&self.cluster).await?;
+        migrate_and_apply(&self.database, apps).await
     }
 
     /// The variable for the nodes.
@@ -49,7 +70,7 @@ impl DevDatabase {
 
     /// Stores the queues and cron entries of a saved file. Returns a message if that fails.
     pub(super) async fn apply(&self, apps: &Apps) -> Option<String> {
-        let error = migrate_and_apply(&self.database, Some(apps)).await.err()?;
+        let error = self.store(Some(apps)).await.err()?;
         Some(format!(
             "error: {error:#}\nthe database may lack the file's queues and cron entries; save the \
              file again to repeat this"

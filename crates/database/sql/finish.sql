@@ -1,0 +1,35 @@
+-- The last steps of each migration, which need all functions.
+
+-- Nodes call these functions with the owner's rights. A role that may create functions in the schema
+-- public could otherwise overload the built-in ones that they use.
+DO $$
+DECLARE
+  entry regprocedure;
+BEGIN
+  FOR entry IN SELECT oid FROM pg_proc
+    WHERE pronamespace = 'waxwing'::regnamespace AND proname <> 'changes_check'
+      AND (proname !~ '^_' OR proname IN ('_round', '_send_all', '_next_messages', '_lead', '_resign',
+        '_advance_cron', '_run_round', '_check_cluster', '_request_role'))
+  LOOP
+    EXECUTE format('ALTER FUNCTION %s SET search_path = pg_catalog, pg_temp', entry);
+  END LOOP;
+END $$;
+
+DO $$
+DECLARE
+  last_lost bigint := (SELECT max(id) FROM waxwing._lost_watches());
+  step json;
+BEGIN
+  PERFORM waxwing.repair();
+  -- A new watch with the id of a lost one would replace its triggers, and hide the loss.
+  PERFORM setval(ids, greatest(last_lost, nextval(ids)))
+  FROM unnest('{waxwing.watches_id_seq,waxwing.role_watches_id_seq}'::regclass[]) ids
+  WHERE last_lost IS NOT NULL;
+  FOR step IN SELECT json_array_elements(waxwing.restore_steps()) LOOP
+    RAISE WARNING USING MESSAGE = step->>'message', HINT = step->>'hint';
+  END LOOP;
+END $$;
+
+SELECT set_config(name, current_setting('waxwing.' || name), true)
+FROM unnest('{lock_timeout,search_path}'::text[]) name
+WHERE current_setting('waxwing.lock_timeout', true) <> '';
