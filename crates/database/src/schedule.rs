@@ -1,7 +1,7 @@
 //! The times of a cron entry: a pattern in a time zone.
 //!
 //! Invariant: a fixed time, such as 02:30, occurs once on a day on which the clocks change. A
-//! pattern with `*` or `/` in its time follows the clock, so an hourly one stays hourly.
+//! pattern follows the clock if a field of its time begins with `*`, so an hourly one stays hourly.
 
 use croner::parser::{CronParser, FixedTimeRule, Year};
 use croner::{Cron, JobType};
@@ -21,9 +21,7 @@ pub struct Schedule {
 impl Schedule {
     /// The pattern has five fields, or six if the first is the second.
     pub fn parse(pattern: &str, zone: &str) -> Result<Self, String> {
-        let parser = CronParser::builder().year(Year::Disallowed);
-        let parser = parser.fixed_time_rule(FixedTimeRule::NoWildcard).build();
-        let cron = parser.parse(pattern.trim()).map_err(|error| {
+        let cron = parser_for(pattern).parse(pattern.trim()).map_err(|error| {
             format!(
                 "the cron pattern {pattern:?} is invalid ({}); write minute, hour, day, month and \
                  weekday, such as \"0 3 * * *\"",
@@ -98,6 +96,20 @@ impl Schedule {
     }
 }
 
+/// As in Vixie cron, the first character decides whether a field is a wildcard. A date must match
+/// both day fields if one of them is a wildcard, and either field otherwise.
+fn parser_for(pattern: &str) -> CronParser {
+    let stars: Vec<bool> = pattern.split_whitespace().map(|field| field.starts_with('*')).collect();
+    let (needs_both_days, is_fixed) = match &stars[..] {
+        [time @ .., day, _month, weekday] => (*day || *weekday, !time.contains(&true)),
+        // The parser decides for a name such as `@daily`.
+        _ => (false, false),
+    };
+    let rule = if is_fixed { FixedTimeRule::All } else { FixedTimeRule::NoWildcard };
+    let parser = CronParser::builder().year(Year::Disallowed);
+    parser.dom_and_dow(needs_both_days).fixed_time_rule(rule).build()
+}
+
 #[cfg(test)]
 mod tests {
     use super::{Schedule, Timestamp};
@@ -111,6 +123,33 @@ mod tests {
     }
 
     #[test]
+    fn days_are_those_of_vixie_cron() {
+        // The year 2027 begins on a Friday.
+        for (pattern, expected) in [
+            ("0 0 1-7 * */7", ["01-03", "02-07", "03-07"]),
+            ("0 0 0 1-7 * */7", ["01-03", "02-07", "03-07"]),
+            ("0 0 */2 * 1", ["01-11", "01-25", "02-01"]),
+            ("0 0 */100,1-7 * MON", ["01-04", "02-01", "03-01"]),
+            ("0 0 */1 * 1", ["01-04", "01-11", "01-18"]),
+            ("0 0 1-31/2 * 1", ["01-01", "01-03", "01-04"]),
+            ("0 0 5 * 7", ["01-03", "01-05", "01-10"]),
+            ("0 0 */10 * *", ["01-01", "01-11", "01-21"]),
+            ("00\t00 * feb sat-sun", ["02-06", "02-07", "02-13"]),
+            ("@weekly", ["01-03", "01-10", "01-17"]),
+        ] {
+            let (schedule, mut time) = (berlin(pattern), ms("2026-12-31T12:00:00Z"));
+            for day in expected {
+                time = schedule.next_after(time).unwrap();
+                assert_eq!(
+                    schedule.format(time),
+                    format!("2027-{day}T00:00:00+01:00"),
+                    "{pattern}"
+                );
+            }
+        }
+    }
+
+    #[test]
     fn skipped_and_repeated_times_occur_once() {
         let (spring, autumn) = ("2027-03-28T00:00:00+01:00", "2027-10-31T00:00:00+02:00");
         for (pattern, start, expected) in [
@@ -118,6 +157,8 @@ mod tests {
             ("30 2 * * *", autumn, ["10-31T02:30:00+02:00", "11-01T02:30:00+01:00"]),
             ("30 2,14 * * *", spring, ["03-28T03:00:00+02:00", "03-28T14:30:00+02:00"]),
             ("30 2,14 * * *", autumn, ["10-31T02:30:00+02:00", "10-31T14:30:00+01:00"]),
+            ("30 2-14/12 * * *", spring, ["03-28T03:00:00+02:00", "03-28T14:30:00+02:00"]),
+            ("30 2-14/12 * * *", autumn, ["10-31T02:30:00+02:00", "10-31T14:30:00+01:00"]),
             // The search starts inside the repeated hour.
             (
                 "30 2 * * *",
