@@ -122,6 +122,10 @@ fn owner() -> anyhow::Result<Option<User>> {
 fn command(program: &Path, user: Option<&User>) -> Command {
     let mut command = Command::new(program);
     command.current_dir("/").env("LC_ALL", "C").stdin(Stdio::null());
+    // The server also reads variables such as PGPORT and PGCLIENTENCODING.
+    for (name, _) in std::env::vars_os().filter(|it| it.0.as_encoded_bytes().starts_with(b"PG")) {
+        command.env_remove(name);
+    }
     if let Some(user) = user {
         command.uid(user.uid.as_raw()).gid(user.gid.as_raw());
     }

@@ -68,6 +68,17 @@ async fn node_reports_unusable_database_without_password() {
     assert!(!format!("{output:?}").contains("canary"), "{output:?}");
 }
 
+#[tokio::test]
+async fn commands_read_the_variables_of_libpq() {
+    let postgres = Postgres::start().await;
+    let url = format!("postgres://127.0.0.1:{}", postgres.address().port());
+    let mut list = cli::waxwing(&["queue", "list", "--database", &url]);
+    list.envs([("PGUSER", "postgres"), ("PGPASSWORD", PASSWORD)]);
+    cli::output(&mut list).expect_code(0);
+    let refused = cli::output(list.env("PGCHANNELBINDING", "require"));
+    assert_contains(&refused.stderr, &["did not use channel binding"]);
+}
+
 /// Creates `NAME.crt` and `NAME.key` for the common name `localhost`.
 fn create_certificate(dir: &Path, name: &str, signer: &str, options: &str) {
     let script = format!(
@@ -127,6 +138,7 @@ async fn sslmode_checks_what_libpq_checks() {
         ("ca", "127.0.0.1", "verify-full", "ca", Err("not valid for name")),
         ("ca", "localhost", "verify-ca", "other", Err("sslrootcert")),
         ("version1", "localhost", "require", "", Ok(true)),
+        ("version1", "localhost", "require&ssl_max_protocol_version=TLSv1.2", "", Err("TLS")),
         ("expired", "localhost", "verify-ca", "expired", Err("expired")),
     ] {
         if std::mem::replace(&mut served, certificate) != certificate {

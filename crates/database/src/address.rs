@@ -2,32 +2,22 @@
 //!
 //! Invariant: no output and no error contains the password.
 
+pub(crate) mod options;
+
 use std::fmt;
 use std::time::Duration;
 
-use percent_encoding::percent_decode_str;
 use tokio_postgres::Config;
-use tokio_postgres::config::{Host, SslMode, TargetSessionAttrs};
+use tokio_postgres::config::{Host, LoadBalanceHosts, SslMode, TargetSessionAttrs};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
+use self::options::{EXAMPLE, Options, Variables};
 use crate::tls::TlsOptions;
 
-const EXAMPLE: &str = "postgres://user:password@host:5432/database";
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(3);
+const NEXT_HOST_TIME: Duration = Duration::from_millis(350);
 /// Time after which a connection to a host that has vanished ends.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
-/// Options of Prisma, Rails and libpq that say nothing about the server.
-const FOREIGN_OPTIONS: [&str; 9] = [
-    "client_encoding",
-    "fallback_application_name",
-    "sslcompression",
-    "schema",
-    "pgbouncer",
-    "connection_limit",
-    "pool_timeout",
-    "pool",
-    "encoding",
-];
 
 #[derive(Clone)]
 pub struct Address {
@@ -36,36 +26,31 @@ pub struct Address {
 }
 
 impl Address {
-    /// Also reads the certificates that the URL names.
+    /// The `PG*` variables supply what the URL leaves out. Also reads the certificates.
     pub fn parse(url: &str) -> Result<Self, String> {
+        Self::read(url, &|name| Some(std::env::var_os(name)?.to_string_lossy().into_owned()))
+    }
+
+    /// For the server that `waxwing dev` starts. The user's variables describe another server.
+    pub fn parse_without_variables(url: &str) -> Result<Self, String> {
+        Self::read(url, &|_| None)
+    }
+
+    /// The variables that `parse` reads. It skips the empty ones.
+    pub fn variable_names() -> impl Iterator<Item = &'static str> {
+        options::variable_names()
+    }
+
+    /// Time limit for one try to connect and log in. It lets the driver reach its own limit for a
+    /// silent host, and continue with the next host.
+    pub(crate) fn try_time(&self) -> Duration {
+        let limit = self.config.get_connect_timeout().unwrap_or(&CONNECT_TIME_MAX);
+        limit.saturating_add(NEXT_HOST_TIME)
+    }
+
+    fn read(url: &str, variables: Variables<'_>) -> Result<Self, String> {
         let url = url.trim_start_matches('\u{feff}').trim();
-        if !url.starts_with("postgres://") && !url.starts_with("postgresql://") {
-            return Err(format!("the URL of the database must look like {EXAMPLE}"));
-        }
-        let invalid = || {
-            format!(
-                "the URL of the database is invalid or has an unknown option; it must look like {EXAMPLE}, with %40 for @, %2F for / and %3F for ? in the password"
-            )
-        };
-        let (base, query) = url.split_once('?').unwrap_or((url, ""));
-        // With another @, a part of the password would count as a name, which errors show.
-        if query.contains('@') && !base.contains('@') {
-            return Err(invalid());
-        }
-        if base.matches('@').count() > 1 {
-            return Err(invalid());
-        }
-        let (mut tls, mut others) = (TlsOptions::from_environment(), Vec::new());
-        for option in query.split('&').filter(|option| !option.is_empty()) {
-            let (name, value) = option.split_once('=').ok_or_else(invalid)?;
-            let value = percent_decode_str(value).decode_utf8().map_err(|_| invalid())?;
-            let is_ignored = FOREIGN_OPTIONS.contains(&name)
-                || matches!(option, "gssencmode=disable" | "gssencmode=prefer");
-            if !tls.set(name, &value) && !is_ignored {
-                others.push(option);
-            }
-        }
-        let mut config = read_config(base, &others).ok_or_else(invalid)?;
+        let (options, mut config) = Options::read(url, variables)?;
         if config.get_hosts().is_empty() {
             // TLS needs a name.
             let names: Vec<_> = config.get_hostaddrs().iter().map(ToString::to_string).collect();
@@ -78,26 +63,31 @@ impl Address {
                 "the URL of the database has no host; write {EXAMPLE}, or add ?host=/var/run/postgresql"
             ));
         }
-        if config.get_password().is_none()
-            && let Ok(password) = std::env::var("PGPASSWORD")
-        {
+        let hosts = config.get_hosts().len();
+        if ![0, 1, hosts].contains(&config.get_ports().len()) {
+            return Err("port must be one number, or one for each host".to_owned());
+        }
+        if let Some(password) = options.password() {
             config.password(password);
         }
-        if config.get_hosts().len() > 1 {
+        if hosts > 1 && options.get("load_balance_hosts").is_none() {
             // The driver waits forever for a paused server. So the next try must begin elsewhere.
-            config.load_balance_hosts(tokio_postgres::config::LoadBalanceHosts::Random);
+            config.load_balance_hosts(LoadBalanceHosts::Random);
         }
         if config.get_application_name().is_none() {
-            config.application_name("waxwing");
+            config.application_name(options.get("fallback_application_name").unwrap_or("waxwing"));
         }
         if config.get_connect_timeout().is_none() {
             config.connect_timeout(CONNECT_TIME_MAX);
         }
-        config
-            .target_session_attrs(TargetSessionAttrs::ReadWrite)
-            .tcp_user_timeout(SILENCE_MAX)
-            .keepalives_idle(SILENCE_MAX)
-            .ssl_mode(tls.mode()?);
+        if options.get("tcp_user_timeout").is_none() {
+            config.tcp_user_timeout(SILENCE_MAX);
+        }
+        if options.get("keepalives_idle").is_none() {
+            config.keepalives_idle(SILENCE_MAX);
+        }
+        let tls = TlsOptions::new(&options);
+        config.target_session_attrs(TargetSessionAttrs::ReadWrite).ssl_mode(tls.mode()?);
         if config.get_hostaddrs().is_empty()
             && config.get_hosts().iter().all(|host| matches!(host, Host::Unix(_)))
         {
@@ -105,30 +95,6 @@ impl Address {
         }
         Ok(Self { config, tls: tls.connector()? })
     }
-}
-
-/// The options `host` and `port` replace those before the path. tokio-postgres would add them.
-fn read_config(base: &str, options: &[&str]) -> Option<Config> {
-    let given = |name: &str| options.iter().find_map(|option| option.strip_prefix(name));
-    let (host, port) = (given("host="), given("port="));
-    if host.is_none() && port.is_none() {
-        return format!("{base}?{}", options.join("&")).parse().ok();
-    }
-    let start = base.find('@').map_or(base.find("//")? + 2, |at| at + 1);
-    let (before, rest) = base.split_at(start);
-    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let mut config: Config = format!("{before}{path}?{}", options.join("&")).parse().ok()?;
-    let replaced: Config = format!("postgres://{authority}").parse().ok()?;
-    for replaced in replaced.get_hosts().iter().filter(|_| host.is_none()) {
-        match replaced {
-            Host::Tcp(name) => config.host(name),
-            Host::Unix(path) => config.host_path(path),
-        };
-    }
-    for replaced in replaced.get_ports().iter().filter(|_| port.is_none()) {
-        config.port(*replaced);
-    }
-    Some(config)
 }
 
 impl fmt::Display for Address {
@@ -155,37 +121,4 @@ impl fmt::Debug for Address {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::Address;
-
-    #[test]
-    fn urls_are_shown_without_their_password() {
-        for (url, shown) in [
-            ("postgres://ann:canary@db/app\r\n", "postgres://ann@db:5432/app"),
-            ("postgresql://a:1,[::1]:2/app?password=canary", "postgres://a:1,[::1]:2/app"),
-            ("postgres://db/app?sslmode=require&schema=public", "postgres://db:5432/app"),
-            ("postgres://ann:canary@db/app?port=1&ssl=true", "postgres://ann@db:1/app"),
-            ("postgres://db:1/app?host=/run&gssencmode=disable", "postgres:///run:1/app"),
-            ("postgres:///app?hostaddr=127.0.0.1", "postgres://127.0.0.1:5432/app"),
-        ] {
-            assert_eq!(format!("{:?}", Address::parse(url).unwrap()), shown);
-        }
-    }
-
-    #[test]
-    fn errors_name_the_fault_and_hide_the_password() {
-        for (url, expected) in [
-            ("mysql://ann:canary@db/app", "must look like"),
-            ("postgres://ann:x@canary@db/app", "%40"),
-            ("postgres://ann:canary@db:port/app", "is invalid"),
-            ("postgres://ann:x?canary=1@db/app", "is invalid"),
-            ("postgres://db/app?password=canary@db", "%40"),
-            ("postgres:///app?password=canary", "has no host"),
-            ("postgres://ann:canary@db/app?sslmode=on", "sslmode must be"),
-            ("postgres://ann:canary@db/app?sslrootcert=/missing.pem", "/missing.pem"),
-        ] {
-            let error = Address::parse(url).unwrap_err();
-            assert!(error.contains(expected) && !error.contains("canary"), "{url}: {error}");
-        }
-    }
-}
+mod tests;

@@ -21,8 +21,10 @@ use rustls::crypto::{
     WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature_with_raw_key,
 };
 use rustls::server::ParsedCertificate;
+use rustls::version::{TLS12, TLS13};
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
+    SupportedProtocolVersion,
 };
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
@@ -30,66 +32,52 @@ use tokio_postgres::config::SslMode;
 use tokio_postgres_rustls::MakeRustlsConnect;
 use waxwing_config::secrets::{read_private, read_public};
 
-#[derive(Debug)]
-pub(crate) struct TlsOptions {
-    mode: Option<String>,
-    roots: Option<String>,
-    certificate: Option<String>,
-    key: Option<String>,
+use crate::address::options::Options;
+
+pub(crate) struct TlsOptions<'a> {
+    mode: &'a str,
+    roots: Option<&'a str>,
+    all: &'a Options,
 }
 
-impl TlsOptions {
-    /// The defaults for options that the URL leaves out.
-    pub(crate) fn from_environment() -> Self {
-        let read = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
-        Self {
-            mode: read("PGSSLMODE"),
-            roots: read("PGSSLROOTCERT"),
-            certificate: read("PGSSLCERT"),
-            key: read("PGSSLKEY"),
-        }
-    }
-
-    /// Returns false if the option does not concern TLS.
-    pub(crate) fn set(&mut self, name: &str, value: &str) -> bool {
-        let option = match name {
-            "ssl" if value == "true" => return self.set("sslmode", "require"),
-            "sslmode" => &mut self.mode,
-            "sslrootcert" => &mut self.roots,
-            "sslcert" => &mut self.certificate,
-            "sslkey" => &mut self.key,
-            _ => return false,
-        };
-        *option = Some(value.to_owned());
-        true
+impl<'a> TlsOptions<'a> {
+    pub(crate) fn new(all: &'a Options) -> Self {
+        let default = if all.get("requiressl") == Some("1") { "require" } else { "prefer" };
+        Self { mode: all.get("sslmode").unwrap_or(default), roots: all.get("sslrootcert"), all }
     }
 
     /// Any customer of a public authority has a valid certificate, so its name must be checked.
     fn checks_name(&self) -> bool {
-        self.mode.as_deref() == Some("verify-full") || self.roots.as_deref() == Some("system")
+        self.mode == "verify-full" || self.roots == Some("system")
     }
 
     pub(crate) fn mode(&self) -> Result<SslMode, String> {
-        match self.mode.as_deref() {
-            Some("disable") => Ok(SslMode::Disable),
-            None | Some("allow" | "prefer") if !self.checks_name() => Ok(SslMode::Prefer),
-            Some("verify-ca") if self.roots.is_none() => {
+        match self.mode {
+            "disable" => Ok(SslMode::Disable),
+            "allow" | "prefer" if !self.checks_name() => Ok(SslMode::Prefer),
+            "verify-ca" if self.roots.is_none() => {
                 Err("sslmode=verify-ca needs an authority; add sslrootcert=FILE".to_owned())
             }
-            None | Some("allow" | "prefer" | "require" | "verify-ca" | "verify-full") => {
-                Ok(SslMode::Require)
+            _ => Ok(SslMode::Require),
+        }
+    }
+
+    fn versions(&self) -> Result<Vec<&'static SupportedProtocolVersion>, &'static str> {
+        match ["ssl_min_protocol_version", "ssl_max_protocol_version"].map(|it| self.all.get(it)) {
+            [Some("TLSv1.3"), Some("TLSv1.2")] => {
+                Err("ssl_min_protocol_version is above ssl_max_protocol_version; remove one")
             }
-            Some(_) => {
-                Err("sslmode must be disable, prefer, require, verify-ca or verify-full".to_owned())
-            }
+            [Some("TLSv1.3"), _] => Ok(vec![&TLS13]),
+            [_, Some("TLSv1.2")] => Ok(vec![&TLS12]),
+            _ => Ok(vec![&TLS13, &TLS12]),
         }
     }
 
     pub(crate) fn connector(&self) -> Result<MakeRustlsConnect, String> {
         let checks_name = self.checks_name();
         let mut own = Vec::new();
-        let trusted = match self.roots.as_deref() {
-            _ if self.mode.as_deref() == Some("disable") => None,
+        let trusted = match self.roots {
+            _ if self.mode == "disable" => None,
             None if !checks_name => None,
             None | Some("system") => Some(rustls_native_certs::load_native_certs().certs),
             Some(path) => {
@@ -105,7 +93,7 @@ impl TlsOptions {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let algorithms = provider.signature_verification_algorithms;
         let builder = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
+            .with_protocol_versions(&self.versions()?)
             .map_err(|error| error.to_string())?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(Verifier {
@@ -114,7 +102,10 @@ impl TlsOptions {
                 checks_name,
                 algorithms,
             }));
-        let config = match (&self.certificate, &self.key) {
+        let sends_certificate =
+            self.mode != "disable" && self.all.get("sslcertmode") != Some("disable");
+        let file = |name| self.all.get(name).filter(|_| sends_certificate);
+        let mut config = match (file("sslcert"), file("sslkey")) {
             (None, None) => builder.with_no_client_auth(),
             (Some(certificate), Some(path)) => {
                 let text = read_private(Path::new(path)).map_err(|why| format!("sslkey: {why}"))?;
@@ -125,8 +116,15 @@ impl TlsOptions {
                     .with_client_auth_cert(certificates("sslcert", certificate)?, key)
                     .map_err(|error| format!("sslcert and sslkey do not fit: {error}"))?
             }
-            _ => return Err("sslcert and sslkey need each other; name both files".to_owned()),
+            _ => return Err("sslcert and sslkey need each other; name both files, or use sslrootcert for an authority".to_owned()),
         };
+        config.enable_sni = self.all.get("sslsni") != Some("0");
+        if self.all.get("sslnegotiation") == Some("direct") {
+            if self.mode()? != SslMode::Require {
+                return Err("sslnegotiation=direct needs TLS; set sslmode=require".to_owned());
+            }
+            config.alpn_protocols = vec![b"postgresql".to_vec()];
+        }
         Ok(MakeRustlsConnect::new(config))
     }
 }
