@@ -45,6 +45,7 @@ struct FilePolicy {
     origins: Vec<AllowedOrigin>,
     quotas: Quotas,
     issuers: Issuers,
+    typos: Vec<String>,
 }
 
 #[derive(Clone)]
@@ -163,8 +164,9 @@ impl AccessPolicy {
     /// `files` reads the files that issuers refer to.
     #[inline] // See `file::read`.
     pub fn parse(text: &str, files: ReadFile<'_>) -> Result<Self, Vec<InvalidValue>> {
-        let ParsedFile { keys, quotas, issuers } = read(text, Some(files))?;
-        let mut file = FilePolicy { quotas: quotas.clone(), issuers, ..FilePolicy::default() };
+        let ParsedFile { keys, quotas, issuers, typos } = read(text, Some(files))?;
+        let mut file =
+            FilePolicy { quotas: quotas.clone(), issuers, typos, ..FilePolicy::default() };
         for (row, hash, rules) in keys {
             let KeyRow { id, namespace, ends_s, .. } = row;
             let namespace = Namespace::parse(&namespace).unwrap_or_default();
@@ -200,6 +202,11 @@ impl AccessPolicy {
     /// A sentence for each unusable key in the files that issuers name as `jwks_file`.
     pub fn left_out_keys(&self) -> BTreeSet<String> {
         self.file.issuers.left_out_keys()
+    }
+
+    /// Describes the entries of the files that are valid, but are probably mistakes.
+    pub fn warnings(&self) -> Vec<String> {
+        [self.file.typos.clone(), self.quotas.warnings()].concat()
     }
 
     /// Notes on a token for the operator. They contain values of the access file.

@@ -24,6 +24,7 @@ use super::fault::{Lines, describe};
 use super::handler::check_url;
 use super::quota::{Quota, RawQuota, RawRate};
 use super::topic_rules::{JoinRule, RawTopicRule, TopicRules};
+use super::typos::{self, Typo};
 pub use jobs::{CronEntry, Queue, parse_job_rate};
 use jobs::{RawCron, RawQueue};
 pub use variables::Variables;
@@ -109,6 +110,11 @@ impl App {
     /// The number of the secret that backends get.
     pub fn number(&self) -> u64 {
         self.numbers[0]
+    }
+
+    /// The names and patterns in its rules that may be lists.
+    pub fn typos(&self) -> impl Iterator<Item = Typo> {
+        self.quota.rules.iter().flat_map(|rules| rules.raw()).flat_map(typos::in_rule)
     }
 
     /// Number of its rules.
@@ -264,6 +270,9 @@ impl Reader<'_> {
 
 /// Checks a rule, and gives it the app's handler if it needs one.
 fn rule(mut rule: RawTopicRule, url: Option<&str>) -> Result<RawTopicRule, String> {
+    if let Some(typo) = typos::in_rule(&rule).find(|typo| typo.is_certain) {
+        return Err(typo.message);
+    }
     let decides_joins = matches!(rule.join, Some(JoinRule::Handler | JoinRule::Live));
     if decides_joins || rule.state == Some(true) || rule.handler.is_some() {
         let error = |what: &str| format!("rule {:?}: {what}", rule.pattern);

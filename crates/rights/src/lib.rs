@@ -25,6 +25,7 @@ mod signing;
 mod template;
 pub mod token;
 pub mod topic_rules;
+pub mod typos;
 
 pub use access::{AccessPolicy, AuthError, Claimed, Grant, Principal};
 pub use handler::Handler;

@@ -318,7 +318,7 @@ impl Quotas {
         all.any(|raw| raw.history_events.is_some()).then(|| Arc::new(self.clone()) as _)
     }
 
-    /// Describes the rules of the files that may keep the events of clients by mistake.
+    /// Describes the rules of the files that have typos, or may keep events by mistake.
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         let of_apps = self.apps.iter().filter_map(|(app, quota)| {
@@ -326,6 +326,8 @@ impl Quotas {
         });
         let others = self.rules().filter(|(name, _)| self.app_of(name).is_none());
         for (name, rules) in of_apps.chain(others.map(|it| (format!("namespace {}", it.0), it.1))) {
+            let typos = rules.raw().flat_map(crate::typos::in_rule);
+            warnings.extend(typos.map(|typo| format!("{name}: {}", typo.message)));
             for kept in rules.kept_client_events().iter().filter(|kept| !kept.is_chosen) {
                 warnings.push(format!(
                     "{name}: {kept}; name the events to keep: history_events = [\"chat\"], or [\"*\"] for all"

@@ -11,8 +11,8 @@ use waxwing_proto::v1;
 use waxwing_rights::JoinRule;
 use waxwing_rights::cover::{covers, intersects};
 use waxwing_rights::development::HANDLER_SECRET;
-use waxwing_rights::handler;
 use waxwing_rights::topic_rules::{Keep, KeptClientEvents, RawTopicRule, TopicRules};
+use waxwing_rights::{handler, typos};
 
 use super::super::Globals;
 use super::super::control::client::Control;
@@ -173,6 +173,9 @@ pub(super) async fn run(args: &RuleArgs, globals: &Globals) -> anyhow::Result<()
     if !args.remove && rule == nothing {
         let what = "nothing to set; add --join, --client-events, --client-presence-keys, --history, --history-events, --latest, --state, --handler or --remove";
         return Err(Usage(what.to_owned()).into());
+    }
+    if let Some(typo) = typos::in_pattern(&args.pattern).filter(|_| !args.remove) {
+        print_notice(globals, &format!("warning: {}", typo.message));
     }
     let control = Control::connect(globals).await?;
     let request = v1::SetTopicRuleRequest {

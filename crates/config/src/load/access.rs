@@ -32,7 +32,7 @@ impl Loading {
         if security.app_file.is_some() {
             access = self.add_apps(access.unwrap_or_default(), path, sources);
         }
-        for what in access.iter().flat_map(|access| access.quotas().warnings()) {
+        for what in access.iter().flat_map(AccessPolicy::warnings) {
             let origin = Origin::File { path: path.as_path().into(), line: 0 };
             self.warnings.push(Fault { origin, key: String::new(), what });
         }

@@ -20,8 +20,11 @@ use crate::quota::{Quotas, RawQuota};
 use crate::raw::RawRights;
 use crate::rules::Rules;
 use crate::token::ReadFile;
+use crate::typos::in_pattern;
 
 const KEYS_MAX: usize = 100_000;
+/// A node logs the typos at each reload.
+const TYPOS_MAX: usize = 20;
 const NOTE_LEN_MAX: usize = 200;
 
 /// A key of the access file, for display.
@@ -87,6 +90,7 @@ pub(super) struct ParsedFile {
     pub(super) keys: Vec<(KeyRow, KeyHash, Rules)>,
     pub(super) quotas: Quotas,
     pub(super) issuers: Issuers,
+    pub(super) typos: Vec<String>,
 }
 
 /// Issuers are skipped without `files`.
@@ -131,6 +135,12 @@ pub(super) fn read(
             Err(what) => errors.push((at, what)),
         }
     }
+    let mut typos: Vec<_> = file.issuer.iter().flat_map(|raw| raw.get_ref().typos()).collect();
+    for (KeyRow { id, rights, .. }, ..) in &rows {
+        let found = rights.patterns().filter_map(in_pattern);
+        typos.extend(found.map(|typo| format!("key {id}: {}", typo.message)));
+    }
+    typos.truncate(TYPOS_MAX);
     let mut issuers = Issuers::default();
     if let Some(files) = files {
         for raw in file.issuer {
@@ -141,7 +151,11 @@ pub(super) fn read(
         }
     }
     errors.sort_by_key(|(line, _)| *line);
-    if errors.is_empty() { Ok(ParsedFile { keys: rows, quotas, issuers }) } else { Err(errors) }
+    if errors.is_empty() {
+        Ok(ParsedFile { keys: rows, quotas, issuers, typos })
+    } else {
+        Err(errors)
+    }
 }
 
 fn is_listed(quotas: &Quotas, name: &str) -> bool {

@@ -89,6 +89,9 @@ impl Reader<'_> {
         if !(1..=255).contains(&raw.kind.get_ref().len()) {
             self.refuse(&raw.kind, "kind must have 1 to 255 bytes".to_owned());
         }
+        if raw.kind.get_ref().trim() != raw.kind.get_ref() {
+            self.refuse(&raw.kind, "kind begins or ends with a space; delete the space".to_owned());
+        }
         let named = raw.namespace.as_ref();
         let namespace = namespace(app, named.map(|it| it.get_ref().as_str()));
         let Some(namespace) = self.check(named.unwrap_or(&raw.name), namespace) else { return };

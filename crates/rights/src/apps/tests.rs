@@ -177,6 +177,16 @@ fn mistake_is_refused_with_its_line() {
         ("sessions = 7", "token_lifetime = \"soon\"", 7, "must be a time"),
         ("handler = \"${SHOP_URL}/waxwing\"", "", 9, "has no handler"),
         ("join = \"handler\"", "join = \"canary\"", 11, "join must be one of \"token\", "),
+        ("board:*", "board:* ", 9, "delete the space"),
+        ("join = \"handler\"", "client_events = ['chat, wave']", 9, "not a list"),
+        ("join = \"handler\"", "history_events = [' chat']", 9, "delete the space"),
+        ("join = \"handler\"", "handler = { events = ['a, b'] }", 9, "not a list"),
+        (
+            "sessions = 7",
+            "cron = [{ name = 'n', pattern = '@daily', queue = 'q', kind = 'k ' }]",
+            7,
+            "delete the space",
+        ),
         ("join = \"handler\"", "history = \"much\"", 9, "rule \"board:*\""),
         ("join = \"handler\"", "handler = { secret_file = \"s\" }", 9, "delete url"),
     ] {

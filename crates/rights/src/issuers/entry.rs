@@ -19,6 +19,7 @@ use crate::jwks::{JwkSet, PublicKey, PublishedKeys, check_address};
 use crate::jwt::Jwt;
 use crate::raw::RawRights;
 use crate::token::{ReadFile, SECRET_LEN_MIN};
+use crate::typos::{self, Typo};
 use crate::{signing, template};
 
 /// Claims in which login services name the application.
@@ -110,6 +111,14 @@ pub(crate) struct RawIssuer {
 const KEY_SOURCES: &str = "set algorithm to \"HS256\" with secret_file, or to \"EdDSA\" with public_key_file; or set only jwks_url or jwks_file";
 
 impl RawIssuer {
+    pub(crate) fn typos(&self) -> Vec<String> {
+        let rights = self.rights();
+        let names = self.namespaces.iter().chain(&self.info).chain(self.audience.names());
+        let in_names = names.filter_map(|name| typos::in_name(name));
+        let describe = |typo: Typo| format!("issuer {}: {}", self.name, typo.message);
+        in_names.chain(rights.patterns().filter_map(typos::in_pattern)).map(describe).collect()
+    }
+
     fn rights(&self) -> RawRights {
         RawRights {
             deny_publish: self.deny_publish.clone(),
