@@ -152,7 +152,8 @@ impl Handlers {
     }
 
     /// Calls the handler, which decides whether the client may join. `payload` belongs to the
-    /// client's join. Dropping the future has the same effect as a lost connection.
+    /// client's join. The stay begins at once, and the call when the future is first polled.
+    /// Dropping the future has the same effect as a lost connection.
     pub fn join(
         &self,
         auth: &AuthContext,
@@ -162,11 +163,7 @@ impl Handlers {
     ) -> impl Future<Output = Result<Accepted, NotAccepted>> + Send + use<> {
         let (stay, returns) = self.0.stays.begin(participant);
         let purpose = Purpose::Join { payload, returns };
-        let answered = if auth.has_state(&participant.channel.topic) {
-            self.join_with_state(handler, participant, stay.epoch(), purpose).left_future()
-        } else {
-            self.call(handler, participant, Some(stay.epoch()), purpose, None).right_future()
-        };
+        let answered = self.call_for_join(auth, handler, participant, stay.epoch(), purpose);
         let publisher = self.publisher(auth, participant.channel.topic.clone());
         async move {
             let GuardedAnswer { answer, guard } = match answered.await {
@@ -217,7 +214,10 @@ impl Handlers {
             return async move { sent?.await.inspect(|_| drop(counted)) }.left_future();
         }
         let publisher = Some(Publisher { topic, ..self.publisher_for(auth, event) });
-        let answered = self.call(handler, participant, epoch, purpose, publisher);
+        let call = participant.call(epoch, purpose, self.0.deps.clock.unix_ms());
+        let channel = participant.channel.clone();
+        let backend = self.0.backends.of(&channel.namespace, handler.url());
+        let answered = backend.call(handler, channel, call, publisher);
         async move { answered.await.map(|answered| answered.answer) }.right_future()
     }
 
@@ -244,27 +244,13 @@ impl Handlers {
         self.0.stays.lingering()
     }
 
-    fn call(
-        &self,
-        handler: &Arc<Handler>,
-        participant: &Participant,
-        epoch: Option<u64>,
-        purpose: Purpose<'_>,
-        publisher: Option<Publisher>,
-    ) -> impl Future<Output = Result<GuardedAnswer<ChannelCalls>, HandlerError>> + Send + use<>
-    {
-        let call = participant.call(epoch, purpose, self.0.deps.clock.unix_ms());
-        let channel = participant.channel.clone();
-        let backend = self.0.backends.of(&channel.namespace, handler.url());
-        backend.call(handler, channel, call, publisher)
-    }
-
     fn states(&self) -> Result<&Arc<dyn StateStore>, HandlerError> {
         self.0.deps.states.as_ref().ok_or(HandlerError::NoDatabase)
     }
 
-    fn join_with_state(
+    fn call_for_join(
         &self,
+        auth: &AuthContext,
         handler: &Arc<Handler>,
         participant: &Participant,
         epoch: u64,
@@ -272,10 +258,12 @@ impl Handlers {
     ) -> BoxFuture<'static, Result<GuardedAnswer<ChannelCalls>, HandlerError>> {
         let mut call = participant.call(Some(epoch), purpose, self.0.deps.clock.unix_ms());
         let (channel, handler) = (participant.channel.clone(), handler.clone());
-        let state = self.states().map(|states| states.read(&channel));
+        let states = auth.has_state(&channel.topic).then(|| self.states().cloned());
         let backend = self.0.backends.of(&channel.namespace, handler.url());
         Box::pin(async move {
-            call.body = state::merged(&call.body, &state?.await?).into();
+            if let Some(states) = states {
+                call.body = state::merged(&call.body, &states?.read(&channel).await?).into();
+            }
             backend.call(&handler, channel, call, None).await
         })
     }

@@ -34,6 +34,7 @@ pub use behind::{Fill, Hole};
 pub use entry::{MailboxEntry, Marker};
 pub use unanswered::Unanswered;
 
+mod aside;
 mod behind;
 mod entry;
 mod fair_queue;

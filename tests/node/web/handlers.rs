@@ -2,6 +2,7 @@
 
 mod drain;
 mod events;
+mod races;
 mod reports;
 
 use std::collections::HashSet;
@@ -159,9 +160,8 @@ async fn client_that_lost_its_session_is_announced_once() {
     expect_nothing(&mut ann).await;
 }
 
-/// The handler accepts the client, but the node has no room for its subscription.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn client_continues_its_stay_after_temporary_refusal() {
+async fn join_beyond_a_limit_reaches_no_handler() {
     let handler = answering(|_| json!({}));
     let node = start(|config| {
         handler.use_in(config);
@@ -170,12 +170,9 @@ async fn client_continues_its_stay_after_temporary_refusal() {
     .await;
     let mut page = Browser::connect(&node, &token("ann")).await;
     join(&mut page, "1", json!({ "watch": "none" })).await;
-    let lobby =
-        |reference: &str| json!([reference, reference, "lobby", "phx_join", {}]).to_string();
-    page.send(lobby("2")).await;
+    page.send(json!(["2", "2", "lobby", "phx_join", {}]).to_string()).await;
     assert_eq!(page.json().await[4]["response"]["reason"], "too_many_subscriptions");
-    page.send(lobby("3")).await;
-    assert_eq!(handler.until("join", 3).await[2]["returns"], true);
+    assert_eq!(handler.calls("join").len(), 1);
 }
 
 /// Some libraries for user interfaces join twice. The other clients receive one announcement.

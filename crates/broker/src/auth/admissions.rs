@@ -46,15 +46,18 @@ impl Attachment {
         handler.inspect_err(|error| self.refuse(RequestKind::Join, topic.as_bytes(), error))
     }
 
-    /// Opens a topic with `join = handler` to this client. Call this after the handler has accepted
-    /// the client, and before the client subscribes.
+    /// Opens a topic with `join = handler` to this client. Call this before the client subscribes.
+    /// The topic's messages wait for `activate`. The caller must hold back the client's requests
+    /// for the topic until the handler has accepted the client.
     pub fn admit(&self, topic: &Topic) {
+        self.state.mailbox.set_aside(topic);
         self.state.extras().admissions.0.get_or_init(Box::default).lock().insert(topic.clone());
     }
 
-    /// Undoes `admit`. Call this when the client has left the topic.
+    /// Undoes `admit`. Call this after the end of the subscription.
     pub fn dismiss(&self, topic: &Topic) {
         if let Some(topics) = self.state.admissions().0.get() {
+            self.state.mailbox.drop_aside(topic);
             topics.lock().remove(topic);
         }
     }

@@ -241,7 +241,7 @@ impl Attachment {
     pub fn confirmed(
         &self,
         pending: PendingSubscribe,
-    ) -> impl Future<Output = (PendingSubscribe, Confirmed)> + Send + 'static {
+    ) -> impl Future<Output = (PendingSubscribe, Confirmed)> + Send + use<> {
         let (shared, router, clock) =
             (self.shared.clone(), self.shared.router.clone(), self.shared.clock);
         let mailbox = self.state.mailbox.clone();

@@ -217,7 +217,7 @@ impl Mailbox {
 
 /// Wakes the writer if there is an entry for it, and the tasks that wait for room. Later messages
 /// that leave the mailbox make room, although the writer has not taken them.
-fn wake_after_change(mut state: MutexGuard<'_, QueueState>) {
+pub(super) fn wake_after_change(mut state: MutexGuard<'_, QueueState>) {
     let (waker, waiters) = (state.waker(), state.ready_waiters());
     drop(state);
     wake(waker);

@@ -114,11 +114,13 @@ impl QueueState {
             | MailboxEntry::Marker(_) => {}
         }
         self.bytes += entry.cost();
-        if let Some(held) = &mut self.held
-            && held.must_hold(&entry)
-        {
-            held.queue.push_back(entry);
-            return;
+        if let Some(held) = &mut self.held {
+            if let Some(aside) = entry.batch().and_then(|it| held.aside.get_mut(it.topic())) {
+                return aside.push(entry);
+            }
+            if held.must_hold(&entry) {
+                return held.queue.push_back(entry);
+            }
         }
         match self.shared.as_mut().and_then(|shared| shared.fair_queue.as_mut()) {
             Some(fair_queue) => fair_queue.push(entry),
@@ -167,6 +169,9 @@ impl QueueState {
     /// Whether the limit leaves no room for a batch of this cost.
     pub(super) fn is_too_much(&mut self, batch: &Batch, cost: usize) -> bool {
         let (pinned, is_dropping) = (self.pinned(), self.is_dropping());
+        if self.is_aside(batch.topic()) {
+            return pinned + cost > self.half();
+        }
         let for_namespace = self.shared.as_mut().and_then(|shared| {
             let namespace = batch.topic().namespace();
             shared.note(namespace, &mut self.queue, is_dropping);
@@ -221,6 +226,11 @@ impl QueueState {
         if self.is_too_much(batch, cost) {
             let messages = u64::from(batch.count());
             self.count_dropped(messages);
+            if self.is_aside(batch.topic()) {
+                let topics = vec![batch.topic().clone()];
+                self.push_gap(Gap { topics, ..Gap::possible(None, self.reason()) });
+                return PushOutcome::Dropped;
+            }
             let dropping = self.rare().dropping.get_or_insert_default();
             dropping.count(batch.topic(), batch.origin(), messages);
             self.end_dropping();
@@ -426,6 +436,7 @@ impl QueueState {
         if self.is_closed() {
             return;
         }
+        let Some(gap) = self.set_gap_aside(gap) else { return };
         // A gap that must wait for an answer must not join a gap that the client may get before the
         // answer.
         let may_join =
@@ -496,7 +507,7 @@ impl QueueState {
     /// Accepts messages again if the queue is half empty. Gaps take the place of the dropped
     /// messages.
     #[inline]
-    fn end_dropping(&mut self) {
+    pub(super) fn end_dropping(&mut self) {
         if self.is_dropping() && self.pinned() <= self.limit / 2 {
             self.append_dropped();
         }

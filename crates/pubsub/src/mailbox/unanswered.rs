@@ -56,13 +56,15 @@ pub(super) struct HeldMessages {
     /// Whether all messages wait.
     all: bool,
     pub(super) queue: VecDeque<MailboxEntry>,
+    /// The entries of each topic of `Mailbox::set_aside`. These topics are not in `topics`.
+    pub(super) aside: HashMap<Topic, Vec<MailboxEntry>, RandomState>,
     /// Number of entries in `queue` that `held_up_to` has checked.
     checked: usize,
 }
 
 impl HeldMessages {
     pub(super) fn add(&mut self, topics: &[Topic], patterns: &[Pattern]) {
-        for topic in topics {
+        for topic in topics.iter().filter(|topic| !self.aside.contains_key(topic)) {
             *self.topics.entry(topic.clone()).or_default() += 1;
         }
         for pattern in patterns {
@@ -77,6 +79,7 @@ impl HeldMessages {
 
     pub(super) fn remove(&mut self, topics: &[Topic], patterns: &[Pattern]) {
         for topic in topics {
+            self.queue.extend(self.aside.remove(topic).into_iter().flatten());
             match self.topics.get_mut(topic) {
                 Some(answers) if *answers > 1 => *answers -= 1,
                 _ => {
@@ -174,6 +177,7 @@ impl Mailbox {
     /// Drops the messages that wait for this answer, because it will not be sent. The subscriptions
     /// must have ended.
     pub fn discard(&self, request: &Unanswered) {
+        request.topics.iter().for_each(|topic| self.drop_aside(topic));
         let mut state = self.state.lock();
         let mut freed = 0;
         if let Some(held) = &mut state.held {
@@ -241,7 +245,7 @@ impl QueueState {
             }
             self.queue.push_back(entry);
         }
-        if held.is_answered() {
+        if held.is_answered() && held.aside.is_empty() {
             self.held = None;
         }
     }
@@ -258,6 +262,7 @@ impl QueueState {
     /// subscriptions.
     pub(super) fn drop_unanswered(&mut self) {
         let Some(mut held) = self.held.take() else { return };
+        self.bytes -= held.aside.values().flatten().map(MailboxEntry::cost).sum::<usize>();
         for entry in std::mem::take(&mut held.queue) {
             if entry.batch().is_some() && held.needs_answer(&entry) {
                 self.bytes -= entry.cost();

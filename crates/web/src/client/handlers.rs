@@ -24,6 +24,7 @@ use waxwing_pubsub::{MessagesBuilder, WebForm};
 use waxwing_rights::Handler;
 use waxwing_runtime::log;
 
+use super::joins::Subscribed;
 use super::pushes::no_session;
 use super::{Client, Done, HANDLER_REFUSED, Reason};
 use crate::channel::{JoinStep, PublishStep, ReplyTo};
@@ -35,8 +36,7 @@ const HANDLER_EVENTS_MAX: usize = 64;
 /// A join that a handler has decided.
 #[derive(Debug)]
 pub(super) struct DecidedJoin {
-    session_number: u32,
-    join: JoinStep,
+    subscribed: Subscribed,
     /// When the join arrived.
     since: Time,
     decision: Result<Accepted, NotAccepted>,
@@ -54,7 +54,7 @@ pub(super) struct AnsweredEvent {
 }
 
 impl Client {
-    /// Passes the join to the topic's handler. `decided` continues the join.
+    /// Subscribes, and then passes the join to the topic's handler. `decided` continues the join.
     pub(super) fn call_for_join(
         &mut self,
         join: &JoinStep,
@@ -63,50 +63,44 @@ impl Client {
         payload: &[u8],
     ) -> Result<(), Refusal> {
         self.may_call()?;
-        if join.replaces {
-            // The client receives no messages of the topic until the handler accepts it again.
-            self.unsubscribe(&join.topic);
-        }
+        let subscribed = self.subscribe(join, true)?;
         let session = self.session.as_ref().ok_or_else(no_session)?;
         let participant = Participant::of(session.auth(), &join.topic, session.session());
         let decision =
             self.shared.deps.handlers.join(session.auth(), handler, &participant, payload);
-        let session_number = self.session_number;
-        let join = JoinStep { replaces: false, ..join.clone() };
-        self.work().subscribing.push(join.topic.clone());
         self.run(async move {
+            let subscribed = subscribed.await;
             let decision = decision.await;
-            Done::Decided(Box::new(DecidedJoin { session_number, join, since, decision }))
+            Done::Decided(Box::new(DecidedJoin { subscribed, since, decision }))
         });
         Ok(())
     }
 
     pub(super) fn decided(&mut self, decided: DecidedJoin) {
-        let DecidedJoin { session_number, join, since, decision } = decided;
+        let DecidedJoin { mut subscribed, since, decision } = decided;
+        let not_accepted = match decision {
+            Ok(accepted) => {
+                subscribed.accepted = Some(Box::new(accepted));
+                return self.subscribed(subscribed);
+            }
+            Err(not_accepted) => not_accepted,
+        };
+        let Subscribed { session_number, join, .. } = subscribed;
         if session_number != self.session_number {
             // The client joins again in its next session.
             return;
         }
         self.work().subscribing.retain(|topic| *topic != join.topic);
         if !self.channels.is_joining(join.id) {
-            self.leave(&join.topic);
-            if let Ok(accepted) = decision {
-                self.undo_join(&join.topic, accepted);
-            }
-            return;
+            return self.leave(&join.topic);
         }
-        match decision {
-            Ok(accepted) => {
-                if let Err(refusal) = self.subscribe(&join, Some(Box::new(accepted))) {
-                    self.refuse(&join, since, &refusal);
-                }
-            }
-            Err(NotAccepted::Failed(failure)) => {
+        match not_accepted {
+            NotAccepted::Failed(failure) => {
                 let refusal = Refusal::from(failure);
                 self.note_refusal(&refusal.of_request(RequestKind::Join, &join.topic));
                 self.refuse(&join, since, &refusal);
             }
-            Err(NotAccepted::Refused { response, may_retry }) => {
+            NotAccepted::Refused { response, may_retry } => {
                 self.note_handler_refusal(&join.topic, &response);
                 let refused = self.channels.refused_with(join.id, &response, !may_retry);
                 let refused = refused.unwrap_or_default();
@@ -120,7 +114,7 @@ impl Client {
         }
     }
 
-    /// Ends the stay of a client that has left the topic before it was subscribed.
+    /// Ends the stay of a client that has left the topic before the reply to its join.
     pub(super) fn undo_join(&self, topic: &str, accepted: Accepted) {
         // A client that has joined again continues the stay.
         if !self.channels.has(topic) {

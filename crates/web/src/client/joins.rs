@@ -1,11 +1,11 @@
 //! Opens the session of a client, and subscribes it to topics.
 //!
 //! A join passes these steps: wait for the client's rate, check the token that came with it, open a
-//! session if there is none, call the topic's handler if it has one, subscribe, wait for the
-//! confirmation, and activate.
+//! session if there is none, subscribe, wait for the confirmation, call the topic's handler if it
+//! has one, and activate.
 //!
-//! The handler is called before the subscription, because the client receives no messages between
-//! the subscription and the reply to its join.
+//! Invariant: the handler is called after the confirmation. So the client receives the message of
+//! each change that the handler's response lacks.
 
 use std::time::Duration;
 
@@ -48,12 +48,12 @@ pub(super) struct OpenedSession {
 /// A subscription that its members have confirmed.
 #[derive(Debug)]
 pub(super) struct Subscribed {
-    session_number: u32,
-    join: JoinStep,
+    pub(super) session_number: u32,
+    pub(super) join: JoinStep,
     pending: PendingSubscribe,
     confirmed: Confirmed,
     /// Present if a handler has accepted the client.
-    accepted: Option<Box<Accepted>>,
+    pub(super) accepted: Option<Box<Accepted>>,
 }
 
 impl Client {
@@ -114,7 +114,10 @@ impl Client {
             Some(handler) => {
                 self.call_for_join(&waiting.join, waiting.since, &handler, &payload)?
             }
-            None => self.subscribe(&waiting.join, None)?,
+            None => {
+                let subscribed = self.subscribe(&waiting.join, false)?;
+                self.run(async move { Done::Subscribed(Box::new(subscribed.await)) });
+            }
         }
         Ok(true)
     }
@@ -206,35 +209,24 @@ impl Client {
         }
     }
 
-    /// Subscribes the client. `accepted` is the answer of the topic's handler. If the broker
-    /// refuses the subscription for good, the stay ends.
+    /// Subscribes the client. The future waits for the confirmation.
     pub(super) fn subscribe(
         &mut self,
         join: &JoinStep,
-        accepted: Option<Box<Accepted>>,
-    ) -> Result<(), Refusal> {
-        if join.replaces {
+        has_handler: bool,
+    ) -> Result<impl Future<Output = Subscribed> + Send + use<>, Refusal> {
+        // Only the reply to a new subscription releases the messages that wait for a handler.
+        if join.replaces || has_handler {
             self.unsubscribe(&join.topic);
         }
         let session = self.session.as_ref().ok_or_else(busy)?;
-        let pending = match begin_subscribe(session, join, accepted.is_some()) {
-            Ok(pending) => pending,
-            Err(refusal) => {
-                if let Some(accepted) = accepted.filter(|_| refusal.is_final) {
-                    accepted.stay.leave();
-                }
-                return Err(refusal);
-            }
-        };
-        let confirmed = session.confirmed(pending);
+        let confirmed = session.confirmed(begin_subscribe(session, join, has_handler)?);
         let (session_number, join) = (self.session_number, join.clone());
         self.work().subscribing.push(join.topic.clone());
-        self.run(async move {
+        Ok(async move {
             let (pending, confirmed) = confirmed.await;
-            let subscribed = Subscribed { session_number, join, pending, confirmed, accepted };
-            Done::Subscribed(Box::new(subscribed))
-        });
-        Ok(())
+            Subscribed { session_number, join, pending, confirmed, accepted: None }
+        })
     }
 
     pub(super) fn subscribed(&mut self, subscribed: Subscribed) {
@@ -370,11 +362,11 @@ impl Client {
         // A session that has ended has no subscriptions.
         let Some(session) = &self.session else { return };
         let _ = session.unwatch(topic);
-        if let Ok(names) = session.parse(&[topic.to_owned()], &[]) {
-            let _ = session.unsubscribe(&names);
-            if let Some(Ok(topic)) = names.topics.first() {
-                session.dismiss(topic);
-            }
+        if let Ok(names) = session.parse(&[topic.to_owned()], &[])
+            && session.unsubscribe(&names).is_ok()
+            && let Some(Ok(topic)) = names.topics.first()
+        {
+            session.dismiss(topic);
         }
     }
 }
@@ -384,15 +376,15 @@ fn next_join(work: &Work) -> Option<usize> {
     work.joins.iter().position(|next| !work.subscribing.contains(&next.join.topic))
 }
 
-/// Begins a subscription. `is_accepted` means that the topic's handler has accepted the client.
+/// Begins a subscription. `has_handler` means that the topic's handler has yet to decide.
 fn begin_subscribe(
     session: &Attachment,
     join: &JoinStep,
-    is_accepted: bool,
+    has_handler: bool,
 ) -> Result<PendingSubscribe, Refusal> {
     let mut names = session.parse(&[join.topic.to_string()], &[])?;
     if let Some(Ok(topic)) = names.topics.first().cloned() {
-        if is_accepted {
+        if has_handler {
             session.admit(&topic);
         }
         if let Some(replay) = &join.options.replay {

@@ -1,4 +1,4 @@
-//! Tests of messages that wait while a Redis client's commands are executed.
+//! Tests of messages that wait for a Redis client's commands, or for a handler.
 
 use super::*;
 
@@ -9,6 +9,10 @@ fn texts(mailbox: &Mailbox) -> Vec<String> {
         texts.push(match entry {
             MailboxEntry::Event(run) => String::from_utf8(run.to_vec()).unwrap(),
             MailboxEntry::Batch(batch) => format!("message {}", batch.head().first),
+            MailboxEntry::Gap(gap) => {
+                let topics: Vec<_> = gap.topics.iter().filter_map(Topic::as_str).collect();
+                format!("gap [{}]", topics.join(" "))
+            }
             other => panic!("{other:?}"),
         });
     });
@@ -80,4 +84,33 @@ fn sleeping_writer_wakes_for_released_messages() {
     mailbox.release(&Unanswered::default());
     assert_eq!(wakes.0.load(Ordering::Relaxed), 1);
     assert_eq!(texts(&mailbox), ["message 0"]);
+}
+
+#[test]
+fn entries_set_aside_follow_only_an_answer() {
+    for end in ["answer", "refusal", "close"] {
+        let mailbox = Mailbox::new(1, SessionId([1; 16]), 3 * batch(0, 0, 10_000).cost());
+        let push = |topic, number, bytes| mailbox.push(&batch(topic, number, bytes), secs(1));
+        let gap = |topics| mailbox.push_gap(Gap { topics, ..Gap::possible(None, GapReason::Link) });
+        let request = Unanswered::new(vec![topic(0)], Vec::new());
+        mailbox.set_aside(&topic(0));
+        mailbox.await_answer(&request);
+        gap(vec![]);
+        push(0, 1, 1);
+        gap(vec![topic(0), topic(1)]);
+        // Only the first one fits into half of the mailbox.
+        for number in 2..9 {
+            push(0, number, 10_000);
+        }
+        push(1, 9, 10_000);
+        assert_eq!(texts(&mailbox), ["gap []", "gap [t1]", "message 9"]);
+        match end {
+            "answer" => mailbox.answer("joined".into(), &request),
+            "refusal" => mailbox.drop_aside(&topic(0)),
+            _ => mailbox.close(Closed::Stalled),
+        }
+        let all = ["joined", "gap [t0]", "message 1", "gap [t0]", "message 2", "gap [t0]"];
+        assert_eq!(texts(&mailbox), if end == "answer" { &all[..] } else { &[] }, "{end}");
+        assert!(mailbox.report().bytes == 0 && mailbox.state.lock().held.is_none(), "{end}");
+    }
 }
