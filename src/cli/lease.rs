@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use tonic::Code;
 use waxwing_client::{
     Acquire, LeaseChange, LeaseEntry, LeaseError, LeaseOwner, LeaseWatched, Leases,
 };
@@ -17,8 +18,9 @@ use waxwing_config::value::parse_duration;
 use super::attach::options;
 use super::failure::Hinted;
 use super::output::{escape_line, json, line, partial_list, print_notice};
+use super::service::OTHER_PORT;
 use super::topics::hint_at_pattern;
-use super::unreachable::{SILENT, diagnose};
+use super::unreachable::{diagnose, hint_of_code};
 use super::{Globals, Usage, signals};
 use proof::Proof;
 
@@ -184,28 +186,30 @@ pub(super) async fn run(args: LeaseArgs, globals: &Globals) -> anyhow::Result<()
 fn leases(globals: &Globals) -> anyhow::Result<Leases> {
     let options = options(globals, "lease")?;
     globals.warn_of_plaintext(&options.addresses);
-    Leases::new(&options).map_err(lease_error)
+    Ok(Leases::new(&options)?)
 }
 
-/// Adds a hint to an error.
-fn lease_error(error: LeaseError) -> anyhow::Error {
-    match error {
-        LeaseError::NotNow(why) if why.contains("no_quorum") => Hinted {
-            what: why,
-            hint: "leases need a majority of the voters; see: waxwing members".to_owned(),
+/// Adds a hint to the error of the last request.
+fn lease_error(leases: &Leases, error: LeaseError) -> anyhow::Error {
+    let hint = match (&error, leases.last_error_code().as_deref()) {
+        (LeaseError::NotNow(_), Some("no_quorum")) => {
+            Some("leases need a majority of the voters; see: waxwing members")
         }
-        .into(),
-        // A node has answered, so the hints for failed connections do not apply.
-        LeaseError::NotNow(why) if why.contains("(control_") => anyhow::Error::msg(why),
-        LeaseError::NotNow(why) => {
-            let (problem, hint) = diagnose(&why);
-            Hinted { what: format!("{problem}: {why}"), hint: hint.to_owned() }.into()
+        (_, Some(code)) => hint_of_code(code),
+        (LeaseError::NotNow(why), None) => {
+            let (problem, hint) = diagnose(why);
+            return Hinted { what: format!("{problem}: {why}"), hint: hint.to_owned() }.into();
         }
-        LeaseError::Refused(error) => match diagnose(&error.to_string()) {
-            (SILENT, _) => error.into(),
-            (_, hint) => Hinted { what: error.to_string(), hint: hint.to_owned() }.into(),
-        },
-        error => error.into(),
+        // The other ports answer with this status of gRPC, and without a code of a node.
+        (LeaseError::Refused(it), None) if it.code == Code::Unimplemented.description() => {
+            Some(OTHER_PORT)
+        }
+        (LeaseError::Refused(it), None) => hint_of_code(&it.code),
+        _ => None,
+    };
+    match hint {
+        Some(hint) => Hinted { what: error.to_string(), hint: hint.to_owned() }.into(),
+        None => error.into(),
     }
 }
 
@@ -235,7 +239,7 @@ async fn acquire(args: &AcquireArgs, globals: &Globals) -> anyhow::Result<()> {
     }
     let owner = match before.owner {
         Some(owner) => owner,
-        None => LeaseOwner::new().map_err(lease_error)?,
+        None => LeaseOwner::new()?,
     };
     if let Some(file) = file {
         // Saves the owner first. If the answer is lost, the command can be repeated as the same
@@ -243,7 +247,7 @@ async fn acquire(args: &AcquireArgs, globals: &Globals) -> anyhow::Result<()> {
         Proof::new(name, owner.clone(), before.token).write(file)?;
     }
     let request = args.lease.to_request().wait(args.wait).owner(owner.clone());
-    let granted = match leases.acquire(&request).await.map_err(lease_error)? {
+    let granted = match leases.acquire(&request).await.map_err(|it| lease_error(&leases, it))? {
         Ok(granted) => granted,
         Err(entry) => {
             if globals.wants_json() {
@@ -277,7 +281,8 @@ async fn acquire(args: &AcquireArgs, globals: &Globals) -> anyhow::Result<()> {
 async fn renew(args: &RenewArgs, globals: &Globals) -> anyhow::Result<()> {
     let proof = Proof::find(args.owner_file.as_deref())?;
     let (name, granted) = proof.complete(args.name.as_deref())?;
-    leases(globals)?.renew(&name, &granted, args.ttl).await.map_err(lease_error)?;
+    let leases = leases(globals)?;
+    leases.renew(&name, &granted, args.ttl).await.map_err(|it| lease_error(&leases, it))?;
     if globals.wants_json() {
         return json(&serde_json::json!({ "name": name, "token": granted.token }));
     }
@@ -288,7 +293,8 @@ async fn renew(args: &RenewArgs, globals: &Globals) -> anyhow::Result<()> {
 async fn release(args: &ReleaseArgs, globals: &Globals) -> anyhow::Result<()> {
     let proof = Proof::find(args.owner_file.as_deref())?;
     let (name, granted) = proof.complete(args.name.as_deref())?;
-    leases(globals)?.release(&name, &granted).await.map_err(lease_error)?;
+    let leases = leases(globals)?;
+    leases.release(&name, &granted).await.map_err(|it| lease_error(&leases, it))?;
     if globals.wants_json() {
         return json(&serde_json::json!({ "name": name, "token": granted.token }));
     }
@@ -297,7 +303,8 @@ async fn release(args: &ReleaseArgs, globals: &Globals) -> anyhow::Result<()> {
 }
 
 async fn list(prefix: &str, limit: u32, globals: &Globals) -> anyhow::Result<()> {
-    let found = leases(globals)?.list(prefix, limit).await.map_err(lease_error)?;
+    let leases = leases(globals)?;
+    let found = leases.list(prefix, limit).await.map_err(|it| lease_error(&leases, it))?;
     if globals.wants_json() {
         let leases: Vec<_> = found.leases.iter().map(rows::object).collect();
         return json(&serde_json::json!({ "leases": leases, "total": found.total }));
@@ -319,11 +326,12 @@ async fn list(prefix: &str, limit: u32, globals: &Globals) -> anyhow::Result<()>
 }
 
 async fn watch(watched: LeaseWatched, count: Option<u64>, globals: &Globals) -> anyhow::Result<()> {
-    let mut watch = leases(globals)?.watch(watched).await.map_err(lease_error)?;
+    let leases = leases(globals)?;
+    let mut watch = leases.watch(watched).await.map_err(|it| lease_error(&leases, it))?;
     let mut left = count;
     let mut is_current = false;
     while left != Some(0) {
-        let change = watch.next().await.map_err(lease_error)?;
+        let change = watch.next().await.map_err(|it| lease_error(&leases, it))?;
         let is_line = globals.wants_json() || change != LeaseChange::Current;
         if globals.wants_json() {
             json(&rows::event(&change))?;

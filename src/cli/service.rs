@@ -14,13 +14,7 @@ use super::failure::Hinted;
 
 pub(super) const OTHER_PORT: &str = "check the port: 7400 is for gRPC by default, 7401 for other nodes, 7402 for HTTP, 7403 for Redis clients, 7404 for browsers. If the node uses TLS, set WAXWING_APP or --cluster-secret-file, or check --tls-ca and --client-cert";
 
-pub(super) const GIVE_KEY: &str = "add a key that the nodes know: set WAXWING_APP, run the command in the folder that has the .env of waxwing init, or use --cluster-secret-file FILE, --key-file FILE or WAXWING_KEY";
-
-/// A node names this command if a token is invalid. Its error code is the same as for keys.
-pub(super) const TOKEN_COMMAND: &str = "waxwing token inspect";
-
-pub(super) const CHECK_TOKEN: &str =
-    "check the token: waxwing token inspect TOKEN_FILE --file access.toml";
+pub(super) const GIVE_KEY: &str = "add a key or token that the nodes accept: set WAXWING_APP, run the command in the folder that has the .env of waxwing init, or use --cluster-secret-file FILE, --key-file FILE or WAXWING_KEY";
 
 /// A channel that adds the key and the namespace to each call.
 pub(super) type Transport = InterceptedService<Channel, Credentials>;
@@ -94,7 +88,6 @@ pub(super) fn status_error(status: Status) -> anyhow::Error {
         message => message.to_owned(),
     };
     let hint = match status.code() {
-        Code::Unauthenticated if message.contains(TOKEN_COMMAND) => CHECK_TOKEN,
         Code::Unauthenticated => GIVE_KEY,
         // The HTTP port and the peer port refuse with errors that tonic can't read. The message is
         // then empty.

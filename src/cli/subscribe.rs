@@ -6,7 +6,7 @@ mod format;
 use std::io::{self, BufWriter, Write};
 use std::time::Duration;
 
-use waxwing_client::{Event, Events, GapReason, TopicResult};
+use waxwing_client::{Client, Event, Events, GapReason, TopicResult};
 
 use super::attach::{attach, close, refused};
 use super::failure::Hinted;
@@ -73,7 +73,7 @@ pub(super) async fn run(args: SubscribeArgs, globals: &Globals) -> anyhow::Resul
         for topic in args.topics.iter().take(SINGLE_LINES_MAX) {
             hint_at_pattern(globals, topic, "for all topics that match, use --pattern");
         }
-        listener.listen().await
+        listener.listen(&client).await
     };
     let done = tokio::select! {
         done = subscribe_and_listen => done,
@@ -138,7 +138,7 @@ struct Listener<'a> {
 }
 
 impl Listener<'_> {
-    async fn listen(&mut self) -> anyhow::Result<()> {
+    async fn listen(&mut self, client: &Client) -> anyhow::Result<()> {
         let stdout = anstream::stdout();
         let mut out = BufWriter::with_capacity(64 << 10, stdout.into_inner());
         while let Some(event) = self.events.next().await {
@@ -146,7 +146,7 @@ impl Listener<'_> {
             // Flushes when no more events are waiting. So people see messages at once, and programs
             // get large writes.
             while let Some(event) = next {
-                let over = expired(&event);
+                let over = expired(&event, client);
                 if self.print(event, &mut out)? {
                     return Ok(out.flush()?);
                 }
@@ -219,10 +219,9 @@ impl Listener<'_> {
 }
 
 /// Whether the node ended the session because its key has expired. Other nodes refuse this key too.
-/// Answers of some older nodes have no error code.
-fn expired(event: &Event) -> bool {
-    let Event::Disconnected { reason } = event else { return false };
-    reason.ends_with("(expired)") || reason.contains("the key that let it in has expired")
+fn expired(event: &Event, client: &Client) -> bool {
+    matches!(event, Event::Disconnected { .. })
+        && matches!(client.last_error_code().as_deref(), Some("expired" | "key_expired"))
 }
 
 #[cfg(test)]

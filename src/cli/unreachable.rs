@@ -3,48 +3,35 @@
 use waxwing_client::tls::OTHER_AUTHORITY;
 
 use super::failure::Hinted;
-use super::service::{CHECK_TOKEN, GIVE_KEY, OTHER_PORT, TOKEN_COMMAND};
+use super::service::{GIVE_KEY, OTHER_PORT};
 
 const UNAUTHENTICATED: &str = "no node authenticates this client";
 const REFUSED: &str = "no node accepts this client";
 const BAD_CERTIFICATE: &str = "no node has a valid certificate for this client";
 const WRONG_PROTOCOL: &str = "the answer does not come from a node's gRPC port";
-pub(super) const SILENT: &str = "no node answers";
+const SILENT: &str = "no node answers";
 
-/// Parts of an answer, the problem that they indicate, and a hint. The first match counts.
-///
-/// The client adds a node's error code in parentheses. Answers of some older nodes have no code, so
-/// their texts follow the codes.
-const KNOWN_ANSWERS: &[(&[&str], &str, &str)] = &[
-    (&[TOKEN_COMMAND], UNAUTHENTICATED, CHECK_TOKEN),
+/// Error codes of nodes, the problem that they indicate, and a hint.
+const REFUSALS: &[(&str, &str, &str)] = &[
+    ("unauthenticated", UNAUTHENTICATED, GIVE_KEY),
+    ("key_expired", UNAUTHENTICATED, GIVE_KEY),
     (
-        &[
-            "(unauthenticated)",
-            "(key_expired)",
-            "a key is needed",
-            "this key is not known here",
-            "this key has expired",
-        ],
-        UNAUTHENTICATED,
-        GIVE_KEY,
-    ),
-    (
-        &["(other_namespace)", "another namespace than the one named"],
+        "other_namespace",
         UNAUTHENTICATED,
         "remove -n, or name a namespace of this key or app; or use a key of that namespace",
     ),
     (
-        &["(namespace_sessions)", "the namespace has its"],
+        "namespace_sessions",
         REFUSED,
         "see: waxwing sessions list; or raise the quota of the namespace",
     ),
-    (
-        &["(too_many_sessions)", "this node has its"],
-        REFUSED,
-        "add another node to --node, or raise the limit of this one",
-    ),
-    (&["(token_key_pending)"], REFUSED, "try again in 30 seconds; see: waxwing token inspect"),
-    (&["(draining)", "this node is draining"], REFUSED, "add another node to --node"),
+    ("too_many_sessions", REFUSED, "add another node to --node, or raise the limit of this one"),
+    ("token_key_pending", REFUSED, "try again in 30 seconds; see: waxwing token inspect"),
+    ("draining", REFUSED, "add another node to --node"),
+];
+
+/// The same for parts of errors of TLS and HTTP/2, which have no codes. The first match applies.
+const KNOWN_ANSWERS: &[(&[&str], &str, &str)] = &[
     (
         &[OTHER_AUTHORITY],
         BAD_CERTIFICATE,
@@ -103,8 +90,17 @@ pub(super) fn unreachable(tried: &str) -> anyhow::Error {
     Hinted { what: format!("{problem}{tried}"), hint: hint.to_owned() }.into()
 }
 
+pub(super) fn hint_of_code(code: &str) -> Option<&'static str> {
+    REFUSALS.iter().find(|(of, ..)| *of == code).map(|(.., hint)| *hint)
+}
+
 /// Returns the problem and a hint.
 pub(super) fn diagnose(tried: &str) -> (&'static str, &'static str) {
+    // `ClientError::Unreachable` has no field for a node's code, and adds it in parentheses.
+    let refusal = REFUSALS.iter().find(|(code, ..)| tried.contains(&format!("({code})")));
+    if let Some((_, problem, hint)) = refusal {
+        return (problem, hint);
+    }
     let has = |text: &&str| tried.contains(*text);
     let found = KNOWN_ANSWERS.iter().find(|(texts, ..)| texts.iter().any(has));
     found.map_or(
@@ -134,22 +130,11 @@ mod tests {
         ] {
             assert_ne!(diagnose(&format!("any text ({})", error.code())).0, SILENT, "{error}");
         }
-        let token =
-            BrokerError::Auth(AuthError::BadToken { part: "exp".into(), why: "is missing" });
-        let answer = format!("any text; {} ({})", token.hint(), token.code());
-        assert_eq!(diagnose(&answer), (UNAUTHENTICATED, CHECK_TOKEN));
     }
 
     #[test]
     fn known_answers_are_explained() {
         for (answer, problem) in [
-            (
-                "this token is not believed here: its signature, audience, namespace or time is wrong; see: waxwing token inspect",
-                UNAUTHENTICATED,
-            ),
-            ("this key is not known here; see: waxwing key list", UNAUTHENTICATED),
-            ("this key is of another namespace than the one named", UNAUTHENTICATED),
-            ("the namespace has its 1 session", REFUSED),
             ("invalid peer certificate: BadSignature", BAD_CERTIFICATE),
             (
                 "invalid peer certificate: certificate not valid for name \"127.0.0.2\"; certificate is only valid for DnsName(\"a\")",

@@ -11,16 +11,9 @@ export class WaxwingError extends Error {
   constructor(
     readonly code: string,
     message: string,
-    readonly hint = missingRight(code, message),
+    readonly hint = '',
     readonly retryAfter?: number,
   ) {
     super(hint ? `${message} (${hint})` : message);
   }
-}
-
-/** Returns what to do if a node refuses a request because of the key. */
-function missingRight(code: string, message: string): string {
-  if (code !== 'forbidden' || !message.startsWith('this key may not ')) return '';
-  const right = ['publish', 'subscribe', 'presence', 'lease'].find((it) => message.includes(it));
-  return right ? `create the key or token with --${right} 'PATTERN'` : '';
 }

@@ -305,6 +305,12 @@ impl Client {
         self.connection_info.lock().node.clone()
     }
 
+    /// The node's code for the last error that has ended a connection, such as `expired`. It is set
+    /// before `Event::Disconnected`. `None` if the error did not come from a node.
+    pub fn last_error_code(&self) -> Option<String> {
+        self.connection_info.lock().error_code.clone()
+    }
+
     /// Sends the queued publishes and ends the session. Returns false if some publishes may not
     /// have reached the node.
     pub async fn close(&self) -> bool {

@@ -28,7 +28,7 @@ use super::session::{
 };
 use super::{codec, connect};
 use crate::ClientTls;
-use crate::connect::{reason, status_reason};
+use crate::connect::{error_code, reason, status_reason};
 use crate::reader::Reader;
 use crate::request_queue::RequestQueue;
 use crate::scan::Batch;
@@ -61,6 +61,8 @@ pub(crate) struct ConnectionInfo {
     pub(crate) token: TokenBytes,
     /// Client addresses of the ready nodes, as reported by the last node.
     pub(crate) endpoints: Vec<String>,
+    /// For `Client::last_error_code`.
+    pub(crate) error_code: Option<String>,
 }
 
 pub(crate) struct Driver {
@@ -90,6 +92,8 @@ enum Signal {
     Connected(AttachmentId),
     Run(AttachmentId, Bytes),
     Ended(AttachmentId, Result<(), String>),
+    /// An open stream has ended with an error.
+    Failed(AttachmentId, tonic::Status),
     WatchLost(String),
     Tick,
 }
@@ -214,6 +218,11 @@ impl Driver {
             Signal::Connected(id) => self.decide(Input::Connected(id)),
             Signal::Run(id, run) => self.on_run(id, &run),
             Signal::Ended(id, end) => self.decide(Input::Ended(id, end)),
+            Signal::Failed(id, status) => {
+                let code = Some(error_code(&status)).filter(|code| !code.is_empty());
+                self.connection_info.lock().error_code = code.map(str::to_owned);
+                self.decide(Input::Ended(id, Err(status_reason(&status))));
+            }
             Signal::WatchLost(topic) => self.decide(Input::WatchLost(topic)),
             Signal::Tick => self.decide(Input::Tick),
         }
@@ -473,7 +482,10 @@ impl Attachment {
             Stream::Reading(reader) => match reader.poll_run(cx) {
                 Poll::Pending => return Poll::Pending,
                 Poll::Ready(Some(Ok(run))) => return Poll::Ready(Signal::Run(self.id, run)),
-                Poll::Ready(Some(Err(status))) => Err(status_reason(&status)),
+                Poll::Ready(Some(Err(status))) => {
+                    self.stream = Stream::Ended;
+                    return Poll::Ready(Signal::Failed(self.id, status));
+                }
                 Poll::Ready(None) => Ok(()),
             },
             Stream::Connected(_) | Stream::Ended => return Poll::Pending,

@@ -84,6 +84,12 @@ impl Leases {
         Self { calls: Arc::new(Calls::new(dial_options, Some(connection_info), BootClock::new())) }
     }
 
+    /// The error code that a node has sent for the last request of this value or a clone, such as
+    /// `no_quorum`. It explains a `LeaseError::NotNow`, and is `None` if no node has answered.
+    pub fn last_error_code(&self) -> Option<String> {
+        self.calls.error_code.lock().clone()
+    }
+
     /// Acquires a lease and renews it in the background. Retries after temporary errors until the
     /// requested wait is over.
     pub async fn hold(&self, lease: &Acquire) -> Result<Acquired, LeaseError> {

@@ -147,7 +147,7 @@ async fn wait(leases: &Leases, args: &RunArgs, globals: &Globals) -> anyhow::Res
     let until = clock.now() + most;
     // All requests have the same owner. If the answer to a successful request is lost, the next one
     // succeeds too.
-    let request = args.lease.to_request().owner(LeaseOwner::new().map_err(lease_error)?);
+    let request = args.lease.to_request().owner(LeaseOwner::new()?);
     // The first request does not wait, so that the current holder is reported at once.
     let mut request_wait = Duration::ZERO;
     let mut reported = String::new();
@@ -165,9 +165,9 @@ async fn wait(leases: &Leases, args: &RunArgs, globals: &Globals) -> anyhow::Res
             Ok(Acquired::Busy(entry)) => format!("{}; waiting", busy(&entry)),
             Err(error) if error.is_passing() && !is_over => {
                 tokio::time::sleep(RETRY_DELAY.min(until.since(clock.now()))).await;
-                format!("{:#}; trying again", lease_error(error))
+                format!("{:#}; trying again", lease_error(leases, error))
             }
-            Err(error) => return Err(lease_error(error)),
+            Err(error) => return Err(lease_error(leases, error)),
         };
         if what != reported {
             print_notice(globals, &what);

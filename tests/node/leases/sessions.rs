@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cluster_tests::caller::Caller;
+use cluster_tests::cli;
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::Cluster;
 use cluster_tests::wait::{TIMEOUT, within};
@@ -138,6 +139,9 @@ async fn lease_released_without_quorum_is_free_later() {
     session.bye().await;
     let rejected = leases.acquire(acquire_request("job")).await.unwrap_err();
     assert_eq!((rejected.code(), &*code(&rejected)), (Code::Unavailable, "no_quorum"));
+    let address = a.bound().grpc.to_string();
+    let command = move || cli::run(&["lease", "acquire", "job", "--node", &address]);
+    tokio::task::block_in_place(command).expect_error(1, "leases need a majority");
     assert_eq!(leases.list("", 0).await.unwrap().1, 1);
     cluster.add_with(config("b", seeds)).await;
     let wait = Some(TIMEOUT.try_into().unwrap());

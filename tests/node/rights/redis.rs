@@ -93,7 +93,7 @@ async fn transaction_without_right_is_discarded() {
     for line in [
         "+OK",
         "+QUEUED",
-        "-NOPERM this key may not publish to this topic",
+        "-NOPERM this key may not publish to this topic; create the key or token with --publish 'PATTERN'",
         "-EXECABORT Transaction discarded because of previous errors.",
     ] {
         assert_eq!(redis.line().await, line);

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cluster_tests::caller::{Action, Caller};
+use cluster_tests::cli;
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::TestNode;
 use tonic::Code;
@@ -214,4 +215,14 @@ async fn removed_namespace_revokes_its_tokens() {
     assert_eq!(valid.run(Action::Publish("room:1")).await, Ok(()));
     let result = client_of("acme-1").run_calls(&node, Action::Publish("room:1")).await.unwrap();
     assert_eq!(result, [Err("unauthenticated".to_owned())]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn subscribe_command_ends_with_its_token() {
+    let node = TestNode::ready(keys().config("a")).await;
+    let (file, address) = (tempfile::NamedTempFile::new().unwrap(), node.bound().grpc.to_string());
+    std::fs::write(&file, with_claims(|it| it.exp = now_s() + 4)).unwrap();
+    let args =
+        ["subscribe", "room:1", "--node", &address, "--key-file", file.path().to_str().unwrap()];
+    tokio::task::block_in_place(|| cli::run(&args)).expect_error(1, "the key or token has expired");
 }

@@ -9,7 +9,6 @@ class WaxwingError(Exception):
     def __init__(
         self, message: str, *, code: str = "", hint: str = "", retry_after: float | None = None
     ) -> None:
-        hint = hint or _missing_right(code, message)
         super().__init__(f"{message} ({hint})" if hint else message)
         #: The name of the error in the nodes' answers, such as `forbidden` or `no_history`.
         self.code = code
@@ -32,12 +31,3 @@ class SettingError(WaxwingError, ValueError):
 
 class MissingFileError(SettingError, FileNotFoundError):
     """An argument or a variable names a file that does not exist."""
-
-
-def _missing_right(code: str, message: str) -> str:
-    """Return what to do if a node refuses a request because of the key."""
-    if code == "forbidden" and message.startswith("this key may not "):
-        for right in ("publish", "subscribe", "presence", "lease"):
-            if right in message:
-                return f"create the key or token with --{right} 'PATTERN'"
-    return ""

@@ -25,6 +25,8 @@ export type HandlerResponse = Record<string, any>;
 export interface Refusal {
   reason?: string;
   message?: string;
+  /** With `unauthenticated`: the user was removed from all topics. */
+  removed?: boolean;
 }
 
 const HINTS: Record<string, string> = {
@@ -37,12 +39,11 @@ const HINTS: Record<string, string> = {
     'add the event to `client_events` of the rule for this topic, in waxwing.app.toml or with waxwing namespace rule --client-events; or publish it from your backend',
 };
 
-/**
- * Whether the backend or an operator has removed the user since the token was issued. For a removal
- * from all topics, nodes have no code of its own.
- */
-export function isRemoval({ reason, message = '' }: Refusal): boolean {
-  return reason === 'removed' || (reason === 'unauthenticated' && /\biat\b.* is before /.test(message));
+/** Whether the backend or an operator has removed the user since the token was issued. */
+export function isRemoval({ reason, removed, message = '' }: Refusal): boolean {
+  if (reason !== 'unauthenticated') return reason === 'removed';
+  // Nodes of 0.2.0 don't send `removed`.
+  return removed ?? /\biat\b.* is before /.test(message);
 }
 
 /** Refuses a topic or an event that would make the node end the connection. */

@@ -2,7 +2,6 @@ import { WaxwingError } from '../errors.js';
 import { brief, checkNames } from '../input.js';
 import type { Nodes } from './nodes.js';
 import { toMessage, type Router } from './router.js';
-import { nodeError } from './rpc.js';
 import type { Session } from './session.js';
 import type { HistoryPage, Source, Subscription } from './subscription.js';
 
@@ -27,7 +26,7 @@ export class Subscriber implements Source {
     topics.forEach((topic) => interest.topics.add(topic));
     patterns.forEach((pattern) => interest.patterns.add(pattern));
     if (refused) {
-      const { code, message, hint } = nodeError(refused.error!);
+      const { code, message, hint } = refused.error!;
       throw new WaxwingError(code, `${brief(refused.topic)}: ${message}`, hint);
     }
     this.drop({

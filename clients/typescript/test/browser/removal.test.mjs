@@ -57,5 +57,6 @@ test('removal', { concurrency: true }, (parent) => Promise.all([
     await remove(ann.user);
     await until(`the room is ${state}`, () => room.seen.states.length === 3);
     assert.deepEqual([room.state, ann.problems.map(({ code }) => code), ann.calls], [state, codes, 2]);
+    if (state === 'left') assert.equal(room.error.response.removed, true);
   })),
 ]));

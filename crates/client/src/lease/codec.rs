@@ -57,6 +57,8 @@ pub(super) struct Calls {
     pub(super) clock: BootClock,
     /// The node that answered last, with its connection.
     last: Mutex<Option<(String, Channel)>>,
+    /// For `Leases::last_error_code`.
+    pub(super) error_code: Mutex<Option<String>>,
 }
 
 pub(super) enum AcquireReply {
@@ -70,7 +72,13 @@ impl Calls {
         connection_info: Option<Arc<Mutex<ConnectionInfo>>>,
         clock: BootClock,
     ) -> Self {
-        Self { dial_options, connection_info, clock, last: Mutex::default() }
+        Self {
+            dial_options,
+            connection_info,
+            clock,
+            last: Mutex::default(),
+            error_code: Mutex::default(),
+        }
     }
 
     pub(super) fn has_session(&self) -> bool {
@@ -220,6 +228,7 @@ impl Calls {
         let Holder::Session = holder else {
             return self.call_as_holder(holder, within, call).await;
         };
+        *self.error_code.lock() = None;
         let at = self.connection_info.as_ref().map(|at| {
             let at = at.lock();
             (at.attached.clone(), at.token.clone())

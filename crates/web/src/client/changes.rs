@@ -40,8 +40,8 @@ pub(super) struct OpenedChanges {
 
 impl From<ChangesError> for Refusal {
     fn from(error: ChangesError) -> Self {
-        let (code, message) = (error.code(), error.to_string().into());
-        Self { code, message, is_final: false, status: StatusCode::SERVICE_UNAVAILABLE }
+        let message = error.to_string().into();
+        Self { message, ..Self::new(StatusCode::SERVICE_UNAVAILABLE, error.code(), "") }
     }
 }
 

@@ -29,6 +29,7 @@ impl Calls {
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
+        *self.error_code.lock() = None;
         let mut tried = Vec::new();
         for address in self.addresses() {
             match self.call_node(&address, within, &call).await {
@@ -65,7 +66,12 @@ impl Calls {
         let attempt = async {
             let channel = self.channel(address).await.map_err(CallFailure::Passing)?;
             let sent = self.clock.now();
-            let answer = call(channel).await.map_err(|status| call_failure(&status))?;
+            let answer = call(channel).await.map_err(|status| {
+                if !error_code(&status).is_empty() {
+                    *self.error_code.lock() = Some(error_code(&status).to_owned());
+                }
+                call_failure(&status)
+            })?;
             Ok((answer.into_inner(), sent))
         };
         let result = tokio::time::timeout(within, attempt).await;
