@@ -294,6 +294,9 @@ async fn bad_join_is_refused_with_its_cause() {
     }))
     .await;
 
+    // `*` leaves out the table that the role may not read.
+    Page::subscribed(&app, "ann", all_of("*")).await;
+
     // SQL in a value or in a claim stays text.
     let text = "' OR true --%s $1";
     let mut page = Page::subscribed(&app, text, filter(&format!("id=gt.0,title=eq.{text}"))).await;

@@ -142,6 +142,10 @@ impl Changes {
         let has_patterns = bindings.have_patterns();
         let key = FeedKey { namespace, role: viewer.role, names, tables, has_patterns };
         for (at, table) in key.tables.iter().enumerate() {
+            // `*` also matches tables that the role may not read.
+            if selectors.iter().all(|selector| selector.table != at) {
+                continue;
+            }
             let until =
                 shared.slow.lock().get(&(table.id, has_patterns, viewer.claims.clone())).copied();
             if until.is_some_and(|until| shared.deps.clock.now() < until) {
