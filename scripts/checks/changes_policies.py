@@ -18,7 +18,18 @@ import nodes
 import psycopg
 from database_run.checker import Row
 from database_run.faults import main, plant, say
-from database_run.policies import FINISH, ROLES, SIGNS, Table, name, names, new_tables, some, watch
+from database_run.policies import (
+    FINISH,
+    ROLES,
+    SIGNS,
+    Table,
+    name,
+    names,
+    new_members,
+    new_tables,
+    some,
+    watch,
+)
 from database_run.system import HERE, PATIENCE, start_nodes, web_address
 from database_run.viewers import (
     Database,
@@ -44,6 +55,7 @@ COVERAGE = (
     dict.fromkeys(["delivered INSERT", "delivered UPDATE", "delivered DELETE", "filtered"], 100)
     | dict.fromkeys(["hidden INSERT", "hidden UPDATE", "hidden DELETE", "hidden columns"], 100)
     | dict.fromkeys(["hidden old row", "refused join", "other partition", "rollback"], 2)
+    | dict.fromkeys(["newer version", "gone at the check", "removed key", "other members"], 2)
     | dict.fromkeys([*SIGNS, "in", "is", "not", "select", "*"], 1)
 )
 #: Settings of a writer that change the text of values.
@@ -56,6 +68,9 @@ BUGS = {
     # One statement for several users has this effect on `(SELECT auth.uid())`.
     "the first user's claims serve all users": ("extra row", "claims[i]", "claims[1]"),
     "restrictive policies are ignored": ("extra row", "WHERE NOT p.polpermissive", "WHERE false"),
+    "rows are sent as they were written": ("leak", "AS is_same", "OR true AS is_same"),
+    "old rows are sent": ("leak", "AND NOT looks_up", "AND true"),
+    "no row is looked up": ("leak", "'looks_up', looks_up", "'looks_up', false"),
     "column rights are ignored": (
         "extra column",
         "has_column_privilege(r.oid, c.oid, a.attnum,",
@@ -73,6 +88,15 @@ class Stored:
     sights: dict[Viewer, Sight | None]
 
 
+@dataclass
+class Change:
+    table: Table
+    event: str
+    n: int
+    old: Stored | None
+    new: Stored | None
+
+
 class Round:
     """Generated tables, viewers and changes. The same seed generates the same round."""
 
@@ -80,7 +104,7 @@ class Round:
         self.db, self.dice = db, Random(seed)
         self.tables, self.statements = new_tables(self.dice)
         self.viewers: list[Viewer] = []
-        self.rows: dict[tuple[str, int], Stored] = {}
+        self.rows: dict[str, list[int]] = {table.name: [] for table in self.tables}
         self.numbers = itertools.count(1)
         self.cases = Counter[str]()
         #: The first example of each kind of difference.
@@ -90,6 +114,7 @@ class Round:
         self.db.execute(";\n".join(self.statements))
         with ExitStack() as stack:
             stack.callback(self.db.execute, f"DROP TABLE {', '.join(map(str, self.tables))}")
+            stack.callback(self.db.execute, f"TRUNCATE {FINISH}")
             self.add_viewers()
 
             def join(viewer: Viewer, bindings: list[Row]) -> Connection:
@@ -106,11 +131,16 @@ class Round:
             for viewer, socket in zip(self.viewers, sockets, strict=True):
                 if (reply := receive(socket, "phx_reply"))["status"] != "ok":
                     raise Failed(f"a node refuses {viewer}: {reply}")
+            received: dict[Viewer, list[tuple[int, Row]]] = {one: [] for one in self.viewers}
             for _ in range(TRANSACTIONS):
                 self.transaction()
-            self.change(FINISH, "INSERT", 0, "INSERT INTO auth.finish VALUES (0)")
-            for viewer, socket in zip(self.viewers, sockets, strict=True):
-                self.findings = dict(viewer.compare(receive_changes(socket))) | self.findings
+                # The nodes check a transaction before the next one begins.
+                n = next(self.numbers)
+                self.expect(self.change(FINISH, "INSERT", n, self.insert(FINISH, n)))
+                for viewer, socket in zip(self.viewers, sockets, strict=True):
+                    received[viewer] += receive_changes(socket)
+            for viewer, got in received.items():
+                self.findings = dict([*viewer.leaks(got), *viewer.compare(got)]) | self.findings
             for socket, role, config, reasons in [] if self.findings else refusals:
                 self.cases["refused join"] += 1
                 if (reply := receive(socket, "phx_reply"))["response"].get("reason") not in reasons:
@@ -135,42 +165,69 @@ class Round:
             with self.db.transaction(force_rollback=True):
                 self.db.execute(self.insert(dice.choice(self.tables), next(self.numbers)))
             self.cases["rollback"] += 1
+        changes = []
         with self.db.transaction():
+            if dice.random() < 0.3:
+                self.statements.append(new_members(dice))
+                self.db.execute(self.statements[-1])
+                self.cases["other members"] += 1
             for table in dice.choices(self.tables, k=dice.choice([1, 3, 12])):
-                stored = [n for title, n in self.rows if title == table.name]
+                stored = self.rows[table.name]
                 event = dice.choice(["INSERT", "UPDATE"] * 2 + ["DELETE"]) if stored else "INSERT"
                 n = next(self.numbers) if event == "INSERT" else dice.choice(stored)
                 if event == "INSERT":
                     statement = self.insert(table, n)
+                    stored.append(n)
                 elif event == "UPDATE":
                     columns = some(dice, [column for column in table.types if column != "n"], 1, 8)
                     values = ", ".join(f"{name(one)} = {table.value(dice, one)}" for one in columns)
                     statement = f"UPDATE {table} SET {values} WHERE n = {n}"
                 else:
                     statement = f"DELETE FROM {table} WHERE n = {n}"
-                self.change(table, event, n, statement)
+                    stored.remove(n)
+                changes.append(self.change(table, event, n, statement))
+        for change in changes:
+            self.expect(change)
 
     def insert(self, table: Table, n: int) -> str:
         values = [str(n) if one == "n" else table.value(self.dice, one) for one in table.types]
         return f"INSERT INTO {table} VALUES ({', '.join(values)})"
 
-    def change(self, table: Table, event: str, n: int, statement: str) -> None:
-        """Runs a statement, and notes what each viewer must receive."""
-        self.statements.append(statement)
-        self.db.execute(f"{self.dice.choice(['', ODD_SETTINGS])} {statement}; RESET ALL")
-        viewers = [viewer for viewer in self.viewers if viewer.is_bound(table)]
-        old, new = self.rows.pop((table.name, n), None), None
+    def select(self, table: Table, n: int) -> Stored | None:
         find = f"SELECT ROW({names(table.key)})::text AS key, tableoid FROM {table} WHERE n = {n}"
-        if row := self.db.execute(find).fetchone():
-            sights = {viewer: viewer.select(self.db, table, n) for viewer in viewers}
-            new = self.rows[table.name, n] = Stored(row["key"], row["tableoid"], sights)
-        steps = [(event, old, new)]
+        if not (row := self.db.execute(find).fetchone()):
+            return None
+        sights = {one: one.select(self.db, table, n) for one in self.viewers if one.is_bound(table)}
+        return Stored(row["key"], row["tableoid"], sights)
+
+    def change(self, table: Table, event: str, n: int, statement: str) -> Change:
+        self.statements.append(statement)
+        old = self.select(table, n)
+        self.db.execute(f"{self.dice.choice(['', ODD_SETTINGS])} {statement}; RESET ALL")
+        return Change(table, event, n, old, self.select(table, n))
+
+    def expect(self, change: Change) -> None:
+        """Notes what each viewer must receive for a committed change."""
+        table, old, new = change.table, change.old, change.new
+        sent = new
+        if new and table.is_safe:
+            current = self.select(table, change.n)
+            for viewer, sight in current.sights.items() if current else []:
+                if sight:
+                    viewer.selected.setdefault(table.name, []).append(sight.record)
+            sent = current if current and current.key == new.key else None
+            self.cases["newer version" if sent else "gone at the check"] += sent != new
+        steps = [(change.event, old, sent)]
         if old and new and old.partition != new.partition:
-            steps = [("DELETE", old, None), ("INSERT", None, new)]
+            steps = [("DELETE", old, None), ("INSERT", None, sent)]
             self.cases["other partition"] += 1
         same_key = bool(old and new and old.key == new.key)
+        viewers = [viewer for viewer in self.viewers if viewer.is_bound(table)]
         for (kind, *versions), viewer in itertools.product(steps, viewers):
             before, after = (version.sights[viewer] if version else None for version in versions)
+            if table.is_safe and kind == "UPDATE" and not same_key and before and not after:
+                viewer.expect(table, "DELETE", before, None, same_key)
+                self.cases["removed key"] += 1
             self.cases.update(viewer.expect(table, kind, before, after, same_key))
 
 

@@ -129,12 +129,14 @@ def check(session: Session, table: str) -> tuple[list[list[int]], float]:
     """For each user, the rows that `changes_check` shows; and the seconds of its calls."""
     rows = session.timed(f"SELECT t FROM {table} t WHERE id <= {BATCH} ORDER BY id")[0].split()
     tokens = session.timed("SELECT claims FROM users ORDER BY n")[0].splitlines()
-    viewers = [{"claims": one, "rows": [*range(1, BATCH + 1)], "filters": []} for one in tokens]
+    keys = [*range(1, BATCH + 1)]
+    viewers = [{"claims": one, "rows": [], "keys": keys, "filters": []} for one in tokens]
     seen: list[list[int]] = []
     total = 0.0
     # A call ends after half a second, and leaves the other users for the next one.
     while rest := viewers[len(seen) :]:
-        request = json.dumps({"rows": rows, "viewers": rest}, separators=(",", ":"))
+        members = {"rows": rows, "looks_up": True, "viewers": rest}
+        request = json.dumps(members, separators=(",", ":"))
         answer, seconds = session.timed(CHECK.format(table=table, request=request))
         results = json.loads(answer)["viewers"]
         if not results or any("error" in result for result in results):

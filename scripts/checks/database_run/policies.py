@@ -89,6 +89,14 @@ class Table:
     is_full: bool
     #: The roles of the watch.
     roles: list[str]
+    has_row_security: bool = False
+    #: Whether the watch has `leak_hidden_versions`.
+    leaks: bool = False
+
+    @property
+    def is_safe(self) -> bool:
+        """Whether a viewer must receive only what its SELECT returns after a commit."""
+        return self.has_row_security and not self.leaks
 
     def __str__(self) -> str:
         return f"{name(self.schema)}.{name(self.name)}"
@@ -113,20 +121,23 @@ FINISH = Table("auth", "finish", {"n": "int4"}, [], False, ROLES)
 
 def watch(table: Table) -> str:
     roles = ", ".join(map(literal, table.roles))
-    return f"SELECT waxwing.watch({literal(str(table))}, roles => ARRAY[{roles}])"
+    option = ", leak_hidden_versions => true" if table.leaks else ""
+    return f"SELECT waxwing.watch({literal(str(table))}, roles => ARRAY[{roles}]{option})"
 
 
-def new_tables(dice: Random) -> tuple[list[Table], list[str]]:
-    """Three tables, and the statements that create and watch them."""
+def new_members(dice: Random) -> str:
+    """The statements that give all users other organizations."""
     members = [
         f"({org}, '{user}', {dice.random() < 0.7})"
         for user in USERS
         for org in some(dice, ["1", "2", "3"], 1, 2)
     ]
-    statements = [
-        "DELETE FROM auth.members",
-        f"INSERT INTO auth.members VALUES {','.join(members)}",
-    ]
+    return f"DELETE FROM auth.members; INSERT INTO auth.members VALUES {','.join(members)}"
+
+
+def new_tables(dice: Random) -> tuple[list[Table], list[str]]:
+    """Three tables, and the statements that create and watch them."""
+    statements = [new_members(dice)]
     tables = []
     for title in dice.sample(TABLE_NAMES, 3):
         extra = {column: dice.choice(list(VALUES)) for column in some(dice, COLUMN_NAMES, 2, 7)}
@@ -135,13 +146,16 @@ def new_tables(dice: Random) -> tuple[list[Table], list[str]]:
             schema=dice.choice(["public", "Other Schema"]),
             name=title,
             types=dict(dice.sample(columns, len(columns))),
-            key=dice.choice([[], ["id"], ["org", "id"]]),
+            key=dice.choice([[], *[["id"], ["org", "id"]] * 2]),
             is_full=dice.random() < 0.5,
             roles=[role for role in ROLES if dice.random() < 0.9] or ROLES,
+            has_row_security=dice.random() < 0.85,
         )
+        table.leaks = not table.key or dice.random() < 0.2
         tables.append(table)
-        statements += [*create(dice, table), *policies(dice, table), *grants(dice, table)]
-        statements.append(watch(table))
+        steps = [*policies(dice, table), *grants(dice, table)]
+        steps.insert(dice.choice([0, len(steps)]), watch(table))
+        statements += [*create(dice, table), *steps]
     return tables, statements
 
 
@@ -177,8 +191,8 @@ def policies(dice: Random, table: Table) -> list[str]:
 
     statements = [
         f"ALTER TABLE {table} {verb} ROW LEVEL SECURITY"
-        for verb, share in [("ENABLE", 0.85), ("FORCE", 0.5)]
-        if dice.random() < share
+        for verb, is_used in [("ENABLE", table.has_row_security), ("FORCE", dice.random() < 0.5)]
+        if is_used
     ]
     kinds = ["PERMISSIVE"] * dice.randint(1, 4) + ["RESTRICTIVE"] * dice.randint(0, 2)
     for number, kind in enumerate(kinds):
@@ -195,7 +209,8 @@ def policies(dice: Random, table: Table) -> list[str]:
 def grants(dice: Random, table: Table) -> list[str]:
     statements = []
     for role in ROLES:
-        columns = names(["n", *(column for column in table.types if dice.random() < 0.6)])
+        key = table.key if dice.random() < 0.8 else []
+        columns = names(["n", *key, *(column for column in table.types if dice.random() < 0.6)])
         right = dice.choice(["SELECT", f"SELECT ({columns})"] * 4 + ["INSERT, UPDATE"])
         statements.append(f"GRANT {right} ON {table} TO {name(role)}")
     return statements

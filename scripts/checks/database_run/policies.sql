@@ -33,6 +33,6 @@ CREATE FUNCTION auth.was_member(wanted int) RETURNS bool LANGUAGE sql STABLE SEC
 CREATE FUNCTION auth.owns(item anyelement) RETURNS bool LANGUAGE plpgsql STABLE
   AS $$ BEGIN RETURN item.owner = auth.uid(); END $$;
 
--- A row in this table ends a round.
+-- A row in this table follows each transaction.
 CREATE TABLE auth.finish (n int);
 GRANT SELECT ON auth.finish TO PUBLIC;

@@ -119,21 +119,27 @@ class Viewer:
         self.bindings = [Binding({"event": "*", "schema": "auth", "table": "finish"}, [FINISH])]
         #: For each change that the viewer must receive, the data for each binding's id.
         self.expected: list[dict[int, Row]] = []
+        #: The rows that the viewer's SELECT has returned after any commit, for each safe table.
+        self.selected: dict[str, list[Row]] = {}
 
     def __str__(self) -> str:
         bindings = [binding.config for binding in self.bindings]
         return f"role {self.role}, claims {self.claims}, bindings {bindings}"
 
+    def lacks_key(self, table: Table) -> bool:
+        return table.is_safe and not set(table.key) <= set(self.readable[table.name])
+
     def bind(self, dice: Random, tables: list[Table]) -> None:
         """Adds a binding that the role has the rights for."""
         tables = [one for one in tables if self.role in one.roles and self.readable[one.name]]
-        if not tables:
+        allowed = [one for one in tables if not self.lacks_key(one)]
+        if not allowed:
             return
-        table = dice.choice(tables)
+        table = dice.choice(allowed)
         event = dice.choice(["*"] * 5 + ["INSERT", "UPDATE", "DELETE"])
         binding = Binding({"event": event, "schema": table.schema, "table": table.name}, [table])
         self.bindings.append(binding)
-        if dice.random() < 0.15:
+        if dice.random() < 0.15 and allowed == tables:
             binding.config |= dice.choice([{"table": "*"}, {"schema": "*"}])
             if dice.random() < 0.3:
                 binding.config |= {"schema": "*", "table": "*"}
@@ -163,6 +169,7 @@ class Viewer:
         config = {"event": "*", "schema": table.schema, "table": table.name}
         readable = self.readable[table.name]
         lacks = {"not_watched": self.role not in table.roles, "forbidden": not readable}
+        lacks["forbidden"] |= self.lacks_key(table)
         if any(lacks.values()):
             return config, [reason for reason in lacks if lacks[reason]]
         if hidden := filter_columns([column for column in table.types if column not in readable]):
@@ -213,7 +220,7 @@ class Viewer:
             if event != "DELETE":
                 data["record"] = {column: sight.record[column] for column in columns}
             if old:
-                kept = columns if table.is_full else key
+                kept = columns if table.is_full and not table.is_safe else key
                 data["old_record"] = {column: old.record[column] for column in kept}
             elif event == "UPDATE":
                 data["old_record"] = {column: sight.record[column] for column in key if same_key}
@@ -226,6 +233,18 @@ class Viewer:
         if messages:
             self.expected.append(messages)
         return cases
+
+    def leaks(self, received: list[tuple[int, Row]]) -> Iterator[tuple[str, str]]:
+        """The values from safe tables that no SELECT has returned, except for old keys."""
+        tables = {one.name: one for each in self.bindings for one in each.tables if one.is_safe}
+        for data in (data for _, data in received if data["table"] in tables):
+            key, selected = tables[data["table"]].key, self.selected.get(data["table"], [])
+            old = {
+                one: value for one, value in data.get("old_record", {}).items() if one not in key
+            }
+            for part in filter(None, [data.get("record"), old]):
+                if not any(part.items() <= row.items() for row in selected):
+                    yield "leak", f"{self}\n  no SELECT has returned {part}"
 
     def compare(self, received: list[tuple[int, Row]]) -> Iterator[tuple[str, str]]:
         """The kind and the details of each binding's first difference."""
@@ -272,7 +291,7 @@ def receive(socket: Connection, wanted: str) -> Row:
 
 
 def receive_changes(socket: Connection) -> list[tuple[int, Row]]:
-    """The binding's id and the data of each change, up to the end of the round."""
+    """The binding's id and the data of each change, up to the end of a transaction."""
     received: list[tuple[int, Row]] = []
     while not received or received[-1][1]["table"] != FINISH.name:
         message = receive(socket, "postgres_changes")

@@ -112,12 +112,15 @@ async function filtersAndPolicies(app, client) {
     todos(`list=in.(none, ${list}),done=is.true`, { event: "UPDATE", select: ["done"] }),
   ]);
   const ids = await app.insert(["other", list], ["acme", "other"], ["acme", list]);
+  // A change carries the row as it is at the time of the check.
+  const id = ids[2];
+  await channel.receives(`INSERT ${id}`);
   await app.sql(`UPDATE todos SET done = true WHERE id IN (${ids})`);
+  await channel.receives(`UPDATE ${id}`);
   await app.sql(`DELETE FROM todos WHERE id IN (${ids})`);
   const [last] = await app.insert(["acme", list]);
   await channel.receives(`INSERT ${last}`);
 
-  const id = ids[2];
   const of = binding => channel.changes.filter(it => it.binding === binding)
     .map(it => [it.eventType, it.new, it.old]);
   assert.deepEqual(of(0), [
@@ -131,6 +134,16 @@ async function filtersAndPolicies(app, client) {
   assert.deepEqual([schema, table, errors], ["public", "todos", null]);
   assert.equal(new Date(time).toISOString(), time);
   assert.deepEqual(channel.statuses, ["SUBSCRIBED"]);
+}
+
+async function hiddenVersions(app, client) {
+  const id = ++App.lastId;
+  const channel = await app.subscribe(client, [todos(`id=eq.${id}`)]);
+  await app.sql(`INSERT INTO todos VALUES (${id}, 'acme', 'hidden');
+    UPDATE todos SET list = 'clean' WHERE id = ${id}`);
+  await channel.receives(`UPDATE ${id}`);
+  const row = { id, org: "acme", list: "clean", done: false };
+  assert.deepEqual(channel.changes.map(it => [it.new, it.old]), [[row, {}], [row, { id }]]);
 }
 
 async function quotedValues(app, client) {
@@ -222,9 +235,12 @@ function write(app, list) {
       const time = performance.now();
       const ids = await app.insert(["other", list], ["acme", "other"], ["acme", list]);
       await app.sql(`UPDATE todos SET done = true WHERE id IN (${ids})`);
-      await app.sql(`DELETE FROM todos WHERE id IN (${ids})`);
-      for (const type of ["INSERT", "UPDATE", "DELETE"]) {
-        visible.push({ time, change: `${type} ${ids[2]}` });
+      // A row that is gone at the time of the check sends only its DELETE.
+      const gone = ++App.lastId;
+      await app.sql(`INSERT INTO todos VALUES (${gone}, 'acme', '${list}');
+        DELETE FROM todos WHERE id IN (${ids[0]}, ${ids[1]}, ${gone})`);
+      for (const change of [`INSERT ${ids[2]}`, `UPDATE ${ids[2]}`, `DELETE ${gone}`]) {
+        visible.push({ time, change });
       }
     }
   })();
@@ -348,6 +364,7 @@ export async function testChanges(tests, program, parent) {
     await Promise.all(clients.flatMap(client =>
       Object.entries({
         "filters and policies choose rows and columns": filtersAndPolicies,
+        "a version that no SELECT returns stays hidden": hiddenVersions,
         "a filter has quoted values": quotedValues,
         "values have their JSON types": values,
         "a refused join names the cause": refusals,
