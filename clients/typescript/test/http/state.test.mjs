@@ -150,6 +150,27 @@ test('function cannot await its own topic', async (t) => {
   assert.equal((await unawaited).status, 'ok');
 });
 
+test('unawaited send of a slow function goes out', { timeout: 20_000 }, async () => {
+  const direct = (waxwing) => waxwing.send('a', 'inner');
+  const inHelper = async (waxwing) => await direct(waxwing);
+  const withListener = (waxwing) => direct(waxwing).then((reply) => reply);
+  const check = async (start) => {
+    let end, unawaited;
+    const requested = new Promise((resolve) => (end = resolve));
+    const fetch = async () => {
+      end();
+      return new Response('{"status":"ok"}');
+    };
+    const run = async () => {
+      unawaited = start(http('http://127.0.0.1:7402', { app: '', fetch }));
+      await requested;
+    };
+    await stateful('a', { state: {}, events: { run } }).test('a').send('run');
+    assert.equal((await unawaited).status, 'ok');
+  };
+  await Promise.all([direct, inHelper, withListener].map(check));
+});
+
 test('mistakes get an error with the next step', async () => {
   const run = () => {};
   for (const [definition, advice] of [
