@@ -93,7 +93,10 @@ pub(super) async fn run(args: HandlerArgs, globals: &Globals) -> anyhow::Result<
     if let Some(HandlerCommand::Test(args)) = args.command {
         return test(args, globals).await;
     }
-    let handlers = Admin::connect(globals).await?.status().await?.handlers;
+    let mut handlers = Admin::connect(globals).await?.status().await?.handlers;
+    if let Some(named) = &globals.namespace {
+        handlers.called.retain(|handler| handler.namespace == named.as_str());
+    }
     if globals.wants_json() {
         return json(&handlers);
     }

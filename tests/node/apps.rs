@@ -1,5 +1,7 @@
 //! Tests of a node with an application's file: tenants, the keys of apps, and saved changes.
 
+mod namespaces;
+
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -36,6 +38,7 @@ struct AppNode {
     grpc: SocketAddr,
     http: SocketAddr,
     web: SocketAddr,
+    redis: SocketAddr,
 }
 
 fn secret() -> ClusterSecret {
@@ -50,9 +53,11 @@ impl AppNode {
     async fn start(file: &[u8]) -> Self {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("waxwing.app.toml"), file).unwrap();
-        let [grpc, peer, http, web] = [(); 4].map(|()| reserve_tcp());
+        let [grpc, peer, http, web, redis] = [(); 5].map(|()| reserve_tcp());
         let mut command = cli::waxwing(&["start", "--name", "a", "--app-file", "waxwing.app.toml"]);
-        for (port, address) in [("grpc", grpc), ("peer", peer), ("http", http), ("web", web)] {
+        for (port, address) in
+            [("grpc", grpc), ("peer", peer), ("http", http), ("web", web), ("redis", redis)]
+        {
             command.arg(format!("--listen-{port}={address}"));
         }
         command.current_dir(&dir).env("WAXWING_CLUSTER_SECRET", SECRET);
@@ -60,7 +65,7 @@ impl AppNode {
         let _process = Process::run(command, &dir.path().join("node.log")).unwrap();
         let is_ready = async || get(http, "/readyz").await.is_ok_and(|it| it.status == 200);
         until("the node is ready", is_ready).await;
-        Self { _process, dir, grpc, http, web }
+        Self { _process, dir, grpc, http, web, redis }
     }
 
     fn file(&self) -> PathBuf {

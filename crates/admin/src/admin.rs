@@ -5,7 +5,6 @@ mod calls;
 use std::sync::Arc;
 
 use tonic::{Code, Request, Status};
-use waxwing_base::types::Namespace;
 use waxwing_broker::{BrokerError, View};
 use waxwing_grpc::convert::{self, status};
 use waxwing_grpc::{GrpcDeps, RequestContext};
@@ -33,12 +32,9 @@ impl AdminService {
 
     /// What the caller may see, limited to the namespace that the request names.
     fn view<T>(request: &Request<T>, named: &str) -> Result<View, Status> {
-        let invalid = |bad: String| status(Code::InvalidArgument, "bad_namespace", bad);
-        let named = match named {
-            "" => None,
-            named => Some(Namespace::parse(named).map_err(|bad| invalid(bad.to_string()))?),
-        };
-        let view = RequestContext::of(request)?.auth().view().and_then(|view| view.within(named));
+        let context = RequestContext::of(request)?;
+        let named = context.named(named)?;
+        let view = context.auth().view().and_then(|view| view.within(named));
         view.map_err(|error| convert::status_of(&error))
     }
 

@@ -2,6 +2,7 @@
 //! `http` or `web`.
 
 pub mod codec;
+pub mod headers;
 pub mod history;
 pub mod json;
 pub mod request;

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::http::{HeaderMap, header};
+use axum::http::{HeaderMap, Method, header};
 use bytes::{Bytes, BytesMut};
 use http_body::Body as _;
 use http_body_util::BodyExt as _;
@@ -113,6 +113,11 @@ pub fn percent_decode(text: &str) -> Result<String, BadName> {
         rest = after;
     }
     String::from_utf8(bytes).map_err(|_| BadName::Utf8)
+}
+
+/// Whether the request publishes its body as one message.
+pub fn publishes_body(method: &Method, path: &str) -> bool {
+    method == Method::POST && path.starts_with("/v1/topics/") && path.ends_with("/publish")
 }
 
 /// Topic, key and id of the path of one presence, still encoded. The topic may contain plain

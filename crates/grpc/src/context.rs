@@ -4,6 +4,7 @@ use http::HeaderMap;
 use tonic::{Request, Status};
 use waxwing_base::types::Namespace;
 use waxwing_broker::{AuthContext, Authenticator};
+use waxwing_front::headers::same_namespace;
 
 use super::convert;
 
@@ -12,7 +13,7 @@ use super::convert;
 #[derive(Debug, Clone)]
 pub struct RequestContext {
     auth: AuthContext,
-    namespace: Namespace,
+    named: Option<Namespace>,
 }
 
 impl RequestContext {
@@ -22,8 +23,7 @@ impl RequestContext {
     ) -> Result<Self, Status> {
         let requested = convert::namespace(headers)?;
         let auth = convert::authenticate_any_namespace(authenticator, headers, requested.clone())?;
-        let namespace = requested.unwrap_or_else(|| auth.namespace().clone());
-        Ok(Self { auth, namespace })
+        Ok(Self { auth, named: requested })
     }
 
     /// Returns the context if the caller may observe nodes.
@@ -44,8 +44,18 @@ impl RequestContext {
         &self.auth
     }
 
-    pub const fn namespace(&self) -> &Namespace {
-        &self.namespace
+    pub fn namespace(&self) -> &Namespace {
+        self.named.as_ref().unwrap_or_else(|| self.auth.namespace())
+    }
+
+    /// The namespace that the metadata or this field of the request names. Fails if they differ.
+    pub fn named(&self, field: &str) -> Result<Option<Namespace>, Status> {
+        same_namespace(self.named.clone(), field).map_err(convert::invalid)
+    }
+
+    /// Fails if the metadata names another namespace than this namespace or template.
+    pub fn check_namespace(&self, name: &str) -> Result<(), Status> {
+        if self.named.is_some() { self.named(name).map(drop) } else { Ok(()) }
     }
 
     pub fn of<T>(request: &Request<T>) -> Result<&Self, Status> {

@@ -9,6 +9,7 @@ use waxwing_base::types::{Namespace, NodeName};
 use waxwing_broker::{
     AuthContext, Authenticator, BrokerError, DisconnectReason, SessionReport, bearer,
 };
+use waxwing_front::headers::{self, BadRequest};
 use waxwing_membership::Members;
 use waxwing_proto::v1;
 use waxwing_router::{PublishError, TopicReport};
@@ -17,8 +18,6 @@ use waxwing_status::MemberStatus;
 
 /// The metadata key of a status that holds the stable error code.
 const CODE_KEY: &str = "waxwing-code";
-
-const NAMESPACE_KEY: &str = "waxwing-namespace";
 
 /// The limit for the patterns of a described topic, in bytes. gRPC clients reject responses over 4
 /// MiB by default.
@@ -138,13 +137,15 @@ pub fn is_authenticated(authenticator: &Authenticator, headers: &HeaderMap) -> b
     authenticator.accepts(credential, namespace(headers).ok().flatten())
 }
 
-/// Returns the namespace in the metadata, or `None` if there is none.
+/// Returns the namespace in the metadata, or `None` if there is none. Refuses other `waxwing-*` keys.
 pub fn namespace(headers: &HeaderMap) -> Result<Option<Namespace>, Status> {
-    let Some(requested) = headers.get(NAMESPACE_KEY) else { return Ok(None) };
-    let requested = String::from_utf8_lossy(requested.as_bytes());
-    Namespace::parse(&requested)
-        .map(Some)
-        .map_err(|bad| status(Code::InvalidArgument, "bad_namespace", bad.to_string()))
+    headers::check(headers, |_| false)
+        .and_then(|()| headers::namespace(headers, None))
+        .map_err(invalid)
+}
+
+pub(super) fn invalid(BadRequest { code, message }: BadRequest) -> Status {
+    status(Code::InvalidArgument, code, message)
 }
 
 /// Fails if `node` names another node. The error tells the caller where to send the request.

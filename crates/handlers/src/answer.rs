@@ -35,6 +35,8 @@ pub struct Answer {
 /// topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PublishEffect {
+    /// If the effect names a namespace, it must be that of the call.
+    pub namespace: Option<Box<str>>,
     /// `None` for the topic of the call.
     pub topic: Option<Box<str>>,
     pub event: Box<str>,
@@ -76,6 +78,8 @@ struct RawEffect<'a> {
     event: Option<&'a RawValue>,
     #[serde(borrow)]
     topic: Option<&'a RawValue>,
+    #[serde(borrow)]
+    namespace: Option<&'a RawValue>,
     #[serde(borrow, deserialize_with = "with_null")]
     payload: Option<&'a RawValue>,
 }
@@ -191,13 +195,14 @@ impl Answer {
     }
 
     fn add(&mut self, effect: &RawValue, has_state: bool) -> Result<(), &'static str> {
-        let RawEffect { r#type, event, topic, payload } = object(effect)?;
+        let RawEffect { r#type, event, topic, namespace, payload } = object(effect)?;
         let text = payload.map_or(EMPTY, RawValue::get);
         let payload = Bytes::copy_from_slice(text.as_bytes());
         match r#type.map(RawValue::get) {
             Some(r#""publish""#) => {
                 let (topic, event) = (topic.map(topic_name).transpose()?, event_name(event)?);
-                self.messages.push(PublishEffect { topic, event, payload });
+                let namespace = namespace.map(|name| name.get().trim_matches('"').into());
+                self.messages.push(PublishEffect { namespace, topic, event, payload });
             }
             Some(r#""push""#) => {
                 self.effects.push(ClientEffect::Push { event: event_name(event)?, payload });
@@ -355,6 +360,7 @@ mod tests {
         ]}"#)
         .unwrap();
         let publish = |topic: Option<&str>, event: &str, payload: &'static str| PublishEffect {
+            namespace: None,
             topic: topic.map(Into::into),
             event: event.into(),
             payload: payload.into(),

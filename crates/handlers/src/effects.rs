@@ -58,8 +58,13 @@ impl Publisher {
             let what = "the page's event has a reserved name; publish it under another one";
             return Err(BrokerError::Invalid(what.to_owned()));
         }
+        let mut named = self.messages.iter().filter_map(|it| it.namespace.as_deref());
+        if named.any(|named| named != self.auth.namespace().as_str()) {
+            let what = "an effect names another namespace; publish with a request of its own";
+            return Err(BrokerError::Invalid(what.to_owned()));
+        }
         let mut enqueued = Vec::with_capacity(self.messages.len());
-        for PublishEffect { topic, event, payload } in &self.messages {
+        for PublishEffect { topic, event, payload, .. } in &self.messages {
             let topic = topic.as_deref().unwrap_or(&self.topic);
             let event = ClientEvent { topic, event, payload, header: None };
             enqueued.push(self.broker.publish_for_handler(&self.auth, event).await?);

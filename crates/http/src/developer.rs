@@ -17,15 +17,14 @@ use axum::{Extension, Router};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use waxwing_broker::AuthContext;
+use waxwing_front::headers::DEV_TOKEN;
 use waxwing_front::json::Json;
 use waxwing_status::{Developer, StatusHandle};
 
 use super::context::HttpContext;
 use super::error::ApiError;
-use super::operator::{is_local_request, query};
+use super::operator::{Named, is_local_request, query};
 use super::{history, pages};
-
-const TOKEN_HEADER: &str = "waxwing-dev-token";
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -41,7 +40,7 @@ struct Messages {
 
 /// `None` unless a local request has the token of `waxwing dev`.
 pub(super) fn identify(status: &StatusHandle, headers: &HeaderMap) -> Option<Developer> {
-    status.developer(headers.get(TOKEN_HEADER)?.as_bytes()).filter(|_| is_local_request(headers))
+    status.developer(headers.get(DEV_TOKEN)?.as_bytes()).filter(|_| is_local_request(headers))
 }
 
 pub(super) fn routes() -> Router<Arc<HttpContext>> {
@@ -61,9 +60,14 @@ async fn require(
 /// Handles `GET /status/dev`.
 async fn directory(
     developer: Option<Extension<Developer>>,
+    Named(named): Named,
     method: Method,
 ) -> Result<Response, ApiError> {
     let developer = require(developer, &method).await?;
+    if named.is_some() {
+        let message = "this path lists all namespaces";
+        return Err(ApiError::bad_request("bad_namespace", message, "name no namespace"));
+    }
     Ok(Json(developer.directory().await).into_response())
 }
 

@@ -4,6 +4,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use waxwing_broker::BrokerError;
+use waxwing_front::headers::BadRequest;
 use waxwing_front::json::Json;
 use waxwing_router::PublishError;
 
@@ -65,6 +66,12 @@ impl IntoResponse for ApiError {
             headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
         }
         response
+    }
+}
+
+impl From<BadRequest> for ApiError {
+    fn from(BadRequest { code, message }: BadRequest) -> Self {
+        Self::bad_request(code, message, "")
     }
 }
 

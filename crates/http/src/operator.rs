@@ -31,10 +31,10 @@ use super::events;
 use super::publish::wait_for_result;
 
 pub(super) use own_page::{is_local_request, is_of_this_machine, is_own_page};
-pub(super) use request::query;
 use request::{
     ClusterQuery, DisconnectRequest, FollowRequest, TestRequest, WhyQuery, read_json, view,
 };
+pub(super) use request::{Named, query};
 
 /// The paths that read.
 pub(super) fn reading_routes() -> Router<Arc<HttpContext>> {
@@ -71,11 +71,12 @@ pub(super) fn changing_routes() -> Router<Arc<HttpContext>> {
 async fn cluster(
     State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
+    named: Named,
     developer: Option<Extension<Developer>>,
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let view = cluster_view(&auth, &uri)?;
+    let view = cluster_view(&auth, named, &uri)?;
     if accepts_events(&headers)
         && let Ok(permit) = context.stream_permit()
     {
@@ -100,25 +101,27 @@ async fn cluster(
 async fn current_cluster(
     State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
+    named: Named,
     uri: Uri,
 ) -> Result<Response, ApiError> {
-    let view = cluster_view(&auth, &uri)?;
+    let view = cluster_view(&auth, named, &uri)?;
     Ok(json_response(serde_json::to_vec(&context.status.overview(&view).await)))
 }
 
-fn cluster_view(auth: &AuthContext, uri: &Uri) -> Result<View, ApiError> {
+fn cluster_view(auth: &AuthContext, named: Named, uri: &Uri) -> Result<View, ApiError> {
     let ClusterQuery { namespace } = query(uri, "?namespace=")?;
-    view(auth, &namespace)
+    view(auth, named, &namespace)
 }
 
 /// Handles `GET /status/why?about=&topic=&namespace=`.
 async fn why(
     State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
+    named: Named,
     uri: Uri,
 ) -> Result<Response, ApiError> {
     let WhyQuery { about, topic, namespace } = query(&uri, "?about=&topic=&namespace=")?;
-    let view = view(&auth, &namespace)?;
+    let view = view(&auth, named, &namespace)?;
     let answer = context.status.why(&Question { about, topic }, &view).await?;
     Ok(json_response(serde_json::to_vec(&answer)))
 }
@@ -142,13 +145,14 @@ async fn send_test(
 async fn follow(
     State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
+    named: Named,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, ApiError> {
     auth.may_observe()?;
     let example = r#"{"namespace":"default","topic":"room:1"}"#;
     let FollowRequest { namespace, topic } = read_json(&context, &headers, body, example).await?;
-    let view = view(&auth, &namespace)?;
+    let view = view(&auth, named, &namespace)?;
     context.status.follow(&TopicName { namespace, topic }, &view)?;
     Ok(Json(serde_json::json!({})).into_response())
 }
@@ -157,12 +161,20 @@ async fn follow(
 async fn disconnect(
     State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
+    named: Named,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, ApiError> {
     auth.may_admin()?;
     let example = r#"{"session":"SESSION"}"#;
     let DisconnectRequest { session } = read_json(&context, &headers, body, example).await?;
+    if let Named(Some(namespace)) = named {
+        let question = Question { about: session.clone(), topic: String::new() };
+        let answer = context.status.why(&question, &View::Namespace(namespace)).await?;
+        if !answer.clients.iter().any(|client| client.who.session == session) {
+            return Err(BrokerError::UnknownSession(session).into());
+        }
+    }
     context.status.disconnect(&session).await?;
     Ok(Json(serde_json::json!({})).into_response())
 }

@@ -20,6 +20,8 @@ use tower::ServiceExt;
 use waxwing_base::types::Namespace;
 use waxwing_broker::{AuthContext, Authenticator, bearer};
 use waxwing_config::limits::LimitsHandle;
+use waxwing_front::headers::{self, DEV_TOKEN, EVENT};
+use waxwing_front::request::publishes_body;
 use waxwing_runtime::log;
 use waxwing_runtime::metrics::names;
 use waxwing_runtime::net::{self, AcceptLoop, Guarded, StallGuard};
@@ -205,22 +207,24 @@ fn authenticate(authenticator: &Authenticator, request: &Request) -> Result<Auth
         return Ok(AuthContext::anonymous(Namespace::default()));
     }
     let headers = request.headers();
-    let requested = headers.get("waxwing-namespace").map(|value| {
-        let bad = |message: String| ApiError::bad_request("bad_namespace", message, "");
-        let text = value.to_str().map_err(|_| bad("the namespace is not ASCII".to_owned()))?;
-        Namespace::parse(text).map_err(|error| bad(error.to_string()))
-    });
+    let path = request.uri().path();
+    headers::check(headers, |name| {
+        name == DEV_TOKEN || name == EVENT && publishes_body(request.method(), path)
+    })?;
+    // These paths read their query themselves, because an operator's key may see other namespaces.
+    let has_view = matches!(path, "/status/cluster" | "/status/why" | "/status/jobs");
+    let requested = headers::namespace(headers, request.uri().query().filter(|_| !has_view))?;
     if is_of_developer(request) {
-        return Ok(AuthContext::anonymous(requested.transpose()?.unwrap_or_default()));
+        return Ok(AuthContext::anonymous(requested.unwrap_or_default()));
     }
     let credential =
         headers.get(header::AUTHORIZATION).and_then(|credential| bearer(credential.as_bytes()));
-    let authenticate = match request.uri().path() {
+    let authenticate = match path {
         "/status" | "/status/cluster" | "/status/why" | "/status/follow" | "/status/disconnect"
         | "/status/jobs" | "/status/retry" | "/metrics" => Authenticator::authenticate_operator,
         _ => Authenticator::authenticate,
     };
-    Ok(authenticate(authenticator, super::FRONT, credential, requested.transpose()?)?)
+    Ok(authenticate(authenticator, super::FRONT, credential, requested)?)
 }
 
 /// Keeps websites away from a development node, also under a name that they point to this machine.

@@ -34,7 +34,8 @@ pub(super) fn admit(
 ) -> Result<(ClientStart, AddressPermit), Refusal> {
     let query = parts.uri.query();
     let credential = Credential::of_request(&parts.headers, query);
-    let identity = shared.identify(credential.as_ref())?;
+    let named = shared.named_namespace(parts)?;
+    let identity = shared.identify(credential.as_ref(), named.clone())?;
     let (address, label) = label_of(shared, peer, &parts.headers);
     let permit = match &identity {
         Identity::Known(auth) => shared.take_connection_of(auth, address, &label),
@@ -44,7 +45,9 @@ pub(super) fn admit(
     let wants_details = parameter(query.unwrap_or_default(), DETAILS_PARAMETER).is_some();
     let is_live =
         parts.uri.path().rsplit_once('/').is_some_and(|(it, _)| it.ends_with(LIVE_SOCKET));
-    Ok((ClientStart { identity, credential, channels, tab, label, wants_details, is_live }, permit))
+    let start =
+        ClientStart { identity, credential, named, channels, tab, label, wants_details, is_live };
+    Ok((start, permit))
 }
 
 impl WebInner {

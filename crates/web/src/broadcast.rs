@@ -12,13 +12,13 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use waxwing_broker::{AuthContext, ClientEvent};
 use waxwing_config::Limits;
+use waxwing_front::headers::same_namespace;
 use waxwing_front::json::Json;
 use waxwing_front::request::{BodyError, percent_decode, read_body};
 use waxwing_pubsub::web::{header_for_bytes, is_of_channels, is_reserved};
 use waxwing_router::pace;
 
 use super::WebInner;
-use super::identity::Credential;
 use super::refusal::Refusal;
 use super::topics::is_backend_of;
 
@@ -36,6 +36,7 @@ pub(super) enum Target<'a> {
 #[derive(Deserialize)]
 struct Batch {
     messages: Vec<Message>,
+    namespace: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -43,6 +44,7 @@ struct Message {
     topic: String,
     event: String,
     payload: Box<RawValue>,
+    namespace: Option<String>,
 }
 
 /// Handles `POST api/broadcast` and `POST api/broadcast/T/events/E`.
@@ -79,8 +81,7 @@ async fn send(shared: &WebInner, request: Request, target: Target<'_>) -> Result
         let message = "this path requires POST";
         return Err(Refusal::new(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", message));
     }
-    let credential = Credential::of_request(&parts.headers, parts.uri.query());
-    let auth = shared.authenticate(credential.as_ref())?;
+    let auth = shared.authenticate_request(&parts)?;
     let is_json = is_json(&parts.headers, target)?;
     if wants_storage(parts.uri.query().unwrap_or_default()) {
         return Err(invalid("not_stored", "this server does not store broadcasts"));
@@ -117,7 +118,7 @@ async fn send_many(
     body: &Bytes,
     limits: &Limits,
 ) -> Result<(), Refusal> {
-    let Batch { messages } = serde_json::from_slice(body).map_err(|error| {
+    let Batch { messages, namespace } = serde_json::from_slice(body).map_err(|error| {
         let message: String = error.to_string().chars().take(200).collect();
         Refusal { message: message.into(), ..invalid("bad_json", "") }
     })?;
@@ -125,8 +126,11 @@ async fn send_many(
         let message = "the request has more messages than limits.web_events allows";
         return Err(Refusal::limit("web_events", "too_many_events", message));
     }
+    for named in messages.iter().filter_map(|it| it.namespace.as_ref()).chain(&namespace) {
+        same_namespace(Some(auth.namespace().clone()), named)?;
+    }
     let count = messages.len();
-    for (at, Message { topic, event, payload }) in messages.iter().enumerate() {
+    for (at, Message { topic, event, payload, .. }) in messages.iter().enumerate() {
         let event = ClientEvent { topic, event, payload: payload.get().as_bytes(), header: None };
         send_one(shared, auth, event).await.map_err(|refusal| {
             let message = format!("message {} of {count}: {}", at + 1, refusal.message);
@@ -231,7 +235,7 @@ mod tests {
     fn payload_keeps_its_bytes() {
         let body =
             br#"{"messages":[{"topic":"a","event":"b","payload":{"n": 1.0},"private":true}]}"#;
-        let Batch { messages } = serde_json::from_slice(body).unwrap();
+        let Batch { messages, .. } = serde_json::from_slice(body).unwrap();
         assert_eq!(messages[0].payload.get(), r#"{"n": 1.0}"#);
     }
 

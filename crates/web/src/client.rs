@@ -39,7 +39,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use serde_json::Value;
 use serde_json::value::RawValue;
-use waxwing_base::types::Time;
+use waxwing_base::types::{Namespace, Time};
 use waxwing_broker::{Attachment, DisconnectReason, EventReceiver, RequestKind};
 use waxwing_changes::ChangesError;
 use waxwing_handlers::Stay;
@@ -78,6 +78,7 @@ const RESTART: u16 = 1012;
 pub(super) struct ClientStart {
     pub(super) identity: Identity,
     pub(super) credential: Option<Credential>,
+    pub(super) named: Option<Namespace>,
     pub(super) channels: Channels,
     pub(super) tab: Tab,
     pub(super) label: ClientLabel,
@@ -100,6 +101,8 @@ pub(super) struct Client {
     identity: Identity,
     /// What `identity` comes from. Its rights can change while the client is connected.
     credential: Option<Credential>,
+    /// The namespace that the client named when it connected.
+    named: Option<Namespace>,
     channels: Channels,
     tab: Tab,
     label: ClientLabel,
@@ -190,13 +193,22 @@ enum Done {
 
 impl Client {
     pub(super) fn new(shared: Arc<WebInner>, start: ClientStart) -> Self {
-        let ClientStart { identity, credential, channels, tab, label, wants_details, is_live } =
-            start;
+        let ClientStart {
+            identity,
+            credential,
+            named,
+            channels,
+            tab,
+            label,
+            wants_details,
+            is_live,
+        } = start;
         let rates = Rates::new(&shared.deps.limits.get(), shared.deps.clock.now());
         Self {
             shared,
             identity,
             credential,
+            named,
             channels,
             tab,
             label,

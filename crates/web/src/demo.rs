@@ -3,9 +3,9 @@
 //! Invariant: only a development node creates tokens. If it requires keys, they open only the
 //! namespace of the demo.
 
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
-use waxwing_base::types::Namespace;
+use waxwing_front::headers;
 use waxwing_rights::development::{self, DEMO_ISSUER, DEMO_NAMESPACE};
 use waxwing_rights::token::Claims;
 
@@ -36,6 +36,7 @@ const FILES: [(&str, &str, &str); 9] = [
 pub(super) fn respond(
     shared: &WebInner,
     file: &str,
+    headers: &HeaderMap,
     query: Option<&str>,
 ) -> Result<Response, Refusal> {
     let now_s = shared.deps.clock.unix_ms() / 1_000;
@@ -44,7 +45,7 @@ pub(super) fn respond(
     }
     if file == "token" {
         let requires_keys = shared.deps.broker.authenticator().requires_auth();
-        let claims = claims(query.unwrap_or_default(), requires_keys, now_s)?;
+        let claims = claims(headers, query.unwrap_or_default(), requires_keys, now_s)?;
         return Ok(development::sign(&claims).into_response());
     }
     let (_, kind, content) =
@@ -59,13 +60,18 @@ fn has_demo(shared: &WebInner, now_s: u64) -> bool {
     policy.is_some_and(|policy| policy.authenticate(token().as_bytes(), now_s).is_ok())
 }
 
-fn claims(query: &str, requires_keys: bool, now_s: u64) -> Result<Claims, Refusal> {
+fn claims(
+    headers: &HeaderMap,
+    query: &str,
+    requires_keys: bool,
+    now_s: u64,
+) -> Result<Claims, Refusal> {
     let user = parameter(query, "user").unwrap_or_default();
     if user.is_empty() || user.len() > USER_LEN_MAX {
         let message = "add ?user=NAME, with a name of 200 bytes at most";
         return Err(Refusal::new(StatusCode::BAD_REQUEST, "bad_user", message));
     }
-    let namespace = parameter(query, "namespace").filter(|name| !name.is_empty());
+    let namespace = headers::namespace(headers, Some(query))?.map(|name| name.to_string());
     let issuer = match namespace.as_deref() {
         Some(DEMO_NAMESPACE) => DEMO_ISSUER,
         _ if requires_keys => {
@@ -73,7 +79,7 @@ fn claims(query: &str, requires_keys: bool, now_s: u64) -> Result<Claims, Refusa
                            namespaces; to create one yourself, run: waxwing token create";
             return Err(Refusal::new(StatusCode::FORBIDDEN, "forbidden", message));
         }
-        Some(name) if name.starts_with('_') || Namespace::parse(name).is_err() => {
+        Some(name) if name.starts_with('_') => {
             let message = "namespace is not a valid name; use one such as tenant-7";
             return Err(Refusal::new(StatusCode::BAD_REQUEST, "bad_namespace", message));
         }
@@ -99,7 +105,8 @@ mod tests {
             ("user=", false, Err("bad_user")),
             ("", false, Err("bad_user")),
         ] {
-            let found = claims(query, requires_keys, 0).map(|it| it.namespace);
+            let found =
+                claims(&super::HeaderMap::new(), query, requires_keys, 0).map(|it| it.namespace);
             let found = found.as_ref().map(Option::as_deref).map_err(|refusal| refusal.code);
             assert_eq!(found, expected, "{query} {requires_keys}");
         }

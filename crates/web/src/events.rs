@@ -38,7 +38,6 @@ use waxwing_rights::AuthError;
 
 use super::admission::label_of;
 use super::entry::encode_all;
-use super::identity::Credential;
 use super::limits::AddressPermit;
 use super::listener::Peer;
 use super::refusal::Refusal;
@@ -149,8 +148,7 @@ async fn open(shared: &WebInner, peer: &Peer, parts: &Parts) -> Result<Subscript
         let refusal = Refusal::limit("web_channels", "too_many_channels", message);
         return Err(Refusal { status: StatusCode::BAD_REQUEST, ..refusal });
     }
-    let credential = Credential::of_request(&parts.headers, parts.uri.query());
-    let auth = shared.authenticate(credential.as_ref())?;
+    let auth = shared.authenticate_request(parts)?;
     let (address, label) = label_of(shared, peer, &parts.headers);
     let permit = shared.take_connection_of(&auth, address, &label)?;
     let connect_request = ConnectRequest {
@@ -264,6 +262,7 @@ fn refusal_of(reason: &DisconnectReason) -> Option<Refusal> {
             code: other.label(),
             message: other.to_string().into(),
             is_final: false,
+            is_removal: false,
             status: StatusCode::SERVICE_UNAVAILABLE,
         }),
     }

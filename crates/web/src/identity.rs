@@ -5,12 +5,16 @@
 
 use std::fmt;
 
-use axum::http::{HeaderMap, header};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, StatusCode, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
+use waxwing_base::types::Namespace;
 use waxwing_broker::{AuthContext, BrokerError, bearer};
+use waxwing_front::headers;
 use waxwing_rights::AuthError;
 
+use super::refusal::Refusal;
 use super::{FRONT, WebInner};
 
 /// What precedes the token of phoenix.js in `Sec-WebSocket-Protocol`.
@@ -102,15 +106,35 @@ pub(super) fn parameter(query: &str, name: &str) -> Option<String> {
 }
 
 impl WebInner {
+    /// The namespace that a request names. Each credential of the client must open it.
+    pub(super) fn named_namespace(&self, parts: &Parts) -> Result<Option<Namespace>, Refusal> {
+        let named = headers::namespace(&parts.headers, parts.uri.query())?;
+        // This port is public, so a name alone must not open a tenant.
+        if !self.deps.authenticator.requires_auth()
+            && named.as_ref().is_some_and(|named| *named != Namespace::default())
+        {
+            let message = "without keys, the port for browsers has only the namespace default; \
+                           use the HTTP port, or give the nodes an application's file";
+            return Err(Refusal::new(StatusCode::FORBIDDEN, "other_namespace", message));
+        }
+        Ok(named)
+    }
+
+    pub(super) fn authenticate_request(&self, parts: &Parts) -> Result<AuthContext, Refusal> {
+        let credential = Credential::of_request(&parts.headers, parts.uri.query());
+        Ok(self.authenticate(credential.as_ref(), self.named_namespace(parts)?)?)
+    }
+
     /// Authenticates a client. Without a credential, this fails only if the node requires one.
     pub(super) fn authenticate(
         &self,
         credential: Option<&Credential>,
+        named: Option<Namespace>,
     ) -> Result<AuthContext, BrokerError> {
         self.deps.authenticator.authenticate(
             FRONT,
             credential.map(|credential| &*credential.0),
-            None,
+            named,
         )
     }
 
@@ -119,15 +143,16 @@ impl WebInner {
     pub(super) fn identify(
         &self,
         credential: Option<&Credential>,
+        named: Option<Namespace>,
     ) -> Result<Identity, BrokerError> {
         if credential.is_none() && self.deps.authenticator.requires_auth() {
             return Ok(Identity::Unknown);
         }
         let credential = credential.map(|credential| &*credential.0);
-        match self.deps.authenticator.identify(FRONT, credential, None) {
+        match self.deps.authenticator.identify(FRONT, credential, named) {
             Ok(auth) => Ok(Identity::Known(auth)),
             Err(BrokerError::Auth(AuthError::Expired)) => Ok(Identity::Expired),
-            Err(BrokerError::Auth(_)) => Ok(Identity::Unknown),
+            Err(BrokerError::Auth(_) | BrokerError::OtherNamespace) => Ok(Identity::Unknown),
             Err(error) => Err(error),
         }
     }

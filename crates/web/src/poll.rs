@@ -88,6 +88,13 @@ pub(super) async fn respond(
     let (parts, body) = request.into_parts();
     let token = token_of(&parts.headers, parts.uri.query().unwrap_or_default());
     let session = token.as_deref().and_then(|token| shared.polls.get(token));
+    if let Some(session) = &session
+        && shared.named_namespace(&parts)?.is_some_and(|named| session.named != Some(named))
+    {
+        let message =
+            "the first request of this session did not name this namespace; connect again";
+        return Err(Refusal::new(StatusCode::FORBIDDEN, "other_namespace", message));
+    }
     match (&parts.method, token.as_deref(), session) {
         (&Method::GET, Some(token), Some(session)) => {
             Ok(poll(token, &session, || shared.deps.broker.is_draining()).await)

@@ -12,6 +12,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use waxwing_broker::{BrokerError, RequestKind};
+use waxwing_front::headers::BadRequest;
 use waxwing_front::json::Json;
 use waxwing_handlers::HandlerError;
 use waxwing_rights::AuthError;
@@ -35,6 +36,9 @@ pub(super) struct Refusal {
     /// The client must not try again. Phoenix clients then also receive `phx_close`.
     #[serde(skip)]
     pub(super) is_final: bool,
+    /// The token is refused because its user was removed from all topics.
+    #[serde(rename = "removed", skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_removal: bool,
     #[serde(skip)]
     pub(super) status: StatusCode,
 }
@@ -42,13 +46,13 @@ pub(super) struct Refusal {
 impl Refusal {
     /// A refusal after which the client tries again.
     pub(super) const fn new(status: StatusCode, code: &'static str, message: &'static str) -> Self {
-        Self { code, message: Cow::Borrowed(message), is_final: false, status }
+        Self { code, message: Cow::Borrowed(message), is_final: false, is_removal: false, status }
     }
 
     /// A final refusal.
     pub(super) const fn for_good(code: &'static str, message: &'static str) -> Self {
         let status = StatusCode::BAD_REQUEST;
-        Self { code, message: Cow::Borrowed(message), is_final: true, status }
+        Self { code, message: Cow::Borrowed(message), is_final: true, is_removal: false, status }
     }
 
     pub(super) const fn not_found() -> Self {
@@ -75,6 +79,12 @@ impl Refusal {
         let range = (DELAY_MAX - DELAY_MIN).as_millis() as u64;
         let random = getrandom::u64().unwrap_or_default() % range.max(1);
         tokio::time::sleep(DELAY_MIN + Duration::from_millis(random)).await;
+    }
+}
+
+impl From<BadRequest> for Refusal {
+    fn from(BadRequest { code, message }: BadRequest) -> Self {
+        Self { message: message.into(), ..Self::for_good(code, "") }
     }
 }
 
@@ -128,7 +138,8 @@ impl From<BrokerError> for Refusal {
             BrokerError::Auth(AuthError::Missing) => TOKEN_MISSING.into(),
             other => other.to_string().into(),
         };
-        Self { code, message, is_final, status }
+        let is_removal = matches!(&error, BrokerError::Auth(why) if why.is_removal());
+        Self { code, message, is_final, is_removal, status }
     }
 }
 
@@ -136,7 +147,13 @@ impl From<BrokerError> for Refusal {
 impl From<HandlerError> for Refusal {
     fn from(error: HandlerError) -> Self {
         let (code, message) = (error.code(), error.to_string().into());
-        Self { code, message, is_final: false, status: StatusCode::SERVICE_UNAVAILABLE }
+        Self {
+            code,
+            message,
+            is_final: false,
+            is_removal: false,
+            status: StatusCode::SERVICE_UNAVAILABLE,
+        }
     }
 }
 

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use axum::extract::Request;
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
-use waxwing_front::request::accepts_events;
+use waxwing_front::headers::{self, DEV_TOKEN, EVENT};
+use waxwing_front::request::{accepts_events, publishes_body};
 
 use super::broadcast::Target;
 use super::events::Reader;
@@ -101,7 +102,18 @@ async fn serve(
         let message = "path and query are longer than 8 KiB";
         return Err(Refusal::new(StatusCode::URI_TOO_LONG, "uri_too_long", message));
     }
-    match Route::of(uri.path()).ok_or(Refusal::not_found())? {
+    let route = Route::of(uri.path()).ok_or(Refusal::not_found())?;
+    let checked = headers::check(request.headers(), |name| match route {
+        Route::Topics(path) => name == EVENT && publishes_body(request.method(), path),
+        // The balancer of `waxwing dev` reads it.
+        Route::Demo(_) => name == DEV_TOKEN,
+        _ => false,
+    });
+    if let Err(bad) = checked {
+        Refusal::delay().await;
+        return Err(bad.into());
+    }
+    match route {
         Route::Healthz => Ok("ok\n".into_response()),
         Route::Readyz => ready(shared),
         Route::ClientFile(file) => Ok(file.respond(request.method(), request.headers())),
@@ -113,7 +125,7 @@ async fn serve(
             broadcast::respond(shared, request, Target::One { topic, event }).await
         }
         Route::WebSocket => websocket::upgrade(shared, peer, request).await,
-        Route::Demo(file) => demo::respond(shared, file, uri.query()),
+        Route::Demo(file) => demo::respond(shared, file, request.headers(), uri.query()),
     }
 }
 

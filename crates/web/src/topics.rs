@@ -26,7 +26,6 @@ use waxwing_pubsub::web::is_reserved;
 
 use super::WebInner;
 use super::channel::reserved_event;
-use super::identity::Credential;
 use super::limits::AddressPermit;
 use super::listener::Peer;
 use super::presence::is_own_key;
@@ -67,8 +66,7 @@ fn admit(
     address: IpAddr,
     path: &str,
 ) -> Result<(AuthContext, Option<AddressPermit>), Refusal> {
-    let credential = Credential::of_request(&parts.headers, parts.uri.query());
-    let auth = shared.authenticate(credential.as_ref())?;
+    let auth = shared.authenticate_request(parts)?;
     if [Method::PUT, Method::DELETE].contains(&parts.method) && !may_have(shared, &auth, path) {
         let message = "this client may only have presences under its own key";
         return Err(Refusal::new(StatusCode::FORBIDDEN, "foreign_key", message));

@@ -79,6 +79,9 @@ pub(super) fn remove(id: &str, path: &Path, globals: &Globals) -> anyhow::Result
             escape(id)
         );
     };
+    if globals.namespace.as_ref().is_some_and(|named| named.as_str() != row.namespace) {
+        anyhow::bail!("key {id} belongs to the namespace {}; check the id and -n", row.namespace);
+    }
     let after = without(&before, row.line);
     let left = parse_keys(path, &after)?;
     if left.len() + 1 != rows.len() || left.iter().any(|row| row.id == id) {

@@ -69,7 +69,9 @@ async fn key_reaches_only_its_own_namespace() {
         session.run(Action::Subscribe("room")).await.unwrap();
         sessions.push(session);
     }
-    let headers = format!("authorization: Bearer {acme}\r\nwaxwing-namespace: shop\r\n");
+    let headers = format!("authorization: Bearer {acme}\r\n");
+    let of_shop = format!("{headers}waxwing-namespace: shop\r\n");
+    assert_eq!(request(&node, "POST /v1/topics/room/publish", &of_shop, "to shop").await.0, 403);
     for prefix in ["", "/shop", "/socket"] {
         let line = format!("POST {prefix}/v1/topics/room/publish");
         let (status, response) = request(&node, &line, &headers, "to acme").await;
@@ -196,4 +198,13 @@ async fn is_limited(node: &NodeHandle, client: impl Fn(u8) -> u8) -> bool {
         }
     }
     false
+}
+
+#[tokio::test]
+async fn port_without_keys_opens_no_tenant() {
+    let node = start(|config| config.web.development = false).await;
+    for (namespace, expected) in [("default", 200), ("shop", 403)] {
+        let headers = format!("waxwing-namespace: {namespace}\r\n");
+        assert_eq!(request(&node, "GET /v1/topics/a/presence", &headers, "").await.0, expected);
+    }
 }

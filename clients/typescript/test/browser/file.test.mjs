@@ -116,7 +116,7 @@ test('details are the same on all nodes and in history', { skip }, async () => {
     () => ann.evaluate(() => globalThis.room.send('chat', { sender: 'bob' })),
     () => ann.evaluate(() => globalThis.room.send('chat', new Uint8Array([104, 105]))),
     () => guest.evaluate(() => globalThis.room.send('chat', {})),
-    () => post({ authorization: `Bearer ${tokenOf('"cé"')}`, 'waxwing-sender': 'bob' }, 'user'),
+    () => post({ authorization: `Bearer ${tokenOf('"cé"')}`, sender: 'bob' }, 'user'),
     async () => (await fetch(`${cluster.http[2]}/v1/topics/${topic}/publish?confirm=cluster`, { method: 'POST', body: 'backend' })).json(),
   ];
   let published;

@@ -122,7 +122,7 @@ pub(super) async fn list_sessions(
     admin: &AdminService,
     request: Request<ListSessionsRequest>,
 ) -> Result<Response<ListSessionsResponse>, Status> {
-    RequestContext::require_observe(&request)?;
+    let namespace = RequestContext::require_observe(&request)?.named("")?;
     let (metadata, _, request) = request.into_parts();
     let ListSessionsRequest { slow, front, limit, page_token } = request;
     let limit = list_len(limit);
@@ -132,7 +132,7 @@ pub(super) async fn list_sessions(
         id => Some(SessionId::parse(id).ok_or_else(pages::malformed)?),
     };
     // One item more than the page takes shows whether there is another page.
-    let filter = SessionFilter { slow, front, after, limit: limit as usize + 1 };
+    let filter = SessionFilter { slow, front, namespace, after, limit: limit as usize + 1 };
     let (reports, total) = admin.deps.broker.list_in_parts(&filter).await;
     let node = admin.deps.broker.node();
     let rows = reports.into_iter().map(|report| convert::session_info(report, node));
@@ -145,12 +145,10 @@ pub(super) async fn describe_session(
     admin: &AdminService,
     request: Request<DescribeSessionRequest>,
 ) -> Result<Response<SessionInfo>, Status> {
-    RequestContext::require_observe(&request)?;
-    let report = admin
-        .deps
-        .broker
-        .describe(&request.into_inner().id)
-        .map_err(|error| admin.refused(&error))?;
+    let context = RequestContext::require_observe(&request)?;
+    let report =
+        admin.deps.broker.describe(&request.get_ref().id).map_err(|error| admin.refused(&error))?;
+    context.check_namespace(report.namespace.as_str())?;
     Ok(Response::new(convert::session_info(report, admin.deps.broker.node())))
 }
 
@@ -158,9 +156,11 @@ pub(super) async fn kill_session(
     admin: &AdminService,
     request: Request<KillSessionRequest>,
 ) -> Result<Response<KillSessionResponse>, Status> {
-    RequestContext::require_admin(&request)?;
-    let id = request.into_inner().id;
-    admin.deps.broker.kill(&id).await.map_err(|error| admin.refused(&error))?;
+    let (context, id) = (RequestContext::require_admin(&request)?, &request.get_ref().id);
+    if let Ok(report) = admin.deps.broker.describe(id) {
+        context.check_namespace(report.namespace.as_str())?;
+    }
+    admin.deps.broker.kill(id).await.map_err(|error| admin.refused(&error))?;
     Ok(Response::new(KillSessionResponse {}))
 }
 

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use tonic::{Code, Request, Response, Status};
-use waxwing_base::types::Namespace;
 use waxwing_control::model::command::NewKey;
 use waxwing_control::model::records::{KeyEntry, NamespaceEntry, QuotaRecord};
 use waxwing_control::model::{Answer, Change, Refusal};
@@ -30,7 +29,7 @@ pub(super) async fn create_namespace(
     ControlService { deps, .. }: &ControlService,
     request: Request<CreateNamespaceRequest>,
 ) -> Result<Response<NamespaceInfo>, Status> {
-    RequestContext::require_admin(&request)?;
+    RequestContext::require_admin(&request)?.check_namespace(&request.get_ref().name)?;
     let by = author(&request);
     let CreateNamespaceRequest { name, quota } = request.into_inner();
     let quota = quota_record(quota)?;
@@ -43,7 +42,7 @@ pub(super) async fn update_namespace(
     ControlService { deps, .. }: &ControlService,
     request: Request<UpdateNamespaceRequest>,
 ) -> Result<Response<NamespaceInfo>, Status> {
-    RequestContext::require_admin(&request)?;
+    RequestContext::require_admin(&request)?.check_namespace(&request.get_ref().name)?;
     let by = author(&request);
     let UpdateNamespaceRequest { name, quota, revision } = request.into_inner();
     let quota = quota_record(quota)?;
@@ -59,7 +58,7 @@ pub(super) async fn delete_namespace(
     ControlService { deps, .. }: &ControlService,
     request: Request<DeleteNamespaceRequest>,
 ) -> Result<Response<DeleteNamespaceResponse>, Status> {
-    RequestContext::require_admin(&request)?;
+    RequestContext::require_admin(&request)?.check_namespace(&request.get_ref().name)?;
     let by = author(&request);
     let DeleteNamespaceRequest { name, contents } = request.into_inner();
     let deletion = Change::DeleteNamespace { name: name.as_str().into(), contents };
@@ -72,7 +71,7 @@ pub(super) async fn get_namespace(
     ControlService { deps, .. }: &ControlService,
     request: Request<GetNamespaceRequest>,
 ) -> Result<Response<NamespaceInfo>, Status> {
-    RequestContext::require_observe(&request)?;
+    RequestContext::require_observe(&request)?.check_namespace(&request.get_ref().name)?;
     info_of(deps, &request.into_inner().name)
 }
 
@@ -80,7 +79,7 @@ pub(super) async fn list_namespaces(
     ControlService { deps, .. }: &ControlService,
     request: Request<ListNamespacesRequest>,
 ) -> Result<Response<ListNamespacesResponse>, Status> {
-    RequestContext::require_observe(&request)?;
+    let context = RequestContext::require_observe(&request)?.clone();
     let (metadata, _, request) = request.into_parts();
     let ListNamespacesRequest { page_size, page_token } = request;
     let mut page = PageRequest::new("namespaces", page_size, &page_token)?;
@@ -91,6 +90,7 @@ pub(super) async fn list_namespaces(
     let state = deps.control.state();
     let authenticator = deps.broker.authenticator();
     let rest = state.namespaces_after(page.after_text()?);
+    let rest = rest.filter(|(name, _)| context.check_namespace(name).is_ok());
     let Page { items: namespaces, next_page_token } = page.fill(rest.map(|(name, entry)| {
         let is_overridden = authenticator.overrides_namespace(name);
         (name, namespace_info(&state, name, entry, is_overridden))
@@ -102,12 +102,10 @@ pub(super) async fn create_key(
     ControlService { deps, .. }: &ControlService,
     request: Request<CreateKeyRequest>,
 ) -> Result<Response<CreateKeyResponse>, Status> {
-    RequestContext::require_admin(&request)?;
+    let named = RequestContext::require_admin(&request)?.named(&request.get_ref().namespace)?;
     let by = author(&request);
-    let CreateKeyRequest { mut namespace, note, expires, rights } = request.into_inner();
-    if namespace.is_empty() {
-        namespace = Namespace::default().to_string();
-    }
+    let CreateKeyRequest { note, expires, rights, .. } = request.into_inner();
+    let namespace = named.unwrap_or_default().to_string();
     let rights = rights_record(rights)?;
     let ends_s = ends_s(expires, deps.clock.unix_ms())?;
     let mut random = [0; RANDOM_LEN];
@@ -144,9 +142,12 @@ pub(super) async fn revoke_key(
     ControlService { deps, .. }: &ControlService,
     request: Request<RevokeKeyRequest>,
 ) -> Result<Response<RevokeKeyResponse>, Status> {
-    RequestContext::require_admin(&request)?;
+    let context = RequestContext::require_admin(&request)?.clone();
     let by = author(&request);
     let RevokeKeyRequest { id } = request.into_inner();
+    deps.control.read(|state| {
+        state.key(&id).map_or(Ok(()), |key| context.check_namespace(&key.namespace))
+    })?;
     let is_in_file = deps.broker.authenticator().has_file_key(&id);
     let revoked = change(deps, &by, Change::RevokeKey { id: id.into() }).await;
     revoked.map_err(|refused| {
@@ -163,9 +164,9 @@ pub(super) async fn list_keys(
     ControlService { deps, .. }: &ControlService,
     request: Request<ListKeysRequest>,
 ) -> Result<Response<ListKeysResponse>, Status> {
-    RequestContext::require_observe(&request)?;
+    let named = RequestContext::require_observe(&request)?.named(&request.get_ref().namespace)?;
     let (metadata, _, request) = request.into_parts();
-    let ListKeysRequest { namespace, page_size, page_token } = request;
+    let ListKeysRequest { page_size, page_token, .. } = request;
     let mut page = PageRequest::new("keys", page_size, &page_token)?;
     if page_size == 0 {
         page = page.for_client(&metadata);
@@ -173,7 +174,7 @@ pub(super) async fn list_keys(
     let applied = deps.control.applied();
     let state = deps.control.state();
     let is_selected =
-        |entry: &KeyEntry| namespace.is_empty() || *entry.namespace == *namespace.as_str();
+        |entry: &KeyEntry| named.as_ref().is_none_or(|named| *entry.namespace == *named.as_str());
     let authenticator = deps.broker.authenticator();
     let rest = state.keys_after(page.after_text()?).filter(|(_, entry)| is_selected(entry));
     let Page { items: keys, next_page_token } = page

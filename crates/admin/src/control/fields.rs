@@ -24,7 +24,7 @@ pub(super) async fn set_topic_rule(
     ControlService { deps, .. }: &ControlService,
     request: Request<SetTopicRuleRequest>,
 ) -> Result<Response<SetTopicRuleResponse>, Status> {
-    RequestContext::require_admin(&request)?;
+    RequestContext::require_admin(&request)?.check_namespace(&request.get_ref().namespace)?;
     let by = author(&request);
     let SetTopicRuleRequest { namespace, rule, remove } = request.into_inner();
     let rule = requested_rule(rule)?;

@@ -25,15 +25,11 @@ pub(super) async fn disconnect_user(
     ControlService { deps, .. }: &ControlService,
     request: Request<DisconnectUserRequest>,
 ) -> Result<Response<DisconnectUserResponse>, Status> {
-    let (auth, by) = (RequestContext::require_admin(&request)?.auth().clone(), author(&request));
+    let (context, by) = (RequestContext::require_admin(&request)?.clone(), author(&request));
     let DisconnectUserRequest { namespace, user, refuse_for } = request.into_inner();
-    let namespace = match &*namespace {
-        "" => Namespace::default(),
-        name => Namespace::parse(name)
-            .map_err(|bad| status(Code::InvalidArgument, "bad_namespace", bad.to_string()))?,
-    };
+    let namespace = context.named(&namespace)?.unwrap_or_default();
     let request = RemoveUserRequest { user, topic: None, refuse_for };
-    let unconfirmed = remove(deps, &auth, &by, &namespace, request).await?;
+    let unconfirmed = remove(deps, context.auth(), &by, &namespace, request).await?;
     Ok(Response::new(DisconnectUserResponse { unconfirmed }))
 }
 

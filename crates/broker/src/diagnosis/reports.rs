@@ -24,6 +24,8 @@ pub struct SessionFilter {
     pub slow: bool,
     /// Only sessions of this front. Empty for all fronts.
     pub front: String,
+    /// Only sessions of this namespace.
+    pub namespace: Option<Namespace>,
     /// Only sessions with a higher id. The total includes the others.
     pub after: Option<SessionId>,
     pub limit: usize,
@@ -49,7 +51,7 @@ pub struct SessionReport {
 
 impl Broker {
     /// Returns the matching sessions in order of id, and how many sessions match in total. Visits
-    /// only the returned sessions if the filter selects neither slow ones nor a front.
+    /// only the returned sessions if the filter includes all sessions.
     pub fn list(&self, filter: &SessionFilter) -> (Vec<SessionReport>, u64) {
         let mut listing = Listing::new(filter);
         while listing.visit_next(&self.shared.table) {}
@@ -177,11 +179,14 @@ impl Row {
 
 impl SessionFilter {
     fn includes_all(&self) -> bool {
-        !self.slow && self.front.is_empty()
+        !self.slow && self.front.is_empty() && self.namespace.is_none()
     }
 
     fn matches(&self, row: &Row) -> bool {
         if !self.front.is_empty() && self.front != row.info.front() {
+            return false;
+        }
+        if self.namespace.as_ref().is_some_and(|it| it != row.info.auth.namespace()) {
             return false;
         }
         if !self.slow {
@@ -248,7 +253,7 @@ mod tests {
             ("http", None, 2, vec![]),
         ] {
             let (front, after) = (front.to_owned(), after.map(session));
-            let filter = SessionFilter { slow: false, front, after, limit };
+            let filter = SessionFilter { slow: false, front, namespace: None, after, limit };
             let mut listing = Listing::new(&filter);
             while listing.visit_next(&table) {}
             let found: Vec<SessionId> = listing.found.iter().map(|report| report.id).collect();

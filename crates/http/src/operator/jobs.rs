@@ -16,7 +16,7 @@ use waxwing_front::json::{Json, json_response};
 use super::super::context::HttpContext;
 use super::super::error::ApiError;
 use super::cluster_view;
-use super::request::{read_json, view};
+use super::request::{Named, read_json, view};
 
 /// The members of the SQL function `overview` that every observer may see.
 #[derive(Debug, Serialize, Deserialize)]
@@ -44,9 +44,10 @@ struct RetryRequest {
 pub(super) async fn overview(
     State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
+    named: Named,
     uri: Uri,
 ) -> Result<Response, ApiError> {
-    let view = cluster_view(&auth, &uri)?;
+    let view = cluster_view(&auth, named, &uri)?;
     let namespace = view.namespace().map(Namespace::as_str);
     let json = context.database()?.json("overview", &[namespace]).await?;
     let overview = serde_json::from_str::<JobsOverview>(&json);
@@ -57,13 +58,14 @@ pub(super) async fn overview(
 pub(super) async fn retry(
     State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
+    named: Named,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, ApiError> {
     auth.may_admin()?;
     let example = r#"{"namespace":"default","id":812}"#;
     let RetryRequest { namespace, id } = read_json(&context, &headers, body, example).await?;
-    let (view, id) = (view(&auth, &namespace)?, id.to_string());
+    let (view, id) = (view(&auth, named, &namespace)?, id.to_string());
     let arguments = [view.namespace().map(Namespace::as_str), Some(id.as_str())];
     context.database()?.json("job_retry", &arguments).await?;
     Ok(Json(serde_json::json!({})).into_response())

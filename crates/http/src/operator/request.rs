@@ -2,12 +2,14 @@
 //! can't widen what a request does.
 
 use axum::body::Body;
-use axum::extract::Query;
+use axum::extract::{FromRequestParts, Query};
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, Uri};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use waxwing_base::types::Namespace;
 use waxwing_broker::{AuthContext, View};
+use waxwing_front::headers;
 
 use super::super::body::{self, Bound};
 use super::super::context::HttpContext;
@@ -59,17 +61,21 @@ pub(crate) fn query<T: DeserializeOwned>(uri: &Uri, names: &'static str) -> Resu
     })
 }
 
+/// The namespace in the header or in the query of a request.
+#[derive(Debug)]
+pub(crate) struct Named(pub Option<Namespace>);
+
+impl<S: Sync> FromRequestParts<S> for Named {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
+        Ok(Self(headers::namespace(&parts.headers, parts.uri.query())?))
+    }
+}
+
 /// What the client may see as an operator, limited to the namespace that the request names.
-pub(super) fn view(auth: &AuthContext, namespace: &str) -> Result<View, ApiError> {
-    let view = auth.view()?;
-    let named = match namespace {
-        "" => None,
-        name => {
-            let named = Namespace::parse(name);
-            Some(named.map_err(|bad| ApiError::bad_request("bad_namespace", bad.to_string(), ""))?)
-        }
-    };
-    Ok(view.within(named)?)
+pub(super) fn view(auth: &AuthContext, Named(named): Named, other: &str) -> Result<View, ApiError> {
+    Ok(auth.view()?.within(headers::same_namespace(named, other)?)?)
 }
 
 /// Reads an object. `example` is a valid one, for the error.

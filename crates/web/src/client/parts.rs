@@ -162,7 +162,8 @@ impl Client {
     ) -> Result<(AuthContext, Claim), PartError> {
         let credential = Credential::new(token.as_bytes());
         let credential = credential.ok_or(PartError::Token("data-phx-session is empty"))?;
-        let auth = self.shared.authenticate(Some(&credential)).map_err(|error| match error {
+        let auth = self.shared.authenticate(Some(&credential), self.named.clone());
+        let auth = auth.map_err(|error| match error {
             // The page can get a newer token.
             BrokerError::Auth(why) if why.is_removal() => BrokerError::Removed,
             other => other,

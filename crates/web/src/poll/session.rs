@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Sleep, sleep};
+use waxwing_base::types::Namespace;
 use waxwing_broker::{DisconnectReason, EventReceiver};
 use waxwing_pubsub::mailbox::MailboxEntry;
 use waxwing_runtime::supervise::Task;
@@ -55,6 +56,8 @@ pub(super) struct SessionHandle {
     pub(super) pushes: mpsc::Sender<Push>,
     /// Whether the client has ever shown a valid token.
     pub(super) is_known: Arc<AtomicBool>,
+    /// The namespace that the first request named.
+    pub(super) named: Option<Namespace>,
 }
 
 struct PollSession {
@@ -100,7 +103,8 @@ pub(super) fn open(
     let ((polls, polls_of_task), (pushes, pushes_of_task)) = (mpsc::channel(1), mpsc::channel(1));
     let limits = shared.deps.limits.get();
     let is_known = Arc::new(AtomicBool::new(matches!(start.identity, Identity::Known(_))));
-    let handle = SessionHandle { polls, pushes, is_known: is_known.clone() };
+    let handle =
+        SessionHandle { polls, pushes, is_known: is_known.clone(), named: start.named.clone() };
     if !shared.polls.insert(token.clone(), handle, limits.sessions) {
         return false;
     }

@@ -50,7 +50,7 @@ fn lines_are_text_or_base64() {
 #[tokio::test(start_paused = true)]
 async fn request_without_messages_is_answered_in_time() {
     let ((polls, mut requests), (pushes, _pushes)) = (mpsc::channel(1), mpsc::channel(1));
-    let session = SessionHandle { polls, pushes, is_known: Arc::default() };
+    let session = SessionHandle { polls, pushes, is_known: Arc::default(), named: None };
     // Clients give up after 20 s.
     let in_time = Duration::from_secs(15);
     let polled = tokio::time::timeout(in_time, poll("poll.a", &session, || false)).await;

@@ -262,3 +262,20 @@ async fn handler_receives_but_never_repeats_reserved_event() {
         assert_eq!(reply[4]["status"], if is_allowed { "ok" } else { "error" }, "{reply}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn effect_for_another_namespace_is_refused() {
+    let handler = answering(|call| match call["payload"]["in"].as_str() {
+        Some(name) => {
+            json!({ "effects": [{ "type": "publish", "event": "e", "namespace": name }] })
+        }
+        None => json!({}),
+    });
+    let node = start(|config| handler.use_in(config)).await;
+    let mut ann = Browser::connect(&node, &token("ann")).await;
+    join(&mut ann, "1", json!({ "watch": "none" })).await;
+    push(&mut ann, "2", "say", json!({ "in": "shop" })).await;
+    assert_eq!(ann.json().await[4]["status"], "error");
+    push(&mut ann, "3", "say", json!({ "in": "default" })).await;
+    assert_eq!(ann.json().await[3], "e");
+}
