@@ -5,11 +5,11 @@
 //! Invariants:
 //!
 //! - An app's key goes to the app's addresses, or to a node whose certificate has its authority.
-//! - The admin key of `waxwing dev` goes to the loopback addresses in the same `.env` only, and to
-//!   the members that the nodes there report.
+//! - The admin key of `waxwing dev` goes only to the loopback addresses of an app that is in the
+//!   same `.env` or comes from its secret, and to the members that the nodes there report.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use rustls::pki_types::CertificateDer;
 use waxwing_base::app::{AppVariable, VARIABLE};
@@ -17,8 +17,10 @@ use waxwing_base::dotenv;
 use waxwing_client::app::{dotenv_text, variable};
 use waxwing_config::Secret;
 use waxwing_config::address::is_near;
+use waxwing_config::apps::read_apps;
 use waxwing_config::secrets::{parse_deriving, read_deriving};
 use waxwing_config::unknown::SECRET_VARIABLE;
+use waxwing_rights::apps;
 use waxwing_rights::derive::ClusterSecret;
 use waxwing_runtime::tls::DerivedAuthority;
 
@@ -61,8 +63,11 @@ pub(super) fn find(globals: &Globals, has_nodes: bool) -> Result<Implied, String
     let named = has_nodes.then_some(globals.node.as_slice());
     let dotenv = if has_key || has_authority { String::new() } else { dotenv_text() };
     match (app_of_environment()?, app_of_dotenv(&dotenv)) {
-        // A shell may have exported the file.
-        (Some(app), Ok(Some(same))) if app == same => {
+        // A shell may have exported the file, or the variable that `waxwing dev` prints.
+        (Some(app), stored)
+            if stored.as_ref().is_ok_and(|it| it.as_ref() == Some(&app))
+                || is_of_dev_secret(&app, &dotenv) =>
+        {
             of_development(of_app(&app, named, has_authority), &app, &dotenv)
         }
         (Some(app), _) => Ok(of_app(&app, named, has_authority)),
@@ -146,6 +151,15 @@ fn own_addresses(app: &AppVariable, named: &[String]) -> Option<Vec<String>> {
         app.grpc.iter().find(|own| *own == address || Some(*own) == numeric.as_ref()).cloned()
     };
     named.iter().map(own).collect()
+}
+
+/// Whether the app's secret comes from the secret of `waxwing dev` in this folder.
+fn is_of_dev_secret(app: &AppVariable, dotenv: &str) -> bool {
+    let secret = dotenv::get(dotenv, dotenv::DEV_SECRET).unwrap_or_default();
+    let Ok(secret) = ClusterSecret::new(secret.as_bytes()) else { return false };
+    let apps = read_apps(Path::new(apps::FILE), None).ok();
+    let entry = apps.as_ref().and_then(|apps| apps.iter().find(|it| it.name == app.name));
+    secret.app_secret(&app.name, entry.map_or(1, |it| it.number())) == app.secret
 }
 
 /// Replaces the app's key by the admin key, if the app is that of `waxwing dev`.

@@ -123,13 +123,19 @@ const fn is_false(value: &bool) -> bool {
 pub(super) async fn run(args: KeyArgs, globals: &Globals) -> anyhow::Result<()> {
     match args.command {
         KeyCommand::Create(args) => {
-            let allows = args.observe || args.admin || !args.rights.is_empty();
+            let allows = args.observe
+                || args.admin
+                || !args.rights.is_empty()
+                || !args.rights.serve.is_empty();
             if !allows {
-                let what = "the key would have no rights; add --publish, --subscribe, --presence, --lease, --observe or --admin";
+                let what = "the key would have no rights; add --publish, --subscribe, --presence, --lease, --serve, --observe or --admin";
                 return Err(Usage(what.to_owned()).into());
             }
-            let rights =
-                RawRights { observe: args.observe, admin: args.admin, ..args.rights.to_raw() };
+            let rights = RawRights {
+                observe: args.observe,
+                admin: args.admin,
+                ..args.rights.to_raw(globals)
+            };
             match &args.store.file {
                 Some(path) => file::create(&args, &rights, path, globals),
                 None => cluster::create(&args, rights, globals).await,

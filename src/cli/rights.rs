@@ -2,6 +2,10 @@
 
 use clap::Args;
 use waxwing_rights::raw::RawRights;
+use waxwing_rights::typos;
+
+use super::Globals;
+use super::output::print_notice;
 
 #[derive(Debug, Args)]
 pub(super) struct RightsArgs {
@@ -17,9 +21,10 @@ pub(super) struct RightsArgs {
     /// Allow holding and listing leases with these names.
     #[arg(long, value_name = "PATTERN", num_args = 1..)]
     lease: Vec<String>,
-    /// Allow the other rights in these topics without a call to their handler. For servers.
+    /// Allow the other rights in these topics without a call to their handler. A key can then also
+    /// use their state and jobs, and remove users; a token can't.
     #[arg(long, value_name = "PATTERN", num_args = 1..)]
-    serve: Vec<String>,
+    pub(super) serve: Vec<String>,
     /// Deny publishing to these topics, even if --publish allows it.
     #[arg(long, value_name = "PATTERN", num_args = 1..)]
     deny_publish: Vec<String>,
@@ -35,7 +40,7 @@ pub(super) struct RightsArgs {
 }
 
 impl RightsArgs {
-    /// Whether no right for topics or leases is given.
+    /// Whether no right for topics or leases is given, apart from `serve`.
     pub(super) const fn is_empty(&self) -> bool {
         self.publish.is_empty()
             && self.subscribe.is_empty()
@@ -43,8 +48,9 @@ impl RightsArgs {
             && self.lease.is_empty()
     }
 
-    pub(super) fn to_raw(&self) -> RawRights {
-        RawRights {
+    /// Warns about patterns such as `a:*,b:*`.
+    pub(super) fn to_raw(&self, globals: &Globals) -> RawRights {
+        let rights = RawRights {
             publish: self.publish.clone(),
             subscribe: self.subscribe.clone(),
             presence: self.presence.clone(),
@@ -55,6 +61,10 @@ impl RightsArgs {
             deny_presence: self.deny_presence.clone(),
             deny_lease: self.deny_lease.clone(),
             ..RawRights::default()
+        };
+        for typo in rights.patterns().filter_map(typos::in_pattern) {
+            print_notice(globals, &format!("warning: {}", typo.message));
         }
+        rights
     }
 }

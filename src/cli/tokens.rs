@@ -103,6 +103,13 @@ fn now_s() -> u64 {
 }
 
 fn mint(args: MintArgs, globals: &Globals) -> anyhow::Result<()> {
+    if !args.rights.serve.is_empty() {
+        let what = "in a token, --serve only lets --subscribe and --presence skip the handler; to send events, use state or jobs, or remove users, use the key of WAXWING_APP, or: waxwing key create --serve PATTERN";
+        if args.rights.is_empty() && args.role.is_none() {
+            return Err(Usage(what.to_owned()).into());
+        }
+        print_notice(globals, what);
+    }
     if args.rights.is_empty() && args.role.is_none() {
         let what = "the token would have no rights; add --publish, --subscribe, --presence, --lease or --role";
         return Err(Usage(what.to_owned()).into());
@@ -130,7 +137,7 @@ fn mint(args: MintArgs, globals: &Globals) -> anyhow::Result<()> {
         namespace: globals.namespace.as_ref().map(ToString::to_string),
         info: args.info.map(Value::Object),
         role: args.role,
-        rights: args.rights.to_raw(),
+        rights: args.rights.to_raw(globals),
     };
     Ok(line(&signer.mint(&claims, &args.kid).map_err(anyhow::Error::msg)?)?)
 }

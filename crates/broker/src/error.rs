@@ -231,6 +231,18 @@ impl BrokerError {
             Self::OtherNamespace => {
                 "name a namespace of this key, or none; for an app, add the namespace to waxwing.app.toml"
             }
+            Self::Forbidden(Right::Publish) => "create the key or token with --publish 'PATTERN'",
+            Self::Forbidden(Right::Subscribe) => {
+                "create the key or token with --subscribe 'PATTERN'"
+            }
+            Self::Forbidden(Right::Presence) => "create the key or token with --presence 'PATTERN'",
+            Self::Forbidden(Right::Lease) => "create the key or token with --lease 'PATTERN'",
+            Self::Forbidden(Right::Serve) => {
+                "this needs a key, not a token: use that of WAXWING_APP, or run: waxwing key create --serve PATTERN"
+            }
+            Self::Forbidden(Right::Observe | Right::Admin) => {
+                "use a key of waxwing key create --observe or --admin; give a command --cluster-secret-file FILE, or run it in the folder of waxwing dev"
+            }
             Self::OtherUser => "connect again with the new token",
             Self::Removed => "only a token that was issued after the removal opens the topic",
             Self::TopicOff => {

@@ -31,6 +31,17 @@ async fn fresh_clone_runs_with_keys() {
     let app = AppVariable::parse(&dev.expect_line("WAXWING_APP=").await).unwrap();
     assert_eq!(app.pages, [format!("http://{}", dev.at(4))]);
 
+    let run = |args: &[&str], dir: &std::path::Path| {
+        cli::output(cli::waxwing(args).current_dir(dir).env("WAXWING_APP", app.expose()))
+    };
+    let other = tempfile::tempdir().unwrap();
+    fs::write(other.path().join(".env"), format!("WAXWING_DEV_SECRET={}", "ab".repeat(20)))
+        .unwrap();
+    for args in [&["status"][..], &["why", "ann"]] {
+        let _ = run(args, folder.path()).expect_code(0);
+        run(args, other.path()).expect_error(1, "in the folder of waxwing dev");
+    }
+
     let env = fs::read_to_string(folder.path().join(".env")).unwrap();
     let secret = dotenv::get(&env, dotenv::DEV_SECRET).unwrap();
     let flags = fs::read_to_string(format!("/proc/{}/cmdline", rows[0][2])).unwrap_or_default();
@@ -46,6 +57,7 @@ async fn fresh_clone_runs_with_keys() {
         (http, &demo, "waxwing-namespace: default\r\n", 403),
         (http, &key, "Origin: https://shop.example\r\n", 403),
         (pages, &token, "Origin: http://localhost:8000\r\n", 200),
+        (pages, &key, "waxwing-namespace: other\r\n", 403),
         (pages, &public, "", 401),
         (pages, &token, "Origin: https://shop.example\r\n", 403),
         (dev.at(14), &token, "Origin: https://other.example\r\n", 403),

@@ -141,7 +141,7 @@ pub(super) fn requested_rule(rule: Option<v1::TopicRule>) -> Result<RawTopicRule
 pub(super) fn rights_record(raw: Option<v1::Rights>) -> Result<RightsRecord, Status> {
     let raw = raw.unwrap_or_default();
     let raw = convert_rights!(raw => RawRights {});
-    let allowed = [&raw.publish, &raw.subscribe, &raw.presence, &raw.lease];
+    let allowed = [&raw.publish, &raw.subscribe, &raw.presence, &raw.lease, &raw.serve];
     if allowed.into_iter().all(Vec::is_empty) && !raw.observe && !raw.admin {
         let nothing = "the key may do nothing; allow at least one action";
         return Err(status(Code::InvalidArgument, "unlawful", nothing));
