@@ -1,5 +1,7 @@
 //! `waxwing status`: shows the status report of a node.
 
+mod page;
+
 use std::fmt::Write as _;
 
 use waxwing_status::{
@@ -19,9 +21,16 @@ pub struct StatusArgs {
     /// Print the status every second. With -o json, each line is one object.
     #[arg(short, long)]
     watch: bool,
+    /// Serve the status page of a node with TLS to the browsers of this machine, until Ctrl-C.
+    /// Name the node's HTTP port, such as a.example.com:7402.
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "watch", value_parser = waxwing_config::address::dial)]
+    page: Option<String>,
 }
 
 pub(super) async fn run(args: &StatusArgs, globals: &Globals) -> anyhow::Result<()> {
+    if let Some(address) = &args.page {
+        return page::run(address, globals).await;
+    }
     if args.watch {
         return watch(globals, draw, |report| report).await;
     }

@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use cluster_tests::cli::{self, Output};
-use cluster_tests::http::{Response, request_over};
+use cluster_tests::http::{Response, exchange, request_over};
 use cluster_tests::in_process::{connect, publish, texts};
 use cluster_tests::ports::{Ports, reserve_tcp};
 use cluster_tests::process::Process;
@@ -280,4 +280,51 @@ BlYofl7dMG3HAleBTF06D8RxhBhrHQk=
 ";
     assert_eq!(authority(OLD).pem(), expected);
     assert_ne!(authority(NEW).pem(), expected);
+}
+
+#[tokio::test]
+async fn status_page_opens_through_a_verified_tunnel() {
+    let node = Node::start("a", &[OLD], true, None).await;
+    let (http, dir) = (node.ports.http.to_string(), node.dir.path());
+    save(dir, "other", NEW);
+    for (options, code, expected) in
+        [("", 64, "--tls-ca"), (" --cluster-secret-file other", 1, "another authority")]
+    {
+        node.run(&format!("status --page {http}{options}"), &[]).expect_error(code, expected);
+    }
+    let mut command = cli::waxwing(&["status", "--page", &http, "--cluster-secret-file", "secret"]);
+    command.current_dir(dir);
+    let _tunnel = Process::run(command, &dir.join("tunnel")).unwrap();
+    let local: SocketAddr = eventually("the command prints its address", async || {
+        let printed = std::fs::read_to_string(dir.join("tunnel")).unwrap();
+        printed.split('/').nth(2).and_then(|it| it.parse().ok()).ok_or(printed)
+    })
+    .await;
+    let _idle = TcpStream::connect(local).await.unwrap();
+    let key = format!("authorization: Bearer {}\r\n", cluster_secret(OLD).admin_key());
+    for (line, headers, expected) in
+        [("GET /", "", 200), ("GET /status", "", 401), ("GET /status", &key, 200)]
+    {
+        assert_eq!(exchange(local, line, headers, "").await.0, expected, "{line}");
+    }
+}
+
+#[tokio::test]
+async fn serve_in_a_token_points_to_keys() {
+    let node = Node::start("a", &[OLD], false, None).await;
+    let value = app(node.ports.grpc, OLD, &[]);
+    let (backend, next) = ([("WAXWING_APP", value.as_str())], "waxwing key create --serve");
+    node.run("token mint --serve *", &backend).expect_error(64, next);
+    let token = node.run("token mint --serve * --subscribe *", &backend).expect_code(0);
+    assert!(token.stderr.contains(next), "{token:?}");
+    let key = node.succeeds("key create --serve *").await;
+    for (created, expected) in [(token, next), (key, "no_database")] {
+        let headers = format!("authorization: Bearer {}\r\n", created.stdout.trim());
+        eventually(expected, async || {
+            let (_, response) =
+                exchange(node.ports.http, "GET /v1/topics/a/state", &headers, "").await;
+            response.contains(expected).then_some(()).ok_or(response)
+        })
+        .await;
+    }
 }

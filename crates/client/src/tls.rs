@@ -102,6 +102,13 @@ impl ClientTls {
         Ok(Self { config: Arc::new(config), is_derived: false })
     }
 
+    /// The same settings for the HTTP port of a node.
+    #[must_use]
+    pub fn for_http(mut self) -> Self {
+        Arc::make_mut(&mut self.config).alpn_protocols = vec![b"http/1.1".to_vec()];
+        self
+    }
+
     /// Connects to a node. Its certificate must contain `host`, which is a DNS name or an IP
     /// address, unless the authority is derived.
     pub async fn connect(&self, host: &str, port: u16) -> io::Result<TlsStream<TcpStream>> {
