@@ -90,3 +90,8 @@ def test_invalid_arguments_are_explained(monkeypatch: pytest.MonkeyPatch) -> Non
     monkeypatch.setitem(sys.modules, "cryptography.hazmat.primitives.serialization", None)
     with pytest.raises(WaxwingError, match="pip install cryptography"):
         token("-----BEGIN PRIVATE KEY-----", issuer="app")
+
+
+def test_client_with_own_secret_signs_its_namespace(secured: Secured) -> None:
+    with Http(secured.http, secret=APP_SECRET, issuer="app", namespace="acme") as client:
+        assert inspect(client.token("ann", subscribe="news"), secured)["namespace"] == "acme"

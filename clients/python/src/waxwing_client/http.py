@@ -27,7 +27,16 @@ from ._connection import Address
 from ._faults import error_of_node
 from ._jobs import event_row, job_row
 from ._json import dumps, utf8
-from ._options import File, check_namespace, check_tenant, find_key, pinned_ca, tls_context
+from ._options import (
+    File,
+    check_namespace,
+    check_no_options,
+    check_tenant,
+    find_key,
+    pinned_ca,
+    tls_context,
+)
+from ._own_topic import check_may_wait
 from ._transport import Transport
 from ._watch import Presences, people_of, read_list, watch
 from .errors import SettingError, WaxwingError
@@ -85,6 +94,7 @@ class Http:
         issuer: str | None = None,
         kid: str | None = None,
     ) -> None:
+        check_no_options('Http(namespace="acme")', *nodes)
         ca = ca or os.environ.get("WAXWING_CA")
         if not nodes and (url := os.environ.get("WAXWING_URL")):
             nodes = tuple(url.split(","))
@@ -107,9 +117,9 @@ class Http:
             headers["Waxwing-Namespace"] = namespace
         self._transport = Transport(addresses, headers, tls, timeout)
         self._pages = found.pages if found else ()
-        self._namespace = None
+        self._namespace = namespace or None
         if found and not secret and not issuer:
-            secret, issuer, self._namespace = found.token_secret, found.name, namespace or None
+            secret, issuer = found.token_secret, found.name
         self._secret, self._issuer, self._kid = secret, issuer, kid
 
     @property
@@ -245,6 +255,8 @@ class Http:
         After `outcome_unknown` or `database_down`, the event may count. `once` makes a repeat safe:
         for 24 hours, an event with the same value only receives the first reply.
         """
+        if wait:
+            check_may_wait(namespace or self._namespace, topic)
         return self._add_event(
             topic, event_row(event, payload, user=user, once=once), wait, namespace
         )
@@ -365,6 +377,7 @@ class Http:
         Return the nodes that have not confirmed it. Call it again if there are any. The refusal
         lasts `refuse_for` seconds, which must cover these tokens. Default: `token_lifetime`.
         """
+        check_no_options('remove("ann", refuse_for=60)', topic)
         row = {"user": identifier("user", user)}
         if topic is not None:
             row["topic"] = topic
@@ -378,6 +391,7 @@ class Http:
 
     def token(self, user: Identifier | None = None, **claims: Any) -> str:
         """Return a signed token for a user. It takes the arguments of `waxwing_client.token`."""
+        check_no_options('token("ann", subscribe="room:1")', user)
         if not self._secret or not self._issuer:
             hint = f"set {VARIABLE}: {COPY}; or pass secret= and issuer="
             raise WaxwingError("the client can't sign tokens", hint=hint)
@@ -414,6 +428,7 @@ def _presence(topic: str, key: Identifier, id: Identifier) -> str:
 
 def _row(message: Message | tuple[str, object]) -> dict[str, Any]:
     if not isinstance(message, Message):
+        check_no_options('Message("room:1", b"hello", event="said")', message)
         message = Message(message[0], encode(message[1]))
     row: dict[str, Any] = {"topic": message.topic, "event": message.event}
     if message.headers:
