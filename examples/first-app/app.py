@@ -13,7 +13,7 @@ waxwing = Http()  # reads WAXWING_APP from the environment, or from .env
 
 
 def token(request: HttpRequest) -> HttpResponse:
-    user = f"guest-{randrange(10_000)}"  # with accounts: request.user.get_username()
+    user = f"guest-{randrange(10_000)}"  # with accounts: str(request.user.pk)
     waxwing.publish("room:1", {"user": user}, event="login")
     return HttpResponse(waxwing.token(user, subscribe="room:1", presence="room:1"))
 

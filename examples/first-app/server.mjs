@@ -10,7 +10,7 @@ app.get('/waxwing.js', (request, response) => {
   response.redirect(`${waxwing.pagesUrl}/v1/waxwing.js`);
 });
 app.get('/waxwing-token', async (request, response) => {
-  const user = `guest-${randomInt(10_000)}`; // with accounts: the user who is logged in
+  const user = `guest-${randomInt(10_000)}`; // with accounts: the user's id
   await waxwing.publish('room:1', { user }, { event: 'login' });
   response.send(waxwing.token({ user, subscribe: 'room:1', presence: 'room:1' }));
 });

@@ -255,6 +255,8 @@ export class Part implements TokenHolder {
       if (name !== ERROR_EVENT) continue;
       const what = failure.event ? `the event "${failure.event}"` : 'the new address';
       reportFailure(`${what} of ${this.id} has failed`, failure);
+      // The backend refuses the token, as after its user has got another name.
+      if (failure.reason === 'token_expired') this.renewal.soon();
     }
     if (diff[0] !== undefined) this.html = new TextEncoder().encode(diff[0]);
     if (!delta) return diff;

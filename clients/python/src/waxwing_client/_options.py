@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import ssl
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +17,19 @@ File = str | os.PathLike[str]
 #: Nodes read 16 KiB of headers. With more, they can't report which header is wrong.
 _KEY_LENGTH_MAX = 12 << 10
 _NAMESPACE_LENGTH_MAX = 1 << 10
+
+
+def check_no_options(example: str, *arguments: object) -> None:
+    """Refuse a dict of options, as TypeScript has it, in the place of another argument."""
+    if any(isinstance(it, dict) for it in arguments):
+        raise TypeError(f"an argument is a dict; pass options by name, as in {example}")
+
+
+def check_subscription(topics: tuple[str, ...], patterns: Iterable[str]) -> tuple[str, ...]:
+    """Check the arguments of `subscribe`, and return the patterns. A text is one pattern."""
+    if not all(isinstance(it, str) for it in topics):
+        raise TypeError('a topic is no str; write subscribe("room:1", "room:2", since="5m")')
+    return (patterns,) if isinstance(patterns, str) else tuple(patterns)
 
 
 def find_key(key: str | None, key_file: File | None) -> str:

@@ -377,6 +377,19 @@ const WITH_ONE_BACKEND = {
     assert.deepEqual([joins.length, page.renewals], [1, 1]);
   },
 
+  async 'event of a renamed user reloads the page'(context) {
+    const page = await openWired(context);
+    await page.setCookies({ user: site.name('renamed') });
+    const diff = { e: [['waxwing:error', { reason: 'token_expired', event: 'add' }]] };
+    page.wire.toPage = (frame) => {
+      const isRefused = page.loads === 1 && frame[4].response?.diff;
+      return isRefused ? [...frame.slice(0, 4), { status: 'ok', response: { diff } }] : frame;
+    };
+    await page.tab.click('#add');
+    await page.until('the page reloads', () => page.loads === 2);
+    await page.isLive();
+  },
+
   async 'page reloads if the backend refuses its state'(context) {
     const page = await openWired(context);
     await page.countTo(1);

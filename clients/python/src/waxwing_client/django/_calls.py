@@ -20,6 +20,7 @@ from django.utils import timezone, translation
 
 from .._convert import convert, plain, takes_list
 from .._json import dumps
+from ._accounts import without_key
 from .client import setting
 from .form import FormData
 from .part import Live, Refused, annotations_of, find, is_event, is_reserved
@@ -102,10 +103,15 @@ def create(cls: type[Live], call: Json) -> Live:
         except (KeyError, ValueError):  # A deployment has added the name, or changed its type.
             values[name] = convert(dump_state(cls, {name: getattr(cls, name)})[name], kind)
     part = cls(values)
-    part.user, part.info = call.get("user"), call.get("info")
+    part.user, part.info = call.get("user"), without_key(call.get("info"))
     part.namespace = call.get("namespace") or setting().get("NAMESPACE") or None
-    part.people, part.people_count = call.get("people", []), call.get("people_count", 0)
+    part.people = [_person(**it) for it in call.get("people", [])]
+    part.people_count = call.get("people_count", 0)
     return part
+
+
+def _person(info: Any = None, **members: Any) -> Json:
+    return members if (info := without_key(info)) is None else members | {"info": info}
 
 
 def state_of(cls: type[Live]) -> dict[str, Any]:

@@ -25,7 +25,7 @@ _ARGUMENTS = {
     "ISSUER": "issuer",
     "KID": "kid",
 }
-_OTHERS = {"NODES", "HANDLER_SECRET"}
+_OTHERS = {"NODES", "HANDLER_SECRET", "USER"}
 
 
 class _Current:
@@ -56,7 +56,8 @@ def client() -> Http:
 
     The optional setting `WAXWING` holds its arguments in capitals: `NODES`, `KEY`, `KEY_FILE`,
     `CA`, `CERT`, `CERT_KEY`, `NAMESPACE`, `TIMEOUT`, `SECRET`, `ISSUER` and `KID`. `HANDLER_SECRET`
-    is for `handler`. A key of your own needs the right `serve` to read topics with a handler.
+    is for `handler`, and `USER` for `page_token` and live parts. A key of your own needs the right
+    `serve` to read topics with a handler.
     """
     if _current.replacement is not None:
         return _current.replacement

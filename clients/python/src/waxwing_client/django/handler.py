@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack
+from dataclasses import replace
 from functools import wraps
 from inspect import isawaitable, iscoroutinefunction
 from typing import Any, cast
@@ -17,6 +18,7 @@ from django.http import HttpRequest, HttpResponse
 
 from ..errors import SettingError, WaxwingError
 from ..handlers import Answer, Call, Request, Routes, read
+from ._accounts import OUTDATED, find_outdated, without_key
 from ._calls import answer as answer_live
 from .client import setting
 from .jobs import answer as answer_job
@@ -35,7 +37,8 @@ def handler(
 
     `Routes`, or one function, answers the other calls. Without such calls, use `handler()`.
 
-    The view checks the signature of the nodes, so it needs no login and no CSRF token.
+    The view checks the signature of the nodes, so it needs no login and no CSRF token. It refuses
+    the calls of a page whose account is deleted or has lost its name, with `token_expired`.
     """
     function = Routes() if function is None else function
     if iscoroutinefunction(function):
@@ -48,7 +51,9 @@ def handler(
             own = sync_to_async(_own)
             answers = [
                 await (own(it, request, http_request) if _is_own(it) else function(it))
-                for it in request.calls
+                if it
+                else OUTDATED
+                for it in await sync_to_async(_check_accounts)(request.calls)
             ]
             return _respond(request, answers)
 
@@ -65,8 +70,10 @@ def handler(
                     if database["ATOMIC_REQUESTS"] and alias not in set(non_atomic):
                         stack.enter_context(transaction.atomic(alias))
             answers = [
-                _own(it, request, http_request) if _is_own(it) else _finish(function(it))
-                for it in request.calls
+                (_own(it, request, http_request) if _is_own(it) else _finish(function(it)))
+                if it
+                else OUTDATED
+                for it in _check_accounts(request.calls)
             ]
             return _respond(request, answers)
 
@@ -83,6 +90,18 @@ class _AllAliases(set[str]):
 
     def __contains__(self, alias: object) -> bool:
         return True
+
+
+def _check_accounts(calls: list[Call]) -> list[Call | None]:
+    """Return the calls for the application, with None in place of each outdated one."""
+    outdated = find_outdated([(it.user, it.info) for it in calls])
+    for at in outdated:  # The page of a stored event may be closed, and read no reply.
+        text = "%s is refused: the account of %.200r is renamed or deleted"
+        logging.getLogger("waxwing_client").warning(text, calls[at].id, calls[at].user)
+    return [
+        None if at in outdated else replace(it, info=without_key(it.info))
+        for at, it in enumerate(calls)
+    ]
 
 
 def _is_own(call: Call) -> bool:

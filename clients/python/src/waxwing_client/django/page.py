@@ -17,10 +17,10 @@ from django.utils.safestring import SafeString, mark_safe
 from .._convert import plain
 from .._options import check_tenant
 from ..tokens import TokenTooLongError
+from ._accounts import user_of, with_key
 from ._calls import LANGUAGE, ZONE, create, dump_state, read_args, run, state_of
 from .client import client
 from .part import Live, Refused, find
-from .token import user_of
 
 
 def render_live(
@@ -62,8 +62,9 @@ def render_live(
         claim["shared"] = True
     id = f"{name}-{hashlib.sha256(json.dumps(call['args']).encode()).hexdigest()[:16]}"
     rights = {"subscribe": f"lv:{id}", "claims": {"live": claim}}
+    info = with_key(request, call["info"])
     try:
-        token = client().token(call["user"], namespace=namespace, info=call["info"], **rights)
+        token = client().token(call["user"], namespace=namespace, info=info, **rights)
     except TokenTooLongError as error:
         hint = "keep ids in args and state, and load data in the render"
         raise ValueError(f"the token of {name} is too long; {hint}") from error

@@ -53,7 +53,7 @@ class Live:
     #: The title of the browser's tab, such as `"{count} new"`.
     page_title: ClassVar[str | None] = None
 
-    #: The name of the user who is logged in.
+    #: The user who is logged in: the name, or with `WAXWING = {"USER": "pk"}` the primary key.
     user: str | None = None
     #: What others see of the user: the `info` of the tag.
     info: Any = None

@@ -13,6 +13,7 @@ from django.test import TestCase
 from .._convert import plain
 from .._json import dumps, loads
 from ..testing.fake import Fake
+from ._accounts import OUTDATED, find_outdated
 from ._calls import answer
 from .client import _current, use
 from .page import render_live
@@ -21,6 +22,10 @@ from .part import Live, Refused
 
 class _User(str):
     is_authenticated = True
+
+    @property
+    def pk(self) -> str:
+        return str(self)
 
     def get_username(self) -> str:
         return str(self)
@@ -108,9 +113,10 @@ class LivePage:
         call |= {"name": self._claim["name"], "args": self._claim["args"]}
         if "track" in self._claim:
             call |= {"people": self.people[:100], "people_count": len(self.people)}
+        is_outdated = find_outdated([(call.get("user"), call.get("info"))])
         # Django's `TestCase` never commits.
         with use(self.fake), TestCase.captureOnCommitCallbacks(execute=True):
-            result = loads(dumps(answer(plain(call))))
+            result = loads(dumps(OUTDATED if is_outdated else answer(plain(call))))
         if result.get("status") == "error":
             raise Refused(result["response"]["reason"], result["response"]["message"])
         self.answer = result

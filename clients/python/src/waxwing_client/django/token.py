@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from inspect import signature
 from typing import Any
 
 from django.http import HttpRequest
 
-from ..tokens import Patterns, literal
+from .._options import check_no_options
+from ..tokens import Patterns, literal, token
+from ._accounts import user_of, with_key
 from .client import client
+
+_OPTIONS = {"patterns", *signature(token).parameters}
 
 
 def page_token(
@@ -19,17 +24,19 @@ def page_token(
     A topic may contain text from a user, because a `*` in it is no wildcard. `patterns` allows
     more topics, for example `patterns="room:*"`.
 
-    The token names the user who is logged in. `options` are those of `waxwing_client.token`, for
-    example `namespace="tenant-7"`.
+    The token names the user who is logged in: by the name, or with `WAXWING = {"USER": "pk"}` by
+    the primary key. `handler` refuses its joins and events when the account has lost this name.
+    `options` are those of `waxwing_client.token`, for example `namespace="tenant-7"`.
     """
+    # Another dict has topics as its keys.
+    dicts = [it for it in topics if isinstance(it, dict) and it.keys() & _OPTIONS]
+    check_no_options('page_token(request, "room:1", namespace="acme")', *dicts)
+    # Pages read `info`, so only an object can take the key. An own `sub` names no account.
+    info = options.get("info")
+    if isinstance(info, Mapping | None) and "sub" not in (options.get("claims") or ()):
+        options["info"] = with_key(request, info)
     rights = [literal(it) for topic in topics for it in _each(topic)] + _each(patterns)
     return client().token(user_of(request), **{"subscribe": rights, "presence": rights, **options})
-
-
-def user_of(request: HttpRequest) -> str | None:
-    """Return the name of the user who is logged in."""
-    user = getattr(request, "user", None)
-    return user.get_username() if user is not None and user.is_authenticated else None
 
 
 def _each(texts: str | Iterable[str]) -> list[str]:
