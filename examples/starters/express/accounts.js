@@ -31,11 +31,11 @@ export function requireLogin(req, res, next) {
   else res.redirect(`/login?next=${encodeURIComponent(req.method === 'GET' ? req.path : '/')}`);
 }
 
-/** Ends the user's live parts in these teams. End the access first, or pages get new tokens. */
-export async function disconnect(res, user, teams, nextPage) {
-  const remove = (team) => waxwing.remove(user.id, undefined, { namespace: namespaceOf(team) });
+/** Ends the user's parts in these namespaces. End the access first, or pages get new tokens. */
+export async function disconnect(res, user, namespaces, nextPage) {
+  const remove = (namespace) => waxwing.remove(user.id, undefined, { namespace });
   try {
-    const unconfirmed = (await Promise.all(teams.map(remove))).flat();
+    const unconfirmed = (await Promise.all(namespaces.map(remove))).flat();
     if (unconfirmed.length > 0) console.warn('These nodes apply a removal later:', unconfirmed);
     res.redirect(nextPage);
   } catch (error) {
@@ -94,5 +94,6 @@ accounts.post('/logout', requireLogin, async (req, res) => {
   sql`DELETE FROM sessions WHERE id = ${req.session.id}`;
   const { user } = req;
   req.user = undefined;
-  await disconnect(res, user, teamsOf(user.id), '/login');
+  // Parts without a namespace are in 'default'. Add each further namespace that you use.
+  await disconnect(res, user, ['default', ...teamsOf(user.id).map(namespaceOf)], '/login');
 });

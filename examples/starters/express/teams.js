@@ -65,7 +65,7 @@ teams.get('/teams/:id', requireLogin, requireMember, async (req, res) => {
 
 teams.post('/teams/:id/leave', requireLogin, requireMember, async (req, res) => {
   sql`DELETE FROM members WHERE user = ${req.user.id} AND team = ${req.team.id}`;
-  await disconnect(res, req.user, [req.team], '/');
+  await disconnect(res, req.user, [namespaceOf(req.team)], '/');
 });
 
 teams.get('/invite/:code', requireLogin, requireInvitation, (req, res) => {

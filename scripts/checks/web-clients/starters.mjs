@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 // Creates each starter with `waxwing new` outside the checkout, starts it with `./dev`, and uses it in
-// Chromium. Only the ports differ from what a user gets. Then it runs the starter's tests and linter.
+// Chromium. Only the ports and one more page differ from what a user gets. Then it runs the
+// starter's tests and linter.
 //
 //   scripts/checks/web-clients/starters.mjs WAXWING [django | express]
 //
@@ -11,7 +12,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -28,6 +29,25 @@ const RUFF = [process.env.PYTHON ?? "python3", "-m", "ruff"];
 const LINTERS = {
   django: [["check"], ["format", "--check"]].map(verb => [...RUFF, ...verb, "."]),
   express: [[`${CLIENTS}/typescript/node_modules/.bin/eslint`, "--config", `${CLIENTS}/typescript/eslint.config.mjs`, "."]],
+};
+// The page /plain has a part without a namespace: a file, and the lines to add to it.
+const PLAIN_PAGE = {
+  django: ["config/urls.py", `
+
+def plain(request):
+    from django.template import engines
+
+    text = '<!doctype html>{% load waxwing %}{% live_script %}{% live "NewCard" team=1 %}'
+    return views.HttpResponse(engines["django"].from_string(text).render({}, request))
+
+
+urlpatterns += [path("plain", plain)]
+`],
+  express: ["teams.js", `
+teams.get('/plain', requireLogin, async (req, res) => {
+  res.send(page(req, 'Plain', await newCard(req.user.id, { team: 1 })));
+});
+`],
 };
 
 const [program, ...chosen] = process.argv.slice(2);
@@ -136,6 +156,7 @@ async function use(tests, browser, parent, kind) {
     await run([resolve(program), "new", kind, name], parent);
     const variables = readFileSync(join(folder, ".env"), "utf8").replace("localhost:8000", `localhost:${port}`);
     writeFileSync(join(folder, ".env"), variables.replace(/:(74\d\d)\b/g, (_, old) => `:${base + (old - 7400)}`));
+    appendFileSync(join(folder, PLAIN_PAGE[kind][0]), PLAIN_PAGE[kind][1]);
     dev = start(["./dev", "--base-port", `${base}`], folder);
     await until("the server answers", () => {
       assert.equal(dev.child.exitCode, null, "./dev has ended");
@@ -184,8 +205,12 @@ async function use(tests, browser, parent, kind) {
     await seesOnline(ann, ["ann"]);
   });
 
-  await step("logout ends the board in another window, until the next login", async () => {
+  await step("logout ends the parts of all namespaces, until the next login", async () => {
+    const plain = await ann.context().newPage();
+    await plain.goto(`${url}/plain`);
+    await isLive(plain);
     await expectEnd(ann, board, "#logout");
+    await plain.waitForURL(/\/login/);
     await enter(ann, `${url}/login`, "ann");
     await ann.goto(board);
     await isLive(ann);

@@ -1,4 +1,4 @@
-"""Waxwing needs no setting here, because it reads the variable WAXWING_APP."""
+"""Waxwing reads its addresses and secrets from the variable WAXWING_APP."""
 
 import os
 from pathlib import Path
@@ -51,6 +51,7 @@ AUTH_PASSWORD_VALIDATORS = [
     {"NAME": "django.contrib.auth.password_validation.MinimumLengthValidator"},
     {"NAME": "django.contrib.auth.password_validation.CommonPasswordValidator"},
 ]
+WAXWING = {"USER": "pk"}  # Tokens name a user by the primary key, which never changes.
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
 TIME_ZONE = "UTC"
 LOGIN_URL, LOGIN_REDIRECT_URL = "login", "home"

@@ -13,7 +13,7 @@ class TeamPart(Live):
 
     def member(self) -> User:
         """A page can stay open after its user has left the team, so each write checks."""
-        if user := User.objects.filter(username=self.user, is_active=True, teams=self.team).first():
+        if user := User.objects.filter(pk=self.user, is_active=True, teams=self.team).first():
             return user
         raise PermissionDenied
 

@@ -57,7 +57,7 @@ class TeamTests(TestCase):
         self.assertIn('value=""', self.form.submit("add", {"title": "<b>Seeds"}))
         [message] = self.waxwing.messages_of(self.team.namespace)
         self.assertIn(message.topic, self.board.answer["topics"])
-        self.board.people = [{"key": "<i>bob"}]
+        self.board.people = [{"key": "2", "info": {"name": "<i>bob"}}]
         self.assertRegex(self.board.render(), r"(?s)&lt;i&gt;bob.*&lt;b&gt;Seeds")
 
     def test_events_change_only_cards_of_the_team(self) -> None:
@@ -70,14 +70,22 @@ class TeamTests(TestCase):
             self.board.send("delete", card=card.pk)
         self.assertEqual(list(Card.objects.all()), [foreign])
 
+    def test_page_keeps_its_user_after_a_rename(self) -> None:
+        User.objects.update(username="anna")
+        self.team.members.add(User.objects.create_user("ann"))
+        self.form.submit("add", {"title": "Seeds"})
+        self.assertEqual(Card.objects.get().author, self.ann)
+
     def test_former_member_is_removed_and_cannot_write(self) -> None:
         self.client.post(f"{self.url}/leave")
-        self.assertEqual(self.waxwing.removed(self.team.namespace), [("ann", None)])
+        self.assertEqual(self.waxwing.removed(self.team.namespace), [(str(self.ann.pk), None)])
         self.assertRaises(Refused, self.form.submit, "add", {"title": "Late"})
         self.assertRaises(Refused, self.board.send, "move", card=1, stage=1)
         self.assertRaises(Refused, self.board.send, "delete", card=1)
 
     def test_logout_removes_the_user(self) -> None:
         self.client.post("/logout")
-        self.assertEqual(self.waxwing.removed(self.team.namespace), [("ann", None)])
+        for namespace in ("default", self.team.namespace):
+            self.assertEqual(self.waxwing.removed(namespace), [(str(self.ann.pk), None)])
         self.assertEqual(self.client.get(self.url).status_code, 302)
+        self.assertRedirects(self.client.post("/logout"), "/login")  # in a second window

@@ -48,11 +48,13 @@ class SignupView(AccountView):
 @require_POST
 @login_not_required
 def logout(request: HttpRequest) -> HttpResponse:
-    user = request.user.get_username()
-    teams = list(Team.objects.filter(members__username=user))
+    user = request.user
     auth.logout(request)
-    with ThreadPoolExecutor() as pool:  # Each removal takes up to a second.
-        list(pool.map(partial(end_live_parts, user), teams))
+    if user.is_authenticated:
+        # Parts without a namespace are in "default". Add each further namespace that you use.
+        namespaces = ["default", *(it.namespace for it in user.teams.all())]
+        with ThreadPoolExecutor() as pool:  # Each removal takes up to a second.
+            list(pool.map(partial(end_live_parts, user.pk), namespaces))
     return redirect("login")
 
 
@@ -70,7 +72,8 @@ def team(request: HttpRequest, id: int) -> HttpResponse:
     if not (team := request.user.teams.filter(id=id).first()):
         return render(request, "404.html", status=404)
     invitation = urljoin(settings.APP_URL.geturl(), reverse("join", args=[team.invitation]))
-    return render(request, "teams/team.html", {"team": team, "invitation": invitation})
+    context = {"team": team, "invitation": invitation, "info": {"name": request.user.username}}
+    return render(request, "teams/team.html", context)
 
 
 def join(request: HttpRequest, invitation: UUID) -> HttpResponse:
@@ -85,14 +88,14 @@ def join(request: HttpRequest, invitation: UUID) -> HttpResponse:
 def leave(request: HttpRequest, id: int) -> HttpResponse:
     team = get_object_or_404(request.user.teams, id=id)
     team.members.remove(request.user)
-    end_live_parts(request.user.get_username(), team)
+    end_live_parts(request.user.pk, team.namespace)
     return redirect("home")
 
 
-def end_live_parts(user: str, team: Team) -> None:
-    """End the user's live parts in a team. End the access first, or pages get new tokens."""
+def end_live_parts(user: int, namespace: str) -> None:
+    """End the user's live parts in a namespace. End the access first, or pages get new tokens."""
     try:
-        if nodes := client().remove(user, namespace=team.namespace):
-            log.warning("%s have not confirmed that %s has left %s", nodes, user, team.namespace)
+        if nodes := client().remove(user, namespace=namespace):
+            log.warning("%s have not confirmed that user %s has left %s", nodes, user, namespace)
     except WaxwingError as error:
-        log.error("open pages of %s can read %s for up to an hour: %s", user, team.namespace, error)
+        log.error("open pages of user %s can read %s for up to an hour: %s", user, namespace, error)

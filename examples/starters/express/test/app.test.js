@@ -105,7 +105,8 @@ test('leaving and logout remove the user from the nodes', async () => {
   await tom.visit('/logout', {});
   assert.match((await tom.visit(tom.path)).path, /^\/login/);
   const removal = ({ user, args }) => [user, undefined, { namespace: `team-${args.team}` }];
-  assert.deepEqual(removals.calls.map((call) => call.arguments), [lea, tom].map(removal));
+  const expected = [removal(lea), [tom.user, undefined, { namespace: 'default' }], removal(tom)];
+  assert.deepEqual(removals.calls.map((call) => call.arguments), expected);
 });
 
 test('logout without nodes still ends the session', async (t) => {
