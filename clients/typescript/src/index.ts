@@ -1,5 +1,6 @@
 import type { Client } from './node/client.js';
 import type { ConnectOptions } from './node/settings.js';
+import { clientArguments } from './options.js';
 import { runtime } from './runtime.js';
 
 export type { AppOptions } from './app.js';
@@ -49,8 +50,6 @@ export type { TestTopic } from './stateful/testing.js';
 export async function connect(
   ...args: [...addresses: string[], options: ConnectOptions] | string[]
 ): Promise<Client> {
-  const all: (string | ConnectOptions)[] = args;
-  const addresses = all.filter((it) => typeof it === 'string');
-  const options = all.find((it) => typeof it === 'object') ?? {};
+  const [addresses, options] = clientArguments('connect', args);
   return (await runtime.loadClient()).connect(addresses, options);
 }

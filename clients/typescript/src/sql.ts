@@ -4,6 +4,7 @@ import { checkNames, reasonOf } from './input.js';
 import { jobRow, toStorable, type JobOptions } from './jobs.js';
 import { checkTenant } from './key.js';
 import type { Json } from './model.js';
+import { checkOptions } from './options.js';
 import { eventRow, type SendOptions } from './state.js';
 
 /**
@@ -52,8 +53,14 @@ export async function publish(
   topic: string,
   event: string,
   payload: Json = {},
-  { namespace }: { namespace?: string } = {},
+  options: { namespace?: string } = {},
 ): Promise<void> {
+  const call = 'publish(tx, topic, event, payload, options)';
+  const { namespace } = checkOptions(call, options, ['namespace']);
+  // `select` reports a missing connection, which also moves the payload to this place.
+  if (typeof tx?.query === 'function' && event && typeof event === 'object') {
+    throw new WaxwingError('invalid', 'the event is no text', `write ${call}`);
+  }
   checkNames(topic, event);
   await select(tx, PUBLISH, [topic, event, toStorable(payload), checkTenant(namespace)]);
 }

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import Literal
 
 from . import _proto as pb
-from ._options import File
+from ._options import File, check_no_options, check_subscription
 from .lease import Lease
 from .model import Identifier, Person, Published, encode, identifier
 from .room import Room, Tracked
@@ -50,6 +50,7 @@ def connect(
     - `linger` is how many seconds the client's presences outlive a broken connection.
     - `timeout` is how many seconds a call may take, including new connections.
     """
+    check_no_options('connect(namespace="acme")', *nodes)
     return Client(
         read_settings(
             nodes,
@@ -129,7 +130,8 @@ class Client(AsyncResource):
         The loop returns a `Message`, or a `Gap` where messages are missing. On topics with history,
         it first returns the messages after `since`: a position, a time, an age or a number.
         """
-        return Subscription(self._session, self._calls, topics, tuple(patterns), since)
+        patterns = check_subscription(topics, patterns)
+        return Subscription(self._session, self._calls, topics, patterns, since)
 
     async def who(self, topic: str) -> list[Person]:
         """Return who is present in a topic, ordered by key."""
@@ -147,6 +149,7 @@ class Client(AsyncResource):
         self, user: Identifier, topic: str | None = None, *, refuse_for: float | None = None
     ) -> list[str]:
         """Remove a user, as `Http.remove` does."""
+        check_no_options('remove("ann", refuse_for=60)', topic)
         request = pb.RemoveUserRequest(user=identifier("user", user), topic=topic)
         if refuse_for is not None:
             request.refuse_for.FromSeconds(math.ceil(refuse_for))
@@ -198,4 +201,5 @@ class Client(AsyncResource):
         The block begins when the client holds the lease, after `wait` seconds at most. If the lease
         is lost, the block is cancelled and raises `LeaseLost`. `note` is a line for operators.
         """
+        check_no_options('lease("nightly", ttl=30)', ttl)
         return Lease(self._calls, name, ttl, wait, note)

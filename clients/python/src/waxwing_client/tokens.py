@@ -11,7 +11,7 @@ from typing import Any
 
 from ._app import COPY, VARIABLE, find_app
 from ._json import dumps
-from ._options import check_tenant
+from ._options import check_no_options, check_tenant
 from .errors import WaxwingError
 from .model import Identifier, identifier
 
@@ -51,10 +51,14 @@ def token(
     - `secret` and `issuer` replace `WAXWING_APP` for an issuer of your own. `secret` is the content
       of its secret file, or a private Ed25519 key in PEM format.
     """
+    example = 'token(user="ann", subscribe="room:1")'
+    check_no_options(example, secret)
     if secret is None and issuer is None and (app := find_app()):
         secret, issuer = app.token_secret, app.name
     if secret is None or issuer is None:
         hint = f"set {VARIABLE}: {COPY}; or pass secret= and issuer="
+        if secret is not None:
+            hint += f"; the first argument is the secret, so name a user as in {example}"
         raise WaxwingError("a token needs a secret and the name of its issuer", hint=hint)
     namespace = None if namespace is None else check_tenant(namespace)
     now = int(time.time())

@@ -1,3 +1,4 @@
+import { optionsError } from '../options.js';
 import { socketAddresses, type Address } from './address.js';
 import { SharedChannel } from './channel.js';
 import { checkText, WaxwingError } from './errors.js';
@@ -40,6 +41,8 @@ export interface ConnectOptions {
 const CLOSE_MS = 1000;
 /** How long a node has to show that the connection has survived the sleep of the device. */
 const WAKE_MS = 5000;
+const CONNECT_OPTIONS = ['token', 'tab', 'storage', 'details', 'longPollFallbackMs', 'transport'];
+const JOIN_OPTIONS = ['presence', 'since', 'store', 'watch', 'self'];
 
 /** Creates a client. It connects when it joins the first room, so a server can call this while it renders. */
 export function connect(address: Address, options?: ConnectOptions): Client;
@@ -67,6 +70,7 @@ export class Client {
 
   constructor(address: Address | undefined, options: ConnectOptions) {
     const addresses = socketAddresses(address);
+    warnOfOptions('connect(address, options)', options, CONNECT_OPTIONS);
     const session = pageStorage();
     this.tab = options.tab;
     this.storage = options.storage ?? session ?? memoryStorage();
@@ -103,6 +107,7 @@ export class Client {
       throw new WaxwingError('closed', 'this client is closed', 'call connect() again', topic);
     }
     checkText('topic', topic);
+    warnOfOptions('join(topic, options)', options, JOIN_OPTIONS);
     const channel = this.channels.get(topic) ?? new SharedChannel(topic, {
       socket: this.socket,
       frames: this.frames,
@@ -196,4 +201,10 @@ export class Client {
     if (this.errors.isEmpty) platform.console.warn(`waxwing: ${error.message}`);
     else void this.errors.call(error);
   }
+}
+
+/** Nodes serve this client, so after their upgrade an exception would stop unchanged pages. */
+function warnOfOptions(call: string, options: object, known: readonly string[]): void {
+  const error = optionsError(call, options, known);
+  if (error) platform.console.warn(`waxwing: ${error.message}`);
 }

@@ -55,8 +55,9 @@ export function useRoom<Events extends object = AnyEvents, Meta extends object =
   options: RoomOptions<Meta> = {},
 ): RoomHandle<Events, Meta> {
   type Status = Pick<RoomHandle, 'state' | 'error' | 'response'>;
-  const onGap = useLatest(options.onGap);
-  const [status, joined] = useJoin<Events, Meta, Status>(topic, options, (room, set) => {
+  const { onGap: listener, ...ofJoin } = options;
+  const onGap = useLatest(listener);
+  const [status, joined] = useJoin<Events, Meta, Status>(topic, ofJoin, (room, set) => {
     const update = () => set({ state: room.state, error: room.error, response: room.response });
     return [room.onState(update), room.onError(update), room.onGap((gap) => onGap.current?.(gap))];
   });

@@ -65,7 +65,13 @@ type Row = Call & { data?: string; version?: number };
 const AGE_SECONDS_MAX = 300;
 
 /** Returns the answer that refuses a join or an event. */
-export function refuse(reason: string, message = ''): Answer {
+export function refuse(reason: string, message?: string): Answer;
+/** @internal */
+export function refuse(reason: string, message = '', options?: unknown): Answer {
+  if ([message, options].some((it) => 'retry' in Object(it))) {
+    const hint = 'write { ...refuse(reason, message), retry: true }';
+    throw new WaxwingError('invalid', 'refuse has no options', hint);
+  }
   return { status: 'error', response: { reason, message } };
 }
 
@@ -94,8 +100,10 @@ export async function respond(
   const fault = findFault(key, header, body);
   if (fault) return { status: 401, json: toJson({ error: fault }) };
   const value = JSON.parse(new TextDecoder().decode(body)) as Row | Row[];
-  const answer = async ({ data, ...call }: Row) =>
-    toJson((await decide(data === undefined ? call : { ...call, payload: runtime.fromBase64(data) })) ?? {});
+  const answer = async ({ data, ...call }: Row) => {
+    if ((call.type as string) === 'probe') return '{}';
+    return toJson((await decide(data === undefined ? call : { ...call, payload: runtime.fromBase64(data) })) ?? {});
+  };
   if (Array.isArray(value)) return { status: 200, json: await answerList(value, answer) };
   const json = await answer(value).catch((error: unknown) => {
     if (!isStored(value)) throw error;

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AppOptions } from '../app.js';
 import { WaxwingError } from '../errors.js';
+import { checkOptions } from '../options.js';
 import { readSecret, respond, type Call, type Decide } from './calls.js';
 import type { Routes } from './routes.js';
 
@@ -62,6 +63,7 @@ function readArguments<Received>(
   [first, second]: HandlerArguments<Received>,
 ): { readKey: () => Uint8Array; decide: Decide } {
   const hasSecret = !first || typeof first === 'string';
+  if (!hasSecret) checkOptions('handler(secret, routes), or handler(routes, options)', second as AppOptions, ['app']);
   const routes = (hasSecret ? second : first) as Routes | Decide;
   return {
     readKey: () => (hasSecret ? readSecret(first) : readSecret(undefined, (second as AppOptions | undefined)?.app)),

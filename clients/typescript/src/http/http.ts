@@ -6,11 +6,13 @@ import { accessHeaders, findKey } from '../key.js';
 import { decode, encode, Message, textOf } from '../model.js';
 import type { Data, Json, Person, Presence, Published } from '../model.js';
 import type { Send } from '../node/pinned.js';
+import { checkOptions, clientArguments } from '../options.js';
 import { removal, type RemoveOptions } from '../removal.js';
 import { runtime } from '../runtime.js';
 import { eventRow, type HttpSendOptions, type SentEvent } from '../state.js';
+import { untilUnblocked } from '../stateful/own-topic.js';
 import { Requests } from './requests.js';
-import { token, type TokenOptions } from './token.js';
+import { checkTokenOptions, token, type TokenOptions } from './token.js';
 
 export interface HttpOptions extends AppOptions {
   /** Key or token. Default: `WAXWING_KEY`, or the content of `keyFile`. */
@@ -72,9 +74,13 @@ const PLAIN_EVENT = /^(?! )\P{Cc}{0,1024}(?<! )$/u;
  *     const waxwing = http();
  */
 export function http(...args: [...addresses: string[], options: HttpOptions] | string[]): Http {
-  const all: (string | HttpOptions)[] = args;
-  const addresses = all.filter((it) => typeof it === 'string');
-  return new Http(addresses, all.find((it) => typeof it === 'object') ?? {});
+  const [addresses, options] = clientArguments('http', args);
+  // Python's client has these options. They are no error, because `connect` may share the object.
+  const { ca, cert } = options as { ca?: string; cert?: string };
+  if (ca || cert) {
+    console.warn('waxwing: http() uses neither ca nor cert; set NODE_EXTRA_CA_CERTS, or pass fetch');
+  }
+  return new Http(addresses, options);
 }
 
 /** A client for the HTTP API. Each call takes a tenant as the option `namespace`. */
@@ -124,6 +130,7 @@ export class Http {
 
   /** Returns a signed token for a user, as the function `token` does. */
   token(options: TokenOptions): string {
+    checkTokenOptions(options);
     const isOwn = options.secret !== undefined || options.issuer !== undefined;
     const issuer = isOwn ? {} : { secret: this.#app?.tokenSecret ?? '', issuer: this.#app?.name };
     return token({ ...options, ...issuer, namespace: options.namespace ?? this.namespace });
@@ -137,8 +144,10 @@ export class Http {
   async publish(
     topic: string,
     data: Data,
-    { event = '', headers, confirm = 'node', namespace }: HttpPublishOptions = {},
+    options: HttpPublishOptions = {},
   ): Promise<Published> {
+    checkOptions('publish(topic, data, options)', options, ['event', 'headers', 'confirm', 'namespace']);
+    const { event = '', headers, confirm = 'node', namespace } = options;
     const header = PLAIN_EVENT.test(event) ? runtime.toHeader(String(event)) : undefined;
     // This request has the topic and the event in its body, which can hold any text.
     if (headers || header === undefined || isDots(topic)) {
@@ -161,8 +170,11 @@ export class Http {
    */
   async publishMany(
     messages: readonly NewMessage[],
-    { confirm = 'node', namespace }: Pick<HttpPublishOptions, 'confirm' | 'namespace'> = {},
+    options: Pick<HttpPublishOptions, 'confirm' | 'namespace'> = {},
   ): Promise<(Published | WaxwingError)[]> {
+    checkOptions('publishMany(messages, options)', options, ['confirm', 'namespace']);
+    const { confirm = 'node', namespace } = options;
+    for (const message of messages) checkMessage(message, namespace ?? this.namespace);
     const rows = messages.map(toRow);
     const { results } = await this.requests.json<{ results: (Published & { error?: WaxwingError })[] }>(
       `/v1/publish?confirm=${confirm}`,
@@ -224,6 +236,7 @@ export class Http {
       doubtfulCode: once ? undefined : 'database_down',
       patience: wait ? SEND_SECONDS : 0,
     };
+    if (wait) await untilUnblocked(namespace ?? this.namespace, topic);
     try {
       return await this.requests.json<SentEvent>(path, 'status', request);
     } catch (error) {
@@ -236,18 +249,21 @@ export class Http {
   /** Returns the state of a topic. A topic without a stored state has `null` and the version 0. */
   async state<State = Json>(
     topic: string,
-    { namespace }: TenantOptions = {},
+    options: TenantOptions = {},
   ): Promise<{ state: State | null; version: number }> {
+    const { namespace } = checkOptions('state(topic, options)', options, ['namespace']);
     return this.requests.json(`${pathOf(topic)}/state`, 'version', { namespace });
   }
 
   /** Deletes the state of a topic, with its timers and its waiting events. */
-  async deleteState(topic: string, { namespace }: TenantOptions = {}): Promise<void> {
+  async deleteState(topic: string, options: TenantOptions = {}): Promise<void> {
+    const { namespace } = checkOptions('deleteState(topic, options)', options, ['namespace']);
     await this.requests.json(`${pathOf(topic)}/state`, undefined, { method: 'DELETE', namespace });
   }
 
   /** Returns who is present in a topic. */
-  async who(topic: string, { namespace }: TenantOptions = {}): Promise<Person[]> {
+  async who(topic: string, options: TenantOptions = {}): Promise<Person[]> {
+    const { namespace } = checkOptions('who(topic, options)', options, ['namespace']);
     const people = new Map<string, Person>();
     for (let page = ''; ;) {
       const answer = await this.requests.json<PresencePage>(`${pathOf(topic)}/presence${page}`, 'keys', { namespace });
@@ -262,7 +278,8 @@ export class Http {
   }
 
   /** Returns how many people are present in a topic. */
-  async count(topic: string, { namespace }: TenantOptions = {}): Promise<number> {
+  async count(topic: string, options: TenantOptions = {}): Promise<number> {
+    const { namespace } = checkOptions('count(topic, options)', options, ['namespace']);
     const path = `${pathOf(topic)}/presence/count`;
     return (await this.requests.json<{ keys: number }>(path, 'keys', { namespace })).keys;
   }
@@ -272,8 +289,10 @@ export class Http {
     topic: string,
     key: string,
     meta?: Data,
-    { id = '1', ttl = 30, namespace }: { id?: string; ttl?: number; namespace?: string } = {},
+    options: { id?: string; ttl?: number; namespace?: string } = {},
   ): Promise<void> {
+    checkOptions('present(topic, key, meta, options)', options, ['id', 'ttl', 'namespace']);
+    const { id = '1', ttl = 30, namespace } = options;
     const path = `${pathOf(topic, key, id)}?ttl=${Math.round(ttl * 1000)}ms`;
     await this.requests.json(path, undefined, { method: 'PUT', namespace, body: checkSize('metadata', encode(meta)) });
   }
@@ -282,8 +301,10 @@ export class Http {
   async absent(
     topic: string,
     key: string,
-    { id = '1', namespace }: { id?: string; namespace?: string } = {},
+    options: { id?: string; namespace?: string } = {},
   ): Promise<void> {
+    checkOptions('absent(topic, key, options)', options, ['id', 'namespace']);
+    const { id = '1', namespace } = options;
     await this.requests.json(pathOf(topic, key, id), undefined, { method: 'DELETE', namespace });
   }
 
@@ -292,6 +313,7 @@ export class Http {
    * nodes that have not confirmed it. Call it again if there are any.
    */
   async remove(user: string, topic?: string, options: RemoveOptions & TenantOptions = {}): Promise<string[]> {
+    checkOptions('remove(user, topic, options)', options, ['refuseFor', 'namespace']);
     const { seconds, ...names } = removal(user, topic, options);
     const answer = await this.requests.json<{ unconfirmed: string[] }>('/v1/remove', 'unconfirmed', {
       method: 'POST',
@@ -309,8 +331,10 @@ export class Http {
    */
   async history(
     topic: string,
-    { since = '', limit = 100, namespace }: { since?: string | number; limit?: number; namespace?: string } = {},
+    options: { since?: string | number; limit?: number; namespace?: string } = {},
   ): Promise<History> {
+    checkOptions('history(topic, options)', options, ['since', 'limit', 'namespace']);
+    const { since = '', limit = 100, namespace } = options;
     const query = new URLSearchParams({ since: String(since), limit: String(limit) }).toString();
     const answer = await this.requests.json<HistoryAnswer>(`${pathOf(topic)}/history?${query}`, 'messages', {
       namespace,
@@ -366,6 +390,14 @@ function toMessage(
 ): Message {
   const data = payload === undefined ? runtime.fromBase64(payload_base64) : encode(payload);
   return new Message(topic, data, event, headers, id, new Date(time));
+}
+
+/** A message may have further members, as one from `history` does. */
+function checkMessage(message: NewMessage & TenantOptions, namespace?: string): void {
+  const hint = 'write publishMany([{ topic, data }], { namespace })';
+  if (Array.isArray(message)) throw new WaxwingError('invalid', 'a message is a list', hint);
+  if ((message.namespace ?? namespace) === namespace) return;
+  throw new WaxwingError('invalid', 'a message names another namespace than its request', hint);
 }
 
 /** Returns a message as the request has it, or why it can't be sent. */

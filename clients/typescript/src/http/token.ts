@@ -3,12 +3,14 @@ import { WaxwingError } from '../errors.js';
 import { TOKEN_LENGTH_MAX, toJson } from '../input.js';
 import { checkTenant } from '../key.js';
 import { encode, type Json } from '../model.js';
+import { checkOptions } from '../options.js';
 import { runtime } from '../runtime.js';
 
 /** A token has more bytes than nodes accept. */
 export class TokenTooLongError extends WaxwingError {}
 
 export interface TokenOptions {
+  /** An id that never passes to another user, such as the primary key. Put the name into `info`. */
   user?: string;
   /** Patterns that the user may subscribe to, such as `room:*`. Pass text from a user through `literal`. */
   subscribe?: string | readonly string[];
@@ -33,6 +35,17 @@ export interface TokenOptions {
 }
 
 const SECRET_LENGTH_MIN = 32;
+const OPTIONS = [
+  'user', 'subscribe', 'publish', 'presence', 'lease', 'expires', 'info', 'namespace',
+  'issuer', 'secret', 'audience', 'kid', 'claims',
+] as const;
+
+/** Refuses the form of Python, `token(user, options)`, also for a user that is `null` or an object. */
+export function checkTokenOptions(options: TokenOptions): TokenOptions {
+  if (options && typeof options === 'object') return checkOptions('token(options)', options, OPTIONS);
+  const hint = "write token({ user: 'ann', subscribe: 'room:1' })";
+  throw new WaxwingError('invalid', 'token takes one object, with the user and the rights', hint);
+}
 
 /**
  * Returns a signed token, which gives rights to a user of your application. Pages and apps connect
@@ -47,7 +60,7 @@ export function token(options: TokenOptions): string {
     audience = 'waxwing',
     kid,
     claims,
-  } = options;
+  } = checkTokenOptions(options);
   const app = options.secret === undefined && options.issuer === undefined ? findApp() : undefined;
   const [secret, issuer] = [options.secret ?? app?.tokenSecret, options.issuer ?? app?.name];
   if (!secret || !issuer) {
@@ -61,7 +74,7 @@ export function token(options: TokenOptions): string {
     aud: audience,
     iat: now,
     exp: now + Math.floor(expires),
-    sub: user,
+    sub: Number.isSafeInteger(user) ? String(user) : user,
     namespace: checkTenant(namespace),
     info,
     subscribe: toList(options.subscribe),

@@ -68,6 +68,9 @@ async function runEvent(part: Definition, call: LiveCall, context: Context, answ
     unused,
     target,
     publish: (topic, event = 'changed', payload = {}) => {
+      if (typeof event !== 'string') {
+        throw new WaxwingError('invalid', 'the event is no text', 'write publish(topic, event, payload)');
+      }
       add({ type: 'publish', topic: checkTopic(call.name, topic), event, payload });
     },
     push: (event, payload = {}) => add({ type: 'push', event, payload }),

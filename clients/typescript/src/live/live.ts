@@ -9,6 +9,7 @@ import { Routes } from '../http/routes.js';
 import { token, TokenTooLongError } from '../http/token.js';
 import { checkNames, TOKEN_LENGTH_MAX, toJson } from '../input.js';
 import { encode, type Json } from '../model.js';
+import { checkOptions } from '../options.js';
 import { runtime } from '../runtime.js';
 import type { StateCall } from '../state.js';
 import type { Stateful } from '../stateful/stateful.js';
@@ -41,6 +42,7 @@ type AnyStateful = Pick<Stateful<never>, 'pattern' | 'answer'>;
 type Next = (error: unknown) => void;
 
 const MEMBERS = ['state', 'events', 'url', 'render', 'title', 'topics', 'track', 'shared'];
+const OPTIONS = ['namespace', 'info', 'state', 'query', 'expires', 'app'] as const;
 
 /**
  * Defines a part of a live page. Pass it to `liveHandler`, and call it in a view.
@@ -80,6 +82,8 @@ export function live<State extends object, Args extends object = Record<string, 
 
 /** Returns the tag that loads the script of live pages from the nodes. Put it into your layout. */
 export function liveScript(options: AppOptions = {}): Html {
+  // An application may pass the options of its parts.
+  checkOptions<LiveOptions<object>>('liveScript(options)', options, OPTIONS);
   return html`<script defer src="${requireApp(options).pages[0]}/v1/live.js"></script>`;
 }
 
@@ -178,8 +182,10 @@ async function begin(
   definition: Definition,
   user: LiveUser,
   args: object = {},
-  { namespace, info, state = {}, query }: LiveOptions<object>,
+  options: LiveOptions<object>,
 ) {
+  checkOptions('part(user, args, options)', options, OPTIONS);
+  const { namespace, info, state = {}, query } = options;
   const fail = (text: string, hint: string) => {
     throw new WaxwingError('invalid', `the part '${name}' ${text}`, hint);
   };

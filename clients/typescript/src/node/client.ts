@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { WaxwingError } from '../errors.js';
 import { checkNames, wellFormed, wellFormedHeaders } from '../input.js';
 import { encode, type Data, type Message, type Person, type PersonEvent, type Published } from '../model.js';
+import { checkOptions } from '../options.js';
 import { removal, type RemoveOptions } from '../removal.js';
 import { Lease, type LeaseOptions } from './lease.js';
 import { Nodes } from './nodes.js';
@@ -73,8 +74,10 @@ export class Client {
   async publish(
     topic: string,
     data: Data,
-    { event = '', headers, confirm = 'node' }: PublishOptions = {},
+    options: PublishOptions = {},
   ): Promise<Published> {
+    this.check('publish(topic, data, options)', options, ['event', 'headers', 'confirm']);
+    const { event = '', headers, confirm = 'node' } = options;
     checkNames(topic);
     const publish = {
       topic,
@@ -94,11 +97,15 @@ export class Client {
 
   /** Receives the messages of one or more topics, in a `for await` loop. */
   subscribe(topics: string | readonly string[], options: SubscribeOptions = {}): Subscription {
+    this.check('subscribe([topic, ...], options)', options, ['patterns', 'since']);
     return this.newSubscription(topics, options);
   }
 
   /** Returns who is present in a topic. */
-  async who(topic: string): Promise<Person[]> {
+  who(topic: string): Promise<Person[]>;
+  /** @internal */
+  async who(topic: string, options: object = {}): Promise<Person[]> {
+    this.checkNamespace(options);
     checkNames(topic);
     const entries = [];
     for (let page = ''; ;) {
@@ -111,6 +118,7 @@ export class Client {
 
   /** Removes a user, as `Http.remove` does. */
   async remove(user: string, topic?: string, options: RemoveOptions = {}): Promise<string[]> {
+    this.check('remove(user, topic, options)', options, ['refuseFor']);
     const { seconds, ...names } = removal(user, topic, options);
     const request = { ...names, refuseFor: seconds === undefined ? null : toDuration(seconds) };
     return (await this.nodes.call('removeUser', request, this.settings.timeout * 1000)).unconfirmed;
@@ -121,8 +129,10 @@ export class Client {
     topic: string,
     key: string,
     meta?: Data,
-    { id = randomUUID() }: { id?: string } = {},
+    options: { id?: string } = {},
   ): Promise<Tracked> {
+    this.check('track(topic, key, meta, options)', options, ['id']);
+    const { id = randomUUID() } = options;
     checkNames(topic, key, id);
     const tracked = new Tracked(topic, key, id, this.session);
     await tracked.start(meta);
@@ -133,7 +143,13 @@ export class Client {
    * Joins a topic, to receive its messages and its people in one `for await` loop. Without a `key`,
    * you are not listed as present.
    */
-  async join(topic: string, key?: string, meta?: Data, { id, since }: JoinOptions = {}): Promise<Room> {
+  async join(topic: string, key?: string, meta?: Data, options: JoinOptions = {}): Promise<Room> {
+    const call = 'join(topic, key, meta, options)';
+    this.check(call, options, ['id', 'since']);
+    if (String(key) === '[object Object]') {
+      throw new WaxwingError('invalid', 'the key is an object', `write ${call}`);
+    }
+    const { id, since } = options;
     checkNames(topic);
     const { session, router } = this;
     const subscription = this.newSubscription<Message | PersonEvent>(topic, { since });
@@ -163,6 +179,7 @@ export class Client {
 
   /** Waits until this client holds the lease, which at most one client in the cluster has. */
   async lease(name: string, options: LeaseOptions = {}): Promise<Lease> {
+    this.check('lease(name, options)', options, ['ttl', 'wait', 'note']);
     checkNames(name);
     const lease: Lease = new Lease(name, options, this.nodes, () => this.leases.delete(lease));
     this.leases.add(lease);
@@ -183,11 +200,25 @@ export class Client {
     this.nodes.close();
   }
 
+  private check<Options extends object>(call: string, options: Options, known: (keyof Options & string)[]): void {
+    checkOptions(call, this.checkNamespace(options) ? { ...options, namespace: undefined } : options, known);
+  }
+
+  /** Returns whether the options name a tenant, as those of `Http` do. It must be that of the session. */
+  private checkNamespace(options: { namespace?: string } | null): boolean {
+    if (options?.namespace === undefined) return false;
+    const [own] = this.settings.metadata().get('waxwing-namespace');
+    if (options.namespace === null || String(options.namespace) === own) return true;
+    const hint = 'write connect({ namespace }) for each tenant, or use http()';
+    throw new WaxwingError('invalid', 'a call names a namespace that its client does not name', hint);
+  }
+
   private newSubscription<Event = Message>(
     names: string | readonly string[],
     { patterns = [], since = '' }: SubscribeOptions,
   ): Subscription<Event> {
     const topics = typeof names === 'string' ? [names] : names;
-    return new Subscription<Event>(topics, patterns, wellFormed(String(since)), this.subscriber);
+    const globs = typeof patterns === 'string' ? [patterns] : patterns;
+    return new Subscription<Event>(topics, globs, wellFormed(String(since)), this.subscriber);
   }
 }

@@ -96,3 +96,12 @@ test('address may have another scheme and path', async (context) => {
     await enter(ann, topicOf());
   }
 });
+
+test('wrong options cause warnings', (context) => {
+  const { mock } = context.mock.method(console, 'warn', () => {});
+  const ann = page(cluster.web[0], 'ann', { namespace: 'acme' });
+  context.after(() => ann.close());
+  ann.join(topicOf(), 'ann');
+  const warnings = mock.calls.map((call) => call.arguments[0]).join();
+  assert.match(warnings, /'namespace' is unknown.*token.*a string.*presence/);
+});

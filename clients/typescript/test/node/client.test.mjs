@@ -222,3 +222,23 @@ test('closed client ends its loops and refuses calls', async () => {
   await assert.rejects(client.publish('client:close', 'x'), { code: 'closed' });
   await assert.rejects(client.who('client:close'), { code: 'closed' });
 });
+
+test('wrong call gets the right form', async () => {
+  const client = await connectTo(0, { namespace: 'default' });
+  for (const [call, message] of [
+    [() => connectTo(0, { key_file: 'a' }), /keyFile/],
+    [() => client.subscribe('a', 'b'), /subscribe\(\[topic/],
+    [() => client.lease('a', 30), /a number.*ttl/],
+    [() => client.remove('ann', 'a', { refuse_for: 1 }), /refuseFor/],
+    [() => client.track('a', 'ann', {}, { ttl: 1 }), /'ttl' is unknown/],
+    [() => client.join('a', { since: 1 }), /topic, key, meta, options/],
+    [() => client.publish('a', 1, { namespace: 'acme' }), /connect\({ namespace }\)/],
+    [() => client.who('a', { namespace: 'acme' }), /connect\({ namespace }\)/],
+  ]) {
+    await assert.rejects(async () => call(), { code: 'invalid', message }, String(call));
+  }
+  const events = client.subscribe([], { patterns: 'one:*' });
+  await events.ready;
+  for (const topic of ['other:1', 'one:1']) await client.publish(topic, 1, { namespace: 'default' });
+  assert.equal((await take(events, 1))[0].topic, 'one:1');
+});

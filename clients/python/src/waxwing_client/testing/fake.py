@@ -8,7 +8,7 @@ from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, cast
 
 from .._jobs import event_row, seconds
-from .._options import check_tenant
+from .._options import check_no_options, check_tenant
 from ..errors import WaxwingError
 from ..http import Confirm, Http
 from ..model import (
@@ -201,6 +201,7 @@ class Fake(Http):
         refuse_for: float | None = None,
         namespace: str | None = None,
     ) -> list[str]:
+        check_no_options('remove("ann", refuse_for=60)', topic)
         self._memory(namespace).remove(identifier("user", user), topic)
         return []
 

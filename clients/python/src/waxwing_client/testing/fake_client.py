@@ -7,6 +7,7 @@ import secrets
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from .._options import check_no_options, check_subscription
 from .._pattern import matches
 from ..errors import WaxwingError
 from ..model import Identifier, Message, Person, Published, identifier
@@ -41,7 +42,7 @@ class FakeClient(AsyncResource):
     def subscribe(
         self, *topics: str, patterns: Iterable[str] = (), since: str | int | None = None
     ) -> FakeEvents:
-        return FakeEvents(self._memory, topics, tuple(patterns), since)
+        return FakeEvents(self._memory, topics, check_subscription(topics, patterns), since)
 
     async def who(self, topic: str) -> list[Person]:
         return self._memory.people(topic)
@@ -49,6 +50,7 @@ class FakeClient(AsyncResource):
     async def remove(
         self, user: Identifier, topic: str | None = None, *, refuse_for: float | None = None
     ) -> list[str]:
+        check_no_options('remove("ann", refuse_for=60)', topic)
         self._memory.remove(identifier("user", user), topic)
         return []
 
