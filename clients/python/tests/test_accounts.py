@@ -112,6 +112,7 @@ def test_own_subject_is_not_checked(ann: HttpRequest) -> None:
 
 
 @pytest.mark.parametrize("info", [None, {}, {"name": "Ann"}, "Ann", [1]])
+@pytest.mark.filterwarnings("ignore:info is no dict")
 def test_application_receives_its_own_info(ann: HttpRequest, info: Any) -> None:
     html = render_live(ann, "Profile", info=info)
     part = LivePage.of(HttpResponse(html))
@@ -128,3 +129,8 @@ def test_application_receives_its_own_info(ann: HttpRequest, info: Any) -> None:
 def test_unknown_kind_of_user_is_refused(ann: HttpRequest) -> None:
     with override_settings(WAXWING={"USER": "id"}), pytest.raises(ImproperlyConfigured, match="pk"):
         page_token(ann)
+
+
+def test_info_without_room_for_key_warns(ann: HttpRequest) -> None:
+    with pytest.warns(UserWarning, match="cannot check the account"):
+        assert caller(ann, info="Ann")["info"] == "Ann"

@@ -6,7 +6,7 @@ import { accessHeaders, findKey } from '../key.js';
 import { decode, encode, Message, textOf } from '../model.js';
 import type { Data, Json, Person, Presence, Published } from '../model.js';
 import type { Send } from '../node/pinned.js';
-import { checkOptions, clientArguments } from '../options.js';
+import { checkOptions, checkSameNamespace, clientArguments } from '../options.js';
 import { removal, type RemoveOptions } from '../removal.js';
 import { runtime } from '../runtime.js';
 import { eventRow, type HttpSendOptions, type SentEvent } from '../state.js';
@@ -74,13 +74,7 @@ const PLAIN_EVENT = /^(?! )\P{Cc}{0,1024}(?<! )$/u;
  *     const waxwing = http();
  */
 export function http(...args: [...addresses: string[], options: HttpOptions] | string[]): Http {
-  const [addresses, options] = clientArguments('http', args);
-  // Python's client has these options. They are no error, because `connect` may share the object.
-  const { ca, cert } = options as { ca?: string; cert?: string };
-  if (ca || cert) {
-    console.warn('waxwing: http() uses neither ca nor cert; set NODE_EXTRA_CA_CERTS, or pass fetch');
-  }
-  return new Http(addresses, options);
+  return new Http(...clientArguments('http', args));
 }
 
 /** A client for the HTTP API. Each call takes a tenant as the option `namespace`. */
@@ -396,8 +390,7 @@ function toMessage(
 function checkMessage(message: NewMessage & TenantOptions, namespace?: string): void {
   const hint = 'write publishMany([{ topic, data }], { namespace })';
   if (Array.isArray(message)) throw new WaxwingError('invalid', 'a message is a list', hint);
-  if ((message.namespace ?? namespace) === namespace) return;
-  throw new WaxwingError('invalid', 'a message names another namespace than its request', hint);
+  checkSameNamespace(message.namespace, namespace, hint);
 }
 
 /** Returns a message as the request has it, or why it can't be sent. */

@@ -40,7 +40,7 @@ const OPTIONS = [
   'issuer', 'secret', 'audience', 'kid', 'claims',
 ] as const;
 
-/** Refuses the form of Python, `token(user, options)`, also for a user that is `null` or an object. */
+/** Refuses the form of Python, `token(user, options)`, also for a user that is `null`. */
 export function checkTokenOptions(options: TokenOptions): TokenOptions {
   if (options && typeof options === 'object') return checkOptions('token(options)', options, OPTIONS);
   const hint = "write token({ user: 'ann', subscribe: 'room:1' })";

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { WaxwingError } from '../errors.js';
 import { checkNames, wellFormed, wellFormedHeaders } from '../input.js';
 import { encode, type Data, type Message, type Person, type PersonEvent, type Published } from '../model.js';
-import { checkOptions } from '../options.js';
+import { checkOptions, checkSameNamespace } from '../options.js';
 import { removal, type RemoveOptions } from '../removal.js';
 import { Lease, type LeaseOptions } from './lease.js';
 import { Nodes } from './nodes.js';
@@ -208,9 +208,9 @@ export class Client {
   private checkNamespace(options: { namespace?: string } | null): boolean {
     if (options?.namespace === undefined) return false;
     const [own] = this.settings.metadata().get('waxwing-namespace');
-    if (options.namespace === null || String(options.namespace) === own) return true;
     const hint = 'write connect({ namespace }) for each tenant, or use http()';
-    throw new WaxwingError('invalid', 'a call names a namespace that its client does not name', hint);
+    checkSameNamespace(options.namespace, own, hint);
+    return true;
   }
 
   private newSubscription<Event = Message>(

@@ -226,11 +226,10 @@ test('closed client ends its loops and refuses calls', async () => {
 test('wrong call gets the right form', async () => {
   const client = await connectTo(0, { namespace: 'default' });
   for (const [call, message] of [
-    [() => connectTo(0, { key_file: 'a' }), /keyFile/],
     [() => client.subscribe('a', 'b'), /subscribe\(\[topic/],
     [() => client.lease('a', 30), /a number.*ttl/],
-    [() => client.remove('ann', 'a', { refuse_for: 1 }), /refuseFor/],
-    [() => client.track('a', 'ann', {}, { ttl: 1 }), /'ttl' is unknown/],
+    [() => client.remove('ann', 'a', 60), /refuseFor/],
+    [() => client.track('a', 'ann', {}, 'phone'), /a string.*id/],
     [() => client.join('a', { since: 1 }), /topic, key, meta, options/],
     [() => client.publish('a', 1, { namespace: 'acme' }), /connect\({ namespace }\)/],
     [() => client.who('a', { namespace: 'acme' }), /connect\({ namespace }\)/],

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from inspect import signature
 from typing import Any
+from warnings import warn
 
 from django.http import HttpRequest
 
@@ -33,8 +34,12 @@ def page_token(
     check_no_options('page_token(request, "room:1", namespace="acme")', *dicts)
     # Pages read `info`, so only an object can take the key. An own `sub` names no account.
     info = options.get("info")
-    if isinstance(info, Mapping | None) and "sub" not in (options.get("claims") or ()):
-        options["info"] = with_key(request, info)
+    keyed = info if "sub" in (options.get("claims") or ()) else with_key(request, info)
+    if isinstance(info, Mapping | None):
+        options["info"] = keyed
+    elif keyed is not info:
+        text = 'info is no dict, so handler cannot check the account; write info={"name": ...}'
+        warn(text, stacklevel=2)
     rights = [literal(it) for topic in topics for it in _each(topic)] + _each(patterns)
     return client().token(user_of(request), **{"subscribe": rights, "presence": rights, **options})
 
