@@ -61,7 +61,7 @@ impl Source {
             (None, Some(file)) => read_private(file.as_ref()),
             (None, None) if Path::new(URL_FILE).exists() => read_public(URL_FILE.as_ref()),
             (None, None) => Err("no database is given; set WAXWING_DATABASE_URL, pass --database \
-                                 URL, or run `waxwing dev --database` in this folder"
+                                 URL, or run `waxwing dev --database` without a URL in this folder"
                 .to_owned()),
         };
         let address = parse(url.map_err(Usage)?.trim());

@@ -59,7 +59,7 @@ impl ClaimArgs {
             let result = Object::default().with("cluster", &name).with("jobs", &waiting.jobs);
             output::json(&result.with("messages", &waiting.messages))?;
         }
-        let text = format!("the database belongs to the cluster {name}, with {}", waiting.text());
+        let text = format!("claimed the database for the cluster {name}, with {}", waiting.text());
         print_notice(globals, &text);
         Ok(())
     }
