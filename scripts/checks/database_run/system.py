@@ -58,7 +58,11 @@ def start_nodes(stack: ExitStack, program: Path, nodes: list[Node], url: str) ->
     secret.touch(0o600)
     secret.write_text(f"whsec_{os.urandom(16).hex()}")
     access.write_text(access.read_text() + ISSUER)
+    cluster_secret = folder / "cluster.secret"
+    cluster_secret.touch(0o600)
+    cluster_secret.write_text(os.urandom(32).hex())
     flags = ["--threads=1", "--access-file", str(access), "--database-url", url]
+    flags += ["--secret-file", str(cluster_secret)]
     for node in nodes:
         web = ["--listen-web", web_address(node)]
         node.start(program, *group_flags(nodes), *flags, *web)

@@ -61,4 +61,4 @@ pub(super) const STARTERS: &str = "scripts/checks/web-clients/ examples/starters
 pub(super) const UPGRADE: &str = "scripts/checks/upgrade.py testdata/released/ proto/ crates/base/ \
     crates/config/ crates/rights/ crates/pubsub/ crates/presence/ crates/membership/ crates/link/ \
     crates/router/ crates/replicator/ crates/control/ crates/broker/ crates/status/ crates/node/ \
-    crates/runtime/src/tls";
+    crates/runtime/src/tls crates/database/ scripts/checks/database_";

@@ -79,7 +79,9 @@ pub(super) fn build(releases: Releases) -> Result<()> {
     releases.each(|release| {
         if !release.program().exists() {
             let mut cargo = command("cargo build --locked --bin waxwing --target-dir");
-            cargo.arg(&folder).current_dir(release.extract("program")?).run()?;
+            // The profile of 0.2.0 optimizes all dependencies, which the checks don't need.
+            cargo.arg(&folder).args(["--config", r#"profile.dev.package."*".opt-level=0"#]);
+            cargo.current_dir(release.extract("program")?).run()?;
             fs::copy(folder.join("debug/waxwing"), release.program())?;
         }
         Ok(())
@@ -100,6 +102,12 @@ pub(super) fn upgrade(releases: Releases) -> Result<()> {
             return Err(Error::other(format!("{} is a released program", node().display())));
         }
         script("scripts/checks/upgrade.py").args([&program, &node(), &release.files]).run()
+    })
+}
+
+pub(super) fn database_upgrade() -> Result<()> {
+    Releases::Latest.each(|release| {
+        python_script("scripts/checks/database_upgrade.py").args([release.program(), node()]).run()
     })
 }
 

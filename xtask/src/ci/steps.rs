@@ -161,6 +161,10 @@ pub(crate) const STEPS: &[CiStep] = &[
         .if_changed(paths::UPGRADE)
         .needs(&["latest-program", "build", "apt"])
         .lanes(&[First, Second]),
+    step("database-upgrade", "the same with jobs and state", released::database_upgrade)
+        .if_changed(paths::UPGRADE)
+        .needs(&["latest-program", "build", "pip"])
+        .lanes(&[First, Second]),
     step("older-upgrades", "from each older release and back", || released::upgrade(Older))
         .only_full()
         .needs(&["older-programs", "build", "apt"])
@@ -209,7 +213,7 @@ const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/measurements \
     scripts/checks/nodes.py scripts/checks/postgres.py scripts/checks/database_faults.py \
     scripts/checks/state_faults.py scripts/checks/database_run scripts/checks/cluster_checks.py \
     scripts/checks/deploy_nodes.py scripts/checks/released_clients.py \
-    scripts/checks/released_app.py \
+    scripts/checks/released_app.py scripts/checks/database_upgrade.py \
     scripts/checks/changes_policies.py scripts/checks/deploy_generated.py \
     scripts/checks/web-clients/python_clients.py scripts/checks/web-clients/python_changes.py";
 

@@ -19,8 +19,11 @@ fn changed_file_adds_its_slow_steps() {
     assert!(all.contains(&"upgrade") && !all.contains(&"older-upgrades"), "{all:?}");
     for (file, wanted) in [
         ("docs/cli.md", &[][..]),
-        ("crates/database/sql/jobs.sql", &["latest-clients", "jobs"]),
-        ("crates/link/src/lib.rs", &["long-simulation", "latest-program", "cluster", "upgrade"]),
+        ("crates/changes/src/lib.rs", &["jobs"]),
+        (
+            "crates/link/src/lib.rs",
+            &["long-simulation", "latest-program", "cluster", "upgrade", "database-upgrade"],
+        ),
         ("Cargo.lock", &all),
     ] {
         assert_eq!(slow_steps(Some(&[file.to_owned()])), wanted, "{file}");
