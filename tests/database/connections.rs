@@ -74,7 +74,7 @@ async fn commands_read_the_variables_of_libpq() {
     let url = format!("postgres://127.0.0.1:{}", postgres.address().port());
     let mut list = cli::waxwing(&["queue", "list", "--database", &url]);
     list.envs([("PGUSER", "postgres"), ("PGPASSWORD", PASSWORD)]);
-    cli::output(&mut list).expect_code(0);
+    _ = cli::output(&mut list).expect_code(0);
     let refused = cli::output(list.env("PGCHANNELBINDING", "require"));
     assert_contains(&refused.stderr, &["did not use channel binding"]);
 }
