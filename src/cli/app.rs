@@ -63,8 +63,9 @@ struct SourceArgs {
     /// The addresses at which the backend reaches the nodes with gRPC.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address)]
     grpc: Vec<String>,
-    /// The addresses at which the backend reaches the nodes with HTTP.
-    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address)]
+    /// The addresses at which the backend reaches the nodes with HTTP. For a node on a platform,
+    /// which has a public certificate, write `https://HOST` and leave out --grpc and --pages.
+    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = http_address)]
     http: Vec<String>,
     /// The addresses that pages connect to.
     #[arg(long, value_name = "URL", value_delimiter = ',', value_parser = pages_url)]
@@ -113,24 +114,36 @@ impl SourceArgs {
         Ok(None)
     }
 
-    fn derive(&self, globals: &Globals) -> anyhow::Result<AppVariable> {
-        let (deployment, record) = self.deployment()?.unzip();
-        let record = record.unwrap_or_default();
-        let lacks = |flag: &str| {
-            Hinted {
-            what: format!("this folder has no {}, and {flag} is not given", deployment::FOLDER),
-            hint: "run this in the application's folder, after `waxwing init --for`; or pass \
-                   --cluster-secret-file, --grpc, --http and --pages. For development, .env has the variable"
-                .to_owned(),
-        }
-        };
+    /// The parts `grpc`, `http` and `pages`. A flag replaces the recorded addresses.
+    fn addresses(&self, record: Record, globals: &Globals) -> anyhow::Result<[Vec<String>; 3]> {
         let choose = |flag, given: &[String], recorded: Vec<String>| {
             let list = if given.is_empty() { recorded } else { given.to_vec() };
             if list.is_empty() { Err(lacks(flag)) } else { Ok(list) }
         };
-        let grpc = choose("--grpc", &self.grpc, record.grpc)?;
-        let http = choose("--http", &self.http, record.http)?;
-        let pages = choose("--pages", &self.pages, record.pages)?;
+        let http = choose("--http", &self.http, record.http);
+        let public: Vec<_> = http.iter().flatten().filter_map(|url| public_address(url)).collect();
+        if public.is_empty() {
+            let grpc = choose("--grpc", &self.grpc, record.grpc)?;
+            return Ok([grpc, http?, choose("--pages", &self.pages, record.pages)?]);
+        }
+        let urls = http?;
+        if public.len() < urls.len() {
+            let what = "the HTTP addresses mix https://HOST and HOST:PORT; use one of the forms";
+            return Err(Usage(what.to_owned()).into());
+        }
+        if !self.grpc.is_empty() {
+            print_notice(
+                globals,
+                "warning: --grpc is left out, because a public address has no gRPC",
+            );
+        }
+        let pages = if self.http.is_empty() { record.pages } else { urls };
+        Ok([Vec::new(), public, choose("--pages", &self.pages, pages)?])
+    }
+
+    fn derive(&self, globals: &Globals) -> anyhow::Result<AppVariable> {
+        let (deployment, record) = self.deployment()?.unzip();
+        let [grpc, http, pages] = self.addresses(record.unwrap_or_default(), globals)?;
         let secrets = match (&globals.cluster_secret_file, &deployment) {
             (Some(file), _) => read_deriving(file).map_err(anyhow::Error::msg)?,
             (None, Some(deployment)) => deployment.secrets()?,
@@ -148,7 +161,7 @@ impl SourceArgs {
         };
 
         if secrets.len() > 1 {
-            let text = "note: there are two cluster secrets. The value has both authorities, and the app's secret \
+            let text = "note: there are two cluster secrets. The value has the app's secret \
                         from the second line.\nThat line must be the new secret, so don't use this output if you have swapped the lines.";
             print_notice(globals, text);
         }
@@ -158,7 +171,7 @@ impl SourceArgs {
                 format!("warning: the nodes lack the latest changes; run {}", script.display());
             print_notice(globals, &text);
         }
-        let authorities = authorities(&secrets)?;
+        let authorities = if grpc.is_empty() { Vec::new() } else { authorities(&secrets)? };
         Ok(AppVariable {
             name: app.name.clone(),
             grpc,
@@ -168,6 +181,14 @@ impl SourceArgs {
             secret: newest.app_secret(&app.name, app.number()),
         })
     }
+}
+
+fn lacks(flag: &str) -> Hinted {
+    let hint = "run this in the application's folder, after `waxwing init --for`; or pass \
+                --cluster-secret-file with --http https://HOST, or with --grpc, --http and --pages. \
+                For development, .env has the variable";
+    let what = format!("{flag} is not given, and no folder {} has its value", deployment::FOLDER);
+    Hinted { what, hint: hint.to_owned() }
 }
 
 fn authorities(secrets: &[ClusterSecret]) -> anyhow::Result<Vec<DerivedAuthority>> {
@@ -189,7 +210,9 @@ fn from_environment(globals: &Globals) -> anyhow::Result<AppVariable> {
 }
 
 fn show(app: &AppVariable, globals: &Globals) -> anyhow::Result<()> {
-    let lists = [("grpc", &app.grpc), ("http", &app.http), ("pages", &app.pages)];
+    let scheme = if app.is_public() { "https://" } else { "" };
+    let http: Vec<_> = app.http.iter().map(|address| format!("{scheme}{address}")).collect();
+    let lists = [("grpc", &app.grpc), ("http", &http), ("pages", &app.pages)];
     let pem = pem(app);
     let values = [
         ("key", Some(app.key())),
@@ -203,23 +226,35 @@ fn show(app: &AppVariable, globals: &Globals) -> anyhow::Result<()> {
         let object = Object::default().with("app", &app.name);
         let object = lists.iter().fold(object, |object, (name, list)| object.with(name, list));
         let object = values.iter().fold(object, |object, (name, value)| object.with(name, value));
-        return json(&object.with("ca", &pem));
+        // `null` means that the nodes use no TLS.
+        let ca = if app.is_public() { Some("public".to_owned()) } else { pem };
+        return json(&object.with("ca", &ca));
     }
     // A table would break long values at the edge of the terminal.
     let row = |name: &str, value: &str| line(&format!("{name:<16}{value}"));
     row("app", &app.name)?;
-    lists.iter().try_for_each(|(name, list)| row(name, &list.join(" ")))?;
+    for (name, list) in lists {
+        row(name, &if list.is_empty() { "none".to_owned() } else { list.join(" ") })?;
+    }
     for (name, value) in &values {
         value.iter().try_for_each(|value| row(name, value))?;
     }
-    Ok(pem.map_or_else(|| row("ca", "none: the nodes use no TLS"), |pem| line(pem.trim_end()))?)
+    let without_pem = if app.is_public() {
+        "public: use the authorities of the system"
+    } else {
+        "none: the nodes use no TLS"
+    };
+    Ok(pem.map_or_else(|| row("ca", without_pem), |pem| line(pem.trim_end()))?)
 }
 
 fn print_authorities(app: &AppVariable) -> anyhow::Result<()> {
+    if app.is_public() {
+        anyhow::bail!("this address has a public certificate; use the authorities of the system");
+    }
     Ok(line(pem(app).context("these nodes use no TLS, so they have no authority")?.trim_end())?)
 }
 
-/// `None` if the nodes use no TLS.
+/// `None` if the nodes use no TLS, and for a public address.
 fn pem(app: &AppVariable) -> Option<String> {
     // PEM has 48 bytes in a line.
     let blocks = app.authorities.iter().map(|der| {
@@ -232,6 +267,25 @@ fn pem(app: &AppVariable) -> Option<String> {
 fn address(text: &str) -> Result<String, String> {
     let example = "must be HOST:PORT, such as a.example.com:7400";
     is_address(text).then(|| text.to_owned()).ok_or_else(|| example.to_owned())
+}
+
+fn http_address(text: &str) -> Result<String, String> {
+    let either = address(text).or_else(|_| public_url(text));
+    either.map_err(|_| {
+        "must be HOST:PORT, such as a.example.com:7402, or https://HOST without a path".to_owned()
+    })
+}
+
+pub(super) fn public_url(text: &str) -> Result<String, String> {
+    let example = "must look like https://live.example.com, without a path";
+    let url = public_address(text).map(|_| text.trim_end_matches('/').to_owned());
+    url.ok_or_else(|| example.to_owned())
+}
+
+/// `HOST:PORT` of `https://HOST` or `https://HOST:PORT`.
+fn public_address(url: &str) -> Option<String> {
+    let host = url.strip_prefix("https://")?.trim_end_matches('/');
+    [host.to_owned(), format!("{host}:443")].into_iter().find(|address| is_address(address))
 }
 
 fn pages_url(text: &str) -> Result<String, String> {

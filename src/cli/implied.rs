@@ -42,7 +42,10 @@ pub(super) fn find(globals: &Globals, has_nodes: bool) -> Result<Implied, String
     let (has_key, has_authority) = (globals.has_own_key(), globals.tls_ca.is_some());
     if globals.cluster_secret_file.is_some() {
         let app = if has_nodes { None } else { app_of_environment()? };
-        let nodes = app.map(|app| app.grpc).unwrap_or_default();
+        let nodes = match app {
+            Some(app) if app.is_public() => return Err(needs_grpc(&app)),
+            app => app.map(|app| app.grpc).unwrap_or_default(),
+        };
         return Ok(Implied { nodes, ..of_cluster(&cluster_secrets(globals)?)? });
     }
     if has_nodes && has_key && has_authority {
@@ -63,6 +66,9 @@ pub(super) fn find(globals: &Globals, has_nodes: bool) -> Result<Implied, String
     let named = has_nodes.then_some(globals.node.as_slice());
     let dotenv = if has_key || has_authority { String::new() } else { dotenv_text() };
     match (app_of_environment()?, app_of_dotenv(&dotenv)) {
+        (Some(app), _) | (None, Ok(Some(app))) if app.is_public() && !has_nodes => {
+            Err(needs_grpc(&app))
+        }
         // A shell may have exported the file, or the variable that `waxwing dev` prints.
         (Some(app), stored)
             if stored.as_ref().is_ok_and(|it| it.as_ref() == Some(&app))
@@ -77,6 +83,15 @@ pub(super) fn find(globals: &Globals, has_nodes: bool) -> Result<Implied, String
         (None, Err(what)) if !has_nodes => Err(what),
         (None, _) => Ok(Implied::default()),
     }
+}
+
+/// The error for a public address. The default of `--node` would be another cluster.
+fn needs_grpc(app: &AppVariable) -> String {
+    let address = app.http.first().map_or("HOST", |it| it.trim_end_matches(":443"));
+    format!(
+        "{VARIABLE} has a public address, and this command needs gRPC; use the HTTP API, or name a gRPC port with --node. \
+         For the status, run: waxwing status --url https://{address} --cluster-secret-file FILE"
+    )
 }
 
 /// The secrets of `--cluster-secret-file`, or of a node's variables. Empty if there are none.

@@ -1,6 +1,7 @@
 //! `waxwing status`: shows the status report of a node.
 
 mod page;
+mod public;
 
 use std::fmt::Write as _;
 
@@ -25,11 +26,18 @@ pub struct StatusArgs {
     /// Name the node's HTTP port, such as a.example.com:7402.
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "watch", value_parser = waxwing_config::address::dial)]
     page: Option<String>,
+    /// Read the status through the public address of a node on a platform, `https://HOST`, instead
+    /// of --node. Needs the cluster secret.
+    #[arg(long, conflicts_with = "page", value_parser = super::app::public_url)]
+    url: Option<String>,
 }
 
 pub(super) async fn run(args: &StatusArgs, globals: &Globals) -> anyhow::Result<()> {
     if let Some(address) = &args.page {
         return page::run(address, globals).await;
+    }
+    if let Some(url) = &args.url {
+        return public::run(url, args.watch, globals).await;
     }
     if args.watch {
         return watch(globals, draw, |report| report).await;

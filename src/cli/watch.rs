@@ -20,10 +20,20 @@ pub(super) async fn watch<T: Serialize>(
     object: impl Fn(StatusReport) -> T,
 ) -> anyhow::Result<()> {
     let mut admin = Some(Admin::connect(globals).await?);
+    repeat(globals, async || fetch(&mut admin, globals).await, draw, object).await
+}
+
+/// Prints the reports of `next` until interrupted.
+pub(super) async fn repeat<T: Serialize>(
+    globals: &Globals,
+    mut next: impl AsyncFnMut() -> anyhow::Result<StatusReport>,
+    draw: impl Fn(&StatusReport) -> String,
+    object: impl Fn(StatusReport) -> T,
+) -> anyhow::Result<()> {
     let is_terminal = std::io::stdout().is_terminal();
     let mut before: Option<String> = None;
     loop {
-        match fetch(&mut admin, globals).await {
+        match next().await {
             Ok(report) if globals.wants_json() => json(&object(report))?,
             Ok(report) if is_terminal => redraw(&draw(&report))?,
             Ok(report) => {
@@ -35,10 +45,7 @@ pub(super) async fn watch<T: Serialize>(
                     before = Some(timeless);
                 }
             }
-            Err(error) => {
-                admin = None;
-                print_notice(globals, &format!("{error:#}; trying again"));
-            }
+            Err(error) => print_notice(globals, &format!("{error:#}; trying again")),
         }
         tokio::time::sleep(EVERY).await;
     }
@@ -59,12 +66,15 @@ fn timeless(mut report: StatusReport) -> StatusReport {
     report
 }
 
-async fn fetch(admin: &mut Option<Admin>, globals: &Globals) -> anyhow::Result<StatusReport> {
-    let admin = match admin {
+/// Keeps the connection only if it works.
+async fn fetch(kept: &mut Option<Admin>, globals: &Globals) -> anyhow::Result<StatusReport> {
+    let admin = match kept.take() {
         Some(admin) => admin,
-        None => admin.insert(Admin::connect(globals).await?),
+        None => Admin::connect(globals).await?,
     };
-    admin.status().await
+    let report = admin.status().await?;
+    *kept = Some(admin);
+    Ok(report)
 }
 
 #[cfg(test)]

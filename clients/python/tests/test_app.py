@@ -129,6 +129,35 @@ def test_key_goes_to_no_unchecked_address() -> None:
     assert pinned.is_pinned
 
 
+def test_key_of_public_address_goes_nowhere_else() -> None:
+    # None of these calls connects.
+    app = VECTORS["public"]
+    Http("https://LIVE.example.com/", app=app)
+    for other in ("http://live.example.com:443", "https://other.invalid", "http://127.0.0.1:1"):
+        with pytest.raises(WaxwingError, match="ca=public"):
+            Http(other, app=app)
+        Http(other, app=app, key="own")
+    for nodes, key in (([], None), ([], "own"), (["127.0.0.1:1"], None)):
+        with pytest.raises(WaxwingError, match=r"needs gRPC; use Http\(\)"):
+            connect(*nodes, app=app, key=key)
+    assert read_settings(["127.0.0.1:1"], app=app, key="own").addresses == ("127.0.0.1:1",)
+
+
+def test_public_address_needs_an_authority_of_the_system(
+    node: AppNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    app = VECTORS["public"].replace("live.example.com:443", f"127.0.0.1:{node.http_port}")
+    with pytest.raises(WaxwingError, match="not trusted"):
+        Http(app=app).publish("room:public", "refused")
+    pinned = find_app()
+    assert pinned
+    (tmp_path / "ca.pem").write_text(pinned.ca)
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.pem"))
+    with Http(app=app) as waxwing:
+        waxwing.publish("room:public", "trusted")
+        assert [it.text for it in waxwing.history("room:public").messages] == ["trusted"]
+
+
 def test_other_authority_is_refused(node: AppNode) -> None:
     [foreign] = re.findall("ca=[^,]+", VALUE)
     app = re.sub("ca=[^,]+", foreign, node.variable)

@@ -10,7 +10,7 @@ export interface App {
   grpc: string[];
   http: string[];
   pages: string[];
-  /** The authorities in PEM format. Empty: the nodes use no TLS. */
+  /** The authorities in PEM format. Empty: the address is public, or the nodes use no TLS. */
   ca: string;
   key: string;
   tokenSecret: string;
@@ -46,6 +46,11 @@ export function findApp(option?: string, isConfigured = false): App | undefined 
   return last.app;
 }
 
+/** Whether `http` has a certificate that the system trusts, and there is no gRPC. */
+export function isPublic(app: App | undefined): boolean {
+  return app?.grpc.length === 0;
+}
+
 /** Whether an error of TLS with the app's authorities means that the node has another one. */
 export function isOtherAuthority(code: string): boolean {
   return /SELF_SIGNED|UNABLE_TO|SIGNATURE|ALTNAME/.test(code);
@@ -53,10 +58,14 @@ export function isOtherAuthority(code: string): boolean {
 
 /** Refuses to send the app's key to a URL whose authority is not checked. `own` are the app's addresses. */
 export function checkPlain(app: App, url: string, own: string[]): void {
-  const { host, hostname } = new URL(url);
+  const { host, hostname, origin } = new URL(url);
   if (app.ca) throw new WaxwingError('invalid', 'the key of WAXWING_APP needs TLS', `write https://${host}`);
-  if (own.includes(host) || /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname)) return;
-  const text = `WAXWING_APP has ca=none, so its key is not sent to ${host}`;
+  // Any host can have a public certificate.
+  const isAllowed = isPublic(app)
+    ? own.some((address) => new URL(`https://${address}`).origin === origin)
+    : own.includes(host) || /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
+  if (isAllowed) return;
+  const text = `WAXWING_APP has ca=${isPublic(app) ? 'public' : 'none'}, so its key is not sent to ${origin}`;
   throw new WaxwingError('invalid', text, 'leave out the address, or pass a key');
 }
 
@@ -90,19 +99,22 @@ function parse(value: string): App {
     throw new WaxwingError('invalid', `WAXWING_APP: the part ${name} ${fault}`, SET_APP);
   };
   const [name = ''] = read('app', 'a name with 1 to 28 of a-z, 0-9 and -', (it) => /^[a-z\d-]{1,28}$/.test(it), 1);
-  const grpc = read('grpc', 'addresses of the form host:port', (it) => isAddress(NODE, it));
+  const hasGrpc = !parts.includes('grpc=none');
+  const grpc = read('grpc', 'addresses of the form host:port', (it) => !hasGrpc || isAddress(NODE, it));
   const http = read('http', 'addresses of the form host:port', (it) => isAddress(NODE, it));
   const pages = read('pages', 'addresses that begin with http:// or https://', (it) => isAddress(PAGES, it));
-  const hasTls = !parts.includes('ca=none');
-  const ca = read('ca', 'certificates in base64url, or none', (it) => !hasTls || isCertificate(it));
+  const isPinned = hasGrpc && !parts.includes('ca=none');
+  const ca = hasGrpc
+    ? read('ca', 'certificates in base64url, or none', (it) => !isPinned || isCertificate(it))
+    : read('ca', 'public, with grpc=none', (it) => it === 'public', 1);
   const [secret = ''] = read('secret', '43 characters of base64url', (it) => /^[\w-]{43}$/.test(it), 1);
   const derive = (label: string) => runtime.hmacSha256(fromBase64Url(secret), encode(`${label}\x01`));
   return {
     name,
-    grpc,
+    grpc: hasGrpc ? grpc : [],
     http,
     pages: pages.map((url) => url.replace(/\/+$/, '')),
-    ca: hasTls ? ca.map(toPem).join('') : '',
+    ca: isPinned ? ca.map(toPem).join('') : '',
     key: `wx_app-${name}_${toBase64Url(derive('key'))}`,
     tokenSecret: toBase64Url(derive('token')),
     handlerSecret: `whsec_${runtime.toBase64(derive('handler'))}`,

@@ -62,7 +62,7 @@ export const runtime: Runtime = {
   canPin: false,
   pinnedFetch: () => () => {
     const text = "an edge function can't check the authority of WAXWING_APP";
-    const hint = 'use the runtime Node.js, or pass a key and an address with a public certificate';
+    const hint = 'use the runtime Node.js, or a public address: waxwing app env --http https://HOST';
     return Promise.reject(new WaxwingError('invalid', text, hint));
   },
   loadClient() {

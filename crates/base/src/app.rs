@@ -19,6 +19,10 @@ pub const NODE_NAME: &str = "node.waxwing.internal";
 const NAME_LEN_MAX: usize = 28;
 /// The value of `ca` for nodes without TLS.
 const NO_TLS: &str = "none";
+/// The values of `grpc` and `ca` for a public address. Release 0.2.0 refuses both, but would ignore
+/// a new part.
+const NO_GRPC: &str = "none";
+const PUBLIC: &str = "public";
 /// In the order in which they are printed. The secret is last, so a cut value is always invalid.
 const PARTS: [&str; 6] = ["app", "grpc", "http", "pages", "ca", "secret"];
 
@@ -91,12 +95,12 @@ impl fmt::Debug for AppSecret {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AppVariable {
     pub name: String,
-    /// `HOST:PORT` of each node.
+    /// `HOST:PORT` of each node. Empty for a public address.
     pub grpc: Vec<String>,
     pub http: Vec<String>,
     /// Addresses with `http://` or `https://`, which pages connect to.
     pub pages: Vec<String>,
-    /// Empty if the nodes use no TLS.
+    /// Empty if the nodes use no TLS, and for a public address.
     pub authorities: Vec<CertificateDer<'static>>,
     pub secret: AppSecret,
 }
@@ -133,11 +137,17 @@ impl AppVariable {
         if !is_app_name(&name) {
             return Err(BadPart { part: "app", why: "is not the name of an app" });
         }
-        let grpc = list("grpc", "is not a list of HOST:PORT", is_address)?;
+        let grpc = match find("grpc")? {
+            NO_GRPC => Vec::new(),
+            _ => list("grpc", "is not a list of HOST:PORT", is_address)?,
+        };
         let http = list("http", "is not a list of HOST:PORT", is_address)?;
         let pages = list("pages", "is not a list of http or https addresses", is_pages_url)?;
         let authorities = match find("ca")? {
-            NO_TLS => Some(Vec::new()),
+            ca if (ca == PUBLIC) != grpc.is_empty() => {
+                return Err(BadPart { part: "ca", why: "does not fit the part grpc" });
+            }
+            NO_TLS | PUBLIC => Some(Vec::new()),
             list => list.split('+').map(certificate).collect(),
         };
         let authorities =
@@ -148,15 +158,25 @@ impl AppVariable {
         Ok(Self { name, grpc, http, pages, authorities, secret })
     }
 
+    /// Whether `http` has TLS with a certificate that the system trusts, and there is no gRPC.
+    pub fn is_public(&self) -> bool {
+        self.grpc.is_empty()
+    }
+
     /// The text of the variable, with the secret.
     pub fn expose(&self) -> String {
         let ca: Vec<_> = self.authorities.iter().map(|der| URL_SAFE_NO_PAD.encode(der)).collect();
+        let (grpc, ca) = match ca.as_slice() {
+            _ if self.is_public() => (NO_GRPC.to_owned(), PUBLIC.to_owned()),
+            [] => (self.grpc.join("+"), NO_TLS.to_owned()),
+            ca => (self.grpc.join("+"), ca.join("+")),
+        };
         let values = [
             self.name.clone(),
-            self.grpc.join("+"),
+            grpc,
             self.http.join("+"),
             self.pages.join("+"),
-            if ca.is_empty() { NO_TLS.to_owned() } else { ca.join("+") },
+            ca,
             self.secret.expose(),
         ];
         let parts = PARTS.iter().zip(values).map(|(part, value)| format!("{part}={value}"));
@@ -238,6 +258,15 @@ mod tests {
             assert_eq!(AppVariable::parse(text(same)).as_ref(), Ok(&app), "{same}");
         }
         assert!(AppVariable::parse(text(&cases["without_tls"])).unwrap().authorities.is_empty());
+    }
+
+    #[test]
+    fn each_kind_of_address_survives_printing() {
+        for kind in ["value", "without_tls", "public"] {
+            let app = AppVariable::parse(text(&cases()[kind])).unwrap();
+            assert_eq!(app.is_public(), kind == "public");
+            assert_eq!(app.expose(), text(&cases()[kind]));
+        }
     }
 
     #[test]

@@ -26,18 +26,22 @@ impl Options {
         Self::from_app(&value)
     }
 
-    /// Like `from_env`, with the value of `WAXWING_APP`.
+    /// Like `from_env`, with the value of `WAXWING_APP`. Both refuse a public address.
     pub fn from_app(value: &str) -> Result<Self, ClientError> {
         let app = AppVariable::parse(value).map_err(|bad| {
             let text = bad.to_string();
             invalid(text.trim_start_matches(VARIABLE).trim_start_matches(": ").to_owned())
         })?;
+        if app.is_public() {
+            return Err(invalid(NO_GRPC.to_owned()));
+        }
         let tls = (!app.authorities.is_empty()).then(|| ClientTls::derived(&app.authorities, None));
         let tls = tls.transpose().map_err(|what| invalid(format!("the part ca {what}")))?;
         Ok(Self { key: Some(app.key()), tls, ..Self::new(app.grpc) })
     }
 }
 
+const NO_GRPC: &str = "has a public address, and this client needs gRPC; use the HTTP API with the key of `waxwing app show`";
 const UNSET: &str = "is not set, and .env has no such line; run `waxwing init` for development, or `waxwing app env` for production";
 
 fn invalid(reason: String) -> ClientError {

@@ -46,6 +46,7 @@ _PARTS = {
     "ca": (f"{_BASE64}+(?:\\+{_BASE64}+)*", "certificates in base64url, or none"),
     "secret": (f"{_BASE64}{{43}}", "43 characters of base64url"),
 }
+_PUBLIC_PARTS = _PARTS | {"grpc": ("none", "none"), "ca": ("public", "public, with grpc=none")}
 _DOTENV_LINE = re.compile(
     rf"""^[ \t]*(?:export[ \t]+)?{VARIABLE}[ \t]*=[ \t]*("[^"]*"|'[^']*'|[^#\n]*)""", re.MULTILINE
 )
@@ -59,11 +60,24 @@ class App:
     grpc: tuple[str, ...]
     http: tuple[str, ...]
     pages: tuple[str, ...]
-    #: The authorities in PEM format. Empty: the nodes use no TLS.
+    #: The authorities in PEM format. Empty: the address is public, or the nodes use no TLS.
     ca: str = field(repr=False)
     key: str = field(repr=False)
     token_secret: str = field(repr=False)
     handler_secret: str = field(repr=False)
+
+    @property
+    def is_public(self) -> bool:
+        """Whether `http` has a certificate that the system trusts, and there is no gRPC."""
+        return not self.grpc
+
+    def check_public(self, urls: Iterable[str]) -> None:
+        """Refuse to send the key to another address, because any host has a public certificate."""
+        own = [f"https://{address.lower()}" for address in self.http]
+        for url in urls:
+            if url not in own:
+                reason = f"{VARIABLE} has ca=public, so its key is not sent to {url}"
+                raise SettingError("nodes", f"{reason}; leave out the address, or pass a key")
 
     def check_plain(self, addresses: Iterable[tuple[str, int]], own: Iterable[str]) -> None:
         """Refuse to send the key to a host and port whose authority is not checked."""
@@ -109,11 +123,13 @@ def _parse(value: str) -> App | str:
         if name in _PARTS and name in parts:
             return f"the part {name} occurs twice"
         parts[name] = text
-    for name, (form, description) in _PARTS.items():
+    is_public = parts.get("grpc") == "none"
+    ca = "" if is_public else _authorities(parts.get("ca", "none"))
+    for name, (form, description) in (_PUBLIC_PARTS if is_public else _PARTS).items():
         if name not in parts:
             return f"the part {name} is missing"
         is_valid = re.fullmatch(form, parts[name])
-        if not is_valid or (name == "ca" and _authorities(parts[name]) is None):
+        if not is_valid or (name == "ca" and ca is None):
             return f"the part {name} is cut or wrong: it must be {description}"
     secret = _decode(parts["secret"])
     key, token, handler = (
@@ -121,10 +137,10 @@ def _parse(value: str) -> App | str:
     )
     return App(
         name=parts["app"],
-        grpc=tuple(parts["grpc"].split("+")),
+        grpc=() if is_public else tuple(parts["grpc"].split("+")),
         http=tuple(parts["http"].split("+")),
         pages=tuple(url.rstrip("/") for url in parts["pages"].split("+")),
-        ca=_authorities(parts["ca"]) or "",
+        ca=ca or "",
         key=f"wx_app-{parts['app']}_{_encode(key)}",
         token_secret=_encode(token),
         handler_secret=f"whsec_{b64encode(handler).decode()}",

@@ -102,10 +102,12 @@ class Http:
         found = find_app(app, is_configured=bool(nodes or key or ca))
         pinned = pinned_ca(found, has_nodes=bool(nodes), has_key=bool(key), has_ca=bool(ca))
         addresses = [
-            Address.parse(node.strip(), secure=bool(ca or pinned))
+            Address.parse(node.strip(), secure=bool(ca or pinned or (found and found.is_public)))
             for node in nodes or (found.http if found else ["http://127.0.0.1:7402"])
         ]
-        if found and nodes and not key:
+        if found and found.is_public and not key:
+            found.check_public(map(str, addresses))
+        elif found and nodes and not key:
             unchecked = [(it.host, it.port) for it in addresses if not (pinned and it.secure)]
             found.check_plain(unchecked, found.http)
         is_secure = any(address.secure for address in addresses)

@@ -1,4 +1,4 @@
-import { checkPlain, findApp, NODE_NAME, SET_APP, type App, type AppOptions } from '../app.js';
+import { checkPlain, findApp, isPublic, NODE_NAME, SET_APP, type App, type AppOptions } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { bytesOf, checkNames, wellFormed, wellFormedHeaders } from '../input.js';
 import { jobRow, toStorable, type JobOptions } from '../jobs.js';
@@ -90,7 +90,7 @@ export class Http {
     const given = (addresses.length > 0 || !variable ? addresses : variable.split(',')).map(checkUrl);
     const key = findKey(options);
     const app = findApp(options.app, given.length > 0 || key !== '');
-    const ofApp = app?.http.map((address) => `http${app.ca ? 's' : ''}://${address}`);
+    const ofApp = app?.http.map((address) => `http${app.ca || isPublic(app) ? 's' : ''}://${address}`);
     const urls = given.length > 0 ? given : (ofApp ?? ['http://127.0.0.1:7402']);
     const { fetch: own, timeout = 4 } = options;
     const isPinned = (url: string) => Boolean(app?.ca) && url.startsWith('https:');

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import * as grpc from '@grpc/grpc-js';
-import { checkPlain, findApp, NODE_NAME, type AppOptions } from '../app.js';
+import { checkPlain, findApp, isPublic, NODE_NAME, type AppOptions } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { accessHeaders, findKey } from '../key.js';
 import { checkAddresses } from './addresses.js';
@@ -49,6 +49,10 @@ export function readSettings(addresses: readonly string[], options: ConnectOptio
   const ca = options.ca ?? (process.env['WAXWING_CA'] || undefined);
   const key = findKey(options);
   const app = findApp(options.app, given.length > 0 || Boolean(key || ca));
+  if (isPublic(app) && !(given.length > 0 && key)) {
+    const text = 'WAXWING_APP has a public address, and connect() needs gRPC';
+    throw new WaxwingError('invalid', text, 'use http(), or pass a gRPC address and a key');
+  }
   // The app's key needs the app's authority at any other address.
   const hasOwnTrust = given.length > 0 ? key && (ca || options.tls !== undefined) : ca && options.tls !== false;
   const pinned = app?.ca && !hasOwnTrust ? { ca: Buffer.from(app.ca), servername: NODE_NAME } : undefined;

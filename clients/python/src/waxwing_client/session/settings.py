@@ -7,7 +7,7 @@ import socket
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from .._app import find_app
+from .._app import VARIABLE, find_app
 from .._options import File, check_namespace, find_key, pinned_ca, read_file, tls_context
 from ..errors import SettingError
 
@@ -65,6 +65,9 @@ def read_settings(
         tls_context(ca, cert, cert_key)  # gRPC does not report a wrong file.
     key = find_key(key, key_file)
     found = find_app(app, is_configured=bool(given or key or ca))
+    if found and found.is_public and not (given and key):
+        reason = "it has a public address, and connect() needs gRPC"
+        raise SettingError(VARIABLE, f"{reason}; use Http(), or pass a gRPC address and a key")
     has_ca = bool(ca or (tls and given))
     pinned = pinned_ca(found, has_nodes=bool(given), has_key=bool(key), has_ca=has_ca)
     if found and not key and not pinned:
