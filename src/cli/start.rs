@@ -1,5 +1,7 @@
 //! `waxwing start`: checks all settings, then runs a node.
 
+mod platform;
+
 use anyhow::Context as _;
 use waxwing_config::{Config, Loaded};
 use waxwing_node::{Node, ReloadSignal, Signals, memory, telemetry};
@@ -15,7 +17,7 @@ use super::signals::OwnHandlers;
 #[command(
     after_help = "A flag overrides the environment, which overrides the file. `waxwing config default` prints all settings.\n\
                   SIGHUP or `waxwing reload` reloads limits, log level, certificates, keys and secrets. SIGTERM drains the node, and a second SIGTERM ends it at once.\n\n\
-                  Examples:\n  waxwing start --name a\n  waxwing start --config /etc/waxwing.toml --join 10.0.0.5:7401 10.0.0.6:7401"
+                  Examples:\n  waxwing start --name a\n  waxwing start --platform\n  waxwing start --config /etc/waxwing.toml --join 10.0.0.5:7401 10.0.0.6:7401"
 )]
 pub struct StartArgs {
     #[command(flatten)]
@@ -33,7 +35,7 @@ pub(super) async fn run(args: StartArgs) -> anyhow::Result<()> {
         return open::run_in_place_of(&args.settings.given()).await;
     }
     let reload = ReloadSignal::new()?;
-    let Loaded { config, warnings, .. } = Config::load(args.settings.sources())?;
+    let Loaded { config, warnings, origins } = Config::load(args.settings.sources())?;
     let stderr = std::io::stderr();
     let colours = anstream::AutoStream::choice(&stderr) != anstream::ColorChoice::Never;
     let log = telemetry::init(config.log.format, &config.log.level, colours)?;
@@ -54,6 +56,9 @@ pub(super) async fn run(args: StartArgs) -> anyhow::Result<()> {
         made.with_context(|| format!("create {}", dir.display()))?;
     }
     allow_open_files();
+    if config.node.platform {
+        platform::migrate(&config, &origins).await?;
+    }
     // A signal during the start ends the process at once, because there is nothing to drain.
     let node = Node::start(config, log).await?;
     let signals = Signals::new(reload)?;

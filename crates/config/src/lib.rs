@@ -67,7 +67,7 @@ impl Config {
     pub fn defaults(name: NodeName) -> Self {
         let loopback = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         Self {
-            node: NodeConfig { name, data_dir: None },
+            node: NodeConfig { name, data_dir: None, platform: false },
             cluster: ClusterConfig {
                 name: valid(ClusterName::parse("waxwing")),
                 seeds: Vec::new(),
@@ -134,6 +134,8 @@ pub struct NodeConfig {
     /// Keeps the highest incarnation, so that it rises even if the clock steps back, and the
     /// control state. `None` keeps both in memory.
     pub data_dir: Option<PathBuf>,
+    /// Whether the node runs alone, and its port for browsers also serves backends.
+    pub platform: bool,
 }
 
 #[derive(Debug, Clone)]

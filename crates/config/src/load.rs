@@ -3,6 +3,7 @@
 
 mod access;
 mod files;
+mod platform;
 mod reload;
 
 use std::ffi::OsString;
@@ -44,7 +45,7 @@ impl Origins {
         self.0.get(index).unwrap_or(&Origin::Default)
     }
 
-    pub(super) fn of(&self, section: &str, name: &str) -> &Origin {
+    pub fn of(&self, section: &str, name: &str) -> &Origin {
         keys::find(section, name).map_or(&Origin::Default, |index| self.get(index))
     }
 }
@@ -73,6 +74,7 @@ pub(super) fn load(sources: Sources, host: &Host) -> Result<Loaded, Faults> {
     loading.environment(&sources.env);
     loading.flags(&sources);
     loading.level_of_rust(&sources.env);
+    loading.platform(&sources.env, host);
     loading.watch();
     loading.secrets(&sources.env);
     loading.redis_password(&sources.env);

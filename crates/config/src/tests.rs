@@ -2,6 +2,7 @@
 
 mod encodings;
 mod faults;
+mod platform;
 mod reload;
 
 use std::ffi::OsString;

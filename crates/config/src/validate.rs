@@ -210,7 +210,8 @@ fn protected(config: &Config, check: &mut Check<'_>) {
         let is_web = *name == "web";
         // The port for browsers has its own certificate. Browsers send no client certificate.
         let has_tls = if is_web {
-            config.web.cert.is_some() || config.web.node_cert || !config.web.proxies.is_empty()
+            let has_proxy = config.node.platform || !config.web.proxies.is_empty();
+            config.web.cert.is_some() || config.web.node_cert || has_proxy
         } else {
             has_tls
         };

@@ -25,6 +25,9 @@ pub struct WebConfig {
     pub proxies: Vec<AddressRange>,
     /// Whether they name their clients in a PROXY header, and not in `X-Forwarded-For`.
     pub proxy_protocol: bool,
+    /// Number of proxies in front of the port, whose addresses are unknown. `None` unless the node
+    /// runs on a platform.
+    pub proxy_hops: Option<usize>,
     /// If empty, pages of any origin may connect, unless the node requires no keys.
     pub origins: Vec<AllowedOrigin>,
     /// Accept tokens that are signed with the development secret.

@@ -10,6 +10,7 @@ use waxwing_router::RouterHandle;
 use waxwing_runtime::metrics::{Exporter, names};
 use waxwing_status::StatusHandle;
 
+use super::HttpDeps;
 use super::error::ApiError;
 
 /// Shared by all requests of one port.
@@ -38,6 +39,15 @@ pub(super) struct StreamPermit {
 }
 
 impl HttpContext {
+    /// The context of a port that limits event streams itself.
+    pub(super) fn new(deps: HttpDeps, front: &'static str) -> Self {
+        let HttpDeps {
+            status, broker, router, limits, exporter, dispatcher, is_local_only, ..
+        } = deps;
+        let streams = None;
+        Self { status, broker, router, limits, exporter, dispatcher, front, is_local_only, streams }
+    }
+
     /// Fails if the port has its maximum of event streams.
     pub(super) fn stream_permit(&self) -> Result<StreamPermit, ApiError> {
         let counted = self.streams.clone();

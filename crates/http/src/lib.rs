@@ -19,6 +19,7 @@ mod operator;
 mod page;
 mod pages;
 mod presence;
+mod public;
 mod publish;
 mod remove;
 mod server;
@@ -41,6 +42,7 @@ use waxwing_runtime::tls::Tls;
 use waxwing_status::StatusHandle;
 
 use context::HttpContext;
+pub use public::PublicRoutes;
 pub use topics::TopicRoutes;
 
 pub(crate) const FRONT: &str = "http";
@@ -57,7 +59,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 /// Time that requests in progress have to finish when the node stops.
 const STOP_WITHIN: Duration = Duration::from_secs(5);
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct HttpDeps {
     pub status: StatusHandle,
     pub broker: Broker,
@@ -82,28 +84,9 @@ pub struct HttpFront {
 
 impl HttpFront {
     pub fn new(deps: HttpDeps) -> Self {
-        let HttpDeps {
-            status,
-            broker,
-            router,
-            limits,
-            supervisor,
-            exporter,
-            dispatcher,
-            tls,
-            is_local_only,
-        } = deps;
-        let context = Arc::new(HttpContext {
-            status,
-            broker,
-            router,
-            limits,
-            exporter,
-            dispatcher,
-            front: FRONT,
-            is_local_only,
-            streams: Some(Arc::default()),
-        });
+        let (supervisor, tls) = (deps.supervisor.clone(), deps.tls.clone());
+        let streams = Some(Arc::default());
+        let context = Arc::new(HttpContext { streams, ..HttpContext::new(deps, FRONT) });
         Self { supervisor, tls, context }
     }
 
@@ -133,22 +116,28 @@ impl HttpFront {
     }
 }
 
-fn routes(context: Arc<HttpContext>) -> Router {
-    use axum::routing::{get, post};
+/// The paths for backends. The public port of a platform has them too.
+fn backend_routes(context: &Arc<HttpContext>) -> Router<Arc<HttpContext>> {
+    use axum::routing::post;
     let with_state = axum::middleware::from_fn_with_state(context.clone(), state::serve);
     Router::new()
+        .route("/v1/publish", post(publish::publish_many))
+        .route("/v1/remove", post(remove::remove))
+        .merge(topics::routes().route_layer(with_state))
+        .merge(jobs::routes())
+}
+
+fn routes(context: Arc<HttpContext>) -> Router {
+    use axum::routing::get;
+    backend_routes(&context)
         .route("/", get(pages::index))
         .route("/status", get(pages::status))
         .route("/metrics", get(pages::metrics))
         .route("/healthz", get(pages::healthz))
         .route("/readyz", get(pages::readyz))
-        .route("/v1/publish", post(publish::publish_many))
-        .route("/v1/remove", post(remove::remove))
         .merge(operator::reading_routes())
         .merge(operator::changing_routes())
         .merge(developer::routes())
-        .merge(topics::routes().route_layer(with_state))
-        .merge(jobs::routes())
         .fallback(pages::not_found)
         .method_not_allowed_fallback(pages::method_not_allowed)
         .layer(axum::middleware::from_fn_with_state(context.clone(), server::guard))

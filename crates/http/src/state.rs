@@ -1,4 +1,4 @@
-//! The paths of topics with state. Only the port for backends has them.
+//! The paths of topics with state. Only backends can use them.
 //!
 //! Invariant: each call names the client's namespace, after a check of its right to the topic.
 
@@ -48,6 +48,17 @@ pub(super) async fn serve(
         (_, Method::DELETE) => call(&context, &auth, "state_delete", &[&topic]).await.map(respond),
         _ => Err(requires("GET or DELETE")),
     }
+}
+
+/// Takes the place of `serve` for the requests of pages.
+pub(super) async fn refuse(request: Request, next: Next) -> Result<Response, ApiError> {
+    if state_path(request.uri().path()).is_none() {
+        return Ok(next.run(request).await);
+    }
+    let message = "this path does not exist for pages";
+    let hint = "send the app's key from your backend to the HTTP port (listen.http), or to the \
+                public port of a node with --platform";
+    Err(ApiError::new(StatusCode::NOT_FOUND, "not_found", message, hint))
 }
 
 /// The encoded topic and the last part. A path that can name a presence or a kept message does so.

@@ -16,7 +16,7 @@ use waxwing_front::request::presence_path;
 use super::context::HttpContext;
 use super::error::ApiError;
 use super::server::ClientAddress;
-use super::{HttpDeps, history, pages, presence, publish};
+use super::{HttpDeps, history, pages, presence, publish, state};
 
 /// Name of the front that has these routes, in metrics and reports.
 const FRONT: &str = "web";
@@ -65,20 +65,9 @@ pub struct TopicRoutes(Router);
 impl TopicRoutes {
     /// The caller limits the number of event streams.
     pub fn new(deps: HttpDeps) -> Self {
-        let HttpDeps { status, broker, router, limits, exporter, is_local_only, .. } = deps;
-        let (front, streams) = (FRONT, None);
-        let context = Arc::new(HttpContext {
-            status,
-            broker,
-            router,
-            limits,
-            exporter,
-            dispatcher: None,
-            front,
-            is_local_only,
-            streams,
-        });
+        let context = Arc::new(HttpContext::new(deps, FRONT));
         let routes = routes()
+            .route_layer(axum::middleware::from_fn(state::refuse))
             .fallback(pages::not_found)
             .method_not_allowed_fallback(pages::method_not_allowed);
         Self(routes.with_state(context))

@@ -18,7 +18,7 @@ use waxwing_control::service::{self, ClusterView, Control, ControlConfig};
 use waxwing_database::{Address, ClusterIdentity, Dispatcher, DispatcherDeps};
 use waxwing_grpc::{GrpcDeps, GrpcFront};
 use waxwing_handlers::{Handlers, HandlersDeps};
-use waxwing_http::{HttpDeps, HttpFront, TopicRoutes};
+use waxwing_http::{HttpDeps, HttpFront, PublicRoutes, TopicRoutes};
 use waxwing_link::{LinkConfig, LinkLimits, Links};
 use waxwing_live::{LiveDeps, LivePages};
 use waxwing_membership::{Addresses, IncarnationStore, Membership, MembershipConfig};
@@ -29,7 +29,7 @@ use waxwing_runtime::metrics::Exporter;
 use waxwing_runtime::supervise::{SharedCommands, Shutdown, Supervisor, Task};
 use waxwing_runtime::tls::{Tls, WebTls};
 use waxwing_status::{NodeInputs, Probe, ProbeDeps, StatusDeps, StatusHandle};
-use waxwing_web::{WebDeps, WebFront};
+use waxwing_web::{BackendApi, WebDeps, WebFront};
 use waxwing_webhook::HttpTransport;
 
 use super::access::{self, AccessUpdater};
@@ -313,7 +313,7 @@ fn start_web(
     exporter: &Arc<Exporter>,
     authenticator: Authenticator,
 ) {
-    let topics = TopicRoutes::new(HttpDeps {
+    let deps = HttpDeps {
         status: status.clone(),
         broker: parts.broker.clone(),
         router: parts.router.clone(),
@@ -324,7 +324,13 @@ fn start_web(
         dispatcher: None,
         // The front for browsers checks origins itself.
         is_local_only: false,
+    };
+    let backend = parts.config.node.platform.then(|| -> BackendApi {
+        let dispatcher = parts.dispatcher.clone();
+        let routes = PublicRoutes::new(HttpDeps { dispatcher, ..deps.clone() });
+        Arc::new(move |request, from| Box::pin(routes.clone().respond(request, from)))
     });
+    let topics = TopicRoutes::new(deps);
     let front = WebFront::new(WebDeps {
         status: status.clone(),
         broker: parts.broker.clone(),
@@ -338,6 +344,7 @@ fn start_web(
         topics: Arc::new(move |request, auth, from| {
             Box::pin(topics.clone().respond(request, auth, from))
         }),
+        backend,
         authenticator,
         handlers: parts.handlers.clone(),
         live: parts.live.clone(),

@@ -12,11 +12,13 @@
 //! Invariants:
 //!
 //! - The port serves no status, no metrics and no administration, and no namespace but the client's.
+//!   Only on a platform, `backend` adds the paths of backends, and the status for the admin key.
 //! - One client harms only itself. Each connection has its own rates and its own queue, and each
 //!   address a limited number of connections.
 //! - A query string is never logged, because it can contain a key.
 
 mod admission;
+mod backend;
 mod broadcast;
 mod channel;
 mod client;
@@ -81,6 +83,10 @@ pub type TopicApi = Arc<
         + Sync,
 >;
 
+/// Authenticates and serves a backend at this address. The HTTP front provides it.
+pub type BackendApi =
+    Arc<dyn Fn(Request, std::net::SocketAddr) -> BoxFuture<'static, Response> + Send + Sync>;
+
 pub struct WebDeps {
     pub status: StatusHandle,
     pub broker: Broker,
@@ -94,6 +100,8 @@ pub struct WebDeps {
     /// Whether every address may connect without TLS.
     pub allow_plaintext: bool,
     pub topics: TopicApi,
+    /// `None` unless this is the public port of a platform.
+    pub backend: Option<BackendApi>,
     /// The node's authenticator, or one that accepts development tokens.
     pub authenticator: Authenticator,
     pub handlers: Handlers,

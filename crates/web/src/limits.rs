@@ -34,16 +34,27 @@ fn client_address(peer: IpAddr, proxies: &[AddressRange], headers: &HeaderMap) -
     if !is_proxy(address) {
         return address;
     }
-    // A client can put any bytes in front of the entry that its load balancer adds to the line.
-    let lines = headers.get_all("x-forwarded-for").iter();
-    for forwarded in lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b',')).rev() {
-        let Some(next) = forwarded_address(forwarded) else { break };
-        address = next.to_canonical();
+    for next in forwarded(headers) {
+        address = next;
         if !is_proxy(address) {
             break;
         }
     }
     address
+}
+
+/// The address of a client behind this many proxies. A request that has passed fewer proxies has
+/// fewer entries.
+fn address_behind(peer: IpAddr, hops: usize, headers: &HeaderMap) -> IpAddr {
+    forwarded(headers).take(hops).last().unwrap_or_else(|| peer.to_canonical())
+}
+
+/// The addresses in `X-Forwarded-For`, from the last one up to an invalid entry.
+fn forwarded(headers: &HeaderMap) -> impl Iterator<Item = IpAddr> {
+    // A client can put any bytes in front of the entry that its load balancer adds to the line.
+    let lines = headers.get_all("x-forwarded-for").into_iter();
+    let entries = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b','));
+    entries.rev().map_while(forwarded_address).map(|address| address.to_canonical())
 }
 
 /// Some load balancers add the port.
@@ -56,6 +67,9 @@ impl WebInner {
     /// The address of the client that has sent a request.
     pub(super) fn address_of(&self, peer: &Peer, headers: &HeaderMap) -> IpAddr {
         let config = &self.deps.config;
+        if let Some(hops) = config.proxy_hops {
+            return address_behind(peer.address.ip(), hops, headers);
+        }
         // A load balancer that forwards TCP leaves the client's own `X-Forwarded-For` as it is.
         let proxies: &[AddressRange] = if config.proxy_protocol { &[] } else { &config.proxies };
         client_address(peer.address.ip(), proxies, headers)
@@ -64,6 +78,8 @@ impl WebInner {
     /// Counts a socket of this address until it is closed. `None` if the address has too many.
     pub(super) fn take_socket(&self, address: IpAddr) -> Option<AddressPermit> {
         let most = self.deps.limits.get().web_connections.saturating_mul(SOCKETS_PER_CONNECTION);
+        // A platform's proxy opens the sockets of all clients.
+        let most = if self.deps.config.proxy_hops.is_some() { usize::MAX } else { most };
         self.take_permit(&self.sockets, address, most).ok()
     }
 
@@ -105,10 +121,15 @@ impl WebInner {
 
     fn log_limit(&self, address: IpAddr, limit: &str) {
         if self.limit_log.allows(self.deps.clock.now()) {
+            let step = self
+                .deps
+                .config
+                .proxy_hops
+                .map_or("add it to web.proxies", |_| "raise web.proxy_hops");
             log::warn!(
                 %address,
                 limit,
-                "refused a client, because its address has reached a limit; if it is your load balancer, add it to web.proxies"
+                "refused a client, because its address has reached a limit; if it is your load balancer, {step}"
             );
         }
     }
@@ -250,7 +271,9 @@ mod tests {
     use waxwing_config::web::AddressRange;
     use waxwing_config::{Config, Limits, Sources};
 
-    use super::{AddressTable, IDLE_MAX, Rates, RequestTable, client_address, request_rate};
+    use super::{
+        AddressTable, IDLE_MAX, Rates, RequestTable, address_behind, client_address, request_rate,
+    };
 
     fn address(text: &str) -> IpAddr {
         text.parse().unwrap()
@@ -286,6 +309,22 @@ mod tests {
             }
             let found = client_address(address(peer), &proxies, &headers);
             assert_eq!(found, address(expected), "{peer} {forwarded}");
+        }
+    }
+
+    #[test]
+    fn hops_are_counted_from_the_last_entry() {
+        for (hops, forwarded, expected) in [
+            (1, "192.0.2.1, 198.51.100.7", "198.51.100.7"),
+            (2, "192.0.2.1, 198.51.100.7:4711, 10.0.0.2", "198.51.100.7"),
+            (2, "198.51.100.7", "198.51.100.7"),
+            (3, "192.0.2.1, unknown, 10.0.0.2", "10.0.0.2"),
+            (1, "", "10.0.0.1"),
+        ] {
+            let mut headers = HeaderMap::new();
+            headers.append("x-forwarded-for", HeaderValue::from_static(forwarded));
+            let found = address_behind(address("::ffff:10.0.0.1"), hops, &headers);
+            assert_eq!(found, address(expected), "{hops} {forwarded}");
         }
     }
 

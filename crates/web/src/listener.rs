@@ -3,7 +3,8 @@
 //! A connection is encrypted with the certificate for browsers, or it is plain text from a load
 //! balancer in `web.proxies` or from this host. Every other plain connection is closed, unless
 //! `security.allow_plaintext` allows it. A load balancer with the PROXY protocol may forward the
-//! client's own bytes, so its plain text counts only on a port without a certificate.
+//! client's own bytes, so its plain text counts only on a port without a certificate. On a
+//! platform, each connection comes from its proxy.
 //!
 //! Thousands of clients can connect within a second, for example after another node was killed. So
 //! TLS handshakes leave half of the processors to the clients that are connected.
@@ -201,7 +202,7 @@ async fn open(
 /// The other end of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Sender {
-    /// A load balancer in `web.proxies`.
+    /// A load balancer in `web.proxies`, or a platform's proxy.
     HttpProxy,
     /// The same with `web.proxy_protocol`.
     TcpProxy,
@@ -211,7 +212,8 @@ enum Sender {
 
 impl Sender {
     fn of(shared: &WebInner, address: IpAddr) -> Self {
-        match (shared.is_proxy(address), shared.deps.config.proxy_protocol) {
+        let config = &shared.deps.config;
+        match (config.proxy_hops.is_some() || shared.is_proxy(address), config.proxy_protocol) {
             (true, false) => Self::HttpProxy,
             (true, true) => Self::TcpProxy,
             (false, _) if address.to_canonical().is_loopback() => Self::ThisHost,

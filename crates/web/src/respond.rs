@@ -15,7 +15,7 @@ use super::events::Reader;
 use super::listener::Peer;
 use super::refusal::Refusal;
 use super::route::Route;
-use super::{WebInner, broadcast, demo, events, origin, poll, topics, websocket};
+use super::{WebInner, backend, broadcast, demo, events, origin, poll, topics, websocket};
 
 /// Longest path and query of a request.
 const URI_LEN_MAX: usize = 8 << 10;
@@ -39,7 +39,12 @@ pub(super) async fn respond(
             }
             .unwrap_or_else(Refusal::into_response)
         }
-        _ => respond_to_page(shared, peer, request).await,
+        _ => match backend::api_for(shared, route, &request) {
+            Some(api) => {
+                backend::respond(shared, api, peer, request).await.unwrap_or_else(backend::refuse)
+            }
+            None => respond_to_page(shared, peer, request).await,
+        },
     };
     let headers = response.headers_mut();
     if !is_client_file || !headers.contains_key(header::ETAG) {
@@ -102,7 +107,7 @@ async fn serve(
         let message = "path and query are longer than 8 KiB";
         return Err(Refusal::new(StatusCode::URI_TOO_LONG, "uri_too_long", message));
     }
-    let route = Route::of(uri.path()).ok_or(Refusal::not_found())?;
+    let route = Route::of(uri.path()).ok_or_else(|| backend::unknown_path(shared, uri.path()))?;
     let checked = headers::check(request.headers(), |name| match route {
         Route::Topics(path) => name == EVENT && publishes_body(request.method(), path),
         // The balancer of `waxwing dev` reads it.
@@ -114,6 +119,11 @@ async fn serve(
         return Err(bad.into());
     }
     match route {
+        // Shows an operator whether the number of hops is right.
+        Route::Healthz if shared.deps.config.proxy_hops.is_some() => {
+            let address = shared.address_of(peer, request.headers()).to_string();
+            Ok(([("waxwing-client-address", address)], "ok\n").into_response())
+        }
         Route::Healthz => Ok("ok\n".into_response()),
         Route::Readyz => ready(shared),
         Route::ClientFile(file) => Ok(file.respond(request.method(), request.headers())),

@@ -104,7 +104,7 @@ pub(super) fn is_backend_of(shared: &WebInner, auth: &AuthContext, topic: &str) 
 }
 
 /// Counts the client's connection until the body ends.
-fn counted(body: Body, permit: AddressPermit) -> Body {
+pub(super) fn counted(body: Body, permit: AddressPermit) -> Body {
     Body::from_stream(body.into_data_stream().map(move |part| {
         let _ = &permit;
         part

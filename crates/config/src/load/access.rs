@@ -9,6 +9,7 @@ use waxwing_rights::AccessPolicy;
 use super::Loading;
 use crate::apps::{FileStates, dotenv_beside, read_apps, read_dotenv};
 use crate::fault::{Fault, Origin};
+use crate::unknown::SECRET_VARIABLE;
 use crate::{Config, Sources, secrets};
 
 impl Loading {
@@ -66,7 +67,15 @@ impl Loading {
         };
         let apps = read_apps(path, Some(&variable)).map_err(|faults| self.faults.extend(faults));
         let secrets = self.config.cluster.deriving_secrets();
-        let secrets = secrets.map_err(|what| self.security_fault("app_file", what));
+        let secrets = secrets.map_err(|what| {
+            let is_variable = sources.env.iter().any(|(name, _)| name == SECRET_VARIABLE);
+            let origin = Origin::Env(SECRET_VARIABLE.to_owned());
+            if !is_variable {
+                self.security_fault("app_file", what);
+            } else if self.faults.iter().all(|fault| fault.origin != origin) {
+                self.faults.add(&origin, "", what);
+            }
+        });
         let access = access.with_apps(&apps.ok()?, &secrets.ok()?);
         access.map_err(|what| self.security_fault("app_file", what)).ok()
     }

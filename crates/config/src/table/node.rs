@@ -5,7 +5,9 @@ use std::time::Duration;
 use toml::Value as Toml;
 use waxwing_base::types::{ClusterName, NodeName};
 
-use super::{ADDRESSES, DAY, MEMBERS_MAX, duration, number, path, shown_path, text, to_usize};
+use super::{
+    ADDRESSES, BOOL, DAY, MEMBERS_MAX, duration, number, path, shown_path, text, to_usize,
+};
 use crate::address;
 use crate::keys::Key;
 use crate::value::{InvalidValue, Value, quoted};
@@ -39,6 +41,15 @@ pub(super) const KEYS: &[Key] = &[
         |c| shown_path(c.node.data_dir.as_ref()),
     )
     .flag_named("data-dir"),
+    Key::new(
+        "node",
+        "platform",
+        BOOL,
+        "Run alone behind a platform's TLS, and serve pages and backends on one public port. The node reads PORT, DATABASE_URL, WAXWING_CLUSTER_SECRET and waxwing.app.toml, and migrates the database.",
+        |c, v| v.boolean().map(|it| c.node.platform = it),
+        |c| Toml::Boolean(c.node.platform),
+    )
+    .flag_named("platform"),
     Key::new(
         "cluster",
         "name",

@@ -2,7 +2,7 @@
 
 use toml::Value as Toml;
 
-use super::{BOOL, NETWORKS, ORIGINS, path, shown_path, text};
+use super::{BOOL, NETWORKS, ORIGINS, number, path, shown_path, text, to_usize};
 use crate::keys::Key;
 use crate::web::{AddressRange, parse_origin};
 
@@ -52,6 +52,14 @@ pub(super) const KEYS: &[Key] = &[
         "The load balancers in web.proxies forward TCP, and begin each connection with a PROXY header of version 1 or 2. The node reads the client's address from it, and ignores X-Forwarded-For.",
         |c, v| v.boolean().map(|it| c.web.proxy_protocol = it),
         |c| Toml::Boolean(c.web.proxy_protocol),
+    ),
+    Key::new(
+        "web",
+        "proxy_hops",
+        "N",
+        "With node.platform, the number of proxies in front of the public port. The client's address is this entry of X-Forwarded-For, counted from the end.",
+        |c, v| v.count(1..=8).map(|n| c.web.proxy_hops = Some(to_usize(n))),
+        |c| number(c.web.proxy_hops.unwrap_or(1)),
     ),
     Key::new(
         "web",

@@ -24,7 +24,7 @@ pub(super) fn expand(text: &str, variables: Variables<'_>) -> Result<String, Str
         let value = [value.trim(), default].into_iter().find(|it| !it.is_empty());
         let value = value.ok_or_else(|| {
             format!(
-                "the variable {name} is not set; set it for the nodes, or in .env for waxwing dev"
+                "the variable {name} is not set; set it for the nodes, or in .env for waxwing dev, such as {name}=https://example.com"
             )
         })?;
         // Addresses are often copied with a slash at their end.
@@ -36,10 +36,11 @@ pub(super) fn expand(text: &str, variables: Variables<'_>) -> Result<String, Str
 }
 
 /// What to add to an error about the expanded text.
-pub(super) fn advice(text: &str) -> &'static str {
-    match (text.contains("${"), text.contains('$')) {
-        (true, _) => "; check the value of its variable",
-        (false, true) => "; write a variable as ${NAME}",
-        (false, false) => "",
+pub(super) fn advice(text: &str) -> String {
+    let names = text.split("${").skip(1).filter_map(|rest| rest.split([':', '}']).next());
+    match names.collect::<Vec<_>>().join(" and ") {
+        names if !names.is_empty() => format!("; check the value of {names}"),
+        _ if text.contains('$') => "; write a variable as ${NAME}".to_owned(),
+        _ => String::new(),
     }
 }

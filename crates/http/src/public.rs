@@ -1,0 +1,48 @@
+//! The paths that backends have on the public port of a platform.
+//!
+//! Invariant: of the operators' paths, only `/status` exists, and it requires the admin key.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::response::Response;
+use axum::{Extension, Router};
+use tower::ServiceExt as _;
+use waxwing_broker::AuthContext;
+
+use super::context::HttpContext;
+use super::error::ApiError;
+use super::server::{self, ClientAddress};
+use super::{FRONT, HttpDeps, backend_routes, pages};
+
+/// Authenticates and answers as the HTTP port does. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct PublicRoutes(Router);
+
+impl PublicRoutes {
+    pub fn new(deps: HttpDeps) -> Self {
+        let context = Arc::new(HttpContext::new(deps, FRONT));
+        let routes = backend_routes(&context)
+            .route("/status", axum::routing::get(status))
+            .fallback(pages::not_found)
+            .method_not_allowed_fallback(pages::method_not_allowed)
+            .layer(axum::middleware::from_fn_with_state(context.clone(), server::guard));
+        Self(routes.with_state(context))
+    }
+
+    /// The caller keeps pages away, and limits the requests and event streams of the address.
+    pub async fn respond(self, mut request: Request, from: SocketAddr) -> Response {
+        request.extensions_mut().insert(ClientAddress(from));
+        let Ok(response) = self.0.oneshot(request).await;
+        response
+    }
+}
+
+async fn status(
+    context: State<Arc<HttpContext>>,
+    auth: Extension<AuthContext>,
+) -> Result<Response, ApiError> {
+    auth.may_admin()?;
+    Ok(pages::status(context, auth).await)
+}
