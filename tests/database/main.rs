@@ -18,6 +18,7 @@ mod jobs;
 mod joins;
 mod limits;
 mod outbox;
+mod platform;
 mod restore;
 mod rounds;
 mod schema;
