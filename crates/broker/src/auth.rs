@@ -49,6 +49,8 @@ struct Inner {
     missing_rules: RwLock<Option<MissingRules>>,
     /// The local Raft state, which lists the removed users.
     control: OnceLock<ControlHandle>,
+    stored_removals: RwLock<crate::instances::StoredRemovals>,
+    awaits_removals: AtomicBool,
     usages: NamespaceUsages,
     clock: Clock,
     /// Whether a client has sent a token that an unknown key of a known issuer signed.
@@ -87,6 +89,8 @@ impl Authenticator {
             access: access.map(RwLock::new),
             missing_rules: RwLock::default(),
             control: OnceLock::new(),
+            stored_removals: RwLock::default(),
+            awaits_removals: AtomicBool::new(false),
             usages: NamespaceUsages::default(),
             clock,
             has_unknown_signer: AtomicBool::new(false),
@@ -208,7 +212,12 @@ impl Authenticator {
         // of the old policy.
         let access = access.read();
         let check = |credential| self.0.check(&access, credential, requested.as_ref());
+        // Read first, because the removals may arrive during the check.
+        let awaits_removals = self.awaits_removals();
         let checked = credential.map_or(Err(AuthError::Missing), check);
+        if awaits_removals && checked.as_ref().is_ok_and(|grant| grant.subject().is_some()) {
+            return Err(BrokerError::RulesUnknown);
+        }
         if let (Some(credential), Err(why)) = (credential, &checked)
             && self.missing_rules().is_some()
             && access.may_be_in_cluster(credential, why)

@@ -5,7 +5,7 @@
 //! - `auth` finds out who a client is and what it may do. `usage` applies the quotas.
 //! - `sessions` opens and ends attachments. `lease_sessions` reports those with leases to control.
 //! - `requests` checks and carries out what clients send.
-//! - `removal` removes a user on all nodes.
+//! - `removal` removes a user on all nodes. `instances` reaches those without a link.
 //! - `diagnosis` has what operators see of clients.
 //!
 //! Invariant: no lock is held while an attachment closes or while the node waits for a peer.
@@ -13,6 +13,7 @@
 mod auth;
 mod diagnosis;
 pub mod error;
+mod instances;
 mod lease_sessions;
 mod removal;
 mod requests;
@@ -40,6 +41,7 @@ pub use diagnosis::incidents::{
 pub use diagnosis::reports::{SessionFilter, SessionReport};
 pub use diagnosis::view::View;
 pub use error::{BadKey, BrokerError, SessionNotHere};
+pub use instances::OtherInstances;
 pub use lease_sessions::LeaseSessionGuard;
 pub use lease_sessions::reports::report;
 pub use removal::{RemoveError, RemoveFailure, RemoveRequest};
@@ -100,6 +102,7 @@ struct BrokerInner {
     /// Number of events that users and handlers have sent.
     client_events: AtomicU64,
     removals: OnceLock<removal::RemovalDeps>,
+    other_instances: OnceLock<Box<dyn OtherInstances>>,
     /// Held while the clients of removed users end. It comes before the lock of the table.
     ending_removed: Mutex<()>,
 }
@@ -168,6 +171,7 @@ impl Broker {
             topics: AtomicU64::new(0),
             client_events: AtomicU64::new(0),
             removals: OnceLock::new(),
+            other_instances: OnceLock::new(),
             ending_removed: Mutex::default(),
         });
         shared.router.set_directory(Arc::new(Directory(Arc::downgrade(&shared))));

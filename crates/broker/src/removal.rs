@@ -2,7 +2,7 @@
 //!
 //! 1. The Raft group stores the removal. A node that has applied it gives the user's earlier tokens
 //!    no right there (`auth::removed`), and ends the clients that have such a right.
-//! 2. Each node confirms that it has done both.
+//! 2. Each node confirms that it has done both. Other instances do so through the database.
 //!
 //! Invariant: a node confirms a removal only after it has closed the mailboxes of these clients.
 
@@ -93,13 +93,17 @@ impl Broker {
         for (name, is_up) in &members {
             calls.push(shared.request_confirmation(links, name, *is_up, &removal));
         }
-        let confirmed = join_all(calls).await;
+        let (confirmed, unlinked) = tokio::join!(join_all(calls), self.share_removal(&removal));
 
         // `iat` has whole seconds. From here on, new tokens are later than the removal.
         let left_ms = (removal.before_s * 1_000).saturating_sub(shared.clock.unix_ms());
         tokio::time::sleep(Duration::from_millis(left_ms.min(1_000))).await;
         let unconfirmed = members.into_keys().zip(confirmed).filter(|(_, confirmed)| !confirmed);
-        Ok(unconfirmed.map(|(name, _)| name).collect())
+        // A drained node stays in the group for some time, but has no clients.
+        let has_left =
+            |name: &str| NodeName::parse(name).is_ok_and(|name| shared.membership.has_left(&name));
+        let unconfirmed = unconfirmed.map(|(name, _)| name).filter(|name| !has_left(name));
+        Ok(unconfirmed.chain(unlinked).collect())
     }
 
     fn removal(

@@ -361,6 +361,14 @@ impl ControlHandle {
             .unwrap_or_else(|_| Err(ProposalError::Unknown("the node is stopping".to_owned())))
     }
 
+    /// Tries to raise the fencing tokens above those of an earlier instance of the cluster.
+    pub async fn raise_tokens(&self, lowest: u64) {
+        if let Some(changes) = self.read(|state| state.changes_for_tokens(lowest)) {
+            let command = |change| Command { by: "the handover of leases".into(), change };
+            let _ = self.submit(changes.map(command).into()).await;
+        }
+    }
+
     pub fn report(&self) -> ControlReport {
         let shared = &self.shared;
         let current = shared.current.read().clone();

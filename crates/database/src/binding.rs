@@ -79,7 +79,8 @@ impl Database {
 
     /// Lets any cluster take the database at once. No node may be using it.
     pub async fn release(&self) -> Result<(), DatabaseError> {
-        let sql = "UPDATE waxwing.meta SET cluster = NULL, dispatcher = NULL, until = NULL";
+        let sql = "WITH n AS (DELETE FROM waxwing.nodes), g AS (DELETE FROM waxwing.grantors)
+            UPDATE waxwing.meta SET cluster = NULL, dispatcher = NULL, until = NULL";
         self.rows(sql, &[]).await.map(drop)
     }
 }

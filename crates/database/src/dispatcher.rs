@@ -17,6 +17,7 @@ use tokio_postgres::types::Type;
 use waxwing_base::types::Time;
 use waxwing_broker::Broker;
 use waxwing_config::Secret;
+use waxwing_control::service::ControlHandle;
 use waxwing_membership::{MemberState, MembershipHandle};
 use waxwing_router::RouterHandle;
 use waxwing_runtime::log;
@@ -25,6 +26,7 @@ use waxwing_webhook::{Transport, random_id};
 
 use crate::connection::{Argument, CALL_TIME_MAX};
 use crate::events::Events;
+use crate::instances::{self, Instances, ThroughDatabase};
 use crate::jobs::QueueName;
 use crate::{Address, ClusterIdentity, Database, DatabaseError, cron, events, jobs, outbox};
 
@@ -39,8 +41,10 @@ const UNSERVED_MAX: usize = 100;
 pub(crate) const POLL_MIN: Duration = Duration::from_millis(1);
 pub(crate) const POLL_MAX: Duration = Duration::from_millis(100);
 const REQUEST_ROLE: &str = "SELECT waxwing._request_role($1, $2, $3, $4) AS has_role";
-const DISPATCHER: &str =
-    "SELECT split_part(dispatcher, '/', 1) AS name FROM waxwing.meta WHERE until > now()";
+const DISPATCHER: &str = "SELECT split_part(dispatcher, '/', 1) AS name,
+        dispatcher IN (SELECT id FROM waxwing.nodes) AS is_listed
+    FROM waxwing.meta
+    WHERE until > now() AND dispatcher NOT IN (SELECT id FROM waxwing._unlinked($1))";
 /// Pause after a failed call to the database.
 pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
@@ -52,6 +56,10 @@ pub struct DispatcherDeps {
     pub broker: Broker,
     pub router: RouterHandle,
     pub membership: MembershipHandle,
+    pub control: ControlHandle,
+    /// The configuration names no other node.
+    pub starts_alone: bool,
+    pub is_on_platform: bool,
     pub supervisor: Supervisor,
     pub clock: Clock,
 }
@@ -67,6 +75,9 @@ pub struct DispatcherReport {
     /// Jobs whose result this node has yet to store.
     pub calls: u64,
     pub unserved: Vec<UnservedQueue>,
+    /// The nodes of other instances.
+    pub unlinked: Vec<String>,
+    pub refuses_leases: bool,
     /// The JSON of `waxwing.overview`. The dispatcher reads it each 5 s, and others each 15 s.
     pub overview: Option<Arc<str>>,
 }
@@ -88,6 +99,7 @@ pub(crate) struct Shared {
     pub(crate) database: Database,
     for_requests: Database,
     pub(crate) events: Events,
+    pub(crate) instances: Instances,
     pub(crate) new_jobs: Notify,
     pub(crate) new_messages: Notify,
     /// Locked while published messages are still in the outbox.
@@ -102,8 +114,10 @@ pub(crate) struct Shared {
 struct State {
     /// The end of this node's role. `None` after it has resigned.
     until: Option<Time>,
-    /// The name of another node that has the role.
+    /// The name of another node that has the role, unless it relays the outbox to this one.
     other: Option<String>,
+    /// The name of a dispatcher that is no member, and whose version relays nothing.
+    unlisted: Option<String>,
     /// The last error of each task.
     errors: BTreeMap<&'static str, DatabaseError>,
     unserved: BTreeMap<QueueName, (String, Time)>,
@@ -118,6 +132,7 @@ impl Dispatcher {
             for_requests: Database::new(&deps.address).only_for(&deps.cluster),
             deps,
             events: Events::default(),
+            instances: Instances::default(),
             new_jobs: Notify::new(),
             new_messages: Notify::new(),
             publishing: tokio::sync::Mutex::default(),
@@ -126,6 +141,10 @@ impl Dispatcher {
             drain_began: Notify::new(),
             state: Mutex::default(),
         });
+        let broker = &shared.deps.broker;
+        broker.authenticator().set_awaits_removals(true);
+        broker.set_other_instances(Box::new(ThroughDatabase(Arc::downgrade(&shared))));
+        spawn(&shared, "heartbeat", instances::run);
         spawn(&shared, "role", hold_role);
         spawn(&shared, "listener", listen);
         spawn(&shared, "upkeep", upkeep);
@@ -181,6 +200,7 @@ impl Dispatcher {
 
     pub fn report(&self) -> DispatcherReport {
         let (is_dispatcher, now) = (self.0.has_role(), self.0.deps.clock.now());
+        let view = self.0.instances.view.lock();
         let state = self.0.state.lock();
         let current = state.unserved.iter().filter(|(_, (_, at))| now.since(*at) < UNSERVED_TIME);
         let unserved = current.map(|(name, (reason, _))| UnservedQueue {
@@ -194,6 +214,8 @@ impl Dispatcher {
             error: state.errors.get("role").or(of_others).cloned(),
             calls: self.0.calls.load(Ordering::Relaxed),
             unserved: unserved.collect(),
+            unlinked: view.others.iter().chain(&state.unlisted).cloned().collect(),
+            refuses_leases: view.refuses_leases,
             overview: state.overview.clone(),
         }
     }
@@ -221,6 +243,13 @@ impl Shared {
     /// Whether the node may start jobs and take messages.
     pub(crate) fn dispatches(&self) -> bool {
         self.has_role() && !self.is_draining.load(Ordering::Relaxed)
+    }
+
+    /// Whether the node reads the outbox, or the rows that another instance relays from it.
+    pub(crate) fn reads_messages(&self) -> bool {
+        self.dispatches()
+            || self.instances.view.lock().expects_relayed
+                && self.deps.broker.authenticator().missing_rules().is_none()
     }
 
     /// Keeps the error of a task for the status, and logs each new one.
@@ -268,9 +297,23 @@ impl Shared {
     /// Learns which other node has the role.
     async fn follow(&self) -> Result<(), DatabaseError> {
         self.state.lock().until = None;
-        let rows = self.database.rows(DISPATCHER, &[]).await?;
-        self.state.lock().other = rows.first().and_then(|row| row.get("name"));
+        let arguments: [Argument<'_>; 1] = [(&self.me, Type::TEXT)];
+        let row = self.database.rows(DISPATCHER, &arguments).await?.pop();
+        let is_listed = row.as_ref().is_some_and(|row| row.get("is_listed"));
+        self.set_other(row.and_then(|row| row.get("name")), is_listed);
         Ok(())
+    }
+
+    /// Reports a gap when an unlisted dispatcher has ended.
+    fn set_other(&self, other: Option<String>, is_listed: bool) {
+        let members = self.deps.membership.members();
+        let is_peer = |name: &String| members.iter().any(|it| !it.me && it.name.as_str() == name);
+        let unlisted = other.clone().filter(|name| !is_listed && !is_peer(name));
+        let mut state = self.state.lock();
+        if state.unlisted.is_some() && state.other != other {
+            self.deps.router.report_unlinked_messages();
+        }
+        (state.other, state.unlisted) = (other, unlisted);
     }
 
     /// Keeps the role, or takes it if it has been free for the time `wait`.
@@ -289,9 +332,8 @@ impl Shared {
         if !rows.first().is_some_and(|row| row.get("has_role")) {
             return self.follow().await;
         }
-        let mut state = self.state.lock();
-        (state.until, state.other) = (Some(sent + ROLE_TIME), None);
-        drop(state);
+        self.set_other(None, true);
+        self.state.lock().until = Some(sent + ROLE_TIME);
         if !had_role {
             log::info!("this node is the dispatcher");
             self.new_jobs.notify_one();

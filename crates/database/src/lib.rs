@@ -6,6 +6,7 @@
 //! - `dispatcher` holds the role and starts the other tasks: `jobs` with its `calls`, `outbox` with
 //!   its `changes`, and `cron` with its `schedule`.
 //! - `events` runs on each node. It stores the events of topics with state, and waits for replies.
+//! - `instances` runs on each node, too. It finds unlinked nodes, and shares `removals` with them.
 //!
 //! Invariants:
 //!
@@ -21,8 +22,10 @@ mod cron;
 mod dispatcher;
 mod error;
 mod events;
+mod instances;
 mod jobs;
 mod outbox;
+mod removals;
 mod schedule;
 mod schema;
 mod tls;

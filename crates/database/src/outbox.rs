@@ -1,4 +1,5 @@
-//! Publishes the rows of the outbox, and then deletes them.
+//! Publishes the rows of the outbox, and then deletes them. A node does the same with the rows that
+//! the dispatcher of another instance has relayed to it.
 //!
 //! Invariants:
 //!
@@ -23,14 +24,14 @@ use crate::connection::Argument;
 use crate::dispatcher::{POLL_MAX, POLL_MIN, RETRY_PAUSE, Shared};
 
 const NEXT: &str = "SELECT id, namespace, topic, event, payload::text, old::text, columns, keys,
-    too_large, keys IS NOT NULL AS is_change FROM waxwing._next_messages($1, $2)";
+    too_large, keys IS NOT NULL AS is_change FROM waxwing._next_batch($1, $2, $3, $4)";
 /// Size limit of the messages that are published together.
 const RUN_BYTES_MAX: usize = 64 << 10;
 
 pub(crate) async fn run(shared: Arc<Shared>) {
     let mut pause = POLL_MIN;
     loop {
-        if shared.dispatches() && empty(&shared).await {
+        if shared.reads_messages() && empty(&shared).await {
             pause = POLL_MIN;
         }
         pause = tokio::select! {
@@ -44,14 +45,22 @@ pub(crate) async fn run(shared: Arc<Shared>) {
 async fn empty(shared: &Shared) -> bool {
     let _publishing = shared.publishing.lock().await;
     let (mut published, mut had_rows) = (Vec::<i64>::new(), false);
-    while shared.dispatches() || !published.is_empty() {
-        let arguments: [Argument<'_>; 2] =
-            [(&shared.me, Type::TEXT), (&published, Type::INT8_ARRAY)];
+    while shared.reads_messages() || !published.is_empty() {
+        let dispatches = shared.dispatches();
+        let epoch = shared.instances.view.lock().epoch.clone();
+        let arguments: [Argument<'_>; 4] = [
+            (&shared.me, Type::TEXT),
+            (&epoch, Type::TEXT),
+            (&dispatches, Type::BOOL),
+            (&published, Type::INT8_ARRAY),
+        ];
         let Some(rows) = shared.note("outbox", shared.database.rows(NEXT, &arguments).await) else {
             sleep(RETRY_PAUSE).await;
             continue;
         };
-        if rows.is_empty() || !shared.dispatches() || !publish(shared, &rows).await {
+        let Some(is_relayed) = rows.first().map(|row| row.get::<_, i64>("id") < 0) else { break };
+        let may_publish = is_relayed || shared.dispatches();
+        if !may_publish || !publish(shared, &rows, is_relayed).await {
             break;
         }
         (published, had_rows) = (rows.iter().map(|row| row.get("id")).collect(), true);
@@ -60,7 +69,7 @@ async fn empty(shared: &Shared) -> bool {
 }
 
 /// Returns false if the node has lost its role before the messages were safe.
-async fn publish(shared: &Shared, rows: &[Row]) -> bool {
+async fn publish(shared: &Shared, rows: &[Row], is_relayed: bool) -> bool {
     let broker = &shared.deps.broker;
     let mut dropped = Dropped::default();
     let mut messages = Vec::with_capacity(rows.len());
@@ -82,7 +91,7 @@ async fn publish(shared: &Shared, rows: &[Row]) -> bool {
     });
     for run in runs.collect::<Vec<_>>() {
         // After a pause of this process, another node may have published later changes.
-        if !shared.has_role() {
+        if !is_relayed && !shared.has_role() {
             return false;
         }
         let (namespace, Message { topic, event, .. }) = &run[0];
@@ -100,7 +109,7 @@ async fn publish(shared: &Shared, rows: &[Row]) -> bool {
     let confirmed = join_all(enqueued.into_iter().map(EnqueuedPublish::confirmed)).await;
     if confirmed.iter().any(|published| published.copies == 1) {
         while !shared.deps.router.history_is_copied() {
-            if !shared.has_role() {
+            if !is_relayed && !shared.has_role() {
                 return false;
             }
             sleep(POLL_MAX / 10).await;

@@ -17,6 +17,7 @@ const FILES: &[&str] = &[
     include_str!("../sql/jobs.sql"),
     include_str!("../sql/rounds.sql"),
     include_str!("../sql/outbox.sql"),
+    include_str!("../sql/instances.sql"),
     include_str!("../sql/state.sql"),
     include_str!("../sql/changes.sql"),
     include_str!("../sql/restore.sql"),

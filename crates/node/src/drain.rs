@@ -196,6 +196,9 @@ async fn run(
         }
     }
     parts.broker.close_all("this node has left");
+    if let Some(dispatcher) = &parts.dispatcher {
+        dispatcher.leave().await;
+    }
     reported.send_modify(|progress| progress.is_over = true);
     // `DrainRun` keeps one receiver. The others belong to watchers that have yet to pass on the
     // last step.

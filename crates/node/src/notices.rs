@@ -43,7 +43,12 @@ pub(super) fn started(parts: &Parts) {
             "the access file has no key and no issuer, so it admits no client; create a key: waxwing key create --file FILE"
         );
     }
-    if config.node.data_dir.is_none() {
+    let has_users = parts.broker.authenticator().report().issuers > 0;
+    if config.node.data_dir.is_none() && parts.dispatcher.is_none() && has_users {
+        log::warn!(
+            "this node forgets the removals of users when it stops; set node.data_dir or database.url"
+        );
+    } else if config.node.data_dir.is_none() {
         log::info!("no data directory: the incarnation and the Raft state are kept in memory only");
     }
 }

@@ -29,6 +29,8 @@ const PRESENCES_STALL_MAX: Duration = Duration::from_secs(5);
 const PRESENCES_TIME_MAX: Duration = Duration::from_secs(120);
 /// How long the node waits for the keys of token issuers. Without them, it refuses their tokens.
 const KEYS_TIME_MAX: Duration = Duration::from_secs(5);
+/// How long a node waits for the removed users in the database, if it can do without them.
+const REMOVALS_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The progress of a joining node.
 #[derive(Debug, Clone, Copy)]
@@ -118,6 +120,7 @@ async fn join(parts: &Parts, drain_run: &DrainRun) {
     let _ = tokio::time::timeout(KEYS_TIME_MAX, until_keys_tried(parts)).await;
     // Called first. Clients that connect because the node is ready then need not wait for lists.
     parts.replicator.joined();
+    until_removals_read(parts).await;
     until_rules_known(parts).await;
     if seen.verdict() == Verdict::TimedOut {
         // Members may have appeared meanwhile. The time limit is over, so this does not wait.
@@ -200,6 +203,22 @@ async fn until_presences(parts: &Parts, connected: bool) -> Vec<NodeName> {
 async fn until_rules_known(parts: &Parts) {
     let authenticator = parts.broker.authenticator();
     while authenticator.missing_rules().is_some_and(|missing| !missing.allows_readiness) {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
+}
+
+/// The node of an application waits without a limit if only the database can have the removals.
+async fn until_removals_read(parts: &Parts) {
+    let Parts { broker, clock, config, membership, .. } = parts;
+    let has_disk = config.node.data_dir.is_some() && !config.node.platform;
+    let is_optional = has_disk || config.security.app_file.is_none();
+    let began = clock.now();
+    while broker.authenticator().awaits_removals() {
+        let has_peer = membership.members().live_peers().any(|it| it.state == MemberState::Ready);
+        if (is_optional || has_peer) && clock.now() - began >= REMOVALS_TIME_MAX {
+            log::warn!("this node may lack removals of users until it can read the database");
+            broker.authenticator().set_awaits_removals(false);
+        }
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }

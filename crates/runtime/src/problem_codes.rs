@@ -157,10 +157,19 @@ problem_codes! {
         "Upgrade this member.";
     TOPIC_RULES_DIFFER = Warning "topic_rules_differ",
         "A member applies other topic rules than this node.",
-        "Compare the `[[namespace]]` entries in the access files of both nodes, and whether both nodes require keys.";
+        "Give all nodes the same application's file and variables. Without that file, compare the `[[namespace]]` entries in the access files, and whether both nodes require keys.";
+    APP_FILES_DIFFER = Warning "app_files_differ",
+        "The application's file of a member has the same topic rules, but other values, such as origins, secrets or quotas.",
+        "Give all nodes the same application's file and variables.";
     RULES_NOT_STORED = Warning "rules_not_stored",
         "This node takes topic rules from the cluster and has no data directory. After a restart it needs a Raft quorum to serve clients. The rules are lost if all nodes restart at once.",
         "Give the node a `node.data_dir`, and restart it.";
+    REMOVALS_NOT_STORED = Warning "removals_not_stored",
+        "No member has a data directory, and this node has no database. The tokens of removed users work again after a restart of the cluster.",
+        "Give the node a `node.data_dir` or a `database.url`, and restart it.";
+    INSTANCES_OVERLAP = Warning "instances_overlap",
+        "Nodes of this cluster use the same database without a link, as during a deployment on a platform. Direct publishes and presence don't cross, and only one instance grants leases.",
+        "Wait until the deployment has ended. If it has, stop the other instance. See [Overlapping deployments](../database.md#overlapping-deployments).";
     HISTORY_NOT_COPIED = Warning "history_not_copied",
         "No other node has all messages that this node keeps for topics with history. They are lost if the node is killed.",
         "Look for links that are down, and for nodes with another version: `waxwing members`.";

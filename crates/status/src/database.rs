@@ -60,6 +60,8 @@ pub(super) struct DatabaseInputs {
     pub is_dispatcher: bool,
     pub calls: u64,
     pub unserved: Vec<UnservedQueue>,
+    pub unlinked: Vec<String>,
+    pub refuses_leases: bool,
     pub overview: Option<DatabaseOverview>,
 }
 
@@ -163,6 +165,8 @@ impl DatabaseInputs {
             error: report.error,
             is_dispatcher: report.is_dispatcher,
             calls: report.calls,
+            unlinked: report.unlinked,
+            refuses_leases: report.refuses_leases,
             unserved: report.unserved.into_iter().take(UNSERVED_MAX).collect(),
         }
     }
@@ -219,12 +223,13 @@ pub(super) fn set_gauges(status: &DatabaseStatus) {
 }
 
 pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
-    let Some(database) = &inputs.database else { return };
+    let Some(database) = &inputs.database else { return all.extend(forgets_removals(inputs)) };
     if let Some(DatabaseError { code, message, hint }) = &database.error {
         let message = format!("jobs and the outbox fail on this node: {message}");
         all.push(problem(codes::DATABASE_FAILING, code, message, hint.as_str()));
         return;
     }
+    all.extend(overlap(database));
     all.extend(database.unserved.iter().map(|queue| unserved(queue, inputs.auth.ignores_rules)));
     let Some(overview) = &database.overview else { return };
     // The dispatcher has newer knowledge of its own.
@@ -257,6 +262,33 @@ pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>
         );
         all.push(problem(codes::TRANSACTION_LONG, "", message, hint));
     }
+}
+
+fn forgets_removals(inputs: &StatusInputs) -> Option<DetectedProblem> {
+    let mut stores = inputs.members.iter().filter_map(|member| member.control);
+    let has_disk = inputs.control.durable || stores.any(|store| store.durable);
+    let message = "the cluster forgets the removals of users when it restarts, because it has neither a data directory nor a database";
+    let hint = "add the setting node.data_dir or database.url, and restart the node";
+    (inputs.auth.issuers > 0 && !has_disk)
+        .then(|| problem(codes::REMOVALS_NOT_STORED, "", message.to_owned(), hint))
+}
+
+fn overlap(database: &DatabaseInputs) -> Option<DetectedProblem> {
+    let (message, hint) = match database.unlinked.join(", ").as_str() {
+        "" if database.refuses_leases => (
+            "this node grants no leases, because those of an earlier instance may still be held"
+                .to_owned(),
+            "wait for their longest TTL; if their holders have stopped, run: `UPDATE waxwing.grantors SET until = now()`",
+        ),
+        "" => return None,
+        nodes => (
+            format!(
+                "another instance of this cluster overlaps with this one ({nodes}): direct publishes and presence don't cross"
+            ),
+            "wait until the deployment has ended; if it has, stop the other instance",
+        ),
+    };
+    Some(problem(codes::INSTANCES_OVERLAP, "", message, hint))
 }
 
 fn blocked(blocked: &BlockedTopic) -> DetectedProblem {

@@ -80,8 +80,10 @@ pub(super) async fn acquire_lease(
         let (owner, guard) = holder.owner(deps)?;
         let acquire = Acquire { lease: lease.clone(), owner, ttl_ms, note: note.as_str().into() };
         acquire.validate().map_err(|why| super::refused(&why))?;
+        allow(deps, &lease).await?;
         let token = match deps.control.change(&by, Change::Acquire(acquire)).await {
             Ok(Answer::Granted { token, .. }) => {
+                allow(deps, &lease).await?;
                 let owner = holder.proof();
                 let granted = AcquireLeaseResponse { granted: true, token, owner, held: None };
                 return Ok(Response::new(granted));
@@ -114,9 +116,13 @@ pub(super) async fn renew_lease(
     let owner = held_by(deps, &auth, &session, &owner, token)?;
     let ttl_ms = millis(ttl)?;
     ttl_ms.map_or(Ok(()), check_ttl).map_err(|why| super::refused(&why))?;
-    let renew = Change::Renew { lease, owner, token, ttl_ms };
+    allow(deps, &lease).await?;
+    let renew = Change::Renew { lease: lease.clone(), owner, token, ttl_ms };
     match deps.control.change(&by, renew).await {
-        Ok(Answer::Granted { token, .. }) => Ok(Response::new(RenewLeaseResponse { token })),
+        Ok(Answer::Granted { token, .. }) => {
+            allow(deps, &lease).await?;
+            Ok(Response::new(RenewLeaseResponse { token }))
+        }
         Ok(answer) => Err(unexpected_answer(&answer)),
         Err(why) => Err(proposal_error(&why)),
     }
@@ -210,6 +216,11 @@ pub(super) async fn watch_leases(
         drop(attachment);
     });
     Ok(Response::new(Box::pin(ReceiverStream::new(events))))
+}
+
+/// Fails if another instance could grant the lease. Clients of all versions retry after this code.
+async fn allow(deps: &GrpcDeps, lease: &LeaseKey) -> Result<(), Status> {
+    deps.broker.allow_lease(lease).await.map_err(|why| status(Code::Unavailable, "no_quorum", why))
 }
 
 /// A client changes leases only in the namespace of its key.

@@ -1,4 +1,4 @@
-//! Applies the removals of the local Raft state to clients.
+//! Applies the removals of the local Raft state and of the database to clients.
 //!
 //! A client's rights lack the topics from which its user was removed when it connected. A later
 //! removal ends the client, which connects again with fewer rights. So no message needs a check.
@@ -7,20 +7,36 @@
 //! check sees a removal, or `end_removed` sees the client.
 
 use std::borrow::Cow;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
+use parking_lot::RwLock;
 use waxwing_control::model::ControlState;
 use waxwing_control::service::{ChangeCursor, ControlHandle};
 use waxwing_rights::{AuthError, Grant};
 use waxwing_runtime::supervise::Shutdown;
 
 use super::revocation::Clients;
+use crate::instances::StoredRemovals;
 use crate::{AuthContext, Authenticator, BrokerError, BrokerInner, DisconnectReason};
 
 impl Authenticator {
     /// Lets this authenticator refuse the tokens of removed users.
     pub(crate) fn refuse_removed(&self, control: ControlHandle) {
         let _ = self.0.control.set(control);
+    }
+
+    /// Whether the node refuses all users, because it has yet to read the database's removals.
+    pub fn awaits_removals(&self) -> bool {
+        self.0.awaits_removals.load(Ordering::Acquire)
+    }
+
+    pub fn set_awaits_removals(&self, awaits: bool) {
+        self.0.awaits_removals.store(awaits, Ordering::Release);
+    }
+
+    pub(crate) fn stored_removals(&self) -> &RwLock<StoredRemovals> {
+        &self.0.stored_removals
     }
 
     /// The client without the rights that its user has lost since it authenticated.
@@ -51,7 +67,10 @@ impl super::Inner {
             return Ok(None);
         };
         let (namespace, now_s) = (grant.namespace.as_str(), self.clock.unix_ms() / 1_000);
-        grant.without(&control.read(|state| state.removed(namespace, user, grant.issued_s, now_s)))
+        let of_raft = control.read(|state| state.removed(namespace, user, grant.issued_s, now_s));
+        let stored = self.stored_removals.read().removed(namespace, user, grant.issued_s, now_s);
+        let rest = grant.without(&of_raft)?;
+        Ok(rest.as_ref().unwrap_or(grant).without(&stored)?.or(rest))
     }
 }
 

@@ -9,7 +9,7 @@
 //!
 //! Invariant: an entry that this version cannot read stays in its list, and the others apply.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher as _;
 
 use serde::{Deserialize, Serialize};
@@ -246,6 +246,28 @@ impl ControlState {
                 && entry.before_s >= removal.before_s
                 && entry.until_s >= removal.until_s
         })
+    }
+
+    /// The removals of these users, or of all users.
+    pub fn removals(&self, users: Option<&BTreeSet<UserKey>>, now_s: u64) -> Vec<Removal> {
+        let (refusals, mut removals) = (&self.index.refusals, Vec::new());
+        let mut add = |namespace: &str, user: &str| {
+            removals.extend(refusals.in_force(namespace, user, now_s).map(|entry| Removal {
+                namespace: namespace.to_owned(),
+                user: user.to_owned(),
+                topic: entry.topic.as_deref().map(str::to_owned),
+                before_s: entry.before_s,
+                until_s: entry.until_s,
+            }));
+        };
+        if let Some(users) = users {
+            users.iter().for_each(|(namespace, user)| add(namespace, user));
+        } else {
+            for (namespace, users) in &refusals.0 {
+                users.keys().for_each(|user| add(namespace, user));
+            }
+        }
+        removals
     }
 
     pub fn has_removals(&self) -> bool {

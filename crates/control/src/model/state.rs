@@ -107,6 +107,19 @@ impl ControlState {
         self.revision
     }
 
+    /// The fencing token of the next holder.
+    pub const fn next_token(&self) -> u64 {
+        self.next_token
+    }
+
+    /// The changes that raise `next_token` above `lowest`. They belong into one log entry. Members
+    /// of all versions raise it for `Recover`, and the second one restores the group's id.
+    pub fn changes_for_tokens(&self, lowest: u64) -> Option<[Change; 2]> {
+        let (own, at_s) = (self.group?, lowest / TOKENS_PER_SECOND + 1);
+        let between = self.continues.unwrap_or_else(|| GroupId(own.0.map(|byte| !byte)));
+        Some([between, own].map(|group| Change::Recover { group, at_s }))
+    }
+
     pub fn namespaces(&self) -> impl Iterator<Item = (&str, &NamespaceEntry)> {
         self.namespaces.iter().map(|(name, entry)| (&**name, entry))
     }

@@ -3,12 +3,20 @@
 use std::sync::Arc;
 
 use waxwing_base::types::Topic;
-use waxwing_pubsub::Gap;
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::mailbox::Marker;
+use waxwing_pubsub::{Gap, GapReason};
 
-use super::super::Router;
 use super::super::peer::PeerState;
+use super::super::{Router, RouterHandle};
+
+impl RouterHandle {
+    /// Reports a gap to all subscribers, because a node that was never linked has published. No log
+    /// of this cluster has its messages.
+    pub fn report_unlinked_messages(&self) {
+        self.0.report_gap_to_all(&Gap::possible(None, GapReason::MemberLost));
+    }
+}
 
 impl Router {
     /// Messages of this peer may never arrive. Returns whether subscribers of topics with history

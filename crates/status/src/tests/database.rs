@@ -45,6 +45,10 @@ pub(super) fn unsafe_watch(reason: &str) -> DatabaseInputs {
     DatabaseInputs { overview: Some(overview), ..DatabaseInputs::default() }
 }
 
+pub(super) fn overlap(unlinked: Vec<String>) -> DatabaseInputs {
+    DatabaseInputs { unlinked, refuses_leases: true, ..DatabaseInputs::default() }
+}
+
 pub(super) fn restored() -> DatabaseInputs {
     let step =
         RestoreStep { hint: "run `waxwing database migrate`".into(), ..RestoreStep::default() };

@@ -128,6 +128,11 @@ fn all() -> Vec<DetectedProblem> {
         found(|inputs| inputs.node.allow_plaintext = true),
         found(|inputs| inputs.node.version = "1.2.4".to_owned()),
         found(|inputs| inputs.me.rules = Some(7)),
+        found(|inputs| {
+            (inputs.me.apps, inputs.node.app_file) = (Some(1), Some("shop.toml".to_owned()));
+            let members = Arc::make_mut(&mut inputs.members);
+            members.by_name.values_mut().for_each(|member| member.apps = Some(2));
+        }),
         found(|inputs| inputs.reload_faults = read_apps(Path::new(""), None).unwrap_err()),
         found(|inputs| inputs.control.format = 2),
         found(|inputs| set_state(inputs, "a", MemberState::Joining)),
@@ -139,6 +144,9 @@ fn all() -> Vec<DetectedProblem> {
         found(|inputs| inputs.database = Some(database::restored())),
         found(|inputs| inputs.database = Some(database::unsafe_watch("no_primary_key"))),
         found(|inputs| inputs.database = Some(database::with_ages(60.0, 600.0))),
+        found(|inputs| inputs.database = Some(database::overlap(vec!["old".to_owned()]))),
+        found(|inputs| inputs.database = Some(database::overlap(Vec::new()))),
+        found(|inputs| (inputs.auth.issuers, inputs.control.durable) = (1, false)),
         certificate(13),
         certificate(-1),
         with_auth(AuthReport::default()),

@@ -1,0 +1,194 @@
+-- What the instances of a cluster share. An instance is a set of linked nodes. A platform runs two
+-- of them during a deployment. Nodes are of one instance if they have a tag in common.
+--
+-- Invariants:
+--
+-- - A row leaves the outbox only together with a copy for each other instance in `nodes`.
+-- - The `epoch` of a node changes if it may have missed messages. The node receives no further row
+--   until it has reported a gap.
+-- - All current rows of `grantors` are of one instance.
+
+CREATE TABLE IF NOT EXISTS waxwing.nodes (
+  id text PRIMARY KEY,
+  tags text[] NOT NULL,
+  since timestamptz NOT NULL DEFAULT clock_timestamp(),
+  until timestamptz NOT NULL,
+  epoch uuid NOT NULL DEFAULT gen_random_uuid(),
+  -- The highest revision of `removals` that the node has applied.
+  applied bigint NOT NULL
+) WITH (fillfactor = 20);
+
+-- Published rows that another instance has yet to publish. `reader` is its oldest node.
+CREATE TABLE IF NOT EXISTS waxwing.relayed (
+  reader text,
+  place bigint GENERATED ALWAYS AS IDENTITY,
+  LIKE waxwing.outbox,
+  PRIMARY KEY (reader, place)
+);
+
+-- The nodes that may grant leases. No holder relies on one of their leases after `until`.
+CREATE TABLE IF NOT EXISTS waxwing.grantors (
+  id text PRIMARY KEY,
+  tags text[] NOT NULL,
+  until timestamptz NOT NULL,
+  next_token bigint NOT NULL
+) WITH (fillfactor = 20);
+
+-- `target` is a JSON array of namespace, user and topic, which may be too long for an index.
+CREATE TABLE IF NOT EXISTS waxwing.removals (
+  hash bytea PRIMARY KEY,
+  target text NOT NULL,
+  before_s bigint NOT NULL,
+  until_s bigint NOT NULL,
+  revision bigint NOT NULL UNIQUE,
+  UNIQUE (until_s, revision)
+);
+
+-- A node without tags is still looking for its instance.
+CREATE OR REPLACE FUNCTION waxwing._are_unlinked(one text[], other text[])
+RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
+  SELECT one <> '{}' AND other <> '{}' AND NOT one && other
+$$;
+
+CREATE OR REPLACE FUNCTION waxwing._unlinked(me text)
+RETURNS SETOF waxwing.nodes LANGUAGE sql STABLE AS $$
+  SELECT other.* FROM waxwing.nodes own, waxwing.nodes other
+  WHERE own.id = me AND waxwing._are_unlinked(own.tags, other.tags)
+$$;
+
+-- Deletes the silent nodes. A linked one receives its messages over links, so it can stay longer.
+CREATE OR REPLACE FUNCTION waxwing._forget_nodes(my_tags text[])
+RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  gone waxwing.nodes;
+BEGIN
+  FOR gone IN DELETE FROM waxwing.nodes WHERE until < now() - interval '1 day'
+    OR until < now() AND waxwing._are_unlinked(tags, my_tags) RETURNING *
+  LOOP
+    UPDATE waxwing.nodes SET epoch = DEFAULT
+    WHERE since < gone.until AND waxwing._are_unlinked(tags, gone.tags)
+      OR tags && gone.tags AND EXISTS (SELECT FROM waxwing.relayed WHERE reader = gone.id);
+    DELETE FROM waxwing.relayed WHERE reader NOT IN (SELECT id FROM waxwing.nodes);
+  END LOOP;
+END $$;
+
+-- Lets `me` grant leases that end before `ends`, unless another instance has this right. Returns
+-- the lowest fencing token that `me` may give, or NULL.
+CREATE OR REPLACE FUNCTION waxwing._request_leases(
+  me text, my_tags text[], ends timestamptz, my_token bigint
+) RETURNS bigint LANGUAGE plpgsql AS $$
+BEGIN
+  IF EXISTS (
+    SELECT FROM waxwing.grantors
+    WHERE id <> me AND until > now() AND waxwing._are_unlinked(tags, my_tags)
+  ) THEN
+    RETURN NULL;
+  END IF;
+  DELETE FROM waxwing.grantors WHERE until < now() AND next_token <= my_token;
+  INSERT INTO waxwing.grantors AS g VALUES (me, my_tags, ends, my_token) ON CONFLICT (id)
+  DO UPDATE SET tags = my_tags, until = ends, next_token = greatest(g.next_token, my_token);
+  RETURN (SELECT coalesce(max(next_token), 0) FROM waxwing.grantors
+    WHERE waxwing._are_unlinked(tags, my_tags));
+END $$;
+
+-- Lists `me` for `alive` seconds. `ttl` is the longest TTL of its leases, in seconds.
+CREATE OR REPLACE FUNCTION waxwing._heartbeat(
+  me text, my_tags text[], alive float8, my_applied bigint, ttl float8, my_token bigint,
+  OUT my_epoch text, OUT others text[], OUT has_relayed boolean, OUT lowest_token bigint,
+  OUT has_removals boolean
+) LANGUAGE plpgsql AS $$
+DECLARE
+  ends timestamptz := now() + alive * interval '1 s';
+BEGIN
+  PERFORM pg_advisory_xact_lock(7401);
+  -- The database may have been down, so the nodes that were alive with `me` get time to return.
+  WITH waited AS (
+    UPDATE waxwing.nodes n SET until = ends FROM waxwing.nodes own
+    WHERE own.id = me AND own.until < now() AND n.until BETWEEN own.until - interval '2 s' AND ends
+    RETURNING n.id)
+  UPDATE waxwing.grantors SET until = greatest(until, ends) WHERE id IN (TABLE waited)
+    AND tags && (SELECT tags FROM waxwing.grantors WHERE tags <> '{}' ORDER BY until DESC LIMIT 1);
+  INSERT INTO waxwing.nodes (id, tags, until, applied) VALUES (me, my_tags, ends, my_applied)
+  ON CONFLICT (id) DO UPDATE SET tags = my_tags, until = ends, applied = my_applied;
+  PERFORM waxwing._forget_nodes(my_tags);
+  my_epoch := (SELECT epoch FROM waxwing.nodes WHERE id = me);
+  others := array(SELECT DISTINCT split_part(id, '/', 1) FROM waxwing._unlinked(me) ORDER BY 1);
+  has_relayed := EXISTS (SELECT FROM waxwing.relayed WHERE reader = me);
+  lowest_token := waxwing._request_leases(me, my_tags, ends + ttl * interval '1 s', my_token);
+  has_removals := (SELECT coalesce(max(revision), 0) > my_applied FROM waxwing.removals);
+END $$;
+
+-- Deletes the rows that `me` has published, and copies those of the outbox for other instances.
+CREATE OR REPLACE FUNCTION waxwing._relay(me text, published bigint[])
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  DELETE FROM waxwing.relayed
+  WHERE reader = me AND place = ANY (array(SELECT -p FROM unnest(published) p WHERE p < 0));
+  IF EXISTS (SELECT FROM waxwing._unlinked(me)) THEN
+    -- A later dispatcher publishes the rows again. Late copies would follow newer messages.
+    PERFORM FROM waxwing.meta WHERE one AND dispatcher = me FOR SHARE;
+    IF NOT FOUND THEN
+      RETURN;
+    END IF;
+    INSERT INTO waxwing.relayed
+      (reader, id, namespace, topic, event, payload, old, columns, keys, too_large, size, at)
+    SELECT n.id, o.* FROM waxwing._unlinked(me) n, waxwing.outbox o
+    WHERE o.id = ANY (published)
+      AND NOT EXISTS (SELECT FROM waxwing.nodes WHERE tags && n.tags AND since < n.since)
+    ORDER BY o.id;
+  ELSIF NOT EXISTS (SELECT FROM waxwing.nodes WHERE id = me) THEN
+    RETURN;
+  END IF;
+  PERFORM waxwing._next_messages(NULL, published);
+END $$;
+
+-- Like `_next_messages`, but the relayed rows come first. Their ids are negative.
+CREATE OR REPLACE FUNCTION waxwing._next_batch(
+  me text, my_epoch text, dispatches boolean, published bigint[]
+) RETURNS SETOF waxwing.outbox LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+  -- Read first, so that the previous dispatcher has made all its copies.
+  leads boolean := dispatches AND waxwing._leads(me);
+  my_tags text[];
+BEGIN
+  IF published <> '{}' THEN
+    PERFORM waxwing._relay(me, published);
+  END IF;
+  SELECT tags INTO my_tags FROM waxwing.nodes WHERE id = me AND epoch::text = my_epoch;
+  IF NOT FOUND THEN
+    RETURN;
+  END IF;
+  RETURN QUERY
+  SELECT -place, namespace, topic, event, payload, old, columns, keys, too_large, size, at FROM (
+    SELECT *, sum(size) OVER (ORDER BY place) - size AS before
+    FROM (SELECT * FROM waxwing.relayed WHERE reader = me ORDER BY place LIMIT 1000) f
+  ) r WHERE before < 4194304 ORDER BY place;
+  IF NOT FOUND AND leads AND NOT EXISTS (
+    SELECT FROM waxwing.nodes n JOIN waxwing.relayed ON reader = n.id
+    WHERE tags && my_tags AND until > now()
+  ) THEN
+    RETURN QUERY SELECT * FROM waxwing._next_messages(me, '{}');
+  END IF;
+END $$;
+
+-- Returns a revision that includes these removals. The lock makes revisions commit in their order,
+-- and the clock keeps them rising after a restore.
+CREATE OR REPLACE FUNCTION waxwing._store_removals(
+  targets text[], befores bigint[], untils bigint[]
+) RETURNS bigint LANGUAGE plpgsql AS $$
+DECLARE
+  latest bigint;
+BEGIN
+  PERFORM pg_advisory_xact_lock(7402);
+  SELECT greatest(max(revision), extract(epoch FROM clock_timestamp()) * 1e6) INTO latest
+  FROM waxwing.removals;
+  DELETE FROM waxwing.removals WHERE until_s < extract(epoch FROM now())::bigint - 3600;
+  INSERT INTO waxwing.removals AS r
+  SELECT sha256(convert_to(t, 'UTF8')), t, max(b), max(u), latest + row_number() OVER ()
+  FROM unnest(targets, befores, untils) given (t, b, u) GROUP BY t
+  ON CONFLICT (hash) DO UPDATE SET before_s = greatest(r.before_s, excluded.before_s),
+    until_s = greatest(r.until_s, excluded.until_s), revision = excluded.revision
+  WHERE excluded.before_s > r.before_s OR excluded.until_s > r.until_s;
+  RETURN (SELECT coalesce(max(revision), 0) FROM waxwing.removals);
+END $$;
