@@ -6,7 +6,7 @@ export default defineConfig(
   { ignores: ['dist'] },
   eslint.configs.recommended,
   {
-    files: ['src/**/*.ts', 'live-script/*.ts'],
+    files: ['src/**/*.ts', 'live-script/*.ts', 'renew-script/*.ts'],
     extends: [tseslint.configs.recommendedTypeChecked],
     languageOptions: { parserOptions: { projectService: true } },
   },

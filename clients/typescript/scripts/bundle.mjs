@@ -1,5 +1,5 @@
-// Builds the files that nodes serve as /v1/waxwing.js and /v1/live.js, each with the packages that
-// it contains, and their licences. The files are committed, so that cargo needs no Node.js.
+// Builds the files that nodes serve to pages, each with the packages that it contains, and their
+// licences. The files are committed, so that cargo needs no Node.js.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,6 +9,7 @@ import { build } from 'esbuild';
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 export const FILE = join(ROOT, '../../crates/web/src/waxwing.js');
 export const LIVE_FILE = join(ROOT, '../../crates/web/src/live.js');
+export const RENEW_FILE = join(ROOT, '../../crates/web/src/renew.js');
 
 /** The published file of LiveView contains a fork of morphdom, but not its licence. */
 const INSIDE = { phoenix_live_view: ['morphdom'] };
@@ -28,6 +29,14 @@ export const bundle = () =>
 export const bundleLive = () =>
   bundleOf('The script of Waxwing for live pages', {
     entryPoints: ['live-script/index.ts'],
+    format: 'iife',
+    minify: true,
+  });
+
+/** @returns {Promise<string>} */
+export const bundleRenew = () =>
+  bundleOf('The script of Waxwing for event streams', {
+    entryPoints: ['renew-script/index.ts'],
     format: 'iife',
     minify: true,
   });
@@ -64,6 +73,7 @@ function read(name, pattern) {
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   writeFileSync(FILE, await bundle());
+  writeFileSync(RENEW_FILE, await bundleRenew());
   const live = await bundleLive();
   writeFileSync(LIVE_FILE, live);
   writeFileSync(`${LIVE_FILE}.gz`, gzipSync(live, { level: 9 }));

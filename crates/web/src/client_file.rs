@@ -20,6 +20,8 @@ pub(super) enum ClientFile {
     Client,
     /// `/v1/live.js`: the script of live pages.
     Live,
+    /// `/v1/renew.js`: renews the tokens of event streams.
+    Renew,
 }
 
 struct Content {
@@ -39,6 +41,7 @@ static CLIENT: LazyLock<Content> =
     LazyLock::new(|| Content::new(include_bytes!("waxwing.js"), None));
 static LIVE: LazyLock<Content> =
     LazyLock::new(|| Content::new(include_bytes!("live.js"), Some(include_bytes!("live.js.gz"))));
+static RENEW: LazyLock<Content> = LazyLock::new(|| Content::new(include_bytes!("renew.js"), None));
 
 impl ClientFile {
     pub(super) fn respond(self, method: &Method, headers: &HeaderMap) -> Response {
@@ -50,6 +53,7 @@ impl ClientFile {
         let Content { plain, gzip, hash } = match self {
             Self::Client => &*CLIENT,
             Self::Live => &*LIVE,
+            Self::Renew => &*RENEW,
         };
         let mut common = HeaderMap::new();
         common.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));

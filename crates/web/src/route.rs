@@ -62,6 +62,9 @@ impl<'a> Route<'a> {
         if path.ends_with("/v1/live.js") {
             return Some(Self::ClientFile(ClientFile::Live));
         }
+        if path.ends_with("/v1/renew.js") {
+            return Some(Self::ClientFile(ClientFile::Renew));
+        }
         if path.ends_with(HISTORY) {
             return Some(Self::Topics(HISTORY));
         }
@@ -107,6 +110,7 @@ mod tests {
             ("/api/broadcasts", None),
             ("/live/v1/waxwing.js", Some(Route::ClientFile(ClientFile::Client))),
             ("/app/v1/live.js", Some(Route::ClientFile(ClientFile::Live))),
+            ("/app/v1/renew.js", Some(Route::ClientFile(ClientFile::Renew))),
             ("/healthz", Some(Route::Healthz)),
             ("/", Some(Route::Demo(""))),
             ("/status", None),

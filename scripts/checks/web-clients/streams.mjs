@@ -1,6 +1,7 @@
 // Follows topics with htmx, Turbo, Datastar and fetch-event-source from another origin, while each
-// node drains. The HTML is that of docs/browser-http.md.
+// node drains, and while tokens expire. The HTML is that of docs/browser-http.md.
 import assert from "node:assert/strict";
+import { createHmac } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
@@ -46,7 +47,7 @@ const LIBRARIES = [
   { name: "Datastar without options", ...DATASTAR, html: `<ul id="news" data-on-load="@get('STREAM')"></ul>` },
   {
     name: "fetch-event-source",
-    html: `<ul id="news"></ul><script type="module">
+    html: `<ul id="news" data-stream="STREAM"></ul><script type="module">
       import { fetchEventSource } from "/@microsoft/fetch-event-source/lib/esm/index.js";
       fetchEventSource("STREAM", { onmessage: ({ event, data }) => event || news.insertAdjacentHTML("beforeend", data) });
     </script>`,
@@ -56,17 +57,34 @@ const LIBRARIES = [
 /** @type {(at: number) => string} */
 const topicOf = at => `history:streams-${at}`;
 
+/** @type {(library: typeof LIBRARIES[0], node: {http: string}, topic: string, text: string) => Promise<void>} */
+async function publishFor({ event, payload = item }, node, topic, text) {
+  const request = { method: "POST", headers: event ? { "waxwing-event": event } : undefined, body: payload(text) };
+  const response = await fetch(`http://${node.http}/v1/topics/${topic}/publish?confirm=cluster`, request);
+  assert.equal(response.status, 200, await response.text());
+}
+
+/** @type {(sub: string) => string} A token that expires within 3 seconds. */
+function shortToken(sub) {
+  const iat = Math.floor(Date.now() / 1000);
+  const parts = [{ alg: "HS256" }, { iss: "development", aud: "waxwing", sub, iat, exp: iat + 3, subscribe: ["*"] }];
+  const text = parts.map(part => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+  return `${text}.${createHmac("sha256", "waxwing-development-secret-known-to-everybody").update(text).digest("base64url")}`;
+}
+
 /**
  * Serves the page of each library under its index, and the packages.
- * @param {(at: number) => string} streamOf
+ * @param {(at: number) => string | number} streamOf The address of the stream, or an error status.
  */
-async function servePages(streamOf) {
+async function servePages(streamOf, head = "") {
   const server = createServer(async (request, response) => {
     const path = new URL(request.url ?? "", "http://localhost").pathname.slice(1);
     if (/^\d+$/.test(path)) {
       const { html, scripts = "" } = LIBRARIES[Number(path)];
       response.setHeader("content-type", "text/html");
-      response.end(`<!doctype html>${html.replace("STREAM", streamOf(Number(path)))}${scripts}`);
+      const stream = streamOf(Number(path));
+      if (typeof stream === "number") response.writeHead(stream).end();
+      else response.end(`<!doctype html>${head}${html.replaceAll("STREAM", stream)}${scripts}`);
       return;
     }
     // The modules of fetch-event-source import each other without an extension.
@@ -92,11 +110,7 @@ export async function testStreams(tests, cluster, executablePath) {
     const published = [];
     const publish = async (/** @type {{http: string}} */ node, /** @type {string} */ text) => {
       published.push(text);
-      await Promise.all(LIBRARIES.map(async ({ event, payload = item }, at) => {
-        const request = { method: "POST", headers: event ? { "waxwing-event": event } : undefined, body: payload(text) };
-        const response = await fetch(`http://${node.http}/v1/topics/${topicOf(at)}/publish?confirm=cluster`, request);
-        assert.equal(response.status, 200, await response.text());
-      }));
+      await Promise.all(LIBRARIES.map((library, at) => publishFor(library, node, topicOf(at), text)));
     };
     const pages = await Promise.all(LIBRARIES.map(async ({ name }, at) => {
       // Each context has its own six connections.
@@ -127,8 +141,45 @@ export async function testStreams(tests, cluster, executablePath) {
       await showsAll(page);
       assert.ok(page.streams > 1, "the page has not reconnected");
     });
+    await testRenewal(tests, cluster, browser);
   } finally {
     server.close();
     await browser.close();
   }
+}
+
+/**
+ * @param {import("./check.mjs").Tests} tests
+ * @param {import("./cluster.mjs").Cluster} cluster
+ * @param {import("playwright-core").Browser} browser
+ */
+async function testRenewal(tests, { web, nodes: [node] }, browser) {
+  const backends = LIBRARIES.map((_, at) => ({ topic: `${topicOf(at)}-renewed`, user: `user-${at}`, status: 200, requests: 0 }));
+  const server = await servePages(at => {
+    const { topic, user, status } = backends[at];
+    backends[at].requests += 1;
+    return status === 200 ? `http://${web}/v1/events?topic=${topic}&since=10&access_token=${shortToken(user)}` : status;
+  }, snippet("Renew the token").replace("https://live.example.com", `http://${web}`));
+  await Promise.all(LIBRARIES.map((library, at) => tests.run(`${library.name}: a page outlives its tokens, until its user is out`, async () => {
+    const [backend, page] = [backends[at], await browser.newPage()];
+    const publish = (/** @type {string} */ text) => publishFor(library, node, backend.topic, text);
+    const items = () => page.locator("#news li").allTextContents();
+    const shows = (/** @type {string} */ text) => until(`the page shows "${text}"`, async () => (await items()).includes(text), 30);
+    await page.goto(`http://localhost:${server.address().port}/${at}`);
+    await publish("first");
+    await shows("first");
+    for (const text of ["second", "third"]) {
+      Object.assign(backend, { status: 502, requests: 0 });
+      await until("the page requests a token", () => backend.requests > 0, 30);
+      await publish(text);
+      backend.status = 200;
+      await shows(text);
+    }
+    // The backend refuses the user, or another user has logged in.
+    Object.assign(backend, at % 2 ? { status: 403 } : { user: "other" });
+    await page.waitForEvent("console", message => message.text().includes("a stream stops"));
+    await publish("secret");
+    assert.deepEqual(await items(), ["first", "second", "third"]);
+  })));
+  server.close();
 }

@@ -8,7 +8,7 @@ import { createServer as createSocketServer } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import { bundle, bundleLive, FILE, LIVE_FILE } from '../../scripts/bundle.mjs';
+import { bundle, bundleLive, bundleRenew, FILE, LIVE_FILE, RENEW_FILE } from '../../scripts/bundle.mjs';
 import { startCluster, until, unusedAddress } from '../nodes.mjs';
 import { launch, skip } from './chromium.mjs';
 import { publish, tokenOf } from './pages.mjs';
@@ -68,6 +68,11 @@ test('every page may read and cache the file', async () => {
     assert.deepEqual([next.status, headersOf(next)], [status, headersOf(first)], known);
   }
   assert.equal((await ask(cluster.web[0], { method: 'POST' })).status, 405);
+});
+
+test('committed renew script is built from the sources', async () => {
+  const isCurrent = readFileSync(RENEW_FILE, 'utf8') === await bundleRenew();
+  assert.ok(isCurrent, 'the file is stale; run `npm run bundle` in clients/typescript');
 });
 
 test('committed live script is built from the sources', async () => {
