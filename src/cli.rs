@@ -203,6 +203,12 @@ fn parse_and_complete(args: impl IntoIterator<Item = OsString>) -> Result<Cli, c
     {
         args.clear_timeout();
     }
+    // clap can't relate an option before the command to one after it.
+    let Globals { no_tls, cluster_secret_file, tls_ca, .. } = &cli.globals;
+    if *no_tls && (cluster_secret_file.is_none() || tls_ca.is_some()) {
+        let what = "--no-tls needs --cluster-secret-file, and excludes --tls-ca and WAXWING_TLS_CA; the setting of a node is --allow-plaintext";
+        return Err(command.error(ErrorKind::ArgumentConflict, what));
+    }
     match cli.command {
         Command::Start(_) | Command::CheckConfig(_) | Command::Reload(_) | Command::Config(_) => {
             if cli.globals.cluster_secret_file.is_some() {

@@ -41,6 +41,9 @@ pub struct Globals {
     /// File with the cluster secret, which gives the admin key and the authority for TLS.
     #[arg(long, global = true, value_name = "FILE")]
     pub cluster_secret_file: Option<PathBuf>,
+    /// Send the admin key of --cluster-secret-file without TLS, to a node that has none.
+    #[arg(long, global = true)]
+    pub no_tls: bool,
     /// File with the client's key or token. WAXWING_KEY can hold the key itself instead.
     #[arg(long, global = true, value_name = "FILE")]
     pub key_file: Option<PathBuf>,
@@ -110,6 +113,12 @@ impl Globals {
     /// Adds what the options leave open. `has_nodes` is false if `--node` has its default.
     pub(super) fn complete(&mut self, has_nodes: bool) {
         self.implied = implied::find(self, has_nodes);
+        // Only the user can choose this. After a failed handshake, any program may have the port.
+        if let Ok(implied) = &mut self.implied
+            && self.no_tls
+        {
+            implied.authorities.clear();
+        }
         if let Some(implied) = self.implied.as_ref().ok().filter(|it| !it.nodes.is_empty()) {
             self.node.clone_from(&implied.nodes);
         }

@@ -65,7 +65,7 @@ const KNOWN_ANSWERS: &[(&[&str], &str, &str)] = &[
     (
         &["InvalidContentType"],
         WRONG_PROTOCOL,
-        "if the node does not use TLS, remove --tls-ca, --cluster-secret-file and WAXWING_APP; also check the port: 7400 is for gRPC by default",
+        "if the node does not use TLS, add --no-tls to --cluster-secret-file, or remove --tls-ca and WAXWING_APP; also check the port: 7400 is for gRPC by default",
     ),
     // Errors of tonic and hyper after a connection to the HTTP port, the peer port, the Redis port,
     // or a port with TLS.
