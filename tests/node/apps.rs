@@ -1,8 +1,10 @@
 //! Tests of a node with an application's file: tenants, the keys of apps, and saved changes.
 
 mod namespaces;
+mod origins;
 
 use std::net::SocketAddr;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
 use cluster_tests::cli;
@@ -201,4 +203,19 @@ fn start_refuses_weak_secret_and_unset_variable() {
         assert!(refused.code != 0 && refused.stderr.contains(expected), "{}", refused.stderr);
     }
     assert!(!refused.stderr.contains("canary"));
+}
+
+#[tokio::test]
+async fn secret_opens_node_without_tls_on_request() {
+    let node = AppNode::start(FILE.as_bytes()).await;
+    let file = node.dir.path().join("secret");
+    std::fs::write(&file, SECRET).unwrap();
+    std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o600)).unwrap();
+    for command in [&["status"][..], &["publish", "room", "x"]] {
+        let run = |flags: &[&str]| node.run("unused", &[command, flags].concat());
+        let flags = ["--cluster-secret-file", file.to_str().unwrap(), "--no-tls"];
+        let _ = run(&flags).expect_code(0);
+        run(&flags[..2]).expect_error(1, "add --no-tls");
+        run(&flags[2..]).expect_error(64, "--cluster-secret-file");
+    }
 }

@@ -53,6 +53,7 @@ mod tests {
                 load: Load::default(),
                 control: None,
                 rules: None,
+                apps: None,
                 me: false,
                 since: Time::ZERO,
                 problem: None,

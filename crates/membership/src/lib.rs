@@ -139,11 +139,12 @@ impl MembershipHandle {
         }
     }
 
-    /// Sets the digest of the topic rules that this node applies.
-    pub fn set_rules(&self, rules: Option<u64>) {
+    /// Sets the digests of the topic rules and of the application's file that this node applies.
+    pub fn set_rules(&self, rules: Option<u64>, apps: Option<u64>) {
         let mut core = self.shared.core.lock();
-        if core.me.record.rules != rules {
+        if (core.me.record.rules, core.me.record.apps) != (rules, apps) {
             core.me.record.rules = rules;
+            core.me.record.apps = apps;
             self.shared.wake.notify_one();
         }
     }
@@ -164,6 +165,12 @@ impl MembershipHandle {
     pub fn confirmed_dead(&self, replica: &Replica) -> bool {
         let now = self.shared.clock.now();
         self.shared.core.lock().view.confirmed_dead(replica, now)
+    }
+
+    /// Whether the last known run of this node has announced its end, as after a drain. A node that
+    /// was forgotten after a silence may still run.
+    pub fn has_left(&self, name: &NodeName) -> bool {
+        self.shared.core.lock().view.has_left(name)
     }
 
     /// A number that rises when this node learns that the cluster has forgotten it. It rises before

@@ -20,6 +20,8 @@ pub struct Member {
     /// Digest of the topic rules that the member applies. `None` if it applies none, as without
     /// keys, and for an older version.
     pub rules: Option<u64>,
+    /// Digest of its application's file. `None` if it has none, or if its version announces none.
+    pub apps: Option<u64>,
     pub me: bool,
     /// When this node first saw this incarnation.
     pub since: Time,

@@ -107,6 +107,7 @@ mod tests {
                 load: Load::default(),
                 control: None,
                 rules: None,
+                apps: None,
             };
             let node = LocalNode {
                 replica: Replica { name: name(letter), incarnation: Incarnation(1) },

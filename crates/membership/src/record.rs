@@ -22,6 +22,7 @@ const LOAD: &str = "load";
 const CONTROL: &str = "control";
 const CONTROL_FORMAT: &str = "control_format";
 const RULES: &str = "rules";
+const APPS: &str = "apps";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct NodeRecord {
@@ -31,6 +32,7 @@ pub(super) struct NodeRecord {
     pub(super) load: Load,
     pub(super) control: Option<RaftMembership>,
     pub(super) rules: Option<u64>,
+    pub(super) apps: Option<u64>,
 }
 
 pub(super) fn is_valid(key: &str, value: &str) -> bool {
@@ -43,7 +45,7 @@ pub(super) fn is_valid(key: &str, value: &str) -> bool {
 }
 
 impl NodeRecord {
-    pub(super) fn to_keys(&self) -> [(&'static str, String); 10] {
+    pub(super) fn to_keys(&self) -> [(&'static str, String); 11] {
         let control_format = self.control.map(|control| control.format.to_string());
         [
             (GRPC, self.addresses.grpc.clone()),
@@ -55,6 +57,7 @@ impl NodeRecord {
             (CONTROL, self.control.as_ref().map(control_text).unwrap_or_default()),
             (CONTROL_FORMAT, control_format.unwrap_or_default()),
             (RULES, self.rules.map(|rules| format!("{rules:016x}")).unwrap_or_default()),
+            (APPS, self.apps.map(|apps| format!("{apps:016x}")).unwrap_or_default()),
             (STATUS, self.state.as_str().to_owned()),
         ]
     }
@@ -75,6 +78,7 @@ impl NodeRecord {
             load: get(LOAD).and_then(load).unwrap_or_default(),
             control: get(CONTROL).and_then(|text| control(text, get(CONTROL_FORMAT))),
             rules: get(RULES).and_then(|text| u64::from_str_radix(text, 16).ok()),
+            apps: get(APPS).and_then(|text| u64::from_str_radix(text, 16).ok()),
         })
     }
 }
@@ -158,6 +162,7 @@ mod tests {
                 format: 3,
             }),
             rules: Some(0xa1),
+            apps: Some(0xb2),
         }
     }
 

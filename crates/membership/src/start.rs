@@ -105,6 +105,7 @@ async fn prepare(
             load: Load::default(),
             control: None,
             rules: None,
+            apps: None,
         },
         since: now,
     };

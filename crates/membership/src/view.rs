@@ -8,7 +8,7 @@
 
 mod observation;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,6 +35,8 @@ pub(super) struct View {
     holders: BTreeMap<NodeName, NameHolder>,
     /// The highest forgotten incarnation of each name, and when it was forgotten.
     floors: BTreeMap<NodeName, (Incarnation, Time)>,
+    /// The names in `floors` whose incarnation has announced its end.
+    left: BTreeSet<NodeName>,
     last_tick: Time,
     awake: Awake,
     muted_until: Option<Time>,
@@ -55,6 +57,7 @@ impl View {
             observations: BTreeMap::new(),
             holders: BTreeMap::new(),
             floors: BTreeMap::new(),
+            left: BTreeSet::new(),
             last_tick: now,
             awake: Awake::ZERO,
             muted_until: None,
@@ -137,10 +140,12 @@ impl View {
             let oldest = self.floors.iter().min_by_key(|(_, (_, at))| *at);
             if let Some(oldest) = oldest.map(|(name, _)| name.clone()) {
                 self.floors.remove(&oldest);
+                self.left.remove(&oldest);
             }
         }
         let floor = self.floor(name).max(incarnation);
         self.floors.insert(name.clone(), (floor, now));
+        self.left.remove(name);
         self.holders.remove(name);
     }
 
@@ -312,6 +317,7 @@ impl View {
         let left = record.state == MemberState::Leaving && silent >= self.timing.leaving;
         if seen.departed || left {
             self.forget(name, key.incarnation, now);
+            self.left.insert(name.clone());
             return None;
         }
         let muted = self.muted(now);
@@ -369,6 +375,16 @@ impl View {
         let seen = self.observations.get(&replica.name).and_then(|seen| seen.get(&shown.key));
         shown.down_since.is_some()
             && seen.is_some_and(|seen| seen.early_death(self.awake(now)).is_some())
+    }
+
+    pub(crate) fn has_left(&self, name: &NodeName) -> bool {
+        match self.observations.get(name).and_then(BTreeMap::last_key_value) {
+            // A node that has started later learns of the end from gossip.
+            Some((key, seen)) if key.incarnation > self.floor(name) => {
+                seen.departed || seen.state() == Some(MemberState::Leaving)
+            }
+            _ => self.left.contains(name),
+        }
     }
 
     /// Returns the highest known incarnation of a name, and its live holder. `me` always holds its
@@ -547,6 +563,7 @@ pub(crate) fn member(replica: &Replica, record: &NodeRecord, since: Time) -> Mem
         load: record.load,
         control: record.control,
         rules: record.rules,
+        apps: record.apps,
         me: false,
         since,
         problem: None,

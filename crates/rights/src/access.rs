@@ -43,6 +43,8 @@ struct FilePolicy {
     keys: HashMap<Box<str>, KeyEntry>,
     derived: HashMap<Box<str>, DerivedKey>,
     origins: Vec<AllowedOrigin>,
+    own_origins: Vec<AllowedOrigin>,
+    apps_digest: Option<u64>,
     quotas: Quotas,
     issuers: Issuers,
     typos: Vec<String>,

@@ -7,10 +7,12 @@ mod jobs;
 mod variables;
 
 use std::collections::BTreeSet;
+use std::hash::Hasher as _;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Deserialize;
+use siphasher::sip::SipHasher24;
 use toml::Spanned;
 use waxwing_base::app::is_app_name;
 use waxwing_base::glob::matches;
@@ -44,7 +46,10 @@ const UNEXPANDED_URL: &str = "http://localhost/";
 
 /// The apps of a valid file, in its order. There is at least one.
 #[derive(Debug, Clone)]
-pub struct Apps(Vec<Arc<App>>);
+pub struct Apps {
+    apps: Vec<Arc<App>>,
+    pub(super) digest: u64,
+}
 
 #[derive(Debug)]
 pub struct App {
@@ -54,7 +59,10 @@ pub struct App {
     /// The namespace of calls and tokens that name none.
     pub default_namespace: Option<Namespace>,
     pub handler: Option<String>,
+    /// Its entries in the list that apps share.
     pub origins: Vec<AllowedOrigin>,
+    /// The only pages that may use its namespaces. `None` if the shared list applies.
+    pub own_origins: Option<Vec<AllowedOrigin>>,
     /// The numbers of the secrets that nodes accept, the highest first.
     pub numbers: Vec<u64>,
     /// The longest time for which a token may be valid.
@@ -80,6 +88,7 @@ struct RawApp {
     handler: Option<Spanned<String>>,
     #[serde(default)]
     origins: Vec<Spanned<String>>,
+    own_origins: Option<Spanned<Vec<Spanned<String>>>>,
     secrets: Option<Spanned<Vec<u64>>>,
     token_lifetime: Option<Spanned<String>>,
     sessions: Option<u64>,
@@ -141,11 +150,11 @@ impl Apps {
         file.app.into_iter().for_each(|raw| reader.add(raw));
         let Reader { apps, mut errors, .. } = reader;
         errors.sort_by_key(|(line, _)| *line);
-        if errors.is_empty() { Ok(Self(apps)) } else { Err(errors) }
+        if errors.is_empty() { Ok(Self { digest: digest(text, &apps), apps }) } else { Err(errors) }
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &Arc<App>> {
-        self.0.iter()
+        self.apps.iter()
     }
 }
 
@@ -171,12 +180,14 @@ impl Reader<'_> {
         let numbers = raw.secrets.as_ref().and_then(|it| self.check(it, numbers(it.get_ref())));
         let lifetime = raw.token_lifetime.as_ref();
         let lifetime = lifetime.and_then(|it| self.check(it, token_lifetime(it.get_ref())));
-        let (mut handler, mut origins) = (None, Vec::new());
+        let mut handler = None;
         if let Some(variables) = self.variables {
             let url = raw.handler.as_ref();
             handler = url.and_then(|it| self.check(it, handler_url(it.get_ref(), variables)));
-            let each = raw.origins.iter();
-            origins.extend(each.filter_map(|it| self.check(it, origin(it.get_ref(), variables))));
+        }
+        if let Some(own) = raw.own_origins.as_ref().filter(|_| !raw.origins.is_empty()) {
+            let what = "the app has origins and own_origins; keep one of the two";
+            self.errors.push((self.lines.at(&own.span()), what.to_owned()));
         }
         let url = raw.handler.as_ref().map(|_| handler.as_deref().unwrap_or(UNEXPANDED_URL));
         let quota = Quota { rules: self.rules(&raw, url), ..self.limits(&raw) };
@@ -185,7 +196,8 @@ impl Reader<'_> {
             namespaces: namespaces.into_inner(),
             default_namespace: None,
             handler,
-            origins,
+            origins: self.origins(&raw.origins),
+            own_origins: raw.own_origins.map(|own| self.origins(own.get_ref())),
             numbers: numbers.unwrap_or_else(|| vec![1]),
             token_lifetime: lifetime.unwrap_or(TOKEN_LIFETIME),
             queues: Vec::new(),
@@ -198,6 +210,11 @@ impl Reader<'_> {
         raw.queue.into_iter().for_each(|queue| self.add_queue(&mut app, queue));
         raw.cron.into_iter().for_each(|cron| self.add_cron(&mut app, cron));
         self.apps.push(Arc::new(app));
+    }
+
+    fn origins(&mut self, listed: &[Spanned<String>]) -> Vec<AllowedOrigin> {
+        let Some(variables) = self.variables else { return Vec::new() };
+        listed.iter().filter_map(|it| self.check(it, origin(it.get_ref(), variables))).collect()
     }
 
     fn check_name(&self, name: &str) -> Result<(), String> {
@@ -266,6 +283,21 @@ impl Reader<'_> {
         let all = TopicRules::new(rules).map_err(|what| format!("the app {what}"));
         self.check(raw.rule.last()?, all).map(Arc::new)
     }
+}
+
+/// Identifies the values of a valid file and its expanded origins, without comments and layout.
+/// Nodes of different versions compare the result, so it does not depend on the fields of `App`.
+fn digest(text: &str, apps: &[Arc<App>]) -> u64 {
+    let mut values: serde_json::Value = toml::from_str(text).unwrap_or_default();
+    values.sort_all_objects();
+    let mut hash = SipHasher24::new();
+    hash.write(values.to_string().as_bytes());
+    for app in apps {
+        for origin in app.origins.iter().chain(app.own_origins.iter().flatten()) {
+            hash.write(format!(" {origin}").as_bytes());
+        }
+    }
+    hash.finish()
 }
 
 /// Checks a rule, and gives it the app's handler if it needs one.

@@ -42,6 +42,7 @@ fn member(called: &str, state: MemberState) -> Member {
         load: Load { sessions: 5, presences: 0 },
         control: None,
         rules: None,
+        apps: None,
         me: called == "a",
         since: Time::from_millis(40_000),
         problem: None,

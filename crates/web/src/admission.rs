@@ -13,7 +13,9 @@ use super::client::ClientStart;
 use super::identity::{Credential, Identity, parameter};
 use super::limits::AddressPermit;
 use super::listener::Peer;
+use super::origin::{is_of_app, origin_of};
 use super::refusal::Refusal;
+use super::route::Route;
 use super::session::{ClientLabel, TAB_PARAMETER, Tab};
 use super::{FRONT, WebInner};
 
@@ -35,7 +37,10 @@ pub(super) fn admit(
     let query = parts.uri.query();
     let credential = Credential::of_request(&parts.headers, query);
     let named = shared.named_namespace(parts)?;
-    let identity = shared.identify(credential.as_ref(), named.clone())?;
+    let is_app = Route::of(parts.uri.path()) == Some(Route::WebSocket)
+        && is_of_app(&parts.headers, peer.is_encrypted);
+    let origin = origin_of(&parts.headers).filter(|_| !is_app).map(Box::<str>::from);
+    let identity = shared.identify(credential.as_ref(), named.clone(), origin.as_deref())?;
     let (address, label) = label_of(shared, peer, &parts.headers);
     let permit = match &identity {
         Identity::Known(auth) => shared.take_connection_of(auth, address, &label),
@@ -45,8 +50,17 @@ pub(super) fn admit(
     let wants_details = parameter(query.unwrap_or_default(), DETAILS_PARAMETER).is_some();
     let is_live =
         parts.uri.path().rsplit_once('/').is_some_and(|(it, _)| it.ends_with(LIVE_SOCKET));
-    let start =
-        ClientStart { identity, credential, named, channels, tab, label, wants_details, is_live };
+    let start = ClientStart {
+        identity,
+        credential,
+        named,
+        origin,
+        channels,
+        tab,
+        label,
+        wants_details,
+        is_live,
+    };
     Ok((start, permit))
 }
 

@@ -79,6 +79,7 @@ pub(super) struct ClientStart {
     pub(super) identity: Identity,
     pub(super) credential: Option<Credential>,
     pub(super) named: Option<Namespace>,
+    pub(super) origin: Option<Box<str>>,
     pub(super) channels: Channels,
     pub(super) tab: Tab,
     pub(super) label: ClientLabel,
@@ -103,6 +104,8 @@ pub(super) struct Client {
     credential: Option<Credential>,
     /// The namespace that the client named when it connected.
     named: Option<Namespace>,
+    /// `None` if the client is no web page.
+    origin: Option<Box<str>>,
     channels: Channels,
     tab: Tab,
     label: ClientLabel,
@@ -197,6 +200,7 @@ impl Client {
             identity,
             credential,
             named,
+            origin,
             channels,
             tab,
             label,
@@ -209,6 +213,7 @@ impl Client {
             identity,
             credential,
             named,
+            origin,
             channels,
             tab,
             label,

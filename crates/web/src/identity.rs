@@ -14,6 +14,7 @@ use waxwing_broker::{AuthContext, BrokerError, bearer};
 use waxwing_front::headers;
 use waxwing_rights::AuthError;
 
+use super::origin::origin_of;
 use super::refusal::Refusal;
 use super::{FRONT, WebInner};
 
@@ -122,7 +123,9 @@ impl WebInner {
 
     pub(super) fn authenticate_request(&self, parts: &Parts) -> Result<AuthContext, Refusal> {
         let credential = Credential::of_request(&parts.headers, parts.uri.query());
-        Ok(self.authenticate(credential.as_ref(), self.named_namespace(parts)?)?)
+        let auth = self.authenticate(credential.as_ref(), self.named_namespace(parts)?)?;
+        self.check_app_origin(origin_of(&parts.headers), &auth)?;
+        Ok(auth)
     }
 
     /// Authenticates a client. Without a credential, this fails only if the node requires one.
@@ -144,12 +147,14 @@ impl WebInner {
         &self,
         credential: Option<&Credential>,
         named: Option<Namespace>,
+        origin: Option<&str>,
     ) -> Result<Identity, BrokerError> {
         if credential.is_none() && self.deps.authenticator.requires_auth() {
             return Ok(Identity::Unknown);
         }
         let credential = credential.map(|credential| &*credential.0);
         match self.deps.authenticator.identify(FRONT, credential, named) {
+            Ok(auth) if self.check_app_origin(origin, &auth).is_err() => Ok(Identity::Unknown),
             Ok(auth) => Ok(Identity::Known(auth)),
             Err(BrokerError::Auth(AuthError::Expired)) => Ok(Identity::Expired),
             Err(BrokerError::Auth(_) | BrokerError::OtherNamespace) => Ok(Identity::Unknown),

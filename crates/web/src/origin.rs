@@ -7,21 +7,29 @@
 //!
 //! A proxy in front of the node may use cookies. So only listed pages may send theirs, and pages of
 //! this machine if the node requires no keys.
+//!
+//! Only a credential shows which app a page uses. So `check_origin` admits the pages of all apps,
+//! and `check_app_origin` follows each authentication.
 
 use std::borrow::Cow;
 use std::net::IpAddr;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
+use waxwing_broker::AuthContext;
 use waxwing_config::web::{AllowedOrigin, host_and_port, is_loopback_host, is_loopback_origin};
 use waxwing_runtime::log;
 
 use super::WebInner;
+use super::refusal::Refusal;
 
 /// Time in seconds for which a browser may remember an answer.
 const MAX_AGE_S: &str = "86400";
 /// A page may send every header but this one, which the node believes if a load balancer sends it.
 const FORWARDED_FOR: &str = "x-forwarded-for";
+
+pub(super) const OTHER_ORIGIN: &str = "the app does not allow this page; add the page's origin to \
+                                       own_origins or origins of the app in the application's file";
 
 /// Why a page may not connect.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,7 +52,9 @@ impl WebInner {
         }
         // On a development node, any page can create a valid token, because the secret is public.
         let requires_keys = self.is_protected();
-        if requires_keys && is_app() {
+        if requires_keys
+            && (is_app() || origin_of(headers).is_some_and(|it| self.is_own_origin(it)))
+        {
             return Ok(());
         }
         check(headers, &self.origins(), requires_keys).inspect_err(|refused| {
@@ -54,12 +64,41 @@ impl WebInner {
         })
     }
 
+    /// Checks that a page which has passed `check_origin` may use the namespace of its credential.
+    pub(super) fn check_app_origin(
+        &self,
+        origin: Option<&str>,
+        auth: &AuthContext,
+    ) -> Result<(), Refusal> {
+        let Some(origin) = origin.filter(|_| self.is_protected()) else { return Ok(()) };
+        let Some(policy) = self.deps.authenticator.policy() else { return Ok(()) };
+        let is_in = |list: &[AllowedOrigin]| list.iter().any(|allowed| allowed.includes(origin));
+        let namespace = auth.namespace();
+        let own = policy.app_of(namespace.as_str()).and_then(|app| app.own_origins.as_deref());
+        let is_shared = || {
+            let shared = self.origins();
+            shared.is_empty() || is_in(&shared)
+        };
+        if own.map_or_else(is_shared, is_in) {
+            return Ok(());
+        }
+        if self.origin_log.allows(self.deps.clock.now()) {
+            log::warn!(?origin, %namespace, "refused a web page: {OTHER_ORIGIN}");
+        }
+        Err(Refusal::new(StatusCode::FORBIDDEN, "other_origin", OTHER_ORIGIN))
+    }
+
+    fn is_own_origin(&self, origin: &str) -> bool {
+        self.is_protected()
+            && self.deps.authenticator.policy().is_some_and(|policy| policy.has_own_origin(origin))
+    }
+
     /// Whether the node requires keys and is no development node.
     fn is_protected(&self) -> bool {
         self.deps.broker.authenticator().requires_auth() && !self.deps.config.development
     }
 
-    /// The origins of the settings and of all apps. An app's file also serves production, so it
+    /// The shared origins, of settings and apps. An app's file also serves production, so it
     /// opens no development node to other machines' pages.
     fn origins(&self) -> Cow<'_, [AllowedOrigin]> {
         let listed = &self.deps.config.origins[..];
@@ -77,6 +116,7 @@ impl WebInner {
         let headers = response.headers_mut();
         let is_known = origin.to_str().is_ok_and(|origin| {
             self.origins().iter().any(|allowed| allowed.includes(origin))
+                || self.is_own_origin(origin)
                 || !self.is_protected() && is_loopback_origin(origin)
         });
         // htmx 2 requests each stream with credentials.
@@ -87,6 +127,11 @@ impl WebInner {
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
         headers.append(header::VARY, HeaderValue::from_static("origin"));
     }
+}
+
+/// The origin of a request. One that is not text matches no list.
+pub(super) fn origin_of(headers: &HeaderMap) -> Option<&str> {
+    headers.get(header::ORIGIN).map(|origin| origin.to_str().unwrap_or_default())
 }
 
 /// Whether the origin of a WebSocket is the address that it connects to, as React Native sends it.

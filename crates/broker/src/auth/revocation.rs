@@ -95,7 +95,7 @@ impl Broker {
             (!auth.is_still_granted_by(access)).then_some(DisconnectReason::Revoked)
         });
         // Other nodes wait for this before they report that a change of the rules is applied.
-        shared.membership.set_rules(access.quotas().rules_digest());
+        shared.membership.set_rules(access.quotas().rules_digest(), access.apps_digest());
         Some(ended)
     }
 }

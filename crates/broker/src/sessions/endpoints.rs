@@ -74,6 +74,7 @@ mod tests {
                 load: Load::default(),
                 control: None,
                 rules: None,
+                apps: None,
                 me: *me,
                 since: Time::ZERO,
                 problem: None,

@@ -146,6 +146,7 @@ mod tests {
             load: Load::default(),
             control,
             rules: None,
+            apps: None,
             me: name == "a",
             since: Time::ZERO,
             problem: None,

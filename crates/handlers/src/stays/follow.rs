@@ -122,6 +122,7 @@ mod tests {
                 load: Load::default(),
                 control: None,
                 rules: None,
+                apps: None,
                 me: number == me,
                 since: Time::ZERO,
                 problem: None,

@@ -173,6 +173,7 @@ pub(super) fn member(name: &NodeName, incarnation: u64, address: SocketAddr, me:
         load: Load::default(),
         control: None,
         rules: None,
+        apps: None,
         me,
         since: Time::ZERO,
         problem: None,

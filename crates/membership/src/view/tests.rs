@@ -29,6 +29,7 @@ fn record(state: MemberState) -> NodeRecord {
         load: Load::default(),
         control: None,
         rules: None,
+        apps: None,
     }
 }
 
@@ -274,6 +275,22 @@ fn leaving_member_is_removed_without_going_down() {
     cluster.entry("b", 1, 2).live = true;
     cluster.pass(5_000).expect("");
     cluster.lives("b", 2, 2).pass(100).expect("b@2 ready");
+}
+
+#[test]
+fn only_an_announced_end_counts_as_left() {
+    let has_left = |cluster: &TestCluster, name| cluster.view.has_left(&replica(name, 1).name);
+    let mut cluster = TestCluster::new();
+    cluster.lives("b", 1, 2).pass(1_000).set_state("b", 1, 2, MemberState::Leaving);
+    cluster.pass(100).dies("b", 1, 2).pass(1_000).expect("");
+    assert!(has_left(&cluster, "b"));
+    cluster.lives("b", 2, 2).pass(1_000).expect("b@2 ready");
+    assert!(!has_left(&cluster, "b"));
+    cluster.dies("b", 2, 2).pass(63_000).expect("");
+    assert!(!has_left(&cluster, "b"), "a silent node may still run");
+    assert!(!has_left(&cluster, "c"));
+    cluster.known("c", 1, 3, MemberState::Leaving).pass(100);
+    assert!(has_left(&cluster, "c"));
 }
 
 #[test]

@@ -208,6 +208,7 @@ mod tests {
             let seen = Observation {
                 copy: *copy,
                 rules: None,
+                apps: None,
                 sees_expected: true,
                 has_tried_to_connect: *second > 0,
                 expects_others,

@@ -117,6 +117,7 @@ impl TestCluster {
                 load: Load::default(),
                 control: None,
                 rules: None,
+                apps: None,
                 me: called == me,
                 since: Time::ZERO,
                 problem: None,

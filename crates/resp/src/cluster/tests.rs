@@ -17,6 +17,7 @@ fn members(rows: &[(&str, MemberState, &str)]) -> Members {
             load: Load::default(),
             control: None,
             rules: None,
+            apps: None,
             me: index == 0,
             since: Time::ZERO,
             problem: None,

@@ -84,7 +84,9 @@ impl AccessPolicy {
             let rules = app.quota.rules.as_ref().map(|rules| Arc::new(rules.signed_with(&keys)));
             file.quotas.add_app(app, Quota { rules, ..app.quota.clone() })?;
             file.origins.extend(app.origins.iter().cloned());
+            file.own_origins.extend(app.own_origins.iter().flatten().cloned());
         }
+        file.apps_digest = Some(apps.digest);
         if let Some(id) = file.derived.keys().find(|id| file.keys.contains_key(*id)) {
             return Err(format!("the access file has a key with the id {id}; delete that key"));
         }
@@ -118,7 +120,17 @@ impl AccessPolicy {
         self.file.issuers.has_file_issuer(namespace.as_str())
     }
 
-    /// The origins of all apps.
+    /// The same on nodes with the same application's file. `None` without one.
+    pub fn apps_digest(&self) -> Option<u64> {
+        self.file.apps_digest
+    }
+
+    /// Whether any app has this page in its `own_origins`.
+    pub fn has_own_origin(&self, origin: &str) -> bool {
+        self.file.own_origins.iter().any(|own| own.includes(origin))
+    }
+
+    /// The origins that apps share.
     pub fn origins(&self) -> &[AllowedOrigin] {
         &self.file.origins
     }

@@ -225,3 +225,29 @@ fn rule_with_state_uses_the_handler_of_its_app() {
     let errors = parse(format!("[[app]]\nname = \"a\"\n{rule}")).unwrap_err();
     assert!(errors[0].1.contains("the app has no handler"), "{errors:?}");
 }
+
+#[test]
+fn digest_follows_values_and_ignores_layout() {
+    let digest = |text: &str| policy(text, &["a"]).apps_digest();
+    let reordered =
+        FILE.replace("sessions = 7", "").replace("handler =", "sessions=7 # few\r\nhandler =");
+    assert_eq!(digest(&reordered), digest(FILE));
+    for line in ["secrets = [1, 2]", "sessions = 1", "own_origins = []"] {
+        assert_ne!(digest(&format!("{FILE}{line}")), digest(FILE), "{line}");
+    }
+    let moved = Apps::parse(FILE, Some(&|_| Some("https://new.example.com".to_owned())));
+    assert_ne!(Some(moved.unwrap().digest), digest(FILE));
+}
+
+#[test]
+fn mistakes_in_own_origins_name_their_line() {
+    for (lines, expected) in [
+        ("own_origins = [\"a.example\"]\norigins = [\"b.example\"]", "keep one of the two"),
+        ("own_origins = [\"a b\"]", "an origin must look like"),
+        ("own_origins = [\"${UNSET}\"]", "UNSET is not set"),
+    ] {
+        let text = format!("[[app]]\nname = \"a\"\n{lines}");
+        let errors = Apps::parse(&text, Some(&variable)).unwrap_err();
+        assert!(matches!(&errors[..], [(3, what)] if what.contains(expected)), "{errors:?}");
+    }
+}

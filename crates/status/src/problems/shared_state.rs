@@ -1,4 +1,5 @@
-//! Problems with what all members should have: the Raft state, and the topic rules.
+//! Problems with what all members should have: the Raft state, the topic rules, and the
+//! application's file.
 
 use waxwing_membership::MemberState;
 
@@ -25,6 +26,9 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         let name = peer.name.as_str();
         // A node that waits for the rules reports that itself.
         let know_rules = inputs.auth.missing_rules.is_none() && peer.state != MemberState::Joining;
+        let me = &inputs.node.name;
+        let compare_file =
+            |file| format!("compare {file} and its variables on nodes {me} and {name}");
         if peer.control.map_or(1, |control| control.format) < inputs.control.format {
             let message = format!(
                 "{name} runs an earlier version, which can't read the Raft state; it misses changes of namespaces, keys and leases"
@@ -33,14 +37,18 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
             all.push(problem(codes::CONTROL_OLD_MEMBER, name, message, hint));
         } else if peer.rules != inputs.me.rules && know_rules {
             let message = format!("{name} applies other topic rules than this node");
-            let me = &inputs.node.name;
             let hint = match &inputs.node.app_file {
-                Some(file) => format!("compare {file} and its variables on nodes {me} and {name}"),
+                Some(file) => compare_file(file),
                 None => format!(
                     "compare the [[namespace]] entries in the access files of {me} and {name}, and whether both require keys"
                 ),
             };
             all.push(problem(codes::TOPIC_RULES_DIFFER, name, message, hint));
+        } else if let Some(file) = &inputs.node.app_file
+            && peer.apps.zip(inputs.me.apps).is_some_and(|(other, own)| other != own)
+        {
+            let message = format!("{name} applies another {file} than this node");
+            all.push(problem(codes::APP_FILES_DIFFER, name, message, compare_file(file)));
         }
     }
 }

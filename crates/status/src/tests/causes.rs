@@ -55,22 +55,29 @@ fn missing_or_rejected_keys_are_reported() {
 #[test]
 fn members_with_other_state_are_reported() {
     let mut inputs = healthy();
-    let set_rules = |inputs: &mut StatusInputs, rules| {
+    let set_rules = |inputs: &mut StatusInputs, rules, apps| {
         let mut members = Members::clone(&inputs.members);
-        members.by_name.get_mut(&name("b")).unwrap().rules = rules;
+        let member = members.by_name.get_mut(&name("b")).unwrap();
+        (member.rules, member.apps) = (rules, apps);
         inputs.members = Arc::new(members);
     };
-    set_rules(&mut inputs, Some(7));
+    inputs.node.app_file = Some("waxwing.app.toml".to_owned());
+    inputs.me.apps = Some(1);
     let mut log = ProblemLog::default();
     let mut seen = |inputs: &StatusInputs| {
         let rows = log.observe(problems::find(inputs), inputs.now);
         rows.into_iter().map(|row| row.code).collect::<Vec<_>>()
     };
-    assert_eq!(seen(&inputs), [""; 0], "a change needs a moment to reach all nodes");
-    inputs.now = inputs.now + Duration::from_secs(10);
-    assert_eq!(seen(&inputs), ["topic_rules_differ"]);
-    set_rules(&mut inputs, None);
-    assert_eq!(seen(&inputs), [""; 0]);
+    for (rules, apps, expected) in [
+        (Some(7), Some(2), &["topic_rules_differ"][..]),
+        (None, Some(2), &["app_files_differ"]),
+        (None, Some(1), &[]),
+        // Version 0.2.0 announces no file.
+        (None, None, &[]),
+    ] {
+        set_rules(&mut inputs, rules, apps);
+        assert_eq!(seen(&inputs), expected);
+    }
     // These members announce no format, as those of version 0.1.0.
     inputs.control.format = 2;
     assert_eq!(seen(&inputs), ["control_old_member"; 2]);

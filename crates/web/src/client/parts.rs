@@ -25,6 +25,7 @@ use waxwing_live::{Claim, Join, Page, PageEvent, Part, PartEnd, PartError, failu
 use super::{Client, Done};
 use crate::identity::{Credential, Identity};
 use crate::limits::UNKNOWN_BYTES_MAX;
+use crate::origin::OTHER_ORIGIN;
 use crate::phoenix::{ChannelName, ClientMessage, ClientPayload, Status, error, reply};
 use crate::presence::own_presence;
 use crate::refusal::Refusal;
@@ -168,6 +169,8 @@ impl Client {
             BrokerError::Auth(why) if why.is_removal() => BrokerError::Removed,
             other => other,
         })?;
+        let allowed = self.shared.check_app_origin(self.origin.as_deref(), &auth);
+        allowed.map_err(|_| PartError::Token(OTHER_ORIGIN))?;
         let fits = |other: &PartChannel| {
             let users = other.auth.subject().zip(auth.subject());
             other.auth.namespace() == auth.namespace() && users.is_none_or(|(a, b)| a == b)

@@ -98,7 +98,7 @@ impl Client {
         &self,
         credential: Option<&Credential>,
     ) -> Result<AuthContext, Refusal> {
-        self.shared.authenticate(credential, self.named.clone()).map_err(|error| {
+        let auth = self.shared.authenticate(credential, self.named.clone()).map_err(|error| {
             let is_project_key = matches!(error, BrokerError::Auth(_))
                 && credential.is_some_and(Credential::is_of_supabase_project);
             let refusal = Refusal::from(error);
@@ -107,6 +107,8 @@ impl Client {
             } else {
                 refusal
             }
-        })
+        })?;
+        self.shared.check_app_origin(self.origin.as_deref(), &auth)?;
+        Ok(auth)
     }
 }

@@ -209,3 +209,20 @@ async fn cut_off_node_is_listed_and_applies_removal_later() {
     assert_eq!(closed["reason"], "rights_changed");
     assert_eq!([nodes.status(2, &ann).await, nodes.status(2, &bob).await], [403, 200]);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn drained_node_is_not_listed() {
+    let nodes = Nodes::new([true; 3]).await;
+    let _ = nodes.cli(2, &["drain", "--grace", "1s", "--wait"]).await.expect_code(0);
+    until("c has left", async || {
+        let members = nodes.cli(0, &["members", "-o", "json"]).await.expect_code(0);
+        !members.stdout.contains(r#""c""#)
+    })
+    .await;
+    let answer = eventually("a and b have a leader", async || {
+        let answer = nodes.remove(0, "default", "ann").await;
+        if answer.contains("unconfirmed") { Ok(answer) } else { Err(answer) }
+    })
+    .await;
+    assert!(answer.contains(r#"{"unconfirmed":[]}"#), "{answer}");
+}

@@ -121,6 +121,7 @@ fn member(letter: char, address: &str, me: bool) -> Member {
         load: Load::default(),
         control: None,
         rules: None,
+        apps: None,
         me,
         since: Time::ZERO,
         problem: None,
