@@ -7,12 +7,14 @@ FOLDER has the sources of the release, from `git archive`. The script checks:
 
 - The current clients have all public items of the released ones.
 - The released clients pass their own tests with the program WAXWING.
+- The clients of 0.2.0 refuse a WAXWING_APP with a public address.
 
 Needs `pip install griffe -e 'clients/python[dev]'`, npm and PostgreSQL.
 """
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 import sys
@@ -68,6 +70,31 @@ def typescript_breakages(released: Path) -> list[str]:
     return [f"{item} was removed" for item in sorted({*old.splitlines()} - {*new.splitlines()})]
 
 
+def public_address_breakages(released: Path) -> list[str]:
+    """Version 0.2.0 knows no public address, and must not take it for one without TLS."""
+    typescript = released / "clients/typescript"
+    if '"version": "0.2.0"' not in (typescript / "package.json").read_text():
+        return []
+    value = json.loads((ROOT / "testdata/app-variable.json").read_text())["public"]
+    path = str(released / "clients/python/src")
+    environment = {**os.environ, "WAXWING_APP": value, "PYTHONPATH": path}
+    # None of these programs connects.
+    script = "import('waxwing-client').then(({ http }) => http())"
+    commands = {
+        "Python": [sys.executable, "-c", "from waxwing_client.http import Http; Http()"],
+        "Node.js": ["node", "--eval", script],
+        "edge functions": ["node", "--conditions=workerd", "--eval", script],
+    }
+    breakages = []
+    for name, command in commands.items():
+        done = subprocess.run(
+            command, cwd=typescript, env=environment, capture_output=True, text=True, check=False
+        )
+        if "the part grpc" not in done.stderr:
+            breakages.append(f"the client for {name} accepts a public address: {done.stderr}")
+    return breakages
+
+
 def tests_pass(program: Path, released: Path) -> bool:
     python, typescript = released / "clients/python", released / "clients/typescript"
     racing = typescript / "test/node/client.test.mjs"
@@ -96,6 +123,7 @@ def main() -> int:
     install = ["npm", "ci", "--silent", "--no-audit", "--no-fund"]
     subprocess.run(install, cwd=released / "clients/typescript", check=True)
     breakages = python_breakages(released) + typescript_breakages(released)
+    breakages += public_address_breakages(released)
     have_passed = tests_pass(program, released)
     for breakage in breakages:
         print(f"incompatible: {breakage}", file=sys.stderr)

@@ -400,6 +400,15 @@ def check_derived(old: Path, new: Path) -> None:
                 run(program, *command.split(), "--node", node.grpc, "--cluster-secret-file", secret)
 
 
+def check_public_address(old: Path) -> None:
+    """Checks that OLD refuses a public address, or knows that it has TLS."""
+    value = json.loads((RELEASED.parent / "app-variable.json").read_text())["public"]
+    command, environment = [str(old), "app", "show", "--from-env"], {**ENVIRONMENT, "WAXWING_APP": value}
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+    if "the part grpc" not in done.stderr and "public:" not in done.stdout:
+        raise Failed(f"OLD misreads a public address: {done.stdout}{done.stderr}")
+
+
 def check_positions(old: Path, new: Path) -> None:
     """Checks that history and a position of OLD outlast the upgrade and the way back. Rules need keys."""
     with temporary_nodes(3) as nodes:
@@ -449,6 +458,7 @@ def main() -> int:
                 check_positions(options.old, options.new)
             if (options.release / "app").exists():
                 check_derived(options.old, options.new)
+                check_public_address(options.old)
         except Failed as failed:
             print(f"{'violation' if has_begun else 'inconclusive'}: {failed}", file=sys.stderr)
             return 1 if has_begun else 2

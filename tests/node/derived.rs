@@ -1,6 +1,8 @@
 //! Tests of nodes that derive their certificates from the cluster secret, and of the clients that
 //! need only this secret or `WAXWING_APP`.
 
+mod public_address;
+
 use std::cell::Cell;
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;

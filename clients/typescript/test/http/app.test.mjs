@@ -1,12 +1,13 @@
 // Tests `WAXWING_APP`: its forms, and nodes in production that have the application's file.
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { inspect } from 'node:util';
+import { inspect, promisify } from 'node:util';
 import { connect, expressHandler, http, refuse, Routes, token } from 'waxwing-client';
 import * as browser from 'waxwing-client/browser';
 import WebSocket from 'ws';
@@ -103,6 +104,33 @@ test('key goes to no unchecked address', async () => {
   await assert.rejects(connect('other.invalid:7400', { app: PLAIN }), /ca=none/);
   http('http://localhost:1', { app: PLAIN });
   http('http://other.invalid', { key: 'own' });
+});
+
+test('key of public address goes nowhere else', async () => {
+  // None of these calls connects.
+  const app = VECTORS.public;
+  http('https://LIVE.example.com/', { app });
+  for (const other of ['http://live.example.com:443', 'https://other.invalid', 'http://127.0.0.1:1']) {
+    assert.throws(() => http(other, { app }), /ca=public/);
+    http(other, { app, key: 'own' });
+  }
+  for (const args of [[{ app }], [{ app, key: 'own' }], ['127.0.0.1:1', { app }]]) {
+    await assert.rejects(connect(...args), /needs gRPC.*use http\(\)/);
+  }
+});
+
+test('public address needs an authority of the system', async (t) => {
+  const app = VECTORS.public.replace('live.example.com:443', new URL(cluster.http[0]).host);
+  await assert.rejects(http({ app }).publish('room:public', 'refused'), /not trusted/);
+  const folder = mkdtempSync(join(tmpdir(), 'waxwing-ca-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const env = { WAXWING_APP: app, NODE_EXTRA_CA_CERTS: join(folder, 'ca.pem') };
+  writeFileSync(env.NODE_EXTRA_CA_CERTS, findApp().ca);
+  for (const build of ['node', 'workerd']) {
+    const code = `import('waxwing-client').then(({ http }) => http().publish('room:public', '${build}'))`;
+    await promisify(execFile)(process.execPath, ['--conditions', build, '--eval', code], { env });
+  }
+  assert.deepEqual((await http().history('room:public')).messages.map(({ text }) => text), ['node', 'workerd']);
 });
 
 test('other authority is refused', async () => {
