@@ -7,6 +7,7 @@
 //! process holds the other end, so no node outlives this process.
 
 mod app;
+mod backend;
 mod balancer;
 mod buttons;
 mod cluster;
@@ -20,6 +21,7 @@ mod probe;
 mod process;
 mod table;
 
+use std::ffi::OsString;
 use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
@@ -42,6 +44,7 @@ use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor};
 
 use crate::cli::{Usage, output, signals};
 use app::AppFile;
+use backend::Backend;
 use balancer::Balancer;
 use buttons::Buttons;
 use cluster::{Cluster, Environment};
@@ -95,6 +98,10 @@ pub struct DevArgs {
     /// server of this machine on the first port + 5, with its data in .waxwing/
     #[arg(long, value_name = "URL")]
     database: Option<Option<String>>,
+    /// Your backend, which starts and ends with the nodes. It receives WAXWING_APP if there is an
+    /// application's file, and DATABASE_URL with --database
+    #[arg(last = true, value_name = "COMMAND")]
+    backend: Vec<OsString>,
 }
 
 fn handler(text: &str) -> Result<String, String> {
@@ -142,8 +149,19 @@ pub(super) async fn run(args: &DevArgs) -> anyhow::Result<()> {
     }
     let environment = Environment { dev_token: random_token()?, variables };
     let mut cluster = Cluster::start(plan, logs, environment, &supervisor, Clock::new())?;
-    let outcome =
-        Box::pin(serve(&mut cluster, app.as_mut(), database.as_mut(), pages, &supervisor)).await;
+    let outcome = Box::pin(async {
+        let of_nodes = app.as_ref().map(|app| app.backend_variable(cluster.plan()));
+        let of_database = database.as_ref().map(|it| ("DATABASE_URL", it.variable().1));
+        let mut backend = Backend::start(&args.backend, of_nodes.into_iter().chain(of_database))?;
+        let outcome = tokio::select! {
+            biased;
+            end = serve(&mut cluster, app.as_mut(), database.as_mut(), pages, &supervisor) => end,
+            end = backend.wait() => end,
+        };
+        backend.end().await;
+        outcome
+    })
+    .await;
     supervisor.shutdown().cancel();
     let failed = cluster.end().await;
     if let Some(database) = database {

@@ -158,7 +158,7 @@ impl AppFile {
         if let Some(assignment) = self.missing_assignment(plan) {
             let env_path = dotenv_beside(&self.path);
             messages.push(format!(
-                "{} has no {VARIABLE} that fits these nodes; give your backend this one:\n{assignment}",
+                "{} has no {VARIABLE} that fits these nodes; programs that you start yourself need this one:\n{assignment}",
                 env_path.display(),
             ));
         }
@@ -170,6 +170,11 @@ impl AppFile {
         let stored = self.stored();
         let fitting = self.app_variable(self.app(stored.as_ref()), plan);
         (stored.as_ref() != Some(&fitting)).then(|| format!("{VARIABLE}={}", fitting.expose()))
+    }
+
+    /// `WAXWING_APP` for these nodes.
+    pub(super) fn backend_variable(&self, plan: &Plan) -> (&'static str, OsString) {
+        (VARIABLE, self.app_variable(self.app(self.stored().as_ref()), plan).expose().into())
     }
 
     /// Signs these claims as the backend of the app would.

@@ -36,6 +36,7 @@ pub(in crate::cli) async fn run_in_place_of(settings: &[String]) -> anyhow::Resu
         app_file: None,
         no_app_file: true,
         database: None,
+        backend: Vec::new(),
     };
     super::run(&args).await
 }

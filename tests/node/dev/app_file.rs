@@ -4,10 +4,11 @@ use std::fs;
 
 use cluster_tests::cli;
 use cluster_tests::http::exchange;
+use nix::unistd::Pid;
 use waxwing_base::app::AppVariable;
 use waxwing_base::dotenv;
 
-use super::{Dev, call, demo_token};
+use super::{Dev, call, demo_token, wait_for_exit};
 
 const FILE: &str = "waxwing.app.toml";
 const APP: &str =
@@ -19,6 +20,30 @@ fn folder(app: &str) -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join(FILE), app).unwrap();
     folder
+}
+
+#[tokio::test]
+async fn backend_gets_the_ports_and_ends_with_dev() {
+    let folder = folder(APP);
+    let script = "echo backend $$ $WAXWING_APP; exec sleep 600";
+    let mut dev = Dev::start_in(folder.path(), &["--nodes", "1", "--", "sh", "-c", script]);
+    let printed = dev.printed("backend ").await;
+    let (pid, app) = printed.split_once(' ').unwrap();
+    let app = AppVariable::parse(app).unwrap();
+    assert_eq!(app.http, [dev.at(2).to_string()]);
+    assert_eq!(app.pages, [format!("http://{}", dev.at(4))]);
+    dev.quit().await;
+    wait_for_exit(Pid::from_raw(pid.parse().unwrap())).await;
+}
+
+#[tokio::test]
+async fn failed_backend_ends_dev() {
+    for (program, expected) in [("false", "the backend ended"), ("./missing", "start ./missing")] {
+        let folder = folder(APP);
+        let mut dev = Dev::start_in(folder.path(), &["--nodes", "1", "--", program]);
+        dev.expect_line(expected).await;
+        assert_eq!(dev.wait().await.code(), Some(1));
+    }
 }
 
 #[tokio::test]
