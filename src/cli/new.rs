@@ -1,4 +1,4 @@
-//! `waxwing new`: copies a starter into a new folder, and writes its `.env`.
+//! `waxwing new`: copies a starter into a new folder, with its `.env` and the client.
 //!
 //! Invariant: the command writes only into a folder that it has created, and removes that folder
 //! after an error.
@@ -8,6 +8,7 @@ mod starters;
 use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use std::{env, fs};
 
 use anyhow::Context as _;
@@ -52,10 +53,22 @@ pub(super) fn run(args: &NewArgs, globals: &Globals) -> anyhow::Result<()> {
         variables += &path_line("WAXWING_BIN", &program)?;
     }
     write(starter, Path::new(name), name, &variables)?;
-    let client = client.display();
-    let text =
-        format!("created {name}, with the client in {client}\n\nNext:\n  cd {name}\n  ./{DEV}");
-    print_notice(globals, &text);
+    let created = match add_client(Path::new(name), &client) {
+        Ok(()) => format!("created {name}, with the client from {}", client.display()),
+        Err(error) => format!(
+            "created {name}\nwarning: the project has no client yet, so run ./{DEV} before you \
+             commit or deploy: {error:#}"
+        ),
+    };
+    print_notice(globals, &format!("{created}\n\nNext:\n  cd {name}\n  ./{DEV}"));
+    Ok(())
+}
+
+/// Packs the client into the project, so that a clone installs. This needs Python or Node.js.
+fn add_client(folder: &Path, client: &Path) -> anyhow::Result<()> {
+    let mut dev = Command::new(folder.join(DEV));
+    let output = dev.arg("client").env("WAXWING_CLIENT", client).stdin(Stdio::null()).output()?;
+    anyhow::ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr).trim());
     Ok(())
 }
 
@@ -74,7 +87,7 @@ fn write(starter: &Starter, folder: &Path, name: &str, variables: &str) -> anyho
             fs::create_dir_all(parent).with_context(|| format!("create {}", parent.display()))?;
             let text = text.replace("waxwing_starter", &name.replace('-', "_"));
             let text = text.replace("waxwing-starter", &name.replace('_', "-"));
-            create(&path, &text, if *file == DEV { SCRIPT } else { PUBLIC })?;
+            create(&path, &text, if text.starts_with("#!") { SCRIPT } else { PUBLIC })?;
         }
         create(&folder.join(dotenv::FILE), variables, PRIVATE)?;
         complete_env(&folder.join(apps::FILE)).map(drop)

@@ -14,8 +14,9 @@ use crate::init::contents;
 
 const CHECKOUT: &str = env!("CARGO_MANIFEST_DIR");
 
+/// The command finds no programs, so it packs no client and needs no registry.
 fn new(folder: &Path, args: &[&str]) -> Output {
-    output(waxwing(&[&["new"], args].concat()).current_dir(folder))
+    output(waxwing(&[&["new"], args].concat()).env("PATH", folder).current_dir(folder))
 }
 
 fn variable(project: &Path, name: &str) -> Option<String> {
@@ -110,6 +111,12 @@ fn client_becomes_an_absolute_path() {
     let expected = fs::canonicalize(parent.path().join(wheel)).unwrap();
     let written = variable(&parent.path().join("shop"), "WAXWING_CLIENT");
     assert_eq!(written.as_deref(), expected.to_str());
+}
+
+#[test]
+fn project_without_its_client_gets_a_warning() {
+    let parent = tempfile::tempdir().unwrap();
+    new(parent.path(), &["django", "shop"]).expect_error(0, "run ./dev before you commit");
 }
 
 #[test]

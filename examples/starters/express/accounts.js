@@ -16,10 +16,10 @@ const hashOf = (password, salt) =>
   promisify(scrypt)(password.normalize('NFKC'), salt, 32, { N: 2 ** 14, r: 8, p: 5 });
 
 /** Finds the user of each request, and refuses forms from other sites. */
-accounts.use((req, res, next) => {
+accounts.use(async (req, res, next) => {
   req.session.csrf ??= randomUUID();
-  [req.user] = sql`
-    SELECT users.id, name FROM sessions JOIN users ON users.id = user
+  [req.user] = await sql`
+    SELECT users.id, name FROM sessions JOIN users ON users.id = owner
     WHERE sessions.id = ${req.session.id} AND expires > ${Date.now()}`;
   res.set({ 'cache-control': 'no-store', 'x-frame-options': 'DENY' });
   if (['GET', 'HEAD'].includes(req.method) || field(req, 'csrf') === req.session.csrf) next();
@@ -61,10 +61,11 @@ function showForm(req, res, isNew, error = '') {
     </div>`)));
 }
 
-function logIn(req, res, user) {
-  sql`DELETE FROM sessions WHERE id = ${req.session.id} OR expires < ${Date.now()}`;
+async function logIn(req, res, user) {
+  await sql`DELETE FROM sessions WHERE id = ${req.session.id} OR expires < ${Date.now()}`;
   req.session = { id: randomUUID(), csrf: randomUUID() };
-  sql`INSERT INTO sessions VALUES (${req.session.id}, ${user.id}, ${Date.now() + SESSION_MS})`;
+  const expires = Date.now() + SESSION_MS;
+  await sql`INSERT INTO sessions VALUES (${req.session.id}, ${user.id}, ${expires})`;
   res.redirect(nextOf(req));
 }
 
@@ -76,7 +77,7 @@ accounts.post('/signup', async (req, res) => {
   if (password.length < 8) return reject('Use a password with at least 8 characters.');
   const salt = randomUUID();
   const hash = (await hashOf(password, salt)).toString('hex');
-  const [user] = sql`
+  const [user] = await sql`
     INSERT INTO users (name, salt, hash) VALUES (${name}, ${salt}, ${hash})
     ON CONFLICT DO NOTHING RETURNING id`;
   return user ? logIn(req, res, user) : reject('This name is taken. Choose another one.');
@@ -84,16 +85,18 @@ accounts.post('/signup', async (req, res) => {
 
 accounts.get('/login', (req, res) => showForm(req, res, false));
 accounts.post('/login', async (req, res) => {
-  const [user] = sql`SELECT * FROM users WHERE name = ${field(req, 'username').trim()}`;
+  const name = field(req, 'username').trim();
+  const [user] = await sql`SELECT * FROM users WHERE lower(name) = lower(${name})`;
   const hash = await hashOf(field(req, 'password'), user?.salt ?? '');
-  if (user && timingSafeEqual(hash, Buffer.from(user.hash, 'hex'))) logIn(req, res, user);
+  if (user && timingSafeEqual(hash, Buffer.from(user.hash, 'hex'))) await logIn(req, res, user);
   else showForm(req, res, false, 'The name or the password is wrong.');
 });
 
 accounts.post('/logout', requireLogin, async (req, res) => {
-  sql`DELETE FROM sessions WHERE id = ${req.session.id}`;
+  await sql`DELETE FROM sessions WHERE id = ${req.session.id}`;
   const { user } = req;
   req.user = undefined;
   // Parts without a namespace are in 'default'. Add each further namespace that you use.
-  await disconnect(res, user, ['default', ...teamsOf(user.id).map(namespaceOf)], '/login');
+  const namespaces = ['default', ...(await teamsOf(user.id)).map(namespaceOf)];
+  await disconnect(res, user, namespaces, '/login');
 });

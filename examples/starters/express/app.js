@@ -4,6 +4,7 @@ import express from 'express';
 import { liveHandler } from 'waxwing-client';
 import { accounts, SESSION_MS } from './accounts.js';
 import { board, newCard } from './board.js';
+import { jobs } from './jobs.js';
 import { teams } from './teams.js';
 import { fail } from './views.js';
 
@@ -14,9 +15,10 @@ const secret = process.env.SECRET_KEY;
 
 export const app = express();
 // Behind a proxy with HTTPS, this makes the cookie secure.
-app.set('trust proxy', 'loopback, uniquelocal');
+app.set('trust proxy', 1);
+app.get('/healthz', (req, res) => res.send('ok'));
 // The nodes sign their calls, so this route needs no session. It comes before all body parsers.
-app.post('/waxwing', liveHandler(board, newCard));
+app.post('/waxwing', liveHandler(board, newCard, jobs));
 app.use(express.static(fileURLToPath(new URL('public', import.meta.url))));
 app.use(cookieSession({ name: 'waxwing_starter', secret, sameSite: 'lax', maxAge: SESSION_MS }));
 app.use(express.urlencoded(), accounts, teams);

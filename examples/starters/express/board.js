@@ -1,13 +1,27 @@
 // The live parts of a team's page. Each team has its own namespace, so all can use the same topic.
-import { html, live, refuse } from 'waxwing-client';
-import { isMember, sql } from './db.js';
+import { html, live, publish, refuse } from 'waxwing-client';
+import { namespaceOf, waxwing } from './accounts.js';
+import { isMember, sql, together } from './db.js';
 
 const STAGES = ['To do', 'Doing', 'Done'];
 const TITLE_MAX = 80;
 
 /** A page can stay open after its user has left the team, so each event that writes checks. */
-const forMembers = (run) => (event) =>
-  isMember(event.user, event.args.team) ? run(event) : refuse('forbidden', 'members only');
+const forMembers = (run) => async (event) =>
+  (await isMember(event.user, event.args.team)) ? run(event) : refuse('forbidden', 'members only');
+
+/** PostgreSQL refuses an id that is no integer. No card has the id 0. */
+const idOf = (text) => (/^\d{1,9}$/.test(text) ? Number(text) : 0);
+
+/** Runs a statement, and publishes the message that updates the team's open boards. */
+export function changeCards(team, statement) {
+  const options = { namespace: namespaceOf({ id: team }) };
+  return together(async (sql, tx) => {
+    await statement(sql);
+    if (tx) await publish(tx, 'board', 'changed', {}, options);
+    else await waxwing.publish('board', {}, options).catch(console.error);
+  });
+}
 
 function checkTitle(state, form) {
   state.title = (form.get('title') ?? '').slice(0, 1000);
@@ -30,13 +44,13 @@ export const newCard = live('new-card', {
       checkTitle(state, form);
       if (!state.title) state.error = '';
     },
-    add: forMembers(({ args, state, user, form, publish }) => {
+    add: forMembers(async ({ args, state, user, form }) => {
       checkTitle(state, form);
       if (state.error) return;
       const title = state.title.trim();
-      sql`INSERT INTO cards (team, author, title) VALUES (${args.team}, ${user}, ${title})`;
+      await changeCards(args.team, (sql) => sql`
+        INSERT INTO cards (team, author, title) VALUES (${args.team}, ${user}, ${title})`);
       state.title = '';
-      publish('board');
     }),
   },
   render: ({ state }) => html`
@@ -57,19 +71,19 @@ export const board = live('board', {
   topics: ['board'],
   track: 'board',
   events: {
-    move: forMembers(({ args, payload, publish }) => {
-      const [card, stage] = [Number(payload.card), Number(payload.stage)];
+    move: forMembers(async ({ args, payload }) => {
+      const [card, stage] = [idOf(payload.card), Number(payload.stage)];
       if (!STAGES[stage]) return refuse('invalid', 'no such column');
-      sql`UPDATE cards SET stage = ${stage} WHERE id = ${card} AND team = ${args.team}`;
-      publish('board');
+      await changeCards(args.team, (sql) => sql`
+        UPDATE cards SET stage = ${stage} WHERE id = ${card} AND team = ${args.team}`);
     }),
-    delete: forMembers(({ args, payload, publish }) => {
-      sql`DELETE FROM cards WHERE id = ${Number(payload.card)} AND team = ${args.team}`;
-      publish('board');
+    delete: forMembers(async ({ args, payload }) => {
+      await changeCards(args.team, (sql) => sql`
+        DELETE FROM cards WHERE id = ${idOf(payload.card)} AND team = ${args.team}`);
     }),
   },
-  render({ args, people }) {
-    const cards = sql`
+  async render({ args, people }) {
+    const cards = await sql`
       SELECT cards.*, name FROM cards JOIN users ON users.id = author
       WHERE team = ${args.team} ORDER BY cards.id DESC LIMIT 300`;
     return html`

@@ -1,37 +1,76 @@
-// The SQLite database and its tables.
+// The database and its tables: the PostgreSQL of DATABASE_URL, or else SQLite.
 import Database from 'libsql';
+import pg from 'pg';
 
-const db = new Database(process.env.DATABASE ?? 'db.sqlite3');
-db.exec(`
-  PRAGMA journal_mode = WAL;
-  PRAGMA busy_timeout = 5000;
-  PRAGMA foreign_keys = ON;
+const { DATABASE_URL, STATE_DIRECTORY = '.' } = process.env;
+const ID = DATABASE_URL ? 'SERIAL PRIMARY KEY' : 'INTEGER PRIMARY KEY AUTOINCREMENT';
+const TABLES = `
   CREATE TABLE IF NOT EXISTS users (
-    id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL UNIQUE COLLATE NOCASE,
-    salt TEXT NOT NULL, hash TEXT NOT NULL);
+    id ${ID}, name TEXT NOT NULL, salt TEXT NOT NULL, hash TEXT NOT NULL);
+  CREATE UNIQUE INDEX IF NOT EXISTS users_by_name ON users (lower(name));
   CREATE TABLE IF NOT EXISTS sessions (
-    id TEXT PRIMARY KEY, user INTEGER NOT NULL REFERENCES users, expires INTEGER NOT NULL);
-  CREATE TABLE IF NOT EXISTS teams (
-    id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL, invitation TEXT NOT NULL UNIQUE);
+    id TEXT PRIMARY KEY, owner INTEGER NOT NULL REFERENCES users, expires BIGINT NOT NULL);
+  CREATE TABLE IF NOT EXISTS teams (id ${ID}, name TEXT NOT NULL, invitation TEXT NOT NULL UNIQUE);
   CREATE TABLE IF NOT EXISTS members (
-    user INTEGER NOT NULL REFERENCES users, team INTEGER NOT NULL REFERENCES teams,
-    PRIMARY KEY (user, team));
+    member INTEGER NOT NULL REFERENCES users, team INTEGER NOT NULL REFERENCES teams,
+    PRIMARY KEY (member, team));
   CREATE TABLE IF NOT EXISTS cards (
-    id INTEGER PRIMARY KEY AUTOINCREMENT, team INTEGER NOT NULL REFERENCES teams,
-    author INTEGER NOT NULL REFERENCES users, title TEXT NOT NULL,
-    stage INTEGER NOT NULL DEFAULT 0);
-  CREATE INDEX IF NOT EXISTS cards_of_team ON cards (team);
-`);
+    id ${ID}, team INTEGER NOT NULL REFERENCES teams, author INTEGER NOT NULL REFERENCES users,
+    title TEXT NOT NULL, stage INTEGER NOT NULL DEFAULT 0);
+  CREATE INDEX IF NOT EXISTS cards_of_team ON cards (team);`;
 
-/** Runs a statement, and returns its rows. The values are parameters: sql`… WHERE id = ${id}`. */
-export function sql(strings, ...values) {
-  return db.prepare(strings.join('?')).all(values.map((value) => value ?? null));
+/**
+ * await sql`… WHERE id = ${id}` returns the rows of a statement. The values are parameters.
+ *
+ * await together((sql, tx) => …) commits a statement together with its jobs and messages, which
+ * need `tx`. SQLite can't store those, so it has no `tx`, and commits each statement at once.
+ */
+export const { sql, together } = DATABASE_URL ? await openPostgres() : openSqlite();
+
+async function openPostgres() {
+  // With this option, `sslmode` has the meaning that it has for psql.
+  const option = `${DATABASE_URL.includes('?') ? '&' : '?'}uselibpqcompat=true`;
+  const pool = new pg.Pool({ connectionString: DATABASE_URL + option, allowExitOnIdle: true });
+  // Without these listeners, a lost connection would end the process.
+  pool.on('connect', (client) => client.on('error', (error) => console.error(error.message)));
+  pool.on('error', () => {});
+  // Servers that start at the same time take turns.
+  await pool.query(`SELECT pg_advisory_xact_lock(hashtext('tables')); ${TABLES}`);
+
+  const storable = (it) => (typeof it === 'string' ? it.replaceAll('\0', '\uFFFD') : it);
+  const sqlOf = (client) => async (strings, ...values) => {
+    const text = strings.reduce((before, part, number) => `${before}$${number}${part}`);
+    return (await client.query(text, values.map(storable))).rows;
+  };
+  async function together(work) {
+    const tx = await pool.connect();
+    try {
+      await tx.query('BEGIN');
+      await work(sqlOf(tx), tx);
+      await tx.query('COMMIT');
+      tx.release();
+    } catch (error) {
+      tx.release(true); // Closing the connection rolls back.
+      throw error;
+    }
+  }
+  return { sql: sqlOf(pool), together };
+}
+
+function openSqlite() {
+  const db = new Database(process.env.DATABASE ?? `${STATE_DIRECTORY}/db.sqlite3`);
+  db.exec('PRAGMA journal_mode = WAL; PRAGMA busy_timeout = 5000; PRAGMA foreign_keys = ON');
+  db.exec(TABLES);
+  const sql = async (strings, ...values) =>
+    db.prepare(strings.join('?')).all(values.map((value) => value ?? null));
+  return { sql, together: (work) => work(sql) };
 }
 
 export function teamsOf(user) {
-  return sql`SELECT teams.* FROM teams JOIN members ON team = id WHERE user = ${user} ORDER BY id`;
+  return sql`
+    SELECT teams.* FROM teams JOIN members ON team = id WHERE member = ${user} ORDER BY id`;
 }
 
-export function isMember(user, team) {
-  return sql`SELECT 1 FROM members WHERE user = ${user} AND team = ${team}`.length > 0;
+export async function isMember(user, team) {
+  return (await sql`SELECT 1 FROM members WHERE member = ${user} AND team = ${team}`).length > 0;
 }

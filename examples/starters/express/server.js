@@ -5,6 +5,8 @@ const server = app.listen(Number(PORT), HOST, (error) => {
   if (error) throw new Error(`${error.message}. End the other program, or change APP_URL in .env.`);
   console.log(`waxwing-starter runs at ${APP_URL}`);
 });
+// The proxy must close an idle connection first, or a request can meet a closed one.
+server.keepAliveTimeout = 15 * 60 * 1000;
 // Open requests get 2 seconds to complete, so a deployment loses no event.
 process.once('SIGTERM', () => {
   server.close();

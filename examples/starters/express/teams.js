@@ -1,29 +1,30 @@
 // Teams, their invitation links, and the page with the board.
 import { randomUUID } from 'node:crypto';
 import { Router } from 'express';
-import { html } from 'waxwing-client';
+import { enqueue, html } from 'waxwing-client';
 import { disconnect, namespaceOf, requireLogin } from './accounts.js';
 import { board, newCard } from './board.js';
-import { sql, teamsOf } from './db.js';
+import { sql, teamsOf, together } from './db.js';
+import { welcome } from './jobs.js';
 import { fail, field, form, page, panel } from './views.js';
 
 export const teams = Router();
 
-function requireMember(req, res, next) {
-  req.team = teamsOf(req.user.id).find(({ id }) => String(id) === req.params.id);
+async function requireMember(req, res, next) {
+  req.team = (await teamsOf(req.user.id)).find(({ id }) => String(id) === req.params.id);
   if (req.team) next();
   else fail(res, 404, 'You are not in this team', 'Ask a member for the invitation link.');
 }
 
-function requireInvitation(req, res, next) {
-  [req.team] = sql`SELECT * FROM teams WHERE invitation = ${req.params.code}`;
+async function requireInvitation(req, res, next) {
+  [req.team] = await sql`SELECT * FROM teams WHERE invitation = ${req.params.code}`;
   if (req.team) next();
   else fail(res, 404, 'This invitation is not valid', 'Ask a member for the complete link.');
 }
 
-function showTeams(req, res, error = '') {
+async function showTeams(req, res, error = '') {
   const link = ({ id, name }) => html`<li><a href="/teams/${id}">${name}</a></li>`;
-  const links = teamsOf(req.user.id).map(link);
+  const links = (await teamsOf(req.user.id)).map(link);
   res.status(error ? 422 : 200).send(panel(req, 'Your teams', html`
     ${links.length === 0 && html`<p class="muted">Create a team, or open an invitation link.</p>`}
     <ul class="teams">${links}</ul>
@@ -36,18 +37,14 @@ function showTeams(req, res, error = '') {
       ${error && html`<p class="error" role="alert">${error}</p>`}`)}`));
 }
 
-function join(req, res, team) {
-  sql`INSERT OR IGNORE INTO members VALUES (${req.user.id}, ${team.id})`;
-  res.redirect(`/teams/${team.id}`);
-}
-
 teams.get('/', requireLogin, (req, res) => showTeams(req, res));
-teams.post('/', requireLogin, (req, res) => {
+teams.post('/', requireLogin, async (req, res) => {
   const name = field(req, 'team').trim();
   if (!/^\P{Cc}{1,60}$/u.test(name)) return showTeams(req, res, 'Use 1 to 60 characters.');
-  const [team] = sql`
+  const [team] = await sql`
     INSERT INTO teams (name, invitation) VALUES (${name}, ${randomUUID()}) RETURNING id`;
-  join(req, res, team);
+  await sql`INSERT INTO members VALUES (${req.user.id}, ${team.id})`;
+  res.redirect(`/teams/${team.id}`);
 });
 
 // This view decides who gets the tokens of the parts. Open pages request it again for new ones.
@@ -64,7 +61,7 @@ teams.get('/teams/:id', requireLogin, requireMember, async (req, res) => {
 });
 
 teams.post('/teams/:id/leave', requireLogin, requireMember, async (req, res) => {
-  sql`DELETE FROM members WHERE user = ${req.user.id} AND team = ${req.team.id}`;
+  await sql`DELETE FROM members WHERE member = ${req.user.id} AND team = ${req.team.id}`;
   await disconnect(res, req.user, [namespaceOf(req.team)], '/');
 });
 
@@ -73,6 +70,14 @@ teams.get('/invite/:code', requireLogin, requireInvitation, (req, res) => {
     <p>Members see and change the board of this team.</p>
     <button id="join-team">Join team</button>`)));
 });
-teams.post('/invite/:code', requireLogin, requireInvitation, (req, res) => {
-  join(req, res, req.team);
+teams.post('/invite/:code', requireLogin, requireInvitation, async (req, res) => {
+  const [user, team] = [req.user, req.team.id];
+  await together(async (sql, tx) => {
+    const [added] = await sql`
+      INSERT INTO members VALUES (${user.id}, ${team}) ON CONFLICT DO NOTHING RETURNING team`;
+    if (!added) return;
+    if (tx) await enqueue(tx, 'default', 'welcome', { team, user });
+    else await welcome({ team, user });
+  });
+  res.redirect(`/teams/${team}`);
 });

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // Creates each starter with `waxwing new` outside the checkout, starts it with `./dev`, and uses it in
 // Chromium. Only the ports and one more page differ from what a user gets. Then it runs the
-// starter's tests and linter.
+// starter's tests in a clone, and its linter.
 //
 //   scripts/checks/web-clients/starters.mjs WAXWING [django | express]
 //
@@ -18,6 +18,7 @@ import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
 import { HOST, PORTS_PER_NODE, freePorts, until } from "../nodes.mjs";
+import { addCard, enter, expectEnd, isLive, meet, seesOnline, shows } from "./board.mjs";
 import { Tests } from "./check.mjs";
 
 // The longest time from `waxwing new` to the board in two windows.
@@ -30,6 +31,8 @@ const LINTERS = {
   django: [["check"], ["format", "--check"]].map(verb => [...RUFF, ...verb, "."]),
   express: [[`${CLIENTS}/typescript/node_modules/.bin/eslint`, "--config", `${CLIENTS}/typescript/eslint.config.mjs`, "."]],
 };
+const TEST_CLONE = `git init -q; git add -A; git -c user.name=ann -c user.email=ann@example.com commit -qm first
+  git clone -q . "$PWD-clone"; "$PWD-clone/dev" test`;
 // The page /plain has a part without a namespace: a file, and the lines to add to it.
 const PLAIN_PAGE = {
   django: ["config/urls.py", `
@@ -92,45 +95,6 @@ async function run(command, cwd) {
   return started.output;
 }
 
-const shows = (page, selector, hasText) => page.locator(selector, { hasText }).waitFor();
-const isLive = page => page.waitForFunction(() => {
-  const parts = [...document.querySelectorAll("[data-phx-session]")];
-  return parts.length > 0 && parts.every(part => part.classList.contains("phx-connected"));
-});
-const seesOnline = (page, names) => until(`${names} are online`, async () => {
-  const listed = await page.locator("#online li").allTextContents();
-  return listed.length === names.length && names.every(name => listed.some(text => text.includes(name)));
-});
-
-// Submits an ordinary form, and waits for the next page.
-async function submit(page, action) {
-  await Promise.all([page.waitForEvent("load"), action()]);
-}
-
-async function enter(page, url, user) {
-  await page.goto(url);
-  await page.fill("[name=username]", user);
-  await page.fill("[name=password]", "seven green kettles");
-  await submit(page, () => page.press("[name=password]", "Enter"));
-  await shows(page, "#logout");
-}
-
-async function addCard(page, title) {
-  await page.fill("#new-card [name=title]", title);
-  await page.press("#new-card [name=title]", "Enter");
-}
-
-// Ends a user's access with a button in a second window. The first window must lose the board.
-async function expectEnd(page, board, button) {
-  const second = await page.context().newPage();
-  await second.goto(board);
-  await submit(second, () => second.click(button));
-  await page.locator("#new-card").waitFor({ state: "detached" });
-  await page.waitForLoadState();
-  assert.equal(await page.locator("[data-phx-session], .card").count(), 0);
-  await second.close();
-}
-
 // Returns the folder of the project.
 async function use(tests, browser, parent, kind) {
   const name = `my-${kind}_board`;
@@ -155,7 +119,7 @@ async function use(tests, browser, parent, kind) {
     const begin = performance.now();
     await run([resolve(program), "new", kind, name], parent);
     const variables = readFileSync(join(folder, ".env"), "utf8").replace("localhost:8000", `localhost:${port}`);
-    writeFileSync(join(folder, ".env"), variables.replace(/:(74\d\d)\b/g, (_, old) => `:${base + (old - 7400)}`));
+    writeFileSync(join(folder, ".env"), variables);
     appendFileSync(join(folder, PLAIN_PAGE[kind][0]), PLAIN_PAGE[kind][1]);
     dev = start(["./dev", "--base-port", `${base}`], folder);
     await until("the server answers", () => {
@@ -164,14 +128,7 @@ async function use(tests, browser, parent, kind) {
     }, 240);
     const started = (performance.now() - begin) / 1000;
 
-    await Promise.all([enter(ann, `${url}/signup`, "ann"), enter(bob, `${url}/signup`, "bob")]);
-    await ann.fill("[name=team]", "Birds");
-    await submit(ann, () => ann.click("#create-team"));
-    board = ann.url();
-    assert.match(board, /\/teams\/[^/]+\/?$/);
-    await bob.goto(await ann.locator("#invite").evaluate(link => link.href));
-    await submit(bob, () => bob.click("#join-team"));
-    await Promise.all([ann, bob].flatMap(page => [isLive(page), seesOnline(page, ["ann", "bob"])]));
+    board = await meet(url, ann, bob);
     seconds = (performance.now() - begin) / 1000;
     console.log(`${kind}: ${seconds.toFixed(1)} s from waxwing new to the board, ${started.toFixed(1)} s of them to install and start`);
   }, 300);
@@ -242,7 +199,7 @@ const folders = new Map();
 for (const kind of chosen.length ? chosen : Object.keys(LINTERS)) folders.set(kind, await use(tests, browser, parent, kind));
 await browser.close();
 await Promise.all([...folders].map(async ([kind, folder]) => {
-  await tests.run(`${kind}: its own tests`, () => run(["./dev", "test"], folder), 240);
+  await tests.run(`${kind}: the tests of a clone`, () => run(["sh", "-ec", TEST_CLONE], folder), 240);
   await tests.run(`${kind}: its linter`, () => Promise.all(LINTERS[kind].map(linter => run(linter, folder))));
 }));
 if (tests.failed) console.log(`starters: the projects are in ${parent}`);

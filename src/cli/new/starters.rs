@@ -32,9 +32,12 @@ macro_rules! embed {
 
 static DJANGO: Starter = Starter {
     files: embed!("django":
+        ".dockerignore",
         ".gitignore",
+        "Dockerfile",
         "README.md",
         "config/__init__.py",
+        "config/health.py",
         "config/settings.py",
         "config/urls.py",
         "config/wsgi.py",
@@ -42,8 +45,10 @@ static DJANGO: Starter = Starter {
         "manage.py",
         "requirements.txt",
         "ruff.toml",
+        "serve",
         "teams/__init__.py",
         "teams/forms.py",
+        "teams/jobs.py",
         "teams/live.py",
         "teams/migrations/0001_initial.py",
         "teams/migrations/__init__.py",
@@ -69,15 +74,19 @@ static DJANGO: Starter = Starter {
 
 static EXPRESS: Starter = Starter {
     files: embed!("express":
+        ".dockerignore",
         ".gitignore",
+        "Dockerfile",
         "README.md",
         "accounts.js",
         "app.js",
         "board.js",
         "db.js",
         "dev",
+        "jobs.js",
         "package.json",
         "public/style.css",
+        "serve",
         "server.js",
         "teams.js",
         "test/app.test.js",

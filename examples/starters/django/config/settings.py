@@ -4,6 +4,7 @@ import os
 from pathlib import Path
 from urllib.parse import urlsplit
 
+import dj_database_url
 from dotenv import load_dotenv
 
 BASE_DIR = Path(__file__).resolve().parent.parent
@@ -25,6 +26,7 @@ INSTALLED_APPS = [
     "teams",
 ]
 MIDDLEWARE = [
+    "config.health.middleware",
     "django.middleware.security.SecurityMiddleware",
     "django.contrib.sessions.middleware.SessionMiddleware",
     "django.middleware.common.CommonMiddleware",
@@ -43,10 +45,14 @@ TEMPLATES = [
 DATABASES = {
     "default": {
         "ENGINE": "django.db.backends.sqlite3",
-        "NAME": BASE_DIR / "db.sqlite3",
+        "NAME": Path(os.environ.get("STATE_DIRECTORY", BASE_DIR), "db.sqlite3"),
         "OPTIONS": {"transaction_mode": "IMMEDIATE", "init_command": "PRAGMA journal_mode=WAL"},
     }
 }
+if os.environ.get("DATABASE_URL"):
+    # The server for development has a new thread, and so a new connection, for each request.
+    seconds = 0 if DEBUG else 600
+    DATABASES["default"] = dj_database_url.config(conn_max_age=seconds, conn_health_checks=True)
 AUTH_PASSWORD_VALIDATORS = [
     {"NAME": "django.contrib.auth.password_validation.MinimumLengthValidator"},
     {"NAME": "django.contrib.auth.password_validation.CommonPasswordValidator"},
@@ -57,3 +63,13 @@ TIME_ZONE = "UTC"
 LOGIN_URL, LOGIN_REDIRECT_URL = "login", "home"
 ROOT_URLCONF, WSGI_APPLICATION = "config.urls", "config.wsgi.application"
 STATIC_URL, STATIC_ROOT = "static/", BASE_DIR / "static"
+
+if not DEBUG:
+    MIDDLEWARE.insert(2, "whitenoise.middleware.WhiteNoiseMiddleware")  # serves STATIC_ROOT
+    # By default, Django only sends errors by mail.
+    LOGGING = {
+        "version": 1,
+        "disable_existing_loggers": False,
+        "handlers": {"console": {"class": "logging.StreamHandler"}},
+        "root": {"handlers": ["console"]},
+    }

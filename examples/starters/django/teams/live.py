@@ -2,7 +2,8 @@
 
 from django.contrib.auth.models import User
 from django.core.exceptions import PermissionDenied
-from waxwing_client.django import FormData, Live, event, publish
+from django.db import transaction
+from waxwing_client.django import FormData, Live, event, publish_in_transaction
 
 from .forms import CardForm
 from .models import Card, Stage
@@ -40,9 +41,10 @@ class NewCard(TeamPart):
     def add(self, form: FormData) -> None:
         author, self.draft = self.member(), form
         if (card := self.form()).is_valid():
-            Card.objects.create(team_id=self.team, author=author, **card.cleaned_data)
+            with transaction.atomic():
+                Card.objects.create(team_id=self.team, author=author, **card.cleaned_data)
+                publish_in_transaction("board")
             self.draft = FormData()
-            publish("board")
 
 
 class Board(TeamPart):
@@ -60,11 +62,13 @@ class Board(TeamPart):
     @event
     def move(self, card: int, stage: Stage) -> None:
         self.member()
-        Card.objects.filter(team=self.team, id=card).update(stage=stage)
-        publish("board")
+        with transaction.atomic():
+            Card.objects.filter(team=self.team, id=card).update(stage=stage)
+            publish_in_transaction("board")
 
     @event
     def delete(self, card: int) -> None:
         self.member()
-        Card.objects.filter(team=self.team, id=card).delete()
-        publish("board")
+        with transaction.atomic():
+            Card.objects.filter(team=self.team, id=card).delete()
+            publish_in_transaction("board")

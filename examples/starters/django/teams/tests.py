@@ -11,6 +11,7 @@ from waxwing_client.django.testing import LivePage
 from waxwing_client.testing import Fake
 
 from .forms import SignupForm
+from .jobs import welcome
 from .models import Card, Stage, Team
 
 
@@ -35,6 +36,15 @@ class TeamTests(TestCase):
         self.assertRedirects(self.client.post(f"/signup?next={invitation}", bob), invitation)
         self.assertEqual(self.client.get(self.url).status_code, 404)
         self.assertRedirects(self.client.post(invitation), self.url)
+
+    def test_repeated_job_adds_one_card(self) -> None:
+        for _ in range(2):
+            welcome(team=self.team.pk, user=self.ann.pk)
+        self.assertEqual(Card.objects.get().title, "Say hello to ann")
+
+    def test_health_needs_no_login_or_known_host(self) -> None:
+        self.client.logout()
+        self.assertContains(self.client.get("/healthz", headers={"host": "10.0.0.7"}), "ok")
 
     def test_name_belongs_to_one_user(self) -> None:
         bob = {"username": "Bob", "password": "seven green kettles"}
@@ -65,7 +75,8 @@ class TeamTests(TestCase):
         own, foreign = (Card.objects.create(team=it, author=self.ann) for it in (self.team, other))
         for card in (own, foreign):
             self.board.send("move", card=card.pk, stage="2")
-        self.assertEqual([it.stage for it in Card.objects.all()], [Stage.DONE, Stage.TO_DO])
+        stages = [it.stage for it in Card.objects.order_by("id")]
+        self.assertEqual(stages, [Stage.DONE, Stage.TO_DO])
         for card in (own, foreign):
             self.board.send("delete", card=card.pk)
         self.assertEqual(list(Card.objects.all()), [foreign])

@@ -9,7 +9,7 @@ from django.contrib import auth
 from django.contrib.auth.decorators import login_not_required
 from django.contrib.auth.models import User
 from django.contrib.auth.views import LoginView
-from django.db import IntegrityError
+from django.db import IntegrityError, connection, transaction
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.urls import reverse
@@ -19,6 +19,7 @@ from waxwing_client import WaxwingError
 from waxwing_client.django import client
 
 from .forms import LoginForm, SignupForm, TeamForm
+from .jobs import welcome
 from .models import Team
 
 log = logging.getLogger(__name__)
@@ -79,9 +80,20 @@ def team(request: HttpRequest, id: int) -> HttpResponse:
 def join(request: HttpRequest, invitation: UUID) -> HttpResponse:
     team = get_object_or_404(Team, invitation=invitation)
     if request.method == "POST":
-        team.members.add(request.user)
+        add_member(team, request.user)
         return redirect(team)
     return render(request, "teams/join.html", {"team": team})
+
+
+@transaction.atomic
+def add_member(team: Team, user: User) -> None:
+    if team.members.contains(user):
+        return
+    team.members.add(user)
+    if connection.vendor == "postgresql":
+        welcome.enqueue(team=team.pk, user=user.pk)
+    else:  # SQLite can't store jobs.
+        welcome(team=team.pk, user=user.pk)
 
 
 @require_POST

@@ -6,6 +6,7 @@ import { after, mock, test } from 'node:test';
 Object.assign(process.env, {
   APP_URL: 'http://localhost:8000',
   DATABASE: ':memory:',
+  DATABASE_URL: '',
   SECRET_KEY: 'test',
   WAXWING_APP: `app=test,grpc=127.0.0.1:1,http=127.0.0.1:1,pages=http://127.0.0.1:1,ca=none,
     secret=${'A'.repeat(43)}`,
@@ -14,8 +15,10 @@ const { app } = await import('../app.js');
 const { waxwing } = await import('../accounts.js');
 const { board, newCard } = await import('../board.js');
 const { sql } = await import('../db.js');
+const { welcome } = await import('../jobs.js');
 
 const removals = mock.method(waxwing, 'remove', async () => []).mock;
+const messages = mock.method(waxwing, 'publish', async () => {}).mock;
 const server = app.listen(0, '127.0.0.1');
 await once(server, 'listening');
 after(() => server.close().closeAllConnections());
@@ -42,7 +45,7 @@ async function member(username) {
   const visit = await browser();
   await visit('/signup', { username, password: 'long enough' });
   const { path, text } = await visit('/', { team: `<i>${username}` });
-  const [{ user, team }] = sql`SELECT * FROM members ORDER BY team DESC LIMIT 1`;
+  const [{ member: user, team }] = await sql`SELECT * FROM members ORDER BY team DESC LIMIT 1`;
   return { visit, path, text, user, args: { team } };
 }
 
@@ -66,6 +69,20 @@ test('only invited users see a board', async () => {
   assert.deepEqual([status, path], [200, bob.path]);
 });
 
+test('repeated job adds one card', async () => {
+  const { user, args: { team } } = await member('ida');
+  const payload = { team, user: { id: user, name: 'ida' } };
+  await welcome(payload);
+  await welcome(payload);
+  const cards = await sql`SELECT title FROM cards WHERE team = ${team}`;
+  assert.deepEqual(cards, [{ title: 'Say hello to ida' }]);
+});
+
+test('health needs no login', async () => {
+  const visit = await browser();
+  assert.equal((await visit('/healthz')).text, 'ok');
+});
+
 test('form checks the title and adds a card', async () => {
   const { user, args } = await member('max');
   const form = await newCard.test(user, args);
@@ -76,15 +93,17 @@ test('form checks the title and adds a card', async () => {
   assert.deepEqual(form.state, { title: '', error: '' });
   await form.change('check', { title: 'a'.repeat(81) });
   assert.match(form.html, /at most 80/);
-  assert.equal((await form.submit('add', { title: ' ' })).effects, undefined);
-  assert.equal((await form.submit('add', { title: '<b>Milk' })).effects[0].topic, 'board');
+  messages.resetCalls();
+  for (const title of [' ', '<b>Milk']) await form.submit('add', { title });
+  const message = ['board', {}, { namespace: `team-${args.team}` }];
+  assert.deepEqual(messages.calls.map((call) => call.arguments), [message]);
   assert.match((await board.test(user, args)).html, /&lt;b&gt;Milk/);
 });
 
 test('members move and delete only their cards', async () => {
   const [kim, joe] = [await member('kim'), await member('joe')];
   await (await newCard.test(kim.user, kim.args)).submit('add', { title: 'Tea' });
-  const [{ id: card }] = sql`SELECT id FROM cards WHERE title = 'Tea'`;
+  const [{ id: card }] = await sql`SELECT id FROM cards WHERE title = 'Tea'`;
   const [own, other] = [await board.test(kim.user, kim.args), await board.test(joe.user, joe.args)];
   await own.send('move', { card, stage: '2' });
   await other.send('move', { card, stage: '0' });

@@ -1,0 +1,9 @@
+# The backend for production. README.md lists its variables.
+FROM python:3.13-slim
+WORKDIR /app
+COPY . .
+RUN ./serve install
+USER nobody
+ENV HOST=0.0.0.0 PORT=8000 PYTHONUNBUFFERED=1
+EXPOSE 8000
+CMD ["./serve"]

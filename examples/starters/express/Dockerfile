@@ -1,0 +1,9 @@
+# The backend for production. README.md lists its variables.
+FROM node:24-slim
+WORKDIR /app
+COPY . .
+RUN ./serve install
+USER nobody
+ENV HOST=0.0.0.0 PORT=8000
+EXPOSE 8000
+CMD ["./serve"]

@@ -1,0 +1,14 @@
+// Work in the background. The nodes call a job until it succeeds, so it may run twice.
+import { Routes } from 'waxwing-client';
+import { changeCards } from './board.js';
+
+/** Adds a card for a new member. */
+export function welcome({ team, user }) {
+  const title = `Say hello to ${user.name}`;
+  return changeCards(team, (sql) => sql`
+    INSERT INTO cards (team, author, title)
+    SELECT team, member, ${title} FROM members WHERE team = ${team} AND member = ${user.id}
+    AND NOT EXISTS (SELECT 1 FROM cards WHERE team = ${team} AND title = ${title})`);
+}
+
+export const jobs = new Routes().job('default', 'welcome', ({ payload }) => welcome(payload));
