@@ -1,9 +1,10 @@
 //! `waxwing init`: writes the application's file and `.env`, or the files for production.
 //!
-//! Invariant: no file is overwritten and no line is changed, so a second run adds only what is
-//! missing.
+//! Invariant: without `--update`, no file is overwritten and no line is changed, so a second run
+//! adds only what is missing.
 
 pub(super) mod files;
+mod flags;
 mod platforms;
 mod production;
 
@@ -28,8 +29,10 @@ use files::{PRIVATE, PUBLIC, append, create, fill, ignore, new_secret};
 const APP_URL: (&str, &str) = ("APP_URL", "http://localhost:8000");
 
 #[derive(Debug, clap::Args)]
-#[command(after_help = "It overwrites nothing. A second run adds only what is missing.\n\n\
+#[command(after_help = "A second run adds only what is missing, unless it has --update.\n\n\
     Examples:\n  waxwing init\n  \
+    waxwing init --for host --domain example.com --database \"$DATABASE_URL\"\n  \
+    waxwing init --for platform --domain live.example.com --set APP_URL=https://example.com\n  \
     waxwing init --for compose --domain live.example.com --set APP_URL=https://example.com\n  \
     waxwing init --for systemd --hosts a,b,c --domain live.example.com\n  \
     waxwing init --for kubernetes --domain live.example.com --image registry.example.com/waxwing")]
@@ -38,7 +41,7 @@ pub struct InitArgs {
     #[arg(long, value_parser = app_name)]
     name: Option<String>,
     #[command(flatten)]
-    production: production::ProductionArgs,
+    production: flags::ProductionArgs,
 }
 
 pub(super) fn run(args: &InitArgs, globals: &Globals) -> anyhow::Result<()> {

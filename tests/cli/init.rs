@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use cluster_tests::cli::{Output, output, waxwing};
 use waxwing_base::app::AppVariable;
@@ -14,6 +15,7 @@ const COMPOSE: &str = "init --for compose --domain live.example.com";
 const APP_FILE: &str = "waxwing.app.toml";
 const SECRET: &str = "waxwing-deploy/cluster.secret";
 const VARIABLES: &str = "waxwing-deploy/variables.env";
+const URL: &str = "postgres://shop:hunter2@db.example.com/shop";
 const NEW: &str = "0123456789abcdef0123456789abcdef\n";
 
 /// The folder of an application.
@@ -120,6 +122,7 @@ fn second_run_changes_nothing() {
     for line in [
         "init",
         COMPOSE,
+        "init --for platform --domain live.example.com",
         "init --for systemd --hosts a,10.0.0.2,fd00::3 --domain https://Live.example.com/",
         "init --for kubernetes --domain live.example.com --image example.com/waxwing:1",
     ] {
@@ -157,12 +160,21 @@ fn wrong_flags_write_nothing() {
         ("--for compose --domain a.example --image a\"b", "must look like"),
         ("--for compose --domain a.example --set A=$B", "'$'"),
         ("--for compose --domain a.example --dir ../up", "beside"),
-        ("--for systemd --domain a.example --hosts a,b,A", "three different"),
+        ("--for systemd --domain a.example --hosts a,b,A", "a host twice"),
+        ("--for systemd --domain a.example", "one host or more"),
+        ("--for host --domain a.example --nodes 3", "is for kubernetes"),
+        ("--for host --domain a.example --env ../up", "small letters"),
+        ("--for host --domain a.example --database mysql://a:hunter2@b", "must look like"),
+        ("--for host --domain a.example --database postgres://a:hunter2@b?sslmod=x", "sslmod"),
+        ("--for host --domain a.example --set A=postgres://a:hunter2@b", "with --database"),
+        ("--for platform --domain a.example --hosts a", "leave out --hosts"),
         ("--for systemd --domain a.example --hosts a,b,c;d", "a name or an IP address"),
         ("--for systemd --domain a.example --hosts=a,b,-v", "a name or an IP address"),
         ("--for kubernetes --domain a.example --hosts a", "leave out --hosts"),
     ] {
-        folder.run(&format!("init {flags}")).expect_error(64, expected);
+        let refused = folder.run(&format!("init {flags}"));
+        assert!(!refused.stderr.contains("hunter2"), "{refused:?}");
+        refused.expect_error(64, expected);
     }
     assert!(contents(&folder.path).is_empty());
 }
@@ -217,6 +229,107 @@ fn variables_of_production_are_required_and_plain() {
         folder.read("waxwing-deploy/applied/variables.env"),
         "APP_URL=https://example.com\n"
     );
+}
+
+#[test]
+fn unused_variable_is_named_without_its_value() {
+    let folder = Folder::deployed();
+    assert_eq!(folder.ok("app prepare").stderr, "");
+    for (line, expected) in [
+        (&*format!("WAXWING_DATABASE_URL={URL}"), "with --database URL"),
+        ("export MAIL_KEY = hunter2", "variables.env:2: nothing receives MAIL_KEY"),
+        ("WAXWING_LOG_LEVEL=debug", "settings of the nodes"),
+        (&format!("{URL}?sslmode=require"), "write NAME=value"),
+    ] {
+        folder.write(VARIABLES, format!("APP_URL=https://example.com\n{line}\n"));
+        for command in ["app prepare", COMPOSE] {
+            let text = folder.ok(command).stderr;
+            assert!(text.contains(expected) && !text.contains("hunter2"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn password_is_only_in_private_ignored_files() {
+    for platform in ["host --hosts a", "platform", "compose", "systemd --hosts a", "kubernetes"] {
+        let folder = Folder::named("shop");
+        let init = format!("init --for {platform} --domain a.example --set APP_URL=https://a");
+        folder.ok(&init);
+        folder.run(&format!("{init} --database {URL}")).expect_error(1, "add --update");
+        folder.ok(&format!("{init} --database {URL}1 --update"));
+        folder.run(&format!("{init} --database {URL}")).expect_error(0, "keeps another URL");
+        folder.ok(&format!("{init} --database {URL} --update"));
+        folder.ok("app prepare");
+        assert_eq!(folder.read("waxwing-deploy/applied/nodes/database.url"), URL);
+
+        let files = contents(&folder.path);
+        let git = |args| {
+            output(Command::new("git").args::<[&str; 2], _>(args).current_dir(&folder.path)).code
+        };
+        assert_eq!(git(["init", "--quiet"]), 0);
+        for (path, bytes) in &files {
+            let (path, text) = (path.to_str().unwrap(), String::from_utf8_lossy(bytes));
+            assert!(!text.contains("{{"), "{path}");
+            if text.contains("hunter2") || text.contains("SECRET_KEY=") {
+                assert_eq!((git(["check-ignore", path]), folder.mode(path)), (0, 0o600), "{path}");
+            }
+        }
+        // A checkout must not take the database from the nodes.
+        fs::remove_file(folder.path.join("waxwing-deploy/database.url")).unwrap();
+        folder.ok(&format!("{init} --update"));
+        folder.run("app prepare").expect_error(1, "database.url is missing");
+    }
+}
+
+#[test]
+fn update_adds_nodes_and_keeps_secrets() {
+    for (flags, one, five, file, expected) in [
+        ("host --hosts", "a", "a,b,c,d,e", "e.toml", "expect = 5"),
+        ("systemd --hosts", "a", "a,b,c,d,e", "install.sh", "--members 5"),
+        ("kubernetes --nodes", "1", "5", "nodes.yaml", "replicas: 5"),
+    ] {
+        let folder = Folder::named("shop");
+        let init = format!("init --domain a.example --for {flags}");
+        folder.ok(&format!("{init} {one}"));
+        let before = [SECRET, VARIABLES].map(|name| folder.read(name));
+        folder.write("waxwing-deploy/Caddyfile", "edited");
+        folder.ok(&format!("{init} {five} --update"));
+        assert_eq!([SECRET, VARIABLES].map(|name| folder.read(name)), before);
+        assert!(folder.read(&format!("waxwing-deploy/{file}")).contains(expected));
+        assert_eq!(folder.read("waxwing-deploy/Caddyfile").matches(":7404").count(), 5);
+        assert_eq!(folder.read("waxwing-deploy/Caddyfile.old"), "edited");
+        let shrunk = folder.ok(&format!("{init} {one} --update"));
+        assert_eq!(shrunk.stderr.contains("Stop the node on e"), one == "a");
+    }
+}
+
+#[test]
+fn second_environment_has_its_own_secret() {
+    let folder = Folder::named("shop");
+    let init = format!("init --for kubernetes --database {URL}");
+    folder.ok(&format!("{init} --domain a.example"));
+    let staging = folder.run(&format!("{init} --domain b.example --env staging"));
+    staging.expect_error(0, "has the same --database");
+    assert_ne!(folder.read("waxwing-staging/cluster.secret"), folder.read(SECRET));
+    assert!(folder.read("waxwing-staging/apply.sh").contains("kubectl --namespace staging"));
+}
+
+#[test]
+fn backend_keeps_new_secret_after_the_swap() {
+    let folder = Folder::named("shop");
+    folder.ok("init --for platform --domain a.example --set APP_URL=https://example.com");
+    let old = folder.read(SECRET);
+    for (secrets, used) in
+        [(old.clone(), &*old), (format!("{old}{NEW}"), NEW), (format!("{NEW}{old}"), NEW)]
+    {
+        folder.write(SECRET, &secrets);
+        let mut apply = Command::new(folder.path.join("waxwing-deploy/apply.sh"));
+        let _ = output(apply.env("WAXWING_BIN", waxwing(&[]).get_program())).expect_code(0);
+        assert!(folder.read("waxwing-deploy/applied/node.env").contains(secrets.trim()));
+        let backend = folder.read("waxwing-deploy/applied/backend.env");
+        let app = AppVariable::parse(dotenv::get(&backend, "WAXWING_APP").unwrap()).unwrap();
+        assert_eq!(app.secret, cluster(used).app_secret("shop", 1));
+    }
 }
 
 #[test]

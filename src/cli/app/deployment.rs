@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 use waxwing_base::dotenv;
 use waxwing_config::Faults;
 use waxwing_config::apps::{read_apps, read_dotenv};
-use waxwing_config::secrets::{read_deriving, read_public};
+use waxwing_config::secrets::{read_deriving, read_private, read_public};
+use waxwing_database::Address;
 use waxwing_rights::apps::{self, Apps};
 use waxwing_rights::derive::ClusterSecret;
 use waxwing_runtime::tls::DerivedAuthority;
@@ -27,6 +28,9 @@ pub(crate) const FOLDER: &str = "waxwing-deploy";
 pub(crate) const RECORD: &str = "addresses.toml";
 pub(crate) const SECRET: &str = "cluster.secret";
 pub(crate) const VARIABLES: &str = "variables.env";
+pub(crate) const DATABASE: &str = "database.url";
+/// The variables that only the backend receives. They can be secrets.
+pub(crate) const BACKEND: &str = "backend.env";
 pub(crate) const APPLIED: &str = "applied";
 
 #[derive(Debug)]
@@ -39,12 +43,24 @@ pub(crate) struct Record {
     pub(crate) options: String,
     /// The name that `waxwing init` gave the cluster. Release 0.2.0 did not record it.
     pub(crate) cluster: Option<String>,
+    /// Whether the nodes need `database.url`, which a checkout lacks.
+    #[serde(default)]
+    pub(crate) database: bool,
     pub(crate) grpc: Vec<String>,
     pub(crate) http: Vec<String>,
     pub(crate) pages: Vec<String>,
 }
 
 impl Record {
+    /// The value of a flag, such as `--for`.
+    pub(crate) fn option(&self, flag: &str) -> Option<&str> {
+        self.options.split(' ').skip_while(|word| *word != flag).nth(1)
+    }
+
+    pub(crate) fn hosts(&self) -> impl Iterator<Item = &str> {
+        self.option("--hosts").into_iter().flat_map(|hosts| hosts.split(','))
+    }
+
     pub(crate) fn text(&self) -> anyhow::Result<String> {
         let head = "# The addresses that `waxwing app env` gives to backends.";
         Ok(format!("{head}\n{}", toml::to_string(self)?))
@@ -59,6 +75,10 @@ pub(crate) struct Expanded {
     values: BTreeMap<String, String>,
     /// The variables that have neither a value nor a default.
     pub(crate) missing: Vec<String>,
+    /// All variables that the file uses.
+    pub(crate) requested: BTreeSet<String>,
+    /// One for each line of `variables.env` that has no effect.
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Deployment {
@@ -86,7 +106,10 @@ impl Deployment {
         let mut record: Record =
             toml::from_str(&text).with_context(|| format!("read {}", path.display()))?;
         let invalid = |text: &str, what| anyhow::anyhow!("{}: {text:?} {what}", path.display());
-        for text in record.grpc.iter().chain(&record.http) {
+        for text in &mut record.http {
+            *text = super::http_address(text).map_err(|what| invalid(text, what))?;
+        }
+        for text in &record.grpc {
             super::address(text).map_err(|what| invalid(text, what))?;
         }
         for text in &mut record.pages {
@@ -111,6 +134,17 @@ impl Deployment {
         read_deriving(&path).map_err(anyhow::Error::msg)
     }
 
+    /// `None` if the folder has no such file.
+    pub(crate) fn database_url(&self) -> anyhow::Result<Option<String>> {
+        let path = self.file(DATABASE);
+        if !path.exists() {
+            return Ok(None);
+        }
+        let url = read_private(&path).map_err(anyhow::Error::msg)?.trim().to_owned();
+        check_database(&url).map_err(|what| anyhow::anyhow!("{}: {what}", path.display()))?;
+        Ok(Some(url))
+    }
+
     pub(crate) fn expand(&self) -> anyhow::Result<Expanded> {
         let text = read_dotenv(&self.file(VARIABLES)).map_err(anyhow::Error::msg)?;
         let requested = RefCell::new(BTreeMap::new());
@@ -120,11 +154,17 @@ impl Deployment {
             Some(value)
         };
         let apps = read_apps(&self.app_file(), Some(&get));
-        let (empty, values): (BTreeMap<_, _>, _) =
+        let (empty, values): (BTreeMap<_, _>, BTreeMap<_, _>) =
             requested.into_inner().into_iter().partition(|(_, value)| value.is_empty());
+        let requested: BTreeSet<_> = empty.keys().chain(values.keys()).cloned().collect();
+        let warnings = text.lines().zip(1..).filter_map(|(line, number)| {
+            let why = why_unused(line, &requested)?;
+            Some(format!("{}:{number}: {why}", self.file(VARIABLES).display()))
+        });
+        let warnings = warnings.collect();
         let faults = apps.as_ref().err().map(Faults::to_string).unwrap_or_default();
         let missing = empty.into_keys().filter(|name| faults.contains(&format!(" {name} ")));
-        Ok(Expanded { apps, values, missing: missing.collect() })
+        Ok(Expanded { apps, values, missing: missing.collect(), requested, warnings })
     }
 
     /// Whether the application's file or the secret differs from the copy of the nodes.
@@ -137,8 +177,12 @@ impl Deployment {
 
     /// Checks all files, and then writes the folder `applied`.
     pub(super) fn prepare(&self, globals: &Globals) -> anyhow::Result<()> {
-        self.required_record()?;
-        let Expanded { apps, values, missing } = self.expand()?;
+        let record = self.required_record()?;
+        let Expanded { apps, values, missing, warnings, .. } = self.expand()?;
+        // A file with another fault may not have requested all its variables.
+        for warning in warnings.iter().filter(|_| apps.is_ok() || !missing.is_empty()) {
+            print_notice(globals, &format!("warning: {warning}"));
+        }
         let variables_file = self.file(VARIABLES);
         let variables_file = variables_file.display();
         if let Some(first) = missing.first() {
@@ -161,20 +205,9 @@ impl Deployment {
         let secrets = self.secrets()?;
         self.check_step(&secrets)?;
 
-        let read =
-            |path: PathBuf| fs::read(&path).with_context(|| format!("read {}", path.display()));
-        // Sorted, so that swapped secrets cause no reload of Caddy.
-        let ca: BTreeSet<_> =
-            super::authorities(&secrets)?.iter().map(DerivedAuthority::pem).collect();
-        let ca = String::from_iter(ca);
         let applied = self.file(APPLIED);
-        for (path, bytes, mode) in [
-            (self.applied(apps::FILE), read(self.app_file())?, 0o644),
-            (self.applied(SECRET), read(self.file(SECRET))?, 0o600),
-            (applied.join(VARIABLES), variables.into_bytes(), 0o644),
-            (applied.join("proxy/Caddyfile"), read(self.file("Caddyfile"))?, 0o644),
-            (applied.join("proxy/waxwing-ca.pem"), ca.into_bytes(), 0o644),
-        ] {
+        for (name, bytes, mode) in self.copies(&record, variables, &secrets)? {
+            let path = applied.join(name);
             let folder = path.parent().unwrap_or(&applied);
             fs::create_dir_all(folder).with_context(|| format!("create {}", folder.display()))?;
             if fs::read(&path).ok().as_ref() != Some(&bytes) {
@@ -182,6 +215,64 @@ impl Deployment {
             }
         }
         Ok(())
+    }
+
+    /// The name, the content and the mode of each file in `applied`.
+    fn copies(
+        &self,
+        record: &Record,
+        mut variables: String,
+        secrets: &[ClusterSecret],
+    ) -> anyhow::Result<Vec<(&'static str, Vec<u8>, u32)>> {
+        let read =
+            |path: PathBuf| fs::read(&path).with_context(|| format!("read {}", path.display()));
+        let missing = |name| Hinted {
+            what: format!("{} is missing", self.file(name).display()),
+            hint: "copy it there, with mode 600; git does not have it".to_owned(),
+        };
+        let secret = read(self.file(SECRET))?;
+        let mut files = vec![
+            ("nodes/waxwing.app.toml", read(self.app_file())?, 0o644),
+            ("nodes/cluster.secret", secret.clone(), 0o600),
+        ];
+        let mut private = variables.clone();
+        match (self.database_url()?, record.database) {
+            (Some(url), true) => {
+                variables += "WAXWING_DATABASE_URL_FILE=/etc/waxwing/database.url\n";
+                private += &format!("DATABASE_URL={url}\n");
+                files.push(("nodes/database.url", url.into_bytes(), 0o600));
+            }
+            (Some(_), false) => {
+                let what = format!("the files of this deployment don't use {DATABASE}");
+                let hint = format!("run: waxwing init {} --update", record.options);
+                return Err(Hinted { what, hint }.into());
+            }
+            (None, true) => return Err(missing(DATABASE).into()),
+            (None, false) => {}
+        }
+        if matches!(record.option("--for"), Some("host" | "platform")) {
+            anyhow::ensure!(self.file(BACKEND).exists(), missing(BACKEND));
+            let own = read_private(&self.file(BACKEND)).map_err(anyhow::Error::msg)?;
+            files.push((BACKEND, format!("{private}{}\n", own.trim_end()).into_bytes(), 0o600));
+        }
+        if let (Some("platform"), Some(cluster)) = (record.option("--for"), &record.cluster) {
+            let secret = String::from_utf8(secret).with_context(|| format!("read {SECRET}"))?;
+            let secret = secret.trim();
+            let quote = if check_value(secret).is_ok() { "" } else { "\"" };
+            private += &format!("WAXWING_CLUSTER_NAME={cluster}\n");
+            private += &format!("WAXWING_CLUSTER_SECRET={quote}{secret}{quote}\n");
+            files.push(("node.env", private.into_bytes(), 0o600));
+            return Ok(files);
+        }
+        // Sorted, so that swapped secrets cause no reload of Caddy.
+        let ca: BTreeSet<_> =
+            super::authorities(secrets)?.iter().map(DerivedAuthority::pem).collect();
+        files.extend([
+            (VARIABLES, variables.into_bytes(), 0o644),
+            ("proxy/Caddyfile", read(self.file("Caddyfile"))?, 0o644),
+            ("proxy/waxwing-ca.pem", String::from_iter(ca).into_bytes(), 0o644),
+        ]);
+        Ok(files)
     }
 
     /// Refuses an older version of the application's file if it would revive a replaced secret.
@@ -224,6 +315,39 @@ impl Deployment {
             ),
         })
     }
+}
+
+/// Why a line of `variables.env` has no effect. The text never has the line's value.
+fn why_unused(line: &str, used: &BTreeSet<String>) -> Option<String> {
+    let line = line.trim();
+    if line.is_empty() || line.starts_with('#') {
+        return None;
+    }
+    let name = line.trim_start_matches("export ").split('=').next().unwrap_or_default().trim();
+    let is_name = name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+    let step = match dotenv::get(line, name).filter(|_| is_name) {
+        None => return Some("this line has no effect; write NAME=value".to_owned()),
+        Some(_) if used.contains(name) => return None,
+        Some(value) if is_database_url(value) => {
+            "delete it before you commit, and run `waxwing init` with --database URL --update"
+        }
+        Some(_) if name.starts_with("WAXWING_") => "move it to the settings of the nodes",
+        Some(_) => "delete it, or move it to the variables of your backend",
+    };
+    Some(format!("nothing receives {name}, because {} does not use it; {step}", apps::FILE))
+}
+
+pub(crate) fn is_database_url(value: &str) -> bool {
+    value.split_once("://").is_some_and(|(scheme, _)| scheme.starts_with("postgres"))
+}
+
+pub(crate) fn check_database(url: &str) -> Result<(), String> {
+    if !is_database_url(url) {
+        return Err("must look like postgres://shop:PASSWORD@db.example.com/shop".to_owned());
+    }
+    check_value(url)?;
+    // The files of `sslrootcert` and `sslcert` are on the hosts of the nodes.
+    if url.contains("cert=") { Ok(()) } else { Address::parse_without_variables(url).map(drop) }
 }
 
 /// Compose, systemd and kubectl read other characters of a variable in different ways.

@@ -1,4 +1,4 @@
-//! The files that run three nodes and Caddy with Compose, systemd and Kubernetes.
+//! The files that run the nodes for each value of `--for`.
 
 use super::files::fill;
 use crate::cli::app::deployment::Record;
@@ -7,12 +7,20 @@ use crate::cli::app::deployment::Record;
 const LOCAL_IMAGE: &str = "waxwing";
 const BUILD: &str = "No image of Waxwing is published. In its repository, run: docker build -t";
 const CONTAINERS: [&str; 3] = ["a", "b", "c"];
+const CADDY_VERSION: &str = "2.11.2";
+/// The path of the nodes in a domain that they share with the backend.
+const PREFIX: &str = "/_waxwing";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Platform {
-    /// Docker Compose, on one machine.
+    /// A node, Caddy and your backend on one machine. More hosts can follow.
+    Host,
+    /// A service that runs a Dockerfile, such as Heroku, Render, Railway or Fly.
+    #[value(name = "platform")]
+    Managed,
+    /// Three nodes with Docker Compose, on one machine.
     Compose,
-    /// Three hosts that you reach with ssh.
+    /// A node on each host that you reach with ssh.
     Systemd,
     /// Kubernetes 1.30 or later.
     Kubernetes,
@@ -25,47 +33,87 @@ pub(super) struct Plan {
     pub(super) domain: String,
     pub(super) hosts: Vec<String>,
     pub(super) image: Option<String>,
+    /// The number of pods.
+    pub(super) nodes: Option<u16>,
+    pub(super) env: Option<String>,
 }
 
 impl Plan {
+    /// Whether `apply.sh` writes the variables of the backend.
+    pub(super) const fn has_backend(&self) -> bool {
+        matches!(self.platform, Platform::Host | Platform::Managed)
+    }
+
+    const fn uses_systemd(&self) -> bool {
+        matches!(self.platform, Platform::Host | Platform::Systemd)
+    }
+
+    pub(super) fn count(&self) -> usize {
+        if self.uses_systemd() { self.hosts.len() } else { self.nodes.map_or(3, usize::from) }
+    }
+
+    /// Whether `localhost` is the same machine for all nodes.
+    pub(super) fn shares_localhost(&self) -> bool {
+        self.uses_systemd() && self.count() == 1
+    }
+
     /// The name and the text of each file.
-    pub(super) fn files(&self, cluster: &str) -> Vec<(String, String)> {
-        let (mut files, script, upstreams) = match self.platform {
-            Platform::Compose => (
-                vec![("compose.yaml".to_owned(), self.compose())],
-                include_str!("templates/compose.sh"),
-                CONTAINERS.map(|name| format!("{name}:7404")).to_vec(),
-            ),
-            Platform::Systemd => {
-                (self.systemd(), include_str!("templates/systemd.sh"), self.on_hosts(7404))
-            }
-            Platform::Kubernetes => (
-                self.kubernetes(),
-                include_str!("templates/kubernetes.sh"),
-                (0..3).map(|pod| format!("waxwing-{pod}.waxwing-nodes:7404")).collect(),
-            ),
+    pub(super) fn files(&self, cluster: &str, app: &str, database: bool) -> Vec<(String, String)> {
+        let files = match self.platform {
+            Platform::Managed => owned(&[
+                ("Dockerfile", include_str!("templates/Dockerfile")),
+                ("apply.sh", include_str!("templates/platform.sh")),
+            ]),
+            Platform::Compose => self.compose(),
+            Platform::Host | Platform::Systemd => self.systemd(),
+            Platform::Kubernetes => self.kubernetes(database),
         };
-        files.push(("Caddyfile".to_owned(), include_str!("templates/Caddyfile").to_owned()));
-        files.push(("apply.sh".to_owned(), [include_str!("templates/apply.sh"), script].concat()));
-        let values: [(&str, &str); 7] = [
+        let namespace = self.env.as_ref().map(|env| format!("--namespace {env} "));
+        let values: [(&str, &str); 12] = [
+            ("variable", include_str!("templates/variable.sh")),
+            ("app", app),
             ("cluster", cluster),
             ("domain", &self.domain),
-            ("upstreams", &upstreams.join(" ")),
+            ("count", &self.count().to_string()),
             ("hosts", &self.hosts.join(" ")),
             ("proxy", self.hosts.first().map_or("", String::as_str)),
+            ("namespace", &namespace.unwrap_or_default()),
+            ("caddy", CADDY_VERSION),
             ("image", self.image.as_deref().unwrap_or(LOCAL_IMAGE)),
             ("pull", if self.image.is_some() { "missing" } else { "never" }),
+            ("policy", if self.image.is_some() { "IfNotPresent" } else { "Never" }),
         ];
         files.into_iter().map(|(name, text)| (name, fill(&text, &values))).collect()
     }
 
-    pub(super) fn record(&self, options: String, cluster: String) -> Record {
-        let pages = vec![format!("https://{}", self.domain)];
+    /// The Caddyfile, and an `apply.sh` that ends with `script`.
+    fn behind_caddy(&self, upstreams: &[String], script: &str) -> Vec<(String, String)> {
+        let (backend, path) = if self.has_backend() {
+            (include_str!("templates/backend.caddy"), format!("{PREFIX}/* "))
+        } else {
+            ("", String::new())
+        };
+        // install.sh chooses the option for the Caddy of its host.
+        let trust =
+            if self.uses_systemd() { "tls_trusted_ca_certs" } else { "tls_trust_pool file" };
+        let upstreams = path + &upstreams.join(" ");
+        let values = [("backend", backend), ("upstreams", &upstreams), ("trust", trust)];
+        owned(&[
+            ("Caddyfile", &fill(include_str!("templates/Caddyfile"), &values)),
+            ("apply.sh", &[include_str!("templates/apply.sh"), script].concat()),
+        ])
+    }
+
+    pub(super) fn record(&self, options: String, cluster: String, database: bool) -> Record {
+        let path = if self.platform == Platform::Host { PREFIX } else { "" };
+        let pages = vec![format!("https://{}{path}", self.domain)];
+        let is_public = self.platform == Platform::Managed;
         Record {
             options,
             cluster: Some(cluster),
+            database,
             grpc: self.for_backends(7400),
-            http: self.for_backends(7402),
+            http: if is_public { pages.clone() } else { self.for_backends(7402) },
             pages,
         }
     }
@@ -82,7 +130,14 @@ impl Plan {
                 image(""),
                 format!("Point {domain} at this machine, and open its ports 80 and 443."),
             ],
-            Platform::Systemd => vec![
+            Platform::Managed => {
+                vec![image("\n   Push it to a registry, and set its name in the new Dockerfile.")]
+            }
+            Platform::Host if self.count() == 1 => vec![
+                format!("Install waxwing, Caddy and curl on {}.", self.hosts[0]),
+                format!("Point {domain} at this host. Open 80 and 443, and close 7400 to 7404."),
+            ],
+            Platform::Host | Platform::Systemd => vec![
                 format!("Install waxwing on each host, and Caddy on {}.", self.hosts[0]),
                 format!("Point {domain} at {}, and open its ports 80 and 443.", self.hosts[0]),
                 "Open 7401 (TCP and UDP) and 7404 between the hosts, and 7400 and 7402 for all \
@@ -102,7 +157,7 @@ impl Plan {
                 let host = self.hosts.first().map_or("127.0.0.1", String::as_str);
                 [0, 10, 20].map(|more| format!("{}:{}", bracketed(host), port + more)).to_vec()
             }
-            Platform::Systemd => self.on_hosts(port),
+            Platform::Host | Platform::Systemd | Platform::Managed => self.on_hosts(port),
             Platform::Kubernetes => vec![format!("waxwing:{port}")],
         }
     }
@@ -111,18 +166,24 @@ impl Plan {
         self.hosts.iter().map(|host| format!("{}:{port}", bracketed(host))).collect()
     }
 
-    fn compose(&self) -> String {
+    fn compose(&self) -> Vec<(String, String)> {
         let (grpc, http) = (self.for_backends(7400), self.for_backends(7402));
         let node = |(at, name): (usize, &str)| {
             let values = [("name", name), ("grpc", &grpc[at]), ("http", &http[at])];
             fill(include_str!("templates/compose-node.yaml"), &values)
         };
         let nodes: String = CONTAINERS.into_iter().enumerate().map(node).collect();
-        fill(include_str!("templates/compose.yaml"), &[("nodes", &nodes)])
+        let compose = fill(include_str!("templates/compose.yaml"), &[("nodes", &nodes)]);
+        let upstreams = CONTAINERS.map(|name| format!("{name}:7404"));
+        let mut files = self.behind_caddy(&upstreams, include_str!("templates/compose.sh"));
+        files.push(("compose.yaml".to_owned(), compose));
+        files
     }
 
     fn systemd(&self) -> Vec<(String, String)> {
         let seeds = format!("\"{}\"", self.on_hosts(7401).join("\", \""));
+        // A single node with seeds would wait for others at each start.
+        let seeds = if self.count() == 1 { String::new() } else { seeds };
         let any = if self.hosts.iter().any(|host| host.contains(':')) { "[::]" } else { "0.0.0.0" };
         let node = |host: &String| {
             let (name, address) = (host.replace(':', "-"), bracketed(host));
@@ -139,28 +200,50 @@ impl Plan {
         let unit = from(include_str!("../../../scripts/deploy/waxwing.service"), "# Stopping")
             .replace("/usr/local/bin/", "")
             .replace("ExecStart=", "EnvironmentFile=/etc/waxwing/variables.env\nExecStart=");
-        let install = include_str!("templates/install.sh").to_owned();
-        let shared = [("waxwing.service".to_owned(), unit), ("install.sh".to_owned(), install)];
-        self.hosts.iter().map(node).chain(shared).collect()
+        let install = include_str!("templates/install.sh");
+        let mut files = owned(&[("waxwing.service", &unit), ("install.sh", install)]);
+        files.extend(self.hosts.iter().map(node));
+        let mut script = include_str!("templates/systemd.sh").to_owned();
+        if self.has_backend() {
+            script += include_str!("templates/host.sh");
+            files.extend(owned(&[
+                ("backend.sh", include_str!("templates/backend.sh")),
+                ("waxwing-backend.service", include_str!("templates/waxwing-backend.service")),
+            ]));
+        }
+        files.extend(self.behind_caddy(&self.on_hosts(7404), &script));
+        files
     }
 
     /// The nodes are those of the manifest for an own authority, with other credentials.
-    fn kubernetes(&self) -> Vec<(String, String)> {
+    fn kubernetes(&self, database: bool) -> Vec<(String, String)> {
         let manifest = from(include_str!("../../../scripts/deploy/kubernetes.yaml"), "apiVersion");
         let nodes = with_sections(manifest, include_str!("templates/kubernetes-sections.yaml"));
-        let nodes = nodes.replace("CLUSTER_NAME, value: prod", "CLUSTER_NAME, value: {{cluster}}");
-        let policy = if self.image.is_some() { "IfNotPresent" } else { "Never" };
-        let nodes = fill(&nodes, &[("policy", policy)]);
-        let head = "# Three Waxwing nodes. If pods have only IPv6 addresses, listen on [::], and put $(POD_IP)\n\
+        let nodes = nodes
+            .replace("CLUSTER_NAME, value: prod", "CLUSTER_NAME, value: {{cluster}}")
+            .replace("EXPECT, value: \"3\"", "EXPECT, value: \"{{count}}\"")
+            .replace("replicas: 3", "replicas: {{count}}");
+        let head = "# The Waxwing nodes. If pods have only IPv6 addresses, listen on [::], and put $(POD_IP)\n\
                     # in brackets.\n";
-        [
-            ("nodes.yaml", &*[head, &nodes].concat()),
+        let values = [("job", ", migrate.yaml"), ("url", ", applied/nodes/database.url")]
+            .map(|(name, item)| (name, if database { item } else { "" }));
+        let mut files = owned(&[
+            ("nodes.yaml", &[head, &nodes].concat()),
             ("caddy.yaml", include_str!("templates/caddy.yaml")),
-            ("kustomization.yaml", include_str!("templates/kustomization.yaml")),
-        ]
-        .map(|(name, text)| (name.to_owned(), text.to_owned()))
-        .to_vec()
+            ("kustomization.yaml", &fill(include_str!("templates/kustomization.yaml"), &values)),
+        ]);
+        if database {
+            files.extend(owned(&[("migrate.yaml", include_str!("templates/migrate.yaml"))]));
+        }
+        let pods: Vec<_> =
+            (0..self.count()).map(|pod| format!("waxwing-{pod}.waxwing-nodes:7404")).collect();
+        files.extend(self.behind_caddy(&pods, include_str!("templates/kubernetes.sh")));
+        files
     }
+}
+
+fn owned(files: &[(&str, &str)]) -> Vec<(String, String)> {
+    files.iter().map(|&(name, text)| (name.to_owned(), text.to_owned())).collect()
 }
 
 /// The manifest, in which each section from `# begin NAME` to `# end` is that of `sections`.

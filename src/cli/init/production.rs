@@ -1,138 +1,188 @@
-//! `waxwing init --for`: checks its flags, and writes the folder of a deployment.
+//! `waxwing init --for`: writes the folder of a deployment.
 //!
-//! Invariant: a value from a flag has only characters that are plain text in YAML, TOML, a
-//! Caddyfile and a shell.
+//! Invariant: git ignores a file before that file receives a secret.
 
-use std::net::IpAddr;
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::Path;
 
 use anyhow::Context as _;
-use clap::ValueEnum as _;
 use waxwing_base::dotenv;
-use waxwing_base::types::address::check;
-use waxwing_base::types::{ClusterName, NodeName};
+use waxwing_base::types::ClusterName;
 use waxwing_config::apps::{read_apps, read_dotenv};
 use waxwing_rights::apps;
 
 use super::files::{PRIVATE, PUBLIC, SCRIPT, append, create, ignore, new_secret};
+use super::flags::{ProductionArgs, options};
 use super::platforms::{Plan, Platform};
-use crate::cli::app::deployment::{self, Deployment, RECORD, Record, SECRET, VARIABLES};
+use crate::cli::Globals;
+use crate::cli::app::deployment::{
+    self, BACKEND, DATABASE, Deployment, RECORD, Record, SECRET, VARIABLES,
+};
 use crate::cli::failure::Hinted;
 use crate::cli::output::print_notice;
-use crate::cli::{Globals, Usage};
 
 /// The start of a line in `variables.env`. This file stays when the others are written again.
 const NAME_LINE: &str = "# Keep this line for waxwing init. The cluster's name is ";
 
-#[derive(Debug, clap::Args)]
-#[command(next_help_heading = "Production")]
-pub(super) struct ProductionArgs {
-    /// Write the files for three nodes with Caddy in front, and a new cluster secret.
-    #[arg(long = "for", value_name = "PLATFORM", value_enum, requires = "domain")]
-    platform: Option<Platform>,
-    /// The public name that pages connect to, such as live.example.com.
-    #[arg(long, value_name = "NAME", requires = "platform", value_parser = domain)]
-    domain: Option<String>,
-    /// For systemd, three names or addresses; Caddy runs on the first host. For compose, the IP
-    /// address at which backends reach the machine; default: 127.0.0.1.
-    #[arg(long, value_name = "HOST", requires = "platform", num_args = 1..)]
-    #[arg(value_delimiter = ',', value_parser = host)]
-    hosts: Vec<String>,
-    /// The image of Waxwing in your registry. Default: the image `waxwing` that you have built.
-    #[arg(long, value_name = "NAME", requires = "platform", value_parser = image)]
-    image: Option<String>,
-    /// The value that a variable of waxwing.app.toml has in production. Can be repeated.
-    #[arg(long, value_name = "NAME=VALUE", requires = "platform", value_parser = variable)]
-    set: Vec<(String, String)>,
-    /// Name of the folder to write, for a second deployment. Default: waxwing-deploy.
-    #[arg(long, value_name = "NAME", requires = "platform", value_parser = folder)]
-    dir: Option<PathBuf>,
-}
-
-impl ProductionArgs {
-    /// `None` without `--for`.
-    pub(super) fn plan(&self) -> Result<Option<Plan>, Usage> {
-        let (Some(platform), Some(domain)) = (self.platform, &self.domain) else { return Ok(None) };
-        let is_ip = |host: &str| host.parse::<IpAddr>().is_ok();
-        let fault = match (platform, self.hosts.as_slice()) {
-            (Platform::Systemd, _) if self.image.is_some() => {
-                "systemd uses no image; leave out --image"
-            }
-            (Platform::Systemd, [a, b, c]) if a != b && a != c && b != c => "",
-            (Platform::Systemd, _) => "systemd needs three different hosts, as in --hosts a,b,c",
-            (Platform::Compose | Platform::Kubernetes, []) => "",
-            (Platform::Compose, [host]) if is_ip(host) => "",
-            (Platform::Compose, _) => {
-                "Compose runs on one machine; set --hosts to its IP address, or use --for systemd"
-            }
-            (Platform::Kubernetes, _) => "Kubernetes chooses the hosts; leave out --hosts",
-        };
-        if !fault.is_empty() {
-            return Err(Usage(fault.to_owned()));
-        }
-        let (domain, hosts, image) = (domain.clone(), self.hosts.clone(), self.image.clone());
-        Ok(Some(Plan { platform, domain, hosts, image }))
-    }
-}
-
 pub(super) fn write(args: &ProductionArgs, plan: &Plan, globals: &Globals) -> anyhow::Result<()> {
-    let deployment = Deployment(args.dir.clone().unwrap_or_else(|| deployment::FOLDER.into()));
-    let (folder, options) = (deployment.0.display(), options(plan));
-    read_apps(Path::new(apps::FILE), None)?;
+    let deployment = Deployment(args.folder());
+    let folder = deployment.0.display();
+    let apps = read_apps(Path::new(apps::FILE), None)?;
+    let app = apps.iter().next().context("the application's file has no app")?;
     let earlier = deployment.record()?;
-    if let Some(earlier) = earlier.as_ref().filter(|earlier| earlier.options != options) {
-        let what = format!("{folder} was written with other options: {}", earlier.options);
-        let hint = format!(
-            "choose another folder with --dir; or, to write its files again, delete all but {SECRET}, {VARIABLES} and data"
-        );
-        return Err(Hinted { what, hint }.into());
-    }
     let cluster = cluster_name(&deployment, earlier.as_ref())?;
-    std::fs::create_dir_all(&deployment.0).with_context(|| format!("create {folder}"))?;
-
-    let mut created = Vec::new();
-    let mut add = |name: &str, text: &str, mode| {
-        create(&deployment.file(name), text, mode).map(|is_new| {
-            created.extend(is_new.then(|| name.to_owned()));
-        })
-    };
-    for name in [SECRET, deployment::APPLIED, "data", dotenv::FILE] {
+    let database = args.database.is_some()
+        || deployment.file(DATABASE).exists()
+        || earlier.as_ref().is_some_and(|earlier| earlier.database);
+    let record = plan.record(options(plan), cluster.clone(), database);
+    if let Some(earlier) = &earlier {
+        check_change(&deployment, earlier, &record, args.update)?;
+    }
+    fs::create_dir_all(&deployment.0).with_context(|| format!("create {folder}"))?;
+    for name in [SECRET, deployment::APPLIED, "data", dotenv::FILE, DATABASE, BACKEND, "*.old"] {
         ignore(&deployment.file(".gitignore"), name)?;
     }
     // `COPY . .` would put the cluster secret into the application's image.
     if ["Dockerfile", ".dockerignore"].iter().any(|name| Path::new(name).exists()) {
         ignore(Path::new(".dockerignore"), &folder.to_string())?;
     }
-    // A checkout has all files but the secret. A new one would lock out every backend.
-    if earlier.is_none() {
-        add(SECRET, &format!("{}\n", new_secret()?), PRIVATE)?;
-    }
-    let head = "# The values that the variables of waxwing.app.toml have here.";
-    add(VARIABLES, &format!("{NAME_LINE}{cluster}\n{head}\n"), PUBLIC)?;
-    for (name, text) in plan.files(&cluster) {
-        add(&name, &text, if name == "apply.sh" { SCRIPT } else { PUBLIC })?;
-    }
-    add(RECORD, &plan.record(options, cluster).text()?, PUBLIC)?;
 
     let notice = |text: &str| print_notice(globals, text);
+    let mut created = Vec::new();
+    let mut add = |name: &str, text: &str, mode, update: bool| {
+        let path = deployment.file(name);
+        if update && fs::read(&path).is_ok_and(|old| old != text.as_bytes()) {
+            let old = deployment.file(&format!("{name}.old"));
+            fs::rename(&path, &old).with_context(|| format!("write {}", old.display()))?;
+        }
+        create(&path, text, mode).map(|is_new| created.extend(is_new.then(|| name.to_owned())))
+    };
+    // A checkout has all files but the secrets. New ones would lock out every backend and user.
+    if earlier.is_none() {
+        add(SECRET, &format!("{}\n", new_secret()?), PRIVATE, false)?;
+        if plan.has_backend() {
+            add(BACKEND, &format!("SECRET_KEY={}\n", new_secret()?), PRIVATE, false)?;
+        }
+    }
+    if let Some(url) = &args.database {
+        add(DATABASE, &format!("{url}\n"), PRIVATE, args.update)?;
+    }
+    let head = "# The values that the variables of waxwing.app.toml have here.";
+    add(VARIABLES, &format!("{NAME_LINE}{cluster}\n{head}\n"), PUBLIC, false)?;
+    for (name, text) in plan.files(&cluster, &app.name, database) {
+        add(&name, &text, if name == "apply.sh" { SCRIPT } else { PUBLIC }, args.update)?;
+    }
+    add(RECORD, &record.text()?, PUBLIC, args.update)?;
+
     if created.is_empty() {
         notice(&format!("kept all files in {folder}"));
     } else {
         notice(&format!("created in {folder}: {}", created.join(", ")));
     }
-    let mut steps = complete_variables(&deployment, &args.set, globals)?;
-    steps.push(if deployment.file(SECRET).exists() {
-        format!("Keep a copy of {folder}/{SECRET} in a safe place. Commit the other files.")
-    } else {
-        format!("Copy the secret of this cluster to {folder}/{SECRET}. git does not have it.")
-    });
-    steps.extend(plan.preparations());
-    steps.push(format!("Start the nodes: {folder}/apply.sh"));
-    let dir = args.dir.as_ref().map(|_| format!(" --dir {folder}")).unwrap_or_default();
-    steps.push(format!("Give your backend the output of: waxwing app env{dir}"));
+    let mut steps = complete_variables(&deployment, plan, &args.set, globals)?;
+    for warning in warnings(&deployment, args, plan, &record)? {
+        notice(&format!("warning: {warning}"));
+    }
+    if args.update && earlier.is_some() && !created.is_empty() {
+        steps.push("Repeat your own edits of these files. Each old file is NAME.old.".to_owned());
+    }
+    steps.extend(next_steps(&deployment, plan));
+    let before = earlier.as_ref().filter(|_| plan.platform != Platform::Compose);
+    for host in before.into_iter().flat_map(Record::hosts) {
+        if !record.hosts().any(|kept| kept == host) {
+            steps.push(format!("Stop the node on {host}: systemctl disable --now waxwing"));
+        }
+    }
     notice("\nNext:");
     steps.iter().zip(1..).for_each(|(step, number)| notice(&format!("{number}. {step}")));
     Ok(())
+}
+
+/// Refuses flags that the files of the folder would not follow.
+fn check_change(
+    deployment: &Deployment,
+    old: &Record,
+    new: &Record,
+    update: bool,
+) -> Result<(), Hinted> {
+    let hint = if old.option("--for") != new.option("--for") {
+        format!(
+            "keep --for, or choose another folder with --env; or delete all files but {VARIABLES} and those that git ignores"
+        )
+    } else if update || (old.options == new.options && old.database == new.database) {
+        return Ok(());
+    } else {
+        "add --update to change this deployment, or --env NAME for another one".to_owned()
+    };
+    let (folder, database) =
+        (deployment.0.display(), if old.database { " --database" } else { "" });
+    let what = format!("{folder} was written with other options: {}{database}", old.options);
+    Err(Hinted { what, hint })
+}
+
+fn warnings(
+    deployment: &Deployment,
+    args: &ProductionArgs,
+    plan: &Plan,
+    record: &Record,
+) -> anyhow::Result<Vec<String>> {
+    let mut warnings = deployment.expand()?.warnings;
+    let url = deployment.database_url()?;
+    if args.database.is_some() && args.database != url {
+        warnings.push(format!("{DATABASE} keeps another URL; add --update to replace it"));
+    }
+    let is_local =
+        |url: &String| ["localhost", "127.0.0.1", "[::1]"].iter().any(|it| url.contains(it));
+    if url.as_ref().is_some_and(is_local) && !plan.shares_localhost() {
+        warnings
+            .push(format!("{DATABASE} names localhost; write an address that each node reaches"));
+    }
+    if plan.count() == 2 {
+        warnings.push("two nodes have no Raft quorum if one fails; use one or three".to_owned());
+    }
+    let usual = Deployment(deployment::FOLDER.into());
+    if let Some(other) = usual.record().ok().flatten().filter(|_| usual.0 != deployment.0) {
+        let shared = [
+            ("--domain", other.option("--domain") == record.option("--domain")),
+            ("--hosts", other.hosts().any(|host| record.hosts().any(|own| own == host))),
+            ("--database", url.is_some() && usual.database_url().is_ok_and(|it| it == url)),
+        ];
+        for (flag, _) in shared.iter().filter(|(_, is_shared)| *is_shared) {
+            let usual = deployment::FOLDER;
+            warnings.push(format!("{usual} has the same {flag}; each environment needs its own"));
+        }
+    }
+    Ok(warnings)
+}
+
+fn next_steps(deployment: &Deployment, plan: &Plan) -> Vec<String> {
+    let (folder, domain) = (deployment.0.display().to_string(), &plan.domain);
+    let secrets = [SECRET, DATABASE, BACKEND].into_iter().filter(|it| deployment.file(it).exists());
+    let secrets = secrets.collect::<Vec<_>>().join(", ");
+    let mut steps = vec![if deployment.file(SECRET).exists() {
+        format!("Keep a copy of {folder}/{secrets} in a safe place. Commit the other files.")
+    } else {
+        format!("Copy the secret of this cluster to {folder}/{SECRET}. git does not have it.")
+    }];
+    steps.extend(plan.preparations());
+    if let (Platform::Kubernetes, Some(env)) = (plan.platform, &plan.env) {
+        steps.push(format!("Create the namespace: kubectl create namespace {env}"));
+    }
+    let dir = if folder == deployment::FOLDER { String::new() } else { format!(" --dir {folder}") };
+    steps.extend(match plan.platform {
+        Platform::Host => {
+            [format!("Start everything: {folder}/apply.sh"), format!("Open https://{domain}")]
+        }
+        Platform::Managed => [
+            format!("Write the variables of the node and of your backend: {folder}/apply.sh"),
+            format!("Deploy {folder}/Dockerfile at {domain}, with one instance and DATABASE_URL."),
+        ],
+        Platform::Compose | Platform::Systemd | Platform::Kubernetes => [
+            format!("Start the nodes: {folder}/apply.sh"),
+            format!("Give your backend the output of: waxwing app env{dir}"),
+        ],
+    });
+    steps
 }
 
 /// A new name for a new deployment. An existing one keeps the name that its data has.
@@ -152,12 +202,18 @@ fn cluster_name(deployment: &Deployment, earlier: Option<&Record>) -> anyhow::Re
 /// Adds the values of `--set`, and a line for each variable without one. Returns what is left to do.
 fn complete_variables(
     deployment: &Deployment,
+    plan: &Plan,
     given: &[(String, String)],
     globals: &Globals,
 ) -> anyhow::Result<Vec<String>> {
     let path = deployment.file(VARIABLES);
     let read = || read_dotenv(&path).map_err(anyhow::Error::msg);
-    for (name, value) in given {
+    let (name, expanded) = (super::APP_URL.0, deployment.expand()?);
+    let needs_url = plan.platform == Platform::Host
+        && expanded.requested.contains(name)
+        && given.iter().all(|(other, _)| other != name);
+    let url = needs_url.then(|| (name.to_owned(), format!("https://{}", plan.domain)));
+    for (name, value) in given.iter().chain(&url) {
         match dotenv::get(&read()?, name) {
             None | Some("") => append(&path, &format!("{name}={value}\n"), PUBLIC)?,
             Some(old) if old == value => {}
@@ -175,73 +231,4 @@ fn complete_variables(
         steps.push(format!("Set {name} in {}. The nodes need its value.", path.display()));
     }
     Ok(steps)
-}
-
-/// The flags from which the same files result.
-fn options(plan: &Plan) -> String {
-    let platform = plan.platform.to_possible_value().map(|value| value.get_name().to_owned());
-    let hosts = Some(plan.hosts.join(",")).filter(|hosts| !hosts.is_empty());
-    let domain = Some(plan.domain.clone());
-    let all =
-        [("for", platform), ("domain", domain), ("hosts", hosts), ("image", plan.image.clone())];
-    let given = all.into_iter().filter_map(|(flag, value)| Some(format!("--{flag} {}", value?)));
-    given.collect::<Vec<_>>().join(" ")
-}
-
-/// Whether the text begins with a letter or digit, and otherwise has only these further characters.
-fn is_word(text: &str, others: &str) -> bool {
-    text.starts_with(|c: char| c.is_ascii_alphanumeric())
-        && text.chars().all(|c| c.is_ascii_alphanumeric() || others.contains(c))
-}
-
-fn is_dns_name(text: &str) -> bool {
-    let is_label = |label: &str| is_word(label, "-") && !label.ends_with('-') && label.len() < 64;
-    let is_number = text.parse::<IpAddr>().is_ok() || check(&format!("{text}:1")).is_err();
-    text.len() <= 253 && text.split('.').all(is_label) && !is_number
-}
-
-fn domain(text: &str) -> Result<String, String> {
-    let text = text.trim().to_ascii_lowercase();
-    let name = text.strip_prefix("https://").unwrap_or(&text).trim_end_matches(['/', '.']);
-    if !name.is_ascii() {
-        return Err("write the name in Punycode, which begins with xn--".to_owned());
-    }
-    if !is_dns_name(name) || !name.contains('.') {
-        return Err("must be a name such as live.example.com, without port or path".to_owned());
-    }
-    Ok(name.to_owned())
-}
-
-fn host(text: &str) -> Result<String, String> {
-    let text = text.trim().trim_matches(['[', ']']).to_ascii_lowercase();
-    match text.parse::<IpAddr>() {
-        Ok(ip) if ip.is_unspecified() => Err("must be an address that others can reach".to_owned()),
-        Ok(ip) => Ok(ip.to_string()),
-        Err(_) if !is_dns_name(&text) => {
-            Err("must be a name or an IP address, without user or port".to_owned())
-        }
-        // A node has the name of its host.
-        Err(_) => NodeName::parse(&text).map(|_| text).map_err(|bad| bad.to_string()),
-    }
-}
-
-fn image(text: &str) -> Result<String, String> {
-    let example = "must look like registry.example.com/waxwing:0.2.0";
-    is_word(text, "._-/:@").then(|| text.to_owned()).ok_or_else(|| example.to_owned())
-}
-
-fn folder(text: &str) -> Result<PathBuf, String> {
-    // Its scripts look for the application's file in the folder above.
-    let name = text.trim_start_matches("./").trim_end_matches('/');
-    let example = "must be a name such as waxwing-staging, for a folder beside waxwing.app.toml";
-    is_word(name, "._-").then(|| name.into()).ok_or_else(|| example.to_owned())
-}
-
-fn variable(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').unwrap_or((text, ""));
-    if !is_word(name, "_") || value.is_empty() {
-        return Err("must look like APP_URL=https://example.com".to_owned());
-    }
-    deployment::check_value(value)?;
-    Ok((name.to_owned(), value.to_owned()))
 }

@@ -31,7 +31,7 @@ spec:
       automountServiceAccountToken: false
       containers:
         - name: caddy
-          image: caddy:2
+          image: caddy:{{caddy}}
           ports:
             - { name: http, containerPort: 80 }
             - { name: https, containerPort: 443 }

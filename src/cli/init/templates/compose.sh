@@ -5,6 +5,9 @@ NODE_USER=$(id -u):$(id -g)
 PROXY_FILES=$(cat applied/proxy/* | cksum | tr ' ' -)
 END
 
+if [ -e applied/nodes/database.url ]; then
+    docker compose run --rm --no-deps -T a database migrate --app-file /etc/waxwing/waxwing.app.toml
+fi
 # A new node is not ready without the others, so all start together.
 docker compose up --detach --no-recreate a b c
 for node in a b c; do

@@ -37,7 +37,7 @@ x-environment: &environment
 # The mounts are folders, because a container does not see that a mounted file was replaced.
 services:
 {{nodes}}  caddy:
-    image: caddy:2
+    image: caddy:{{caddy}}
     restart: unless-stopped
     ulimits: { nofile: 262144 }
     # Caddy restarts when its files change.

@@ -1,7 +1,7 @@
 #!/bin/sh
 # apply.sh runs the steps of this script on each host, as root, in a copy of this folder.
 #
-#   install.sh HOST files       install the node's files, and start the node if it does not run
+#   install.sh HOST files       migrate the database, install the node's files, and start a stopped node
 #   install.sh HOST update      restart the node if its program or settings have changed
 #   install.sh HOST restart     restart the node
 #   install.sh HOST caddy       install Caddy's files
@@ -18,13 +18,18 @@ put() {
     install -o "$1" -g "$1" -m "$2" "$3" "$4.new"
     mv "$4.new" "$4"
 }
-# Identifies all that a node reads only at its start.
+# Identifies all that a node reads only at its start. A running node needs no seeds to find new hosts.
 version() {
-    cat "$(command -v waxwing)" $etc/waxwing.toml $etc/variables.env waxwing.service | cksum
+    {
+        grep -v '^\(seeds\|expect\) =' $etc/waxwing.toml
+        cat "$(command -v waxwing)" $etc/variables.env waxwing.service
+        [ ! -e $etc/database.url ] || cat $etc/database.url
+    } | cksum
 }
+cluster() { sed -n '/^\[cluster\]/,/^\[/s/^name *= *//p' "$1"; }
 converged() {
-    waxwing wait --quiet --cluster-secret-file $etc/cluster.secret --members 3 --converged --timeout 60s ||
-        fail "the three nodes form no cluster" \
+    waxwing wait --quiet --cluster-secret-file $etc/cluster.secret --members {{count}} --converged --timeout 60s ||
+        fail "the nodes form no cluster of {{count}}" \
             "see journalctl -u waxwing, and check port 7401 (TCP and UDP); to change a failed node, stop it first"
 }
 
@@ -36,6 +41,10 @@ files)
         { grep -qs '^\[cluster\]' $etc/waxwing.toml || systemctl is-active --quiet waxwing; }; then
         fail "this host has another node" "stop that node, and move $etc and /var/lib/waxwing away"
     fi
+    if [ -e $etc/cluster.secret ] && [ "$(cluster $etc/waxwing.toml)" != "$(cluster "$host.toml")" ]; then
+        fail "this host has a node of another cluster" \
+            "give each environment its own hosts; or stop that node, and move $etc and /var/lib/waxwing away"
+    fi
     # Nodes that share no secret would form two clusters.
     if systemctl is-active --quiet waxwing &&
         ! tr -d '\r' <applied/nodes/cluster.secret | grep -v '^ *\(#\|$\)' | grep -qFf - $etc/cluster.secret; then
@@ -46,10 +55,18 @@ files)
     [ -n "$proxies" ] || fail "the name {{proxy}} is unknown there" "add it to DNS or to /etc/hosts"
     echo "WAXWING_WEB_PROXIES=127.0.0.1,$proxies" | cat - applied/variables.env >variables.env
 
+    url=applied/nodes/database.url
+    # The first host migrates. For the others, this shows that they reach the database.
+    if [ -e $url ]; then
+        WAXWING_DATABASE_URL=$(cat $url) waxwing database migrate --app-file applied/nodes/waxwing.app.toml ||
+            fail "the migration has failed" "check database.url; each host must reach this database"
+    fi
+
     id waxwing >/dev/null 2>&1 ||
         useradd --system --user-group --home-dir /var/lib/waxwing --shell /usr/sbin/nologin waxwing
     install -d -o waxwing -g waxwing -m 750 $etc
     put waxwing 600 applied/nodes/cluster.secret $etc/cluster.secret
+    [ ! -e $url ] || put waxwing 600 $url $etc/database.url
     put waxwing 644 applied/nodes/waxwing.app.toml $etc/waxwing.app.toml
     put waxwing 644 "$host.toml" $etc/waxwing.toml
     put waxwing 644 variables.env $etc/variables.env
@@ -76,6 +93,10 @@ caddy)
     *waxwing-ca.pem* | ':80{root*/usr/share/caddyfile_server}' | '') ;;
     *) fail "/etc/caddy/Caddyfile has other sites" "move them into the Caddyfile beside apply.sh, and empty the file" ;;
     esac
+    # Caddy 2.8 has replaced this option. Debian's Caddy 2.6 knows only the old one.
+    if caddy list-modules | grep -q '^tls.ca_pool.source.file'; then
+        sed -i 's/tls_trusted_ca_certs/tls_trust_pool file/' applied/proxy/Caddyfile
+    fi
     # A reload disconnects all pages for a moment.
     if ! cat applied/proxy/* | cksum | cmp -s - /etc/caddy/waxwing.loaded; then
         put root 644 applied/proxy/waxwing-ca.pem /etc/caddy/waxwing-ca.pem

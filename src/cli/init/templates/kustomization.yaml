@@ -2,9 +2,9 @@
 # one after the other, and apply.sh knows when all have it.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources: [nodes.yaml, caddy.yaml]
+resources: [nodes.yaml, caddy.yaml{{job}}]
 secretGenerator:
-  - { name: waxwing, files: [applied/nodes/cluster.secret] }
+  - { name: waxwing, files: [applied/nodes/cluster.secret{{url}}] }
 configMapGenerator:
   - { name: waxwing-app, files: [applied/nodes/waxwing.app.toml] }
   - { name: waxwing-variables, envs: [applied/variables.env] }
