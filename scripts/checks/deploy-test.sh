@@ -42,12 +42,14 @@ not_run() {
 # Arguments: the platform, which also names the folder, and further flags.
 generate() (
     cd "$work"
-    "$binary" init --for "$@" --dir "$1" --domain live.example.com --set APP_URL=https://example.com
+    "$binary" init --for "$@" --dir "$1" --domain live.example.com --set APP_URL=https://example.com \
+        --database postgres://shop@db.example.com/shop
     "$binary" app prepare --dir "$1"
 )
+check "init for a host" generate host --hosts a.example.com
 check "init for Compose" generate compose
 check "init for systemd" generate systemd --hosts a.example.com,192.0.2.2,2001:db8::3
-check "init for Kubernetes" generate kubernetes --image registry.example.com/waxwing:1
+check "init for Kubernetes" generate kubernetes --nodes 5 --image registry.example.com/waxwing:1
 
 if "$python" -c 'import kubernetes_validate' 2>/dev/null; then
     manifests=(scripts/deploy/kubernetes.yaml)
@@ -56,7 +58,7 @@ if "$python" -c 'import kubernetes_validate' 2>/dev/null; then
         manifests+=("$work/kustomized.yaml")
     else
         not_run kustomization.yaml kubectl
-        manifests+=("$work"/kubernetes/{nodes,caddy}.yaml)
+        manifests+=("$work"/kubernetes/{nodes,caddy,migrate}.yaml)
     fi
     manifest() { "$python" -m kubernetes_validate --quiet --strict "$@" "${manifests[@]}"; }
     check "manifests, oldest Kubernetes" manifest -k 1.30
@@ -79,24 +81,28 @@ else
 fi
 
 unit() {
-    sed -E "s|^(Exec\w+)=(/usr/local/bin/)?waxwing|\1=$binary|" "$1" >"$work/waxwing.service"
-    systemd-analyze verify "$work/waxwing.service" 2>&1 | tee "$work/complaints"
+    sed -E "s|^(Exec\w+)=[^ ]+|\1=$binary|" "$1" >"$work/${1##*/}"
+    systemd-analyze verify "$work/${1##*/}" 2>&1 | tee "$work/complaints"
     # The exit code is 0 even if systemd ignores a line.
     [ ! -s "$work/complaints" ]
 }
 if command -v systemd-analyze >/dev/null; then
     check waxwing.service unit scripts/deploy/waxwing.service
     check "generated waxwing.service" unit "$work/systemd/waxwing.service"
+    check waxwing-backend.service unit "$work/host/waxwing-backend.service"
 else
     not_run waxwing.service systemd
 fi
 
 caddyfile() {
     sed "s|/etc/caddy|$1|" "$1/Caddyfile" >"$work/Caddyfile"
+    # This machine's Caddy can be older than the image.
+    [[ $(caddy list-modules) == *tls.ca_pool.source.file* ]] ||
+        sed -i 's/tls_trust_pool file/tls_trusted_ca_certs/' "$work/Caddyfile"
     HOME=$work XDG_DATA_HOME=$work XDG_CONFIG_HOME=$work caddy validate --config "$work/Caddyfile"
 }
 if command -v caddy >/dev/null; then
-    for platform in compose systemd kubernetes; do
+    for platform in host compose systemd kubernetes; do
         check "Caddyfile for $platform" caddyfile "$work/$platform/applied/proxy"
     done
 else

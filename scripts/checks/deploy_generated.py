@@ -1,10 +1,11 @@
-"""Runs the files of `waxwing init --for`, with a real Caddy in front of three nodes.
+"""Runs the files of `waxwing init --for`, with a real Caddy in front of the nodes.
 
     deploy_generated.py WAXWING [PLATFORM]      as root
 
 For systemd, apply.sh installs on three hosts, which are namespaces of this machine. `ssh` and
 `systemctl` are stand-ins. Chromium has examples/first-app open, while the nodes restart and both
-secrets are replaced as docs/production.md says. For Compose and Kubernetes, only the settings, the
+secrets are replaced as docs/production.md says. With `host`, one host with a database and the
+backend grows to three hosts, and then to five. For Compose and Kubernetes, only the settings, the
 health checks and the Caddyfile run.
 
 Caddy uses its local authority for the domain. No trust store receives this authority.
@@ -32,6 +33,7 @@ from typing import Any
 import yaml
 from deploy_nodes import IPV4, SCRIPTS, Container, Deployment, shell, started
 from nodes import ENVIRONMENT, Failed, run, wait_until
+from postgres import temporary_postgres
 from waxwing_client import WaxwingError
 from waxwing_client.http import Http
 
@@ -57,6 +59,12 @@ ns=/proc/$(cat "$(dirname "$0")/$3.pid")/ns
 exec nsenter --net=$ns/net --mount=$ns/mnt --pid=$ns/pid_for_children \
     env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin sh -c "$4"
 """
+#: A backend that serves its files. Its user may be unable to run this script's Python.
+SERVE = """#!/bin/sh -eu
+[ "$*" != install ] || exec touch healthz
+test ! -e .env -a -n "$SECRET_KEY" -a -n "$DATABASE_URL" -a -n "$WAXWING_APP"
+exec caddy file-server --listen "$HOST:$PORT"
+"""
 
 
 class Project:
@@ -67,7 +75,8 @@ class Project:
         self.tools = folder / "tools"
         self.tools.mkdir(parents=True)
         self.run("init", "--name", "shop")
-        self.run("init", "--for", *platform, "--domain", DOMAIN, "--set", f"APP_URL={APP_URL}")
+        if platform:
+            self.run("init", "--for", *platform, "--domain", DOMAIN, f"--set=APP_URL={APP_URL}")
 
     def run(self, *arguments: object) -> str:
         return run(self.program, *arguments, cwd=self.folder).strip()
@@ -172,6 +181,9 @@ def check_containers(program: Path, folder: Path, platform: str) -> None:
     proxy, data, log = project.files / "applied/proxy", folder / "caddy", folder / "caddy.log"
     caddyfile = folder / "Caddyfile"
     text = (proxy / "Caddyfile").read_text().replace("/etc/caddy", str(proxy))
+    if "tls.ca_pool.source.file" not in shell("caddy list-modules"):
+        # This machine's Caddy is older than the image.
+        text = text.replace("tls_trust_pool file", "tls_trusted_ca_certs")
     # At this level, Caddy logs every request.
     caddyfile.write_text(text.replace("log default {", "log default {\nlevel debug"))
     home = dict.fromkeys(("HOME", "XDG_DATA_HOME", "XDG_CONFIG_HOME"), str(folder))
@@ -202,17 +214,19 @@ def check_containers(program: Path, folder: Path, platform: str) -> None:
 
 
 @contextmanager
-def hosts(project: Project) -> Iterator[None]:
+def hosts(project: Project, names: str = "abc") -> Iterator[None]:
+    """Starts a host for each letter."""
     folder = project.folder
-    names = {**HOSTS, DOMAIN: HOSTS["a"], "localhost": "127.0.0.1"}
-    (folder / "hosts").write_text("".join(f"{ip} {name}\n" for name, ip in names.items()))
+    addresses = {name: f"{IPV4[0]}{number}" for number, name in enumerate(names, 2)}
+    known = {**addresses, DOMAIN: HOSTS["a"], "localhost": "127.0.0.1"}
+    (folder / "hosts").write_text("".join(f"{ip} {name}\n" for name, ip in known.items()))
     project.add_tool("ssh", SSH)
     with ExitStack() as stack:
         shell("mount --bind hosts /etc/hosts", folder)
         stack.callback(shell, "umount /etc/hosts")
         shell(f"ip link add name hosts up type bridge; ip address add {GATEWAY}/24 dev hosts")
         stack.callback(shell, "ip link delete hosts")
-        for name, address in HOSTS.items():
+        for name, address in addresses.items():
             shell(f"umask 022; mkdir -p {name}/{{memory,lib,log,bin}}", folder)
             more = {"HOST": str(folder / name), "PROGRAM": str(project.program)}
             more["SYSTEMCTL"] = str(SCRIPTS / "checks/deploy_systemctl.sh")
@@ -221,7 +235,7 @@ def hosts(project: Project) -> Iterator[None]:
             pid = stack.enter_context(process([*boot, BOOT], env=ENVIRONMENT | more)).pid
             wait_until(f"the host {name} runs", 30, (folder / name / "booted").exists)
             (project.tools / f"{name}.pid").write_text(str(pid))
-            shell(f"""ip link add name to-{name} master hosts up type veth peer eth0 netns {pid}
+            shell(f"""ip link add name to-{pid} master hosts up type veth peer eth0 netns {pid}
                 nsenter --target {pid} --net ip address add {address}/24 dev eth0
                 nsenter --target {pid} --net ip link set eth0 up""")
         try:
@@ -266,16 +280,27 @@ class Backend:
             except WaxwingError as error:
                 self.failures.append(f"{number}: {error}")
 
+    def expect_all(self, shown: Path) -> None:
+        """Checks that the page has all confirmed messages, also some later ones."""
+        count = len(self.confirmed) + 3
+        wait_until(lambda: f"publishes: {self.failures}", 30, lambda: self.confirmed[count:])
+        expected = {f"{number} has logged in" for number in list(self.confirmed)}
+
+        def missing() -> list[str]:
+            return sorted(expected - set(shown.read_text().splitlines()))
+
+        wait_until(lambda: f"the page shows {missing()}", 40, lambda: not missing())
+
 
 @contextmanager
-def page(data: Path, shown: Path) -> Iterator[None]:
+def page(data: Path, shown: Path, url: str = APP_URL) -> Iterator[None]:
     pin = shell(
         """openssl x509 -in pki/authorities/local/intermediate.crt -pubkey -noout |
         openssl pkey -pubin -outform der | openssl dgst -sha256 -binary | base64""",
         data,
     )
     script, chromium = SCRIPTS / "checks/web-clients/first-app.mjs", shutil.which("chromium")
-    command = ["node", str(script), str(chromium), APP_URL, pin.strip()]
+    command = ["node", str(script), str(chromium), url, pin.strip()]
     with shown.open("w") as file, subprocess.Popen(command, stdin=subprocess.PIPE, stdout=file):
         wait_until("the page lists its user", 90, shown.read_text)
         yield
@@ -286,17 +311,9 @@ def check_systemd(program: Path, folder: Path) -> None:
     data, shown, backend = folder / "a/lib/caddy/.local/share/caddy", folder / "shown", Backend()
 
     def apply(what: str, *arguments: str) -> None:
-        """Applies a change, and checks that the page has all messages, also some later ones."""
         print(f"deploy_generated: {what}", flush=True)
         project.apply(*arguments)
-        count = len(backend.confirmed) + 3
-        wait_until(lambda: f"publishes: {backend.failures}", 30, lambda: backend.confirmed[count:])
-        expected = {f"{number} has logged in" for number in list(backend.confirmed)}
-
-        def missing() -> list[str]:
-            return sorted(expected - set(shown.read_text().splitlines()))
-
-        wait_until(lambda: f"{what}: the page shows {missing()}", 40, lambda: not missing())
+        backend.expect_all(shown)
 
     def expect_refused(old: str) -> None:
         # With the current authority, the request reaches a node.
@@ -364,13 +381,71 @@ def check_systemd(program: Path, folder: Path) -> None:
         print(f"deploy_generated: {len(backend.confirmed)} confirmed; failed: {backend.failures}")
 
 
+def check_growth(program: Path, folder: Path) -> None:
+    project = Project(program, folder)
+    data, shown, backend = folder / "a/lib/caddy/.local/share/caddy", folder / "shown", Backend()
+    html = (SCRIPTS.parent / "examples/first-app/page.html").read_text()
+    (folder / "index.html").write_text(html.replace("/waxwing.js", "/_waxwing/v1/waxwing.js"))
+    (folder / ".gitignore").write_text("/?/\nshown\n")
+    (folder / "serve").write_text(SERVE)
+    (folder / "serve").chmod(0o755)
+    init = ["init", "--for", "host", "--domain", DOMAIN]
+    admin = ["--cluster-secret-file", project.files / "cluster.secret", "-o", "json"]
+
+    with hosts(project, "abcde"), ExitStack() as stack:
+        database = stack.enter_context(temporary_postgres(listen_addresses=f"127.0.0.1,{GATEWAY}"))
+        (database.data / "pg_hba.conf").write_text("host all all samenet trust\n")
+        database.sql("SELECT pg_reload_conf()")
+        url = database.url.replace("127.0.0.1", GATEWAY)
+        # The first two commands run on the host itself, without --hosts and ssh.
+        on_host = f"""tools/ssh -l root a "cd {folder}; unshare --uts sh -ec 'hostname a; $RUN'" """
+        shell(on_host, folder, RUN=f"waxwing {' '.join(init)} --database {url}")
+        backend.client = Http(app=project.run("app", "env"))
+        token = backend.client.token("guest-1", subscribe="room:1", presence="room:1")
+        (folder / "waxwing-token").write_text(token)
+        shell(on_host, folder, RUN="waxwing-deploy/apply.sh")
+        stack.enter_context(page(data, shown, f"https://{DOMAIN}"))
+        publisher = stack.enter_context(ThreadPoolExecutor(1)).submit(backend.publish)
+        stack.callback(backend.stop.set)
+        first_start = (folder / "a/lib/waxwing/incarnation").read_text()
+
+        def check(count: int) -> None:
+            database.sql(f"""SELECT waxwing.publish('room:1', 'login', '{{"user": {-count}}}')""")
+            backend.confirmed.append(-count)
+            backend.expect_all(shown)
+
+            def control() -> str:
+                return project.run("control", "status", "--node", "a:7400", *admin)
+
+            # The leader has a vote too.
+            wait_until(control, 60, lambda: control().count('"voter"') == count - 1)
+
+        check(1)
+        for names in ("abc", "abcde"):
+            print(f"deploy_generated: grow to {len(names)} hosts", flush=True)
+            project.run(*init, "--hosts", ",".join(names), "--update")
+            project.apply()
+            backend.client = Http(app=project.run("app", "env", "--http", f"{names[-1]}:7402"))
+            check(len(names))
+
+        backend.stop.set()
+        publisher.result()
+        if backend.failures:
+            raise Failed(f"publishes have failed: {backend.failures}")
+        if (folder / "a/lib/waxwing/incarnation").read_text() != first_start:
+            raise Failed("new hosts have restarted the first node")
+        print(f"deploy_generated: the page has all {len(backend.confirmed)} confirmed messages")
+
+
 def main(program: Path, *platforms: str) -> None:
     shell("ip link set lo up; mkdir -p /run/netns; mount -t tmpfs waxwing /run/netns")
     with tempfile.TemporaryDirectory() as name:
-        for platform in platforms or ("compose", "kubernetes", "systemd"):
+        for platform in platforms or ("compose", "kubernetes", "systemd", "host"):
             print(f"deploy_generated: {platform}", flush=True)
             if platform == "systemd":
                 check_systemd(program, Path(name, platform))
+            elif platform == "host":
+                check_growth(program, Path(name, platform))
             else:
                 check_containers(program, Path(name, platform), platform)
 

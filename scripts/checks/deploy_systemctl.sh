@@ -11,13 +11,15 @@ pid=$(cat "/run/$name.pid" 2>/dev/null || true)
 value() { sed -n "s/^$1=//p" "$unit"; }
 is_active() { [ -n "$pid" ] && kill -0 "$pid" 2>/dev/null; }
 execute() {
-    local user file command
+    local user file command folder
     user=$(value User) file=$(value EnvironmentFile) command=$(value "$1")
     install -d -o "$user" -g "$user" "/var/lib/$name"
-    cd /
+    folder=$(value WorkingDirectory)
+    cd "${folder:-/}"
     # shellcheck disable=SC2046,SC2086
     exec setpriv --reuid "$user" --regid "$user" --clear-groups env -i PATH=/usr/local/bin:/usr/bin \
-        HOME="/var/lib/$name" $(cat "${file:-/dev/null}") ${command/\$MAINPID/$pid}
+        HOME="/var/lib/$name" STATE_DIRECTORY="/var/lib/$name" $(value Environment) \
+        $(cat "${file:-/dev/null}") ${command/\$MAINPID/$pid}
 }
 start() {
     execute ExecStart </dev/null >>"/var/log/$name.log" 2>&1 &
@@ -31,7 +33,7 @@ stop() {
 case $verb in
 is-active) is_active ;;
 enable) is_active || start ;;
-restart) stop && start ;;
+restart) if is_active; then stop; fi && start ;;
 reload) execute ExecReload ;;
 reload-or-restart) if is_active; then execute ExecReload; else start; fi ;;
 *) echo "systemctl $verb is not supported here" >&2 && exit 1 ;;
