@@ -208,7 +208,6 @@ mod tests {
             let seen = Observation {
                 copy: *copy,
                 rules: None,
-                apps: None,
                 sees_expected: true,
                 has_tried_to_connect: *second > 0,
                 expects_others,
