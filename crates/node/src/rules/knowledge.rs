@@ -191,6 +191,7 @@ mod tests {
                 format: 2,
             }),
             rules: (kind == 'r').then_some(7),
+            apps: None,
             me: false,
             since: Time::ZERO,
             problem: None,
