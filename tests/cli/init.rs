@@ -304,12 +304,30 @@ fn update_adds_nodes_and_keeps_secrets() {
 }
 
 #[test]
+fn update_with_forgotten_flag_changes_nothing() {
+    for (first, second, flag) in [
+        ("compose --domain a.example", "compose --domain staging.example", "--domain"),
+        ("compose --domain a.example --image a", "compose --domain a.example", "--image"),
+        ("kubernetes --domain a.example --nodes 5", "kubernetes --domain a.example", "--nodes"),
+        ("host --domain a.example --hosts a", "host --domain a.example --hosts b", "--hosts"),
+    ] {
+        let folder = Folder::named("shop");
+        folder.ok(&format!("init --for {first}"));
+        let before = contents(&folder.path);
+        let refused = folder.run(&format!("init --for {second} --update"));
+        refused.expect_error(1, &format!("repeat {flag}"));
+        assert_eq!(contents(&folder.path), before);
+    }
+}
+
+#[test]
 fn second_environment_has_its_own_secret() {
     let folder = Folder::named("shop");
     let init = format!("init --for kubernetes --database {URL}");
     folder.ok(&format!("{init} --domain a.example"));
     let staging = folder.run(&format!("{init} --domain b.example --env staging"));
-    staging.expect_error(0, "has the same --database");
+    staging.expect_error(1, "has the same --database");
+    folder.ok(&format!("{init}_staging --domain b.example --env staging"));
     assert_ne!(folder.read("waxwing-staging/cluster.secret"), folder.read(SECRET));
     assert!(folder.read("waxwing-staging/apply.sh").contains("kubectl --namespace staging"));
 }

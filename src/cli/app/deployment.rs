@@ -244,7 +244,9 @@ impl Deployment {
             }
             (Some(_), false) => {
                 let what = format!("the files of this deployment don't use {DATABASE}");
-                let hint = format!("run: waxwing init {} --update", record.options);
+                let path = std::path::absolute(&self.0).context("find the deployment's folder")?;
+                let name = path.file_name().unwrap_or_default().display();
+                let hint = format!("run: waxwing init {} --dir {name} --update", record.options);
                 return Err(Hinted { what, hint }.into());
             }
             (None, true) => return Err(missing(DATABASE).into()),

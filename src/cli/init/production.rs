@@ -38,12 +38,17 @@ pub(super) fn write(args: &ProductionArgs, plan: &Plan, globals: &Globals) -> an
     if let Some(earlier) = &earlier {
         check_change(&deployment, earlier, &record, args.update)?;
     }
+    if let Some(url) = &args.database {
+        check_own_database(&deployment, url)?;
+    }
     fs::create_dir_all(&deployment.0).with_context(|| format!("create {folder}"))?;
     for name in [SECRET, deployment::APPLIED, "data", dotenv::FILE, DATABASE, BACKEND, "*.old"] {
         ignore(&deployment.file(".gitignore"), name)?;
     }
     // `COPY . .` would put the cluster secret into the application's image.
-    if ["Dockerfile", ".dockerignore"].iter().any(|name| Path::new(name).exists()) {
+    if plan.platform == Platform::Managed
+        || ["Dockerfile", ".dockerignore"].iter().any(|name| Path::new(name).exists())
+    {
         ignore(Path::new(".dockerignore"), &folder.to_string())?;
     }
 
@@ -109,6 +114,10 @@ fn check_change(
         format!(
             "keep --for, or choose another folder with --env; or delete all files but {VARIABLES} and those that git ignores"
         )
+    } else if let Some(flag) = lost_flag(old, new).filter(|_| update) {
+        format!(
+            "repeat {flag}, or choose another folder with --env or --dir; to replace {flag} here, first edit `options` in {RECORD}"
+        )
     } else if update || (old.options == new.options && old.database == new.database) {
         return Ok(());
     } else {
@@ -118,6 +127,27 @@ fn check_change(
         (deployment.0.display(), if old.database { " --database" } else { "" });
     let what = format!("{folder} was written with other options: {}{database}", old.options);
     Err(Hinted { what, hint })
+}
+
+/// A flag that the user has probably forgotten, or has meant for another deployment.
+fn lost_flag(old: &Record, new: &Record) -> Option<&'static str> {
+    let is_lost = |flag: &&str| match *flag {
+        "--domain" | "--env" => old.option(flag) != new.option(flag),
+        _ if old.option(flag).is_none() => false,
+        "--hosts" => !old.hosts().any(|host| new.hosts().any(|kept| kept == host)),
+        _ => new.option(flag).is_none(),
+    };
+    ["--domain", "--env", "--hosts", "--image", "--nodes"].into_iter().find(is_lost)
+}
+
+/// The migration of a second environment would replace the queues and cron entries of production.
+fn check_own_database(deployment: &Deployment, url: &str) -> Result<(), Hinted> {
+    let usual = Deployment(deployment::FOLDER.into());
+    if usual.0 != deployment.0 && usual.database_url().is_ok_and(|it| it.as_deref() == Some(url)) {
+        let what = format!("{} has the same --database", deployment::FOLDER);
+        return Err(Hinted { what, hint: "create a database for each environment".to_owned() });
+    }
+    Ok(())
 }
 
 fn warnings(

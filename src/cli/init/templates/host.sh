@@ -5,13 +5,16 @@
     exit
 fi
 echo "{{proxy}}: backend" >&2
+# The application's repository can also have rules in a parent folder, and in .git/info/exclude.
+ignored=$(git -C .. ls-files -z --others --ignored --exclude-standard --directory 2>/dev/null |
+    tr '\0' '\n' | sed 's/[[*?\\]/\\&/g; s|^|/|')
 # A temporary repository selects the files that git does not ignore, and names them by their content.
 GIT_DIR=$(mktemp -d)
 export GIT_DIR GIT_WORK_TREE="$PWD/.."
 trap 'rm -rf "$GIT_DIR"' EXIT
 git init --quiet
 mkdir -p "$GIT_DIR/info"
-printf '%s\n' /.env "/${PWD##*/}" >"$GIT_DIR/info/exclude"
+printf '%s\n' /.env "/${PWD##*/}" "$ignored" >"$GIT_DIR/info/exclude"
 git -C .. add --all
 release=$(git write-tree)
 git -C .. archive "$release" >applied/backend.tar
