@@ -14,6 +14,11 @@ use waxwing_rights::development::token;
 
 use crate::app::{App, Handler, Key, assert_contains, request};
 
+pub(crate) async fn until_overlap(node: &NodeHandle) {
+    let is_named = async || json!(node.status().report()).to_string().contains("instances_overlap");
+    until("the status names the overlap", is_named).await;
+}
+
 async fn page(node: &NodeHandle, user: &str) -> EventSource {
     let token = token(user, node.clock().unix_ms() / 1_000 + 600);
     let path = format!("/v1/events?topic=history:1&access_token={token}");
@@ -42,6 +47,8 @@ async fn acquire(node: &NodeHandle, name: &str) -> Result<u64, String> {
 async fn both_instances_receive_messages_replies_and_removals() {
     let App { node: old, handler, sql, postgres } = App::start().await;
     let new = Box::pin(TestNode::ready(handler.config("a", &postgres.url()))).await;
+    until_overlap(&old).await;
+    until_overlap(&new).await;
     let (mut ann, mut bob) = (page(&new, "ann").await, page(&old, "bob").await);
     sql.run("SELECT waxwing.publish('history:1', 'e', to_json(n)) FROM generate_series(1, 50) n")
         .await;
@@ -147,6 +154,7 @@ async fn linked_nodes_receive_no_copy_or_gap() {
     cluster.converged(&["a", "b", "c"]).await;
     sql.run("SELECT waxwing.publish('history:1', 'first')").await;
     ann.expect_event("first").await;
+    sql.until("SELECT count(*) FROM waxwing.outbox", "0").await;
     cluster.take("a").drain(Duration::from_secs(20)).await;
     // As after an outage of the database.
     sql.run(

@@ -13,6 +13,7 @@ mod connections;
 mod dev;
 mod grants;
 mod http;
+mod instances;
 mod isolation;
 mod jobs;
 mod joins;

@@ -8,6 +8,7 @@ use serde_json::json;
 use waxwing_database::{Address, Database, migration_sql};
 
 use crate::app::{App, Handler, assert_contains};
+use crate::instances::until_overlap;
 
 const VERSION: &str = "SELECT version FROM waxwing.meta";
 
@@ -164,7 +165,9 @@ async fn node_finishes_work_from_before_the_migration() {
         migrate(&postgres, &released).await;
         let app = App { node: Box::pin(TestNode::ready(config)).await, handler, sql, postgres };
         let mut events = app.subscribe(&["orders"]).await;
+        until_overlap(&app.node).await;
         app.sql.run("INSERT INTO orders VALUES (7); SELECT waxwing._resign('old')").await;
+        events.expect_event("gap").await;
 
         for (event, payload) in [("note", "kept"), ("insert", r#""id":6"#), ("insert", r#""id":7"#)]
         {

@@ -25,8 +25,8 @@ BEGIN
     RETURN;
   END IF;
   RAISE EXCEPTION USING ERRCODE = 'WXCLU', MESSAGE = 'the database belongs to ' || other,
-    HINT = 'give this cluster its own database; for a copy, or after a change of the name or the '
-      'secret, run: waxwing database claim ' || of_cluster;
+    HINT = 'check cluster.name and the cluster secret, or give this cluster its own database; for '
+      'a copy, or after an intended change, run: waxwing database claim ' || of_cluster;
 END $$;
 
 -- Makes `me` the dispatcher for 5 s, if `me` has the role or the role has been free for `wait` s.

@@ -96,7 +96,7 @@ CREATE OR REPLACE FUNCTION waxwing._heartbeat(
   me text, my_tags text[], alive float8, my_applied bigint, ttl float8, my_token bigint,
   OUT my_epoch text, OUT others text[], OUT has_relayed boolean, OUT lowest_token bigint,
   OUT has_removals boolean
-) LANGUAGE plpgsql AS $$
+) LANGUAGE plpgsql SET jit = off AS $$
 DECLARE
   ends timestamptz := now() + alive * interval '1 s';
 BEGIN

@@ -11,7 +11,9 @@ BEGIN
   IF current_setting('server_version_num')::integer < 140000
     OR current_setting('server_encoding') <> 'UTF8'
   THEN
-    RAISE EXCEPTION USING ERRCODE = 'WX409', MESSAGE = 'this database is not supported',
+    RAISE EXCEPTION USING ERRCODE = 'WX409',
+      MESSAGE = format('this database is not supported: it has version %s and the encoding %s',
+        current_setting('server_version'), current_setting('server_encoding')),
       HINT = 'use PostgreSQL 14 or later, with the encoding UTF8';
   END IF;
 END $$;

@@ -67,15 +67,21 @@ struct Sent {
     next_token: u64,
 }
 
-/// The Raft groups of all members. A member that is down counts, so a partition is no overlap.
+/// The Raft groups and ids of all members. A member that is down counts, so a partition is no
+/// overlap. The ids connect nodes that have no group yet.
 fn tags(shared: &Shared) -> Vec<String> {
-    let members = shared.deps.membership.members();
-    let of_members = members.iter().filter_map(|it| Some(it.control?.group?.id));
-    let of_store = shared.deps.control.read(ControlState::group).map(|group| group.0);
-    let groups: BTreeSet<_> = of_members.chain(of_store).collect();
-    // A single node accepts clients before it has a group.
-    let own = (shared.deps.starts_alone && members.by_name.len() == 1).then(|| shared.me.clone());
-    groups.into_iter().map(|id| GroupId(id).to_string()).chain(own).collect()
+    let (members, control) = (shared.deps.membership.members(), &shared.deps.control);
+    let mut tags = BTreeSet::new();
+    tags.extend(control.read(ControlState::group).map(|group| group.to_string()));
+    for member in members.iter() {
+        let Some(store) = member.control else { continue };
+        tags.extend(store.group.map(|group| GroupId(group.id).to_string()));
+        tags.extend((!member.me).then(|| store.id.to_string()));
+    }
+    if shared.deps.starts_alone || !tags.is_empty() {
+        tags.insert(control.report().id.to_string());
+    }
+    tags.into_iter().collect()
 }
 
 async fn heartbeat(shared: &Shared, sent: &mut Sent) -> Result<Row, DatabaseError> {
@@ -131,7 +137,14 @@ fn update_view(shared: &Shared, row: &Row, may_grant: bool) {
 
 /// The node is listed before it reads. So a removal is either read, or waits for this node.
 async fn exchange(shared: &Shared, removals: &mut RemovalSync) -> Result<(), DatabaseError> {
-    shared.database.check_schema().await?;
+    // The task of the role reports these errors.
+    if let Err(error) = shared.database.check_schema().await {
+        if error.code == "database_schema" {
+            // Such a database has no removals.
+            shared.deps.broker.authenticator().set_awaits_removals(false);
+        }
+        return Ok(());
+    }
     let mut sent = shared.instances.sent.lock().await;
     sent.applied = removals.applied;
     let has_removals: bool = heartbeat(shared, &mut sent).await?.get("has_removals");
@@ -148,12 +161,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
     let (mut removals, mut members) = (RemovalSync::default(), shared.deps.membership.watch());
     loop {
         let sent_tags = tags(&shared);
-        let result = exchange(&shared, &mut removals).await;
-        if result.as_ref().is_err_and(|error| error.code == "database_schema") {
-            // Such a database has no removals.
-            shared.deps.broker.authenticator().set_awaits_removals(false);
-        }
-        shared.note("heartbeat", result);
+        shared.note("heartbeat", exchange(&shared, &mut removals).await);
         let interval = if shared.instances.is_contested() { OVERLAP_INTERVAL } else { INTERVAL };
         let until_new_tags =
             async { while tags(&shared) == sent_tags && members.changed().await.is_ok() {} };

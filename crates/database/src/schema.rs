@@ -38,13 +38,15 @@ pub fn migration_sql() -> String {
 impl Database {
     /// Also repairs rights and owners. Returns whether the schema has changed.
     pub async fn migrate(&self) -> Result<bool, DatabaseError> {
+        // The driver would log a notice for each object that exists.
+        let sql = format!("SET LOCAL client_min_messages = warning; {}", migration_sql());
         for _ in 0..TRIES {
             match self.check_schema().await {
                 Err(error) if error.code == "database_schema" => {}
                 Err(error) => return Err(error),
                 Ok(()) => return Ok(self.json("repair", &[]).await? == "true"),
             }
-            match self.client().await?.batch_execute(&migration_sql()).await {
+            match self.client().await?.batch_execute(&sql).await {
                 Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => {}
                 migrated => return Ok(migrated.map(|()| true)?),
             }

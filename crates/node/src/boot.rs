@@ -144,6 +144,9 @@ pub(super) async fn start(
         Dispatcher::start(DispatcherDeps {
             address,
             cluster: Arc::new(ClusterIdentity::new(name, &config.cluster.secrets, clock)),
+            control: control.handle(),
+            starts_alone: config.cluster.seeds.is_empty() && config.cluster.expect <= 1,
+            is_on_platform: config.node.platform,
             transport: transport(),
             broker: broker.clone(),
             router: router.clone(),

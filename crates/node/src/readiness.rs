@@ -30,7 +30,7 @@ const PRESENCES_TIME_MAX: Duration = Duration::from_secs(120);
 /// How long the node waits for the keys of token issuers. Without them, it refuses their tokens.
 const KEYS_TIME_MAX: Duration = Duration::from_secs(5);
 /// How long a node waits for the removed users in the database, if it can do without them.
-const REMOVALS_TIME_MAX: Duration = Duration::from_secs(2);
+const REMOVALS_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The progress of a joining node.
 #[derive(Debug, Clone, Copy)]
@@ -215,7 +215,8 @@ async fn until_removals_read(parts: &Parts) {
     let began = clock.now();
     while broker.authenticator().awaits_removals() {
         let has_peer = membership.members().live_peers().any(|it| it.state == MemberState::Ready);
-        if (is_optional || has_peer) && clock.now() - began >= REMOVALS_TIME_MAX {
+        let has_failed = parts.dispatcher.as_ref().is_some_and(|it| it.report().error.is_some());
+        if (is_optional || has_peer) && (has_failed || clock.now() - began >= REMOVALS_TIME_MAX) {
             log::warn!("this node may lack removals of users until it can read the database");
             broker.authenticator().set_awaits_removals(false);
         }
