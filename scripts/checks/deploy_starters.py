@@ -69,7 +69,7 @@ class Trial:
         commands = commands.replace("example.com", DOMAIN).replace("--hosts server", "--hosts a")
         url = self.database.url.replace("127.0.0.1", GATEWAY).replace("postgres@", "shop:word@")
         path = f"{self.machine.tools}:{os.environ['PATH']}"
-        shell(commands, self.clone, PATH=path, DATABASE_URL=url)
+        shell(commands, self.clone, PATH=path, PRODUCTION_DATABASE=url)
 
     def is_healthy(self, domain: str, instance: str | None = None) -> bool:
         context = ssl.create_default_context(cafile=self.root)
