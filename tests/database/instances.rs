@@ -158,7 +158,7 @@ async fn linked_nodes_receive_no_copy_or_gap() {
     cluster.take("a").drain(Duration::from_secs(20)).await;
     // As after an outage of the database.
     sql.run(
-        "SELECT pg_advisory_xact_lock(7401);
+        "SELECT pg_advisory_xact_lock(7400, 2);
          UPDATE waxwing.nodes SET until = until - interval '1 h'",
     )
     .await;
@@ -183,6 +183,7 @@ async fn new_dispatcher_publishes_relayed_rows_first() {
         (String::new(), "b", "-1", "2y"),
         (String::new(), "b", "2", ""),
         (String::new(), "a", "", "-2y"),
+        ("SELECT waxwing._heartbeat('b', '{a,b}', 600, 0, 0, 0)".to_owned(), "a", "", ""),
     ] {
         sql.run(&before).await;
         let next = format!(

@@ -100,7 +100,7 @@ CREATE OR REPLACE FUNCTION waxwing._heartbeat(
 DECLARE
   ends timestamptz := now() + alive * interval '1 s';
 BEGIN
-  PERFORM pg_advisory_xact_lock(7401);
+  PERFORM pg_advisory_xact_lock(7400, 2);
   -- The database may have been down, so the nodes that were alive with `me` get time to return.
   WITH waited AS (
     UPDATE waxwing.nodes n SET until = ends FROM waxwing.nodes own
@@ -108,6 +108,13 @@ BEGIN
     RETURNING n.id)
   UPDATE waxwing.grantors SET until = greatest(until, ends) WHERE id IN (TABLE waited)
     AND tags && (SELECT tags FROM waxwing.grantors WHERE tags <> '{}' ORDER BY until DESC LIMIT 1);
+  -- Two instances have linked. Their copies would reach the clients of both, so they become a gap.
+  WITH joined AS (SELECT id FROM waxwing._unlinked(me) WHERE tags && my_tags),
+  dropped AS (
+    DELETE FROM waxwing.relayed WHERE EXISTS (TABLE joined)
+      AND (reader = me OR reader IN (TABLE joined)) RETURNING reader)
+  UPDATE waxwing.nodes n SET epoch = DEFAULT FROM waxwing.nodes r
+  WHERE r.id IN (TABLE dropped) AND n.tags && r.tags;
   INSERT INTO waxwing.nodes (id, tags, until, applied) VALUES (me, my_tags, ends, my_applied)
   ON CONFLICT (id) DO UPDATE SET tags = my_tags, until = ends, applied = my_applied;
   PERFORM waxwing._forget_nodes(my_tags);
@@ -180,7 +187,7 @@ CREATE OR REPLACE FUNCTION waxwing._store_removals(
 DECLARE
   latest bigint;
 BEGIN
-  PERFORM pg_advisory_xact_lock(7402);
+  PERFORM pg_advisory_xact_lock(7400, 3);
   SELECT greatest(max(revision), extract(epoch FROM clock_timestamp()) * 1e6) INTO latest
   FROM waxwing.removals;
   DELETE FROM waxwing.removals WHERE until_s < extract(epoch FROM now())::bigint - 3600;

@@ -146,6 +146,9 @@ async fn exchange(shared: &Shared, removals: &mut RemovalSync) -> Result<(), Dat
         return Ok(());
     }
     let mut sent = shared.instances.sent.lock().await;
+    if sent.has_left {
+        return Ok(());
+    }
     sent.applied = removals.applied;
     let has_removals: bool = heartbeat(shared, &mut sent).await?.get("has_removals");
     drop(sent);

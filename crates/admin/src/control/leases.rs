@@ -83,7 +83,8 @@ pub(super) async fn acquire_lease(
         allow(deps, &lease).await?;
         let token = match deps.control.change(&by, Change::Acquire(acquire)).await {
             Ok(Answer::Granted { token, .. }) => {
-                allow(deps, &lease).await?;
+                let unknown = |why: &str| holder.acquire_error(&ProposalError::Unknown(why.into()));
+                deps.broker.allow_lease(&lease).await.map_err(unknown)?;
                 let owner = holder.proof();
                 let granted = AcquireLeaseResponse { granted: true, token, owner, held: None };
                 return Ok(Response::new(granted));
