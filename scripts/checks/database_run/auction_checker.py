@@ -15,7 +15,7 @@ from database_run.pages import Bid
 
 #: After these outcomes, a page can't know whether its bid has counted.
 UNCERTAIN = ("no reply", "handler_no_answer", "database_down")
-REFUSED = ("busy", "handler_down")
+REFUSED = ("busy", "handler_down", "draining")
 
 
 @dataclass
