@@ -14,11 +14,12 @@ use anyhow::Context as _;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use waxwing_base::types::Namespace;
+use waxwing_base::types::{ClusterName, Namespace};
 use waxwing_config::apps::read_apps;
 use waxwing_config::secrets::{read_private, read_public};
-use waxwing_database::{Address, Database, DatabaseError, migration_sql};
+use waxwing_database::{Address, ClusterIdentity, Database, DatabaseError, migration_sql};
 use waxwing_rights::apps::{self, Apps, CronEntry};
+use waxwing_runtime::supervise::Clock;
 
 use super::control::confirm;
 use super::output::{self, Object, counted, escape, line, print_notice};
@@ -110,6 +111,9 @@ struct MigrateArgs {
     /// Give the schema to the role that the nodes use, as after a restore without owners.
     #[arg(long, value_name = "ROLE")]
     owner: Option<String>,
+    /// Fail without a change if the database belongs to a cluster with another name.
+    #[arg(long, value_name = "NAME", value_parser = ClusterName::parse, conflicts_with = "print")]
+    cluster: Option<ClusterName>,
     /// Print the SQL for the application's own migrations, and connect to no database.
     #[arg(long)]
     print: bool,
@@ -238,6 +242,9 @@ async fn migrate(args: &MigrateArgs, source: &Source, globals: &Globals) -> anyh
         calls.iter().try_for_each(|call| line(&call.sql()))?;
     } else {
         let database = source.open()?;
+        if let Some(name) = args.cluster.clone() {
+            database.check_cluster(&ClusterIdentity::new(name, &[], Clock::new())).await?;
+        }
         let changed = apply(&database, &calls).await?;
         let warnings = restore_warnings(&database).await?;
         if globals.wants_json() {

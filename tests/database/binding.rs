@@ -58,6 +58,19 @@ async fn name_and_one_secret_must_match() {
 }
 
 #[tokio::test]
+async fn migration_for_another_cluster_changes_nothing() {
+    let postgres = Postgres::start().await;
+    let (sql, url) = (postgres.connect().await, postgres.url());
+    sql.run("CREATE ROLE tester; UPDATE waxwing.meta SET cluster = 'shop'").await;
+    for (cluster, grants) in [("staging", "0"), ("shop", "1")] {
+        let line = format!("database migrate --grant tester --database {url} --cluster {cluster}");
+        let output = cli::run_async(&line.split(' ').collect::<Vec<_>>()).await;
+        assert_eq!(output.stderr.contains("belongs to the cluster shop"), cluster == "staging");
+        sql.until("SELECT count(*) FROM waxwing.grants WHERE role = 'tester'", grants).await;
+    }
+}
+
+#[tokio::test]
 async fn other_secret_uses_nothing_until_claimed() {
     let (postgres, handler) = (Postgres::start_empty().await, Handler::start());
     let (sql, url) = (postgres.connect().await, postgres.url());

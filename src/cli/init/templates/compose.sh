@@ -6,7 +6,8 @@ PROXY_FILES=$(cat applied/proxy/* | cksum | tr ' ' -)
 END
 
 if [ -e applied/nodes/database.url ]; then
-    docker compose run --rm --no-deps -T a database migrate --app-file /etc/waxwing/waxwing.app.toml
+    docker compose run --rm --no-deps -T a database migrate --cluster '{{cluster}}' \
+        --app-file /etc/waxwing/waxwing.app.toml
 fi
 # A new node is not ready without the others, so all start together.
 docker compose up --detach --no-recreate a b c

@@ -58,7 +58,8 @@ files)
     url=applied/nodes/database.url
     # The first host migrates. For the others, this shows that they reach the database.
     if [ -e $url ]; then
-        WAXWING_DATABASE_URL=$(cat $url) waxwing database migrate --app-file applied/nodes/waxwing.app.toml ||
+        WAXWING_DATABASE_URL=$(cat $url) waxwing database migrate --cluster '{{cluster}}' \
+            --app-file applied/nodes/waxwing.app.toml ||
             fail "the migration has failed" "check database.url; each host must reach this database"
     fi
 

@@ -15,7 +15,7 @@ spec:
         - name: migrate
           image: "{{image}}"
           imagePullPolicy: {{policy}}
-          args: [database, migrate, --app-file, /etc/waxwing-app/waxwing.app.toml]
+          args: [database, migrate, --cluster, "{{cluster}}", --app-file, /etc/waxwing-app/waxwing.app.toml]
           envFrom: [{ configMapRef: { name: waxwing-variables } }]
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           volumeMounts:
