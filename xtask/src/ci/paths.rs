@@ -41,7 +41,7 @@ pub(super) const DEPLOYMENT: &str = "scripts/checks/deploy scripts/deploy/ scrip
     scripts/checks/web-clients/first-app.mjs scripts/compose-access.sh docker-compose.yml \
     src/cli/init src/cli/app crates/config/ crates/rights/ crates/runtime/src/metrics \
     examples/first-app/ docs/production.md clients/python/src/ crates/runtime/src/tls crates/node/ \
-    src/cli/certs src/cli/keys";
+    src/cli/certs src/cli/keys scripts/checks/postgres.py";
 
 pub(super) const JOBS: &str = "scripts/checks/database_ scripts/checks/state_faults.py \
     scripts/checks/changes_policies.py scripts/checks/postgres.py crates/database/ crates/changes/ \
@@ -56,6 +56,13 @@ pub(super) const PACKAGES: &str = "scripts/packages/ scripts/deploy/ xtask/src/p
 
 pub(super) const STARTERS: &str = "scripts/checks/web-clients/ examples/starters/ clients/ \
     src/cli/new src/cli/dev crates/live/ src/cli/init src/cli/app";
+
+pub(super) const PRODUCTION: &str = "scripts/checks/deploy_ scripts/checks/web-clients/ \
+    scripts/deploy/ examples/starters/ clients/ src/cli/new src/cli/init src/cli/app src/cli/start \
+    crates/config/ crates/web/ crates/http/";
+
+pub(super) const OVERLAP: &str = "scripts/checks/overlap.py scripts/checks/database_run/ \
+    crates/database/ crates/broker/ crates/node/ src/cli/start";
 
 /// Everything that nodes store, or send to each other.
 pub(super) const UPGRADE: &str = "scripts/checks/upgrade.py testdata/released/ proto/ crates/base/ \

@@ -152,9 +152,17 @@ pub(crate) const STEPS: &[CiStep] = &[
         .if_changed(paths::JOBS)
         .needs(&["build", "pip"])
         .lanes(&[Second]),
+    step("overlap", "deployments that overlap, under load", || python("scripts/checks/overlap.py"))
+        .if_changed(paths::OVERLAP)
+        .needs(&["build", "pip"])
+        .lanes(&[Second]),
     // It has a time limit, so only idle steps run beside it.
     step("starters", "waxwing new, until the board is in two windows", starters)
         .if_changed(paths::STARTERS)
+        .needs(TOOLS)
+        .lanes(&[First, Second]),
+    step("production", "the starters on one host and on a platform", production)
+        .if_changed(paths::PRODUCTION)
         .needs(TOOLS)
         .lanes(&[First, Second]),
     step("upgrade", "from the latest release and back", || released::upgrade(Latest))
@@ -213,7 +221,8 @@ const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/measurements \
     scripts/checks/nodes.py scripts/checks/postgres.py scripts/checks/database_faults.py \
     scripts/checks/state_faults.py scripts/checks/database_run scripts/checks/cluster_checks.py \
     scripts/checks/deploy_nodes.py scripts/checks/released_clients.py \
-    scripts/checks/released_app.py scripts/checks/database_upgrade.py \
+    scripts/checks/released_app.py scripts/checks/database_upgrade.py scripts/checks/overlap.py \
+    scripts/checks/deploy_starters.py scripts/checks/deploy_platform.py \
     scripts/checks/changes_policies.py scripts/checks/deploy_generated.py \
     scripts/checks/web-clients/python_clients.py scripts/checks/web-clients/python_changes.py";
 
@@ -386,6 +395,10 @@ fn viewers() -> Result<()> {
 
 fn starters() -> Result<()> {
     with_node("scripts/checks/web-clients/starters.mjs")
+}
+
+fn production() -> Result<()> {
+    python("scripts/checks/deploy_starters.py")
 }
 
 fn packages() -> Result<()> {
