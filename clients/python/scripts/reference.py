@@ -105,7 +105,8 @@ def _rows(item: Item, source: list[str]) -> Iterator[tuple[str, str]]:
         yield f"{item.name}({_arguments(methods['__init__'])})", text
     else:
         bases = [ast.unparse(it).partition("[")[0] for it in item.bases]
-        names = list(fields) or [it for it in bases if it not in ("AsyncResource", "Generic")]
+        public = [name for name in fields if not name.startswith("_")]
+        names = public or [it for it in bases if it not in ("AsyncResource", "Generic")]
         yield item.name + (f"({', '.join(names)})" if names else ""), text
     for name, method in methods.items():
         if (name[0] != "_" or name == "__call__") and (text := ast.get_docstring(method) or ""):

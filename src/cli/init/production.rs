@@ -205,7 +205,7 @@ fn next_steps(deployment: &Deployment, plan: &Plan) -> Vec<String> {
         }
         Platform::Managed => [
             format!("Write the variables of the node and of your backend: {folder}/apply.sh"),
-            format!("Deploy {folder}/Dockerfile at {domain}, with one instance and DATABASE_URL."),
+            format!("Deploy {folder}/Dockerfile at {domain} as one instance, then your backend."),
         ],
         Platform::Compose | Platform::Systemd | Platform::Kubernetes => [
             format!("Start the nodes: {folder}/apply.sh"),
