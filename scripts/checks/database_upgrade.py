@@ -40,7 +40,8 @@ def upgrade_and_go_back(system: System, old: Path, new: Path, progress: str) -> 
         for node in [*(node for node in system.nodes if node is not dispatcher), dispatcher]:
             # After SIGTERM, the node would move its pages over 20 seconds.
             node.run("drain", "--grace=3s")
-            assert node.process and node.process.wait(PATIENCE) == 0, node.log_end()
+            assert node.process
+            assert node.process.wait(PATIENCE) == 0, node.log_end()
             node.start(program, *node.flags)
             wait_working()
             say(f"{node.name} runs {program}")
