@@ -20,9 +20,13 @@ pub(crate) async fn until_overlap(node: &NodeHandle) {
 }
 
 async fn page(node: &NodeHandle, user: &str) -> EventSource {
+    page_with_headers(node, user, "").await
+}
+
+async fn page_with_headers(node: &NodeHandle, user: &str, headers: &str) -> EventSource {
     let token = token(user, node.clock().unix_ms() / 1_000 + 600);
     let path = format!("/v1/events?topic=history:1&access_token={token}");
-    EventSource::open(node.bound().web.unwrap(), &path, "").await
+    EventSource::open(node.bound().web.unwrap(), &path, headers).await
 }
 
 async fn remove(node: &NodeHandle, user: &str) -> Value {
@@ -68,6 +72,26 @@ async fn both_instances_receive_messages_replies_and_removals() {
     ann.expect_event("gap").await;
     sql.run("SELECT waxwing.publish('history:1', 'later')").await;
     ann.expect_event("later").await;
+}
+
+#[tokio::test]
+async fn page_absent_at_overlap_end_receives_gap() {
+    let App { node: old, handler, sql, postgres } = App::start().await;
+    let new = Box::pin(TestNode::ready(handler.config("a", &postgres.url()))).await;
+    until_overlap(&new).await;
+    let mut ann = page(&new, "ann").await;
+    sql.run("SELECT waxwing.publish('history:1', 'first')").await;
+    ann.expect_event("first").await;
+    let before = format!("last-event-id: {}\r\n", ann.last_id);
+
+    old.drain(Duration::from_secs(5)).await;
+    ann.expect_event("gap").await;
+    page_with_headers(&new, "bob", &before).await.expect_event("gap").await;
+
+    sql.run("SELECT waxwing.publish('history:1', e) FROM unnest('{later,last}'::text[]) e").await;
+    ann.expect_event("later").await;
+    let after = format!("last-event-id: {}\r\n", ann.last_id);
+    page_with_headers(&new, "bob", &after).await.expect_event("last").await;
 }
 
 #[tokio::test]

@@ -70,6 +70,8 @@ pub(super) struct HistoryTasks {
     latest: latest::LatestAnnouncements,
     /// The last result of `MembershipHandle::times_forgotten`.
     times_forgotten: AtomicU64,
+    /// A position with a lower number of this node may lack the messages of an unlinked node.
+    unlinked_number: AtomicU64,
     outcomes: report::Outcomes,
     rules_age: upkeep::RulesAge,
     /// Set once this node follows the logs of all members. See `learn_ended_starts`.

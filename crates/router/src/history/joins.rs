@@ -138,7 +138,9 @@ impl Router {
             (join, hole, missed)
         });
         let mut starts = Vec::new();
-        for (Join { topic, is_return, .. }, hole, missed) in join_all(reads).await {
+        for (join, hole, missed) in join_all(reads).await {
+            let unlinked = self.unlinked_loss(&join.has());
+            let Join { topic, is_return, .. } = join;
             let mut position = begin_of(&missed);
             if let Some(hole) = hole {
                 position.get_or_insert_with(|| hole.hole.upto.clone());
@@ -148,7 +150,7 @@ impl Router {
                 let at_least = self.at_least(&missed, is_settled);
                 hole.fill(Fill { batches, reached, gap, at_least });
             }
-            let recovered = missed.loss.or(unsure).map_or(Ok(()), Err);
+            let recovered = missed.loss.or(unsure).or(unlinked).map_or(Ok(()), Err);
             if is_return {
                 self.history.outcomes.returned(recovered);
             }

@@ -1,9 +1,10 @@
 //! Lost messages: subscribers of topics with history read them, and the others get a gap.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use waxwing_base::types::Topic;
-use waxwing_pubsub::history::Start;
+use waxwing_pubsub::history::{Loss, Position, Start};
 use waxwing_pubsub::mailbox::Marker;
 use waxwing_pubsub::{Gap, GapReason};
 
@@ -14,11 +15,21 @@ impl RouterHandle {
     /// Reports a gap to all subscribers, because a node that was never linked has published. No log
     /// of this cluster has its messages.
     pub fn report_unlinked_messages(&self) {
+        // A client that returns meanwhile may miss the gap, so no position is complete yet.
+        let number = &self.0.history.unlinked_number;
+        number.store(u64::MAX, Ordering::SeqCst);
         self.0.report_gap_to_all(&Gap::possible(None, GapReason::MemberLost));
+        number.store(self.0.registry.take_number(), Ordering::SeqCst);
     }
 }
 
 impl Router {
+    /// The loss of a client whose position is from before `report_unlinked_messages`.
+    pub(super) fn unlinked_loss(&self, position: &Position) -> Option<Loss> {
+        let has = position.get(self.registry.history().start())?;
+        (has < self.history.unlinked_number.load(Ordering::SeqCst)).then_some(Loss::UnknownStart)
+    }
+
     /// Messages of this peer may never arrive. Returns whether subscribers of topics with history
     /// read them from the logs. If not, they need a gap like all others.
     ///
