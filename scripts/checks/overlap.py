@@ -29,7 +29,7 @@ import psycopg
 from database_run.load import request
 from database_run.system import PATIENCE, HandlerProcess, read_lines
 from nodes import ENVIRONMENT, Failed, Node, make_nodes, run, wait_until
-from postgres import TARGET, free_port, temporary_postgres
+from postgres import free_port, temporary_postgres
 
 PAGES_OF_INSTANCE = 5
 #: The messages that each page must receive during an overlap, and again after it.
@@ -195,9 +195,12 @@ class Platform:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program", type=Path)
     parser.add_argument("--deployments", type=int, default=2)
-    deployments = parser.parse_args().deployments
-    program = Path(os.environ.get("WAXWING_BIN", TARGET / "debug/waxwing")).resolve()
+    given = parser.parse_args()
+    program, deployments = given.program.resolve(), given.deployments
+    # The module `postgres` finds the server with this program.
+    os.environ.setdefault("WAXWING_BIN", str(program))
     with ExitStack() as stack:
         platform = Platform(stack, program, deployments)
         platform.start_instance()
