@@ -4,10 +4,10 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use cluster_tests::http;
 use cluster_tests::in_process::TestNode;
 use cluster_tests::postgres::{Postgres, Sql};
 use cluster_tests::wait::{eventually, within};
+use cluster_tests::{cli, http};
 use serde_json::{Value, json};
 use tokio::process::Command;
 use waxwing_config::{Config, Secret};
@@ -288,4 +288,14 @@ async fn outage_behind_proxy_costs_no_attempt() {
     switch.store(false, Ordering::Relaxed);
     game.sql.until("SELECT kind FROM waxwing.jobs WHERE status = 'failed'", "crash").await;
     assert_eq!(game.sql.text("SELECT version FROM waxwing.states").await, "1");
+}
+
+#[tokio::test]
+async fn show_lists_the_running_event() {
+    let postgres = Postgres::start().await;
+    let (sql, url) = (postgres.connect().await, postgres.url());
+    sql.run("SELECT waxwing.send('game:1', 'move')").await;
+    sql.run("UPDATE waxwing.jobs SET status = 'running', attempt = 3").await;
+    let shown = cli::run_async(&["state", "show", "game:1", "--database", &url]).await;
+    assert_contains(&shown.stdout, &["running    event 1 (move), attempt 3"]);
 }

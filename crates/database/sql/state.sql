@@ -410,6 +410,8 @@ BEGIN
     'timers', array(SELECT json_build_object('event', kind, 'run_at', waxwing._time(due))
       FROM waxwing.jobs WHERE key IS NOT NULL AND status || '' = 'scheduled'
         AND namespace = in_namespace AND queue = in_queue AND grp = of_topic ORDER BY due),
+    'running', (SELECT waxwing._job_json(j, false) FROM waxwing.jobs j WHERE status = 'running'
+      AND namespace = in_namespace AND queue = in_queue AND grp = of_topic LIMIT 1),
     'blocked', (SELECT waxwing._job_json(j, false) FROM waxwing.jobs j
       WHERE status || '' = 'held' AND namespace = in_namespace AND grp = of_topic LIMIT 1),
     'outage', (SELECT waxwing._outage(in_namespace, in_queue) FROM waxwing.jobs

@@ -32,7 +32,7 @@ pub struct StateArgs {
 
 #[derive(Debug, clap::Subcommand)]
 enum StateCommand {
-    /// Show the state of a topic, its timers, and the events that wait or have failed.
+    /// Show the state of a topic, its timers, and the events that wait, run or have failed.
     Show {
         /// Name of the topic.
         topic: String,
@@ -76,6 +76,7 @@ struct SendArgs {
 #[derive(Deserialize)]
 struct Events {
     timers: Vec<Row>,
+    running: Option<Row>,
     blocked: Option<Row>,
     outage: Option<String>,
     failed: Vec<Row>,
@@ -118,11 +119,16 @@ fn show(text: &str, globals: &Globals) -> anyhow::Result<()> {
     if globals.wants_json() {
         return print_json(text);
     }
-    let (row, Events { timers, blocked, outage, failed }) = (Row::parse(text)?, parse(text)?);
+    let row = Row::parse(text)?;
+    let Events { timers, running, blocked, outage, failed } = parse(text)?;
     let names = ["namespace", "topic", "version", "changed", "waiting"];
     let mut facts = Vec::from(names.map(|name| (name, row.cell(name))));
     let timer = |timer: &Row| format!("{} at {}", timer.cell("event"), timer.cell("run_at"));
     facts.extend(timers.iter().map(|it| ("timer", timer(it))));
+    if let Some(event) = running {
+        let [id, name, attempt] = ["id", "kind", "attempt"].map(|it| event.cell(it));
+        facts.push(("running", format!("event {id} ({name}), attempt {attempt}")));
+    }
     facts.extend(outage.map(|error| ("outage", error)));
     facts.extend(blocked.iter().map(|event| ("blocked", failure(event))));
     facts.extend(failed.iter().map(|event| ("failed", failure(event))));
