@@ -128,8 +128,10 @@ async fn migration_keeps_states_timers_and_role_watches() {
         let sql = postgres.connect().await;
         sql.run(&released).await;
         sql.run(STATE_AND_WATCH).await;
-        let (state, checked) = (sql.json(show).await, sql.json(check).await);
+        let (mut state, checked) = (sql.json(show).await, sql.json(check).await);
         assert_eq!(state["outage"], "the handler is down: refused");
+        // Version 2 lacks this member.
+        state["running"] = json!(null);
         assert_eq!(checked["viewers"], json!([{"rows": [2, 3], "filters": [[2]]}]));
 
         migrate(&postgres, &released).await;
