@@ -79,9 +79,7 @@ pub(super) fn build(releases: Releases) -> Result<()> {
     releases.each(|release| {
         if !release.program().exists() {
             let mut cargo = command("cargo build --locked --bin waxwing --target-dir");
-            // The profile of 0.2.0 optimizes all dependencies, which the checks don't need.
-            cargo.arg(&folder).args(["--config", r#"profile.dev.package."*".opt-level=0"#]);
-            cargo.current_dir(release.extract("program")?).run()?;
+            cargo.arg(&folder).current_dir(release.extract("program")?).run()?;
             fs::copy(folder.join("debug/waxwing"), release.program())?;
         }
         Ok(())
