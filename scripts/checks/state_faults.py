@@ -156,6 +156,8 @@ def run(program: Path, folder: Path, seed: int, minutes: float, ports: int) -> N
         records = finish_auctions(system, crowd)
         (folder / "changes.txt").write_text("\n".join(map(str, records.changes)))
         report(crowd, records)
+        if any(bid.outcome == "draining" for bid in records.bids):
+            raise Failed("a node has refused a bid with `draining`, but no node has drained")
         if not minutes:
             crowd.bidding.set()
             for bugs in BUGS:
