@@ -104,6 +104,11 @@ impl AccessPolicy {
         self.quotas.app_of(namespace).map(|(app, _)| &**app)
     }
 
+    /// The app whose id is in this key. The key may be invalid.
+    pub fn app_named_by(&self, credential: &[u8]) -> Option<Arc<App>> {
+        self.file.derived.get(key::id_of(credential.trim_ascii())?)?.app.clone()
+    }
+
     /// The handler of the app that this namespace belongs to.
     pub fn app_handler(&self, namespace: &str) -> Option<Arc<Handler>> {
         let id = key_id(&self.app_of(namespace)?.name);
