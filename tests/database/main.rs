@@ -6,6 +6,7 @@ mod app;
 #[expect(dead_code, reason = "the tests of the target `node` use the rest")]
 #[path = "../node/backend.rs"]
 mod backend;
+mod batches;
 mod binding;
 mod changes;
 mod commands;

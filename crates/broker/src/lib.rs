@@ -27,7 +27,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 
 pub use auth::context::AuthContext;
 pub use auth::{AuthReport, Authenticator, UnreadKeys, bearer};
@@ -53,6 +53,7 @@ pub use requests::name_steps::NameSteps;
 pub use requests::presence::{PendingWatch, TrackRequest, TrackResult, UntrackRequest, Verb};
 pub use requests::presence_info::with_info;
 pub use requests::presence_requests::{page_text, parse_page};
+pub use requests::progress::ProgressTopic;
 pub use requests::subscriptions::{ParsedNames, PendingSubscribe, Unsubscribed};
 pub use sessions::attachment::{Attachment, PublishOptions};
 pub use sessions::departures::DrainSignals;
@@ -103,6 +104,8 @@ struct BrokerInner {
     client_events: AtomicU64,
     removals: OnceLock<removal::RemovalDeps>,
     other_instances: OnceLock<Box<dyn OtherInstances>>,
+    /// `None` without a database.
+    progress_requests: Mutex<Option<mpsc::Sender<ProgressTopic>>>,
     /// Held while the clients of removed users end. It comes before the lock of the table.
     ending_removed: Mutex<()>,
 }
@@ -172,6 +175,7 @@ impl Broker {
             client_events: AtomicU64::new(0),
             removals: OnceLock::new(),
             other_instances: OnceLock::new(),
+            progress_requests: Mutex::default(),
             ending_removed: Mutex::default(),
         });
         shared.router.set_directory(Arc::new(Directory(Arc::downgrade(&shared))));

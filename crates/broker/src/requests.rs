@@ -10,4 +10,5 @@ pub(crate) mod name_steps;
 pub(crate) mod presence;
 pub(crate) mod presence_info;
 pub(crate) mod presence_requests;
+pub(crate) mod progress;
 pub(crate) mod subscriptions;

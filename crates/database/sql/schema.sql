@@ -113,6 +113,8 @@ CREATE UNIQUE INDEX IF NOT EXISTS jobs_once ON waxwing.jobs (namespace, queue, g
 -- | reply_to | the node that waits for it                                          |
 -- | expires  | when the event of a page is dropped, unless it has started          |
 -- | reply    | the reply to a done event with `once`                               |
+--
+-- Other jobs use `budget` as a mark; see progress.sql.
 ALTER TABLE waxwing.jobs ADD IF NOT EXISTS budget integer, ADD IF NOT EXISTS reply_to text,
   ADD IF NOT EXISTS expires timestamptz, ADD IF NOT EXISTS reply json;
 -- A query with `status || ''` can use no other index of the status, whatever the statistics are.

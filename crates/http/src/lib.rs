@@ -8,6 +8,7 @@
 //!   front. The front sends no CORS headers, and refuses changes from other pages. So a foreign
 //!   page can't publish through its visitor's machine.
 
+mod batches;
 mod body;
 mod context;
 mod developer;
@@ -125,6 +126,7 @@ fn backend_routes(context: &Arc<HttpContext>) -> Router<Arc<HttpContext>> {
         .route("/v1/remove", post(remove::remove))
         .merge(topics::routes().route_layer(with_state))
         .merge(jobs::routes())
+        .merge(batches::routes())
 }
 
 fn routes(context: Arc<HttpContext>) -> Router {

@@ -15,7 +15,7 @@ use waxwing_pubsub::{GapReason, Subscriptions};
 use waxwing_router::{Confirmed, InactiveSubscriptions, Join, TopicStart};
 use waxwing_runtime::metrics::names;
 
-use crate::{Attachment, BrokerError, RequestKind};
+use crate::{Attachment, BrokerError, ProgressTopic, RequestKind};
 
 /// The topics and patterns of a request. An invalid name has its error in its place.
 #[derive(Debug, Default)]
@@ -35,6 +35,7 @@ pub struct PendingSubscribe {
     /// `Attachment::confirmed`.
     pub starts: Vec<TopicStart>,
     inactive: InactiveSubscriptions,
+    progress: Vec<ProgressTopic>,
     since: Time,
 }
 
@@ -53,6 +54,7 @@ impl PendingSubscribe {
         self.results.extend(later.results);
         self.starts.extend(later.starts);
         self.inactive.join(later.inactive);
+        self.progress.extend(later.progress);
     }
 
     /// Whether the client gets everything that it has missed on all topics of the request.
@@ -157,11 +159,12 @@ impl Attachment {
         let new_topics = valid_topics.iter().filter(|(_, is_new)| *is_new).map(|(topic, _)| topic);
         let joins = new_topics.filter_map(|topic| self.join(topic, &held, has.remove(topic)));
         let joins = joins.collect();
+        let progress = valid_topics.iter().filter_map(|it| ProgressTopic::parse(&it.0)).collect();
         // Existing subscriptions are included, so that the reply covers them too.
         let inactive =
             self.shared.router.subscribe(&self.state.mailbox, valid_topics, valid_patterns, joins);
         drop(held);
-        PendingSubscribe { results, starts: Vec::new(), inactive, since }
+        PendingSubscribe { results, starts: Vec::new(), inactive, progress, since }
     }
 
     /// Returns `None` if the topic has no history for this client. A client with a matching pattern
@@ -260,6 +263,9 @@ impl Attachment {
             if !joins.is_empty() {
                 let starts = router.finish_joins(&mailbox, joins, &confirmed, pending.since).await;
                 pending.starts.extend(starts);
+            }
+            for topic in std::mem::take(&mut pending.progress) {
+                shared.request_progress(topic);
             }
             (pending, confirmed)
         }
