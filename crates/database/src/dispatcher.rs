@@ -36,6 +36,8 @@ const TRY_INTERVAL: Duration = Duration::from_secs(1);
 const OVERVIEW_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a report lists a queue after the node has last seen that its jobs can't start.
 const UNSERVED_TIME: Duration = Duration::from_secs(5);
+/// How long a report names a queue whose jobs have crowded its app's handler.
+const CROWDING_TIME: Duration = Duration::from_secs(300);
 const UNSERVED_MAX: usize = 100;
 /// The time between two polls doubles from the first to the second while there is no work.
 pub(crate) const POLL_MIN: Duration = Duration::from_millis(1);
@@ -75,6 +77,8 @@ pub struct DispatcherReport {
     /// Jobs whose result this node has yet to store.
     pub calls: u64,
     pub unserved: Vec<UnservedQueue>,
+    /// The namespace and the name of a queue whose slow jobs may have made pages wait.
+    pub crowding: Option<(String, String)>,
     /// The nodes of other instances.
     pub unlinked: Vec<String>,
     pub refuses_leases: bool,
@@ -121,6 +125,7 @@ struct State {
     /// The last error of each task.
     errors: BTreeMap<&'static str, DatabaseError>,
     unserved: BTreeMap<QueueName, (String, Time)>,
+    crowding: Option<(QueueName, Time)>,
     overview: Option<Arc<str>>,
 }
 
@@ -214,6 +219,9 @@ impl Dispatcher {
             error: state.errors.get("role").or(of_others).cloned(),
             calls: self.0.calls.load(Ordering::Relaxed),
             unserved: unserved.collect(),
+            crowding: (state.crowding.clone())
+                .filter(|(_, at)| now.since(*at) < CROWDING_TIME)
+                .map(|(name, _)| (name.namespace, name.queue)),
             unlinked: view.others.iter().chain(&state.unlisted).cloned().collect(),
             refuses_leases: view.refuses_leases,
             overview: state.overview.clone(),
@@ -286,6 +294,10 @@ impl Shared {
             }
             unserved.insert(name.clone(), (reason.to_owned(), now));
         }
+    }
+
+    pub(crate) fn note_crowding(&self, name: &QueueName) {
+        self.state.lock().crowding = Some((name.clone(), self.deps.clock.now()));
     }
 
     fn has_lost_most_members(&self) -> bool {

@@ -59,6 +59,8 @@ pub struct App {
     /// The namespace of calls and tokens that name none.
     pub default_namespace: Option<Namespace>,
     pub handler: Option<String>,
+    /// The most jobs that run at `handler` at a time, in all queues and namespaces.
+    pub pushed_jobs: Option<usize>,
     /// Its entries in the list that apps share.
     pub origins: Vec<AllowedOrigin>,
     /// The only pages that may use its namespaces. `None` if the shared list applies.
@@ -86,6 +88,7 @@ struct RawApp {
     name: Spanned<String>,
     namespaces: Option<Spanned<Vec<String>>>,
     handler: Option<Spanned<String>>,
+    pushed_jobs: Option<Spanned<usize>>,
     #[serde(default)]
     origins: Vec<Spanned<String>>,
     own_origins: Option<Spanned<Vec<Spanned<String>>>>,
@@ -191,11 +194,14 @@ impl Reader<'_> {
         }
         let url = raw.handler.as_ref().map(|_| handler.as_deref().unwrap_or(UNEXPANDED_URL));
         let quota = Quota { rules: self.rules(&raw, url), ..self.limits(&raw) };
+        let pushed_jobs = (raw.pushed_jobs.as_ref())
+            .and_then(|it| self.check(it, pushed_jobs(*it.get_ref(), url.is_some())));
         let mut app = App {
             name: raw.name.into_inner(),
             namespaces: namespaces.into_inner(),
             default_namespace: None,
             handler,
+            pushed_jobs,
             origins: self.origins(&raw.origins),
             own_origins: raw.own_origins.map(|own| self.origins(own.get_ref())),
             numbers: numbers.unwrap_or_else(|| vec![1]),
@@ -278,7 +284,9 @@ impl Reader<'_> {
 
     /// `url` is the address of the app's handler.
     fn rules(&mut self, raw: &RawApp, url: Option<&str>) -> Option<Arc<TopicRules>> {
-        let each = raw.rule.iter().filter_map(|it| self.check(it, rule(it.get_ref().clone(), url)));
+        let variables = self.variables;
+        let each = (raw.rule.iter())
+            .filter_map(|it| self.check(it, rule(it.get_ref().clone(), url, variables)));
         let rules: Vec<_> = each.collect();
         let all = TopicRules::new(rules).map_err(|what| format!("the app {what}"));
         self.check(raw.rule.last()?, all).map(Arc::new)
@@ -300,8 +308,12 @@ fn digest(text: &str, apps: &[Arc<App>]) -> u64 {
     hash.finish()
 }
 
-/// Checks a rule, and gives it the app's handler if it needs one.
-fn rule(mut rule: RawTopicRule, url: Option<&str>) -> Result<RawTopicRule, String> {
+/// Checks a rule, and gives it the app's handler if it needs one and names none.
+fn rule(
+    mut rule: RawTopicRule,
+    url: Option<&str>,
+    variables: Option<Variables<'_>>,
+) -> Result<RawTopicRule, String> {
     if let Some(typo) = typos::in_rule(&rule).find(|typo| typo.is_certain) {
         return Err(typo.message);
     }
@@ -309,15 +321,30 @@ fn rule(mut rule: RawTopicRule, url: Option<&str>) -> Result<RawTopicRule, Strin
     if decides_joins || rule.state == Some(true) || rule.handler.is_some() {
         let error = |what: &str| format!("rule {:?}: {what}", rule.pattern);
         let handler = rule.handler.get_or_insert_default();
-        if handler.url.is_some() || handler.secret_file.is_some() {
-            return Err(error("rules use the handler of their app; delete url and secret_file"));
+        if handler.secret_file.is_some() {
+            return Err(error("rules use the secret of their app; delete secret_file"));
+        }
+        if handler.url.is_some() && !rule.pattern.starts_with("jobs:") {
+            return Err(error("only a rule for jobs:QUEUE can have its own address; delete url"));
         }
         let missing = "the app has no handler; add handler = \"https://...\" below its name";
-        handler.url = Some(url.ok_or_else(|| error(missing))?.to_owned());
+        handler.url = Some(match (&handler.url, variables) {
+            (Some(own), Some(variables)) => handler_url(own, variables).map_err(|it| error(&it))?,
+            (Some(_), None) => UNEXPANDED_URL.to_owned(),
+            (None, _) => url.ok_or_else(|| error(missing))?.to_owned(),
+        });
         // `AccessPolicy::with_apps` replaces this secret.
         handler.secret = Some(HANDLER_SECRET.to_owned());
     }
     TopicRules::new(vec![rule.clone()]).map(|_| rule)
+}
+
+fn pushed_jobs(count: usize, has_handler: bool) -> Result<usize, String> {
+    match count {
+        _ if !has_handler => Err("pushed_jobs limits the app's handler; add a handler".to_owned()),
+        1..=1_024 => Ok(count),
+        _ => Err("pushed_jobs must be a number from 1 to 1024".to_owned()),
+    }
 }
 
 fn numbers(listed: &[u64]) -> Result<Vec<u64>, String> {

@@ -99,8 +99,14 @@ problem_codes! {
         "A handler does not answer, or its answers are invalid. Web pages receive temporary errors, and live pages don't change.",
         "Run `waxwing handler` for this node. It shows what to do about the last failure.";
     QUEUE_UNSERVED = Warning "queue_unserved",
-        "Jobs or events wait in a queue that has no handler, or whose handler is down.",
-        "Start the handler, or give the topic `jobs:QUEUE` one with `waxwing namespace rule`. If workers take the jobs themselves, run `waxwing queue set QUEUE --pull`. A queue `_state:PREFIX` has the events of topics with state, and uses their handler.";
+        "Jobs or events wait in a queue that has no handler or no worker, or whose handler is down.",
+        "Start the worker or the handler, or give the topic `jobs:QUEUE` one with `waxwing namespace rule`. If workers take the jobs themselves, run `waxwing queue set QUEUE --pull`. A queue `_state:PREFIX` has the events of topics with state, and uses their handler.";
+    JOBS_FAILED = Warning "jobs_failed",
+        "The database has 10 or more failed jobs. They get no further attempt.",
+        "Run `waxwing job errors`, and correct the cause. Then run `waxwing job retry --all`, or `waxwing job delete --status failed`.";
+    JOBS_CROWD_PAGES = Warning "jobs_crowd_pages",
+        "In the last 5 minutes, 3 or more requests with jobs ran at an app's handler at once, and one took over a second. Pages may wait behind them.",
+        "Let workers run slow jobs. Or set `pushed_jobs` in `waxwing.app.toml`, below the number of requests that the web server handles at a time.";
     TOPIC_BLOCKED = Warning "topic_blocked",
         "An event of a topic with state has failed, and waits for its next attempt. The topic's later events wait behind it.",
         "Run `waxwing state show TOPIC` for the error. Correct the handler and run `waxwing job retry ID`, or drop the event with `waxwing job cancel ID`.";

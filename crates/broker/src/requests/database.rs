@@ -45,6 +45,14 @@ impl Authenticator {
         of_rule.or_else(|| self.policy()?.app_handler(namespace.as_str()))
     }
 
+    /// Whether `handler` has the address of the namespace's app, and then the app's `pushed_jobs`.
+    pub fn pushed_jobs(&self, namespace: &str, handler: &Handler) -> (bool, Option<usize>) {
+        let Some(policy) = self.policy() else { return (false, None) };
+        let app = policy.app_of(namespace);
+        let app = app.filter(|app| app.handler.as_deref() == Some(handler.url()));
+        (app.is_some(), app.and_then(|app| app.pushed_jobs))
+    }
+
     /// The handler of a topic with state. `None` if the topic has no state, or no handler.
     pub fn state_handler(&self, namespace: &Namespace, topic: &str) -> Option<Arc<Handler>> {
         let quota = self.policy()?.first_quota(namespace)?;

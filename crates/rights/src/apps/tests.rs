@@ -188,7 +188,9 @@ fn mistake_is_refused_with_its_line() {
             "delete the space",
         ),
         ("join = \"handler\"", "history = \"much\"", 9, "rule \"board:*\""),
-        ("join = \"handler\"", "handler = { secret_file = \"s\" }", 9, "delete url"),
+        ("join = \"handler\"", "handler = { secret_file = \"s\" }", 9, "delete secret_file"),
+        ("join = \"handler\"", "handler = { url = \"http://localhost/\" }", 9, "delete url"),
+        ("sessions = 7", "pushed_jobs = 0", 7, "from 1 to 1024"),
     ] {
         let errors = Apps::parse(&FILE.replace(good, bad), Some(&variable)).unwrap_err();
         let [(found, what)] = &errors[..] else { panic!("{bad}: {errors:?}") };
