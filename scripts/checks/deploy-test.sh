@@ -90,6 +90,7 @@ if command -v systemd-analyze >/dev/null; then
     check waxwing.service unit scripts/deploy/waxwing.service
     check "generated waxwing.service" unit "$work/systemd/waxwing.service"
     check waxwing-backend.service unit "$work/host/waxwing-backend.service"
+    check waxwing-worker.service unit "$work/host/waxwing-worker.service"
 else
     not_run waxwing.service systemd
 fi

@@ -33,6 +33,7 @@ stop() {
 case $verb in
 is-active) is_active ;;
 enable) is_active || start ;;
+disable) if is_active; then stop; fi ;;
 restart) if is_active; then stop; fi && start ;;
 reload) execute ExecReload ;;
 reload-or-restart) if is_active; then execute ExecReload; else start; fi ;;

@@ -209,6 +209,7 @@ impl Plan {
             files.extend(owned(&[
                 ("backend.sh", include_str!("templates/backend.sh")),
                 ("waxwing-backend.service", include_str!("templates/waxwing-backend.service")),
+                ("waxwing-worker.service", include_str!("templates/waxwing-worker.service")),
             ]));
         }
         files.extend(self.behind_caddy(&self.on_hosts(7404), &script));

@@ -1,6 +1,6 @@
 #!/bin/sh
 # apply.sh runs this script on the first host, as root. It installs the application's files beside
-# those that run, and restarts the backend if files or variables have changed.
+# those that run, and restarts the backend and its worker if files or variables have changed.
 #
 #   backend.sh RELEASE [restart]
 set -eu
@@ -38,4 +38,20 @@ systemctl enable --now $name
 curl --fail --silent --noproxy '*' --max-time 5 --retry 90 --retry-delay 1 --retry-all-errors \
     --header 'Host: {{domain}}' --output health http://127.0.0.1:8000/healthz ||
     fail "the backend does not answer GET /healthz on port 8000" "see journalctl -u $name"
+
+# The worker follows the backend, which has migrated the application's tables.
+worker=waxwing-worker
+if grep -qF './serve worker' "$release/serve" && grep -q '^DATABASE_URL=' applied/backend.env; then
+    version=$(echo "$version" | cat - $worker.service | cksum)
+    if [ $# = 2 ] || [ "$version" != "$(cat /etc/$worker.started 2>/dev/null)" ]; then
+        install -m 644 $worker.service /etc/systemd/system
+        systemctl daemon-reload
+        systemctl restart $worker
+        echo "$version" >/etc/$worker.started
+    fi
+    systemctl enable --now $worker
+elif [ -e /etc/$worker.started ]; then
+    systemctl disable --now $worker
+    rm /etc/$worker.started
+fi
 as_user "find releases -mindepth 1 -maxdepth 1 ! -name $1 -exec rm -rf {} +"

@@ -18,5 +18,5 @@ printf '%s\n' /.env "/${PWD##*/}" "$ignored" >"$GIT_DIR/info/exclude"
 git -C .. add --all
 release=$(git write-tree)
 git -C .. archive "$release" >applied/backend.tar
-tar -cf - backend.sh waxwing-backend.service applied/backend.env applied/backend.tar |
+tar -cf - backend.sh waxwing-backend.service waxwing-worker.service applied/backend.env applied/backend.tar |
     run '{{proxy}}' "sh backend.sh $release $restart"
