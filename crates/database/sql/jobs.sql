@@ -204,11 +204,17 @@ BEGIN
   q.tokens_at := clock_timestamp();
 END $$;
 
+-- The tickets of a worker's take begin with these digits, so that `_abandon` finds its jobs.
+CREATE OR REPLACE FUNCTION waxwing._ticket_prefix(take text) RETURNS text LANGUAGE sql STABLE AS $$
+  SELECT left(encode(sha256(convert_to(take, 'UTF8')), 'hex'), 24)
+$$;
+
 -- Starts up to `wanted` jobs of a locked queue. The groups after `last_group` go first, and share
 -- the free slots equally. A timer keeps its key, so that an answer can still cancel it.
-CREATE OR REPLACE FUNCTION waxwing._take(q waxwing.queues, wanted integer, held interval)
+CREATE OR REPLACE FUNCTION waxwing._take(q waxwing.queues, wanted integer, held interval, take text)
 RETURNS SETOF waxwing.jobs LANGUAGE plpgsql AS $$
 DECLARE
+  prefix text := waxwing._ticket_prefix(take);
   is_state boolean := waxwing._is_state(q.name);
   served text COLLATE "C" := q.last_group;
   skipped text[] := '{}';
@@ -236,7 +242,8 @@ BEGIN
     RETURN QUERY WITH started AS (
       UPDATE waxwing.jobs j
       SET status = 'running', attempt = j.attempt + 1, due = clock_timestamp() + held,
-        key = CASE WHEN is_state THEN j.key END, ticket = gen_random_uuid(), ready_since = j.due
+        key = CASE WHEN is_state THEN j.key END, ready_since = j.due,
+        ticket = coalesce((prefix || lpad(to_hex(j.id & 4294967295), 8, '0'))::uuid, gen_random_uuid())
       WHERE j.id = ANY (ids) RETURNING j.*
     ) SELECT * FROM started ORDER BY priority, turn;
     total := total + cardinality(ids);
@@ -251,6 +258,12 @@ BEGIN
     SET last_group = served, tokens = greatest(0, q.tokens - total), tokens_at = q.tokens_at
     WHERE namespace = q.namespace AND name = q.name;
   END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._take(q waxwing.queues, wanted integer, held interval)
+RETURNS SETOF waxwing.jobs LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN QUERY SELECT * FROM waxwing._take(q, wanted, held, take => NULL);
 END $$;
 
 DROP FUNCTION IF EXISTS waxwing._fail_attempt(waxwing.jobs, text);
@@ -412,11 +425,23 @@ BEGIN
   FROM waxwing.queues q WHERE j.id = job.id AND q.namespace = j.namespace AND q.name = j.queue;
 END $$;
 
+CREATE OR REPLACE FUNCTION waxwing._check_namespace(request json, of_job text)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF request->>'namespace' <> of_job THEN
+    PERFORM waxwing._refuse(400, 'the member namespace differs from the namespace of the job',
+      'remove the member; a job and its effects stay in their namespace');
+  END IF;
+END $$;
+
 CREATE OR REPLACE FUNCTION waxwing.finish(
   id bigint, ticket uuid, answer json DEFAULT '{"status":"done"}'
 ) RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+  job waxwing.jobs := waxwing._held(id, ticket);
 BEGIN
-  PERFORM waxwing._answer(waxwing._held(id, ticket), answer);
+  answer := waxwing._readable(answer);
+  PERFORM waxwing._check_namespace(answer, job.namespace), waxwing._answer(job, answer);
 END $$;
 
 -- Enqueues the job of a cron entry that is due, and stores its next time. Does nothing if the

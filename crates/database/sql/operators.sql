@@ -189,41 +189,6 @@ BEGIN
   RETURN job;
 END $$;
 
-CREATE OR REPLACE FUNCTION waxwing.job_take(namespace text, queue text, request text)
-RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
-BEGIN
-  PERFORM waxwing._check_members('the request', request::json, '{count}');
-  RETURN json_build_object('jobs', array(
-    SELECT json_build_object('id', j.id, 'ticket', j.ticket, 'kind', j.kind, 'group', j.grp,
-      'attempt', j.attempt, 'payload', j.payload)
-    FROM waxwing.take(queue, coalesce((request::json->>'count')::integer, 1), namespace) j));
-END $$;
-
-CREATE OR REPLACE FUNCTION waxwing.job_extend(in_namespace text, job_id text, request text)
-RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
-BEGIN
-  PERFORM waxwing.job_show(in_namespace, job_id);
-  PERFORM waxwing.extend(ltrim(job_id, 'job_event')::bigint, (request::json->>'ticket')::uuid);
-  RETURN '{}';
-END $$;
-
-CREATE OR REPLACE FUNCTION waxwing.job_finish(in_namespace text, job_id text, request text)
-RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
-BEGIN
-  PERFORM waxwing.job_show(in_namespace, job_id);
-  request := waxwing._readable(request::json);
-  PERFORM waxwing.finish(
-    ltrim(job_id, 'job_event')::bigint, (request::json->>'ticket')::uuid, request::json);
-  -- The right to a queue includes no right to a topic with state.
-  IF request::json->>'status' IN ('done', 'failed') AND EXISTS (
-    SELECT FROM json_array_elements((request::json->>'effects')::json) e WHERE e->>'type' = 'send'
-  ) THEN
-    PERFORM waxwing._refuse(403, 'a worker cannot use the effect send over HTTP',
-      'post the event to /v1/topics/TOPIC/events with once, and then finish the job');
-  END IF;
-  RETURN '{}';
-END $$;
-
 CREATE OR REPLACE FUNCTION waxwing.cron_list(in_namespace text)
 RETURNS json LANGUAGE sql STABLE AS $$
   SELECT coalesce(json_agg(listed), '[]') FROM (

@@ -28,6 +28,7 @@ use crate::connection::{Argument, CALL_TIME_MAX};
 use crate::events::Events;
 use crate::instances::{self, Instances, ThroughDatabase};
 use crate::jobs::QueueName;
+use crate::workers::Workers;
 use crate::{Address, ClusterIdentity, Database, DatabaseError, cron, events, jobs, outbox};
 
 /// As in `waxwing._request_role`.
@@ -104,6 +105,7 @@ pub(crate) struct Shared {
     for_requests: Database,
     pub(crate) events: Events,
     pub(crate) instances: Instances,
+    pub(crate) workers: Workers,
     pub(crate) new_jobs: Notify,
     pub(crate) new_messages: Notify,
     /// Locked while published messages are still in the outbox.
@@ -138,6 +140,7 @@ impl Dispatcher {
             deps,
             events: Events::default(),
             instances: Instances::default(),
+            workers: Workers::default(),
             new_jobs: Notify::new(),
             new_messages: Notify::new(),
             publishing: tokio::sync::Mutex::default(),
@@ -418,9 +421,10 @@ async fn upkeep(shared: Arc<Shared>) {
 /// Wakes the other tasks at each `NOTIFY`. They also poll, so a failure here only delays them.
 async fn listen(shared: Arc<Shared>) {
     let Address { config, tls } = &shared.deps.address;
+    let is_needed = || shared.dispatches() || shared.workers.may_wait(shared.deps.clock.now());
     loop {
         sleep(RETRY_PAUSE).await;
-        if !shared.dispatches() {
+        if !is_needed() {
             continue;
         }
         let connecting = timeout(CALL_TIME_MAX, Box::pin(config.connect(tls.clone())));
@@ -430,6 +434,7 @@ async fn listen(shared: Arc<Shared>) {
             while let Some(Ok(message)) = messages.next().await {
                 match message {
                     AsyncMessage::Notification(it) if it.payload() == "jobs" => {
+                        shared.workers.new_jobs.notify_waiters();
                         shared.new_jobs.notify_one();
                     }
                     _ => shared.new_messages.notify_one(),
@@ -438,7 +443,7 @@ async fn listen(shared: Arc<Shared>) {
         };
         let listening = async {
             let _ = timeout(CALL_TIME_MAX, client.batch_execute("LISTEN waxwing")).await;
-            while shared.dispatches() {
+            while is_needed() {
                 sleep(TRY_INTERVAL).await;
             }
         };

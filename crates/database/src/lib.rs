@@ -7,6 +7,8 @@
 //!   its `changes`, and `cron` with its `schedule`.
 //! - `events` runs on each node. It stores the events of topics with state, and waits for replies.
 //! - `instances` runs on each node, too. It finds unlinked nodes, and shares `removals` with them.
+//! - `progress` requests the current values for new subscribers of a job or a batch.
+//! - `workers` answers the processes that pull jobs, on each node.
 //!
 //! Invariants:
 //!
@@ -25,10 +27,12 @@ mod events;
 mod instances;
 mod jobs;
 mod outbox;
+mod progress;
 mod removals;
 mod schedule;
 mod schema;
 mod tls;
+mod workers;
 
 pub use address::Address;
 pub use binding::ClusterIdentity;
@@ -38,3 +42,4 @@ pub use error::DatabaseError;
 pub use events::SentEvent;
 pub use schedule::Schedule;
 pub use schema::migration_sql;
+pub use workers::{WorkRequest, WorkScope};

@@ -16,12 +16,18 @@ const FILES: &[&str] = &[
     include_str!("../sql/binding.sql"),
     include_str!("../sql/jobs.sql"),
     include_str!("../sql/rounds.sql"),
+    include_str!("../sql/crashes.sql"),
+    include_str!("../sql/clock.sql"),
     include_str!("../sql/outbox.sql"),
     include_str!("../sql/instances.sql"),
     include_str!("../sql/state.sql"),
+    include_str!("../sql/batches.sql"),
+    include_str!("../sql/progress.sql"),
     include_str!("../sql/changes.sql"),
     include_str!("../sql/restore.sql"),
     include_str!("../sql/operators.sql"),
+    include_str!("../sql/search.sql"),
+    include_str!("../sql/workers.sql"),
     include_str!("../sql/finish.sql"),
 ];
 /// Makes migrations wait for each other.

@@ -2,6 +2,8 @@
 //!
 //! Invariant: each call names the client's namespace, after a check of its right to the queue.
 
+pub(super) mod workers;
+
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -12,7 +14,7 @@ use axum::routing::{get, post};
 use axum::{Extension, Router};
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use waxwing_broker::AuthContext;
+use waxwing_broker::{AuthContext, BrokerError};
 use waxwing_database::{Database, DatabaseError, Dispatcher};
 use waxwing_front::json::json_response;
 
@@ -34,12 +36,12 @@ pub(super) fn routes() -> Router<Arc<HttpContext>> {
             call(&context, &auth, function, &[&id]).await.map(respond)
         }
     };
-    let with_ticket = |function| {
+    let with_ticket = |function: fn(&AuthContext) -> &'static str| {
         move |State(context): Context, Extension(auth): Auth, request: Request| async move {
             let uri = request.uri().clone();
             let json = read(&context, request, TICKET).await?;
             let id = permitted_job(&context, &auth, &uri).await?;
-            call(&context, &auth, function, &[&id, &json]).await.map(respond)
+            call(&context, &auth, function(&auth), &[&id, &json]).await.map(respond)
         }
     };
     Router::new()
@@ -47,8 +49,19 @@ pub(super) fn routes() -> Router<Arc<HttpContext>> {
         .route("/v1/queues/{queue}/take", post(take))
         .route("/v1/jobs/{id}", get(with_job("job_show")).delete(with_job("job_cancel")))
         .route("/v1/jobs/{id}/retry", post(with_job("job_retry")))
-        .route("/v1/jobs/{id}/extend", post(with_ticket("job_extend")))
-        .route("/v1/jobs/{id}/finish", post(with_ticket("job_finish")))
+        .route("/v1/jobs/{id}/extend", post(with_ticket(|_| "job_extend")))
+        .route("/v1/jobs/{id}/finish", post(with_ticket(finish_function)))
+        .route("/v1/jobs/{id}/progress", post(with_ticket(|_| "job_progress")))
+        .route(workers::PATH, post(workers::work))
+}
+
+/// A queue that begins with `_` requires the right `serve` for all topics.
+fn may_serve_all(auth: &AuthContext) -> Result<(), BrokerError> {
+    auth.may_use_queue("_")
+}
+
+fn finish_function(auth: &AuthContext) -> &'static str {
+    if may_serve_all(auth).is_ok() { "job_finish_with_send" } else { "job_finish" }
 }
 
 async fn add(

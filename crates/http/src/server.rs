@@ -32,6 +32,7 @@ use waxwing_status::Developer;
 
 use super::context::HttpContext;
 use super::error::ApiError;
+use super::jobs::workers;
 use super::operator::{is_of_this_machine, is_own_page};
 use super::{HEAD_BYTES_MAX, HEADERS_MAX, STOP_WITHIN, developer};
 
@@ -212,16 +213,29 @@ fn authenticate(authenticator: &Authenticator, request: &Request) -> Result<Auth
         name == DEV_TOKEN || name == EVENT && publishes_body(request.method(), path)
     })?;
     // These paths read their query themselves, because an operator's key may see other namespaces.
-    let has_view = matches!(path, "/status/cluster" | "/status/why" | "/status/jobs");
+    let has_view =
+        matches!(path, "/status/cluster" | "/status/why" | "/status/jobs" | "/status/jobs/search");
     let requested = headers::namespace(headers, request.uri().query().filter(|_| !has_view))?;
     if is_of_developer(request) {
         return Ok(AuthContext::anonymous(requested.unwrap_or_default()));
     }
     let credential =
         headers.get(header::AUTHORIZATION).and_then(|credential| bearer(credential.as_bytes()));
+    let requested = match requested {
+        None if path == workers::PATH => workers::home(authenticator, credential),
+        named => named,
+    };
     let authenticate = match path {
-        "/status" | "/status/cluster" | "/status/why" | "/status/follow" | "/status/disconnect"
-        | "/status/jobs" | "/status/retry" | "/metrics" => Authenticator::authenticate_operator,
+        "/status"
+        | "/status/cluster"
+        | "/status/why"
+        | "/status/follow"
+        | "/status/disconnect"
+        | "/status/jobs"
+        | "/status/jobs/search"
+        | "/status/jobs/change"
+        | "/status/retry"
+        | "/metrics" => Authenticator::authenticate_operator,
         _ => Authenticator::authenticate,
     };
     Ok(authenticate(authenticator, super::FRONT, credential, requested)?)

@@ -1,0 +1,282 @@
+-- The requests of workers. `_work` stores results, extends tickets and starts jobs in one commit.
+--
+-- Invariants:
+--
+-- - A request reads and changes only the jobs in its scope.
+-- - A job or a queue that another transaction has locked does not fail the request.
+
+DO $$
+BEGIN
+  IF to_regtype('waxwing.scope') IS NULL THEN
+    -- What the node has allowed. `namespaces` are patterns for LIKE, and NULL stands for all queues.
+    CREATE TYPE waxwing.scope AS (namespaces text[], queues text[], may_send boolean);
+  END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._in_scope(scope waxwing.scope, namespace text, queue text)
+RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
+  SELECT namespace LIKE ANY (scope.namespaces) AND (queue = ANY (scope.queues)) IS NOT FALSE
+$$;
+
+-- The right to a queue includes no right to a topic with state.
+CREATE OR REPLACE FUNCTION waxwing._refuse_send(answer json) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF answer->>'status' IN ('done', 'failed') AND EXISTS (
+    SELECT FROM json_array_elements((answer->>'effects')::json) e WHERE e->>'type' = 'send'
+  ) THEN
+    PERFORM waxwing._refuse(403, 'this key cannot use the effect send',
+      'use the key of the app, or a key with the right serve for *');
+  END IF;
+END $$;
+
+-- Stores one result. An invalid answer is a failed attempt, as that of a handler is.
+CREATE OR REPLACE FUNCTION waxwing._store_answer(
+  scope waxwing.scope, job_id bigint, job_ticket uuid, answer json
+) RETURNS void LANGUAGE plpgsql SET lock_timeout = '5ms' AS $$
+DECLARE
+  job waxwing.jobs;
+  hint text;
+BEGIN
+  SELECT * INTO job FROM waxwing.jobs
+  WHERE id = job_id AND ticket = job_ticket AND waxwing._in_scope(scope, namespace, queue) FOR UPDATE;
+  IF NOT FOUND THEN
+    RETURN;
+  END IF;
+  answer := waxwing._readable(answer);
+  PERFORM waxwing._check_members('the result', answer, '{id,ticket,status,error,after,effects}');
+  IF answer->>'status' = 'later' AND answer->>'after' = '0' THEN
+    PERFORM waxwing._put_back(job, 'unsent', NULL), waxwing._wake('jobs');
+  ELSE
+    PERFORM waxwing._answer(job, answer);
+    PERFORM waxwing._refuse_send(answer) WHERE NOT scope.may_send;
+  END IF;
+EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+  RAISE;
+WHEN OTHERS THEN
+  GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
+  PERFORM waxwing._store(ARRAY[job.id], ARRAY[job.ticket], '{error}',
+    ARRAY[concat_ws('; ', 'the answer is invalid: ' || SQLERRM, nullif(hint, ''))]);
+END $$;
+
+-- Stores results with the outcomes `done` and `answer`. Returns the tickets of those that wait for
+-- a lock.
+CREATE OR REPLACE FUNCTION waxwing._store_work(scope waxwing.scope, results waxwing.results)
+RETURNS uuid[] LANGUAGE plpgsql AS $$
+DECLARE
+  singly integer[] := array_positions(results.outcomes, 'answer');
+  again uuid[] := '{}';
+  i integer;
+BEGIN
+  BEGIN
+    UPDATE waxwing.jobs j SET status = 'done', ticket = NULL, error = NULL, due = now() + '24 h'
+    FROM unnest(results.ids, results.tickets, results.outcomes) r (id, ticket, outcome)
+    WHERE r.outcome = 'done' AND j.id = r.id AND j.ticket = r.ticket
+      AND waxwing._in_scope(scope, j.namespace, j.queue);
+  EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+    singly := singly || array_positions(results.outcomes, 'done');
+  END;
+  FOREACH i IN ARRAY singly LOOP
+    BEGIN
+      PERFORM waxwing._store_answer(scope, results.ids[i], results.tickets[i],
+        coalesce(results.details[i], '{"status":"done"}')::json);
+    EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+      again := again || results.tickets[i];
+    END;
+  END LOOP;
+  RETURN again;
+END $$;
+
+-- Extends the tickets of running jobs, and of the results in `again`. Returns the invalid ones.
+CREATE OR REPLACE FUNCTION waxwing._extend_work(
+  scope waxwing.scope, results waxwing.results, again uuid[]
+) RETURNS uuid[] LANGUAGE sql AS $$
+  WITH named AS (
+    SELECT r.ticket, j.id, clock_timestamp() + q.timeout * interval '1 s' AS due
+    FROM unnest(results.ids, results.tickets, results.outcomes) r (id, ticket, outcome)
+    LEFT JOIN waxwing.jobs j
+      ON j.id = r.id AND j.ticket = r.ticket AND waxwing._in_scope(scope, j.namespace, j.queue)
+    LEFT JOIN waxwing.queues q ON q.namespace = j.namespace AND q.name = j.queue
+    WHERE r.outcome = 'running' OR r.ticket = ANY (again)
+  ), extended AS (
+    UPDATE waxwing.jobs j SET due = n.due FROM named n
+    WHERE j.id = (SELECT id FROM waxwing.jobs WHERE id = n.id AND ticket = n.ticket
+      FOR UPDATE SKIP LOCKED)
+  )
+  SELECT array(SELECT ticket FROM named WHERE id IS NULL)
+$$;
+
+-- Makes the jobs of takes ready again whose answers have not reached their worker.
+CREATE OR REPLACE FUNCTION waxwing._abandon(scope waxwing.scope, takes text[])
+RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  prefixes text[] := array(SELECT waxwing._ticket_prefix(t) FROM unnest(takes) t);
+  job waxwing.jobs;
+BEGIN
+  FOR job IN SELECT * FROM waxwing.jobs
+    WHERE status = 'running' AND waxwing._in_scope(scope, namespace, queue)
+      AND left(replace(ticket::text, '-', ''), 24) = ANY (prefixes)
+    FOR UPDATE SKIP LOCKED
+  LOOP
+    PERFORM waxwing._put_back(job, 'unsent', NULL), waxwing._wake('jobs');
+  END LOOP;
+END $$;
+
+-- Refuses a queue that workers pull in no namespace of the scope.
+CREATE OR REPLACE FUNCTION waxwing._check_pulled(scope waxwing.scope)
+RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  queue text;
+BEGIN
+  FOREACH queue IN ARRAY coalesce(scope.queues, '{}') LOOP
+    PERFORM waxwing._check_name('queue', queue);
+    CONTINUE WHEN EXISTS (SELECT FROM unnest(scope.namespaces) n
+      WHERE (waxwing._settings(translate(n, '%\', '*'), queue)).pull);
+    PERFORM FROM waxwing.queues WHERE name = queue AND pull AND namespace LIKE ANY (scope.namespaces);
+    CONTINUE WHEN FOUND;
+    PERFORM waxwing._refuse(409, format('the queue %s is no pull queue', queue), format(
+      'set pull = true in its [[app.queue]] in waxwing.app.toml, and run: waxwing database migrate; '
+      'without that file: waxwing queue set %s --pull', queue));
+  END LOOP;
+END $$;
+
+-- The first pull queue with ready jobs that follows a given queue. Its members are NULL at the end.
+CREATE OR REPLACE FUNCTION waxwing._next_pulled(scope waxwing.scope, after waxwing.queue_name)
+RETURNS waxwing.queue_name LANGUAGE plpgsql AS $$
+DECLARE
+  following waxwing.queue_name;
+  q waxwing.queues;
+BEGIN
+  LOOP
+    SELECT namespace, queue INTO following FROM waxwing.jobs
+    WHERE status = 'ready' AND namespace = after.namespace AND queue > after.queue
+      AND after.namespace LIKE ANY (scope.namespaces)
+    ORDER BY queue, grp LIMIT 1;
+    IF NOT FOUND THEN
+      SELECT namespace, queue INTO following FROM waxwing.jobs
+      WHERE status = 'ready' AND namespace > after.namespace ORDER BY namespace, queue LIMIT 1;
+      EXIT WHEN NOT FOUND;
+    END IF;
+    after := following;
+    CONTINUE WHEN NOT waxwing._in_scope(scope, after.namespace, after.queue);
+    q := waxwing._settings(after.namespace, after.queue);
+    EXIT WHEN q.pull AND NOT q.paused;
+  END LOOP;
+  RETURN following;
+END $$;
+
+-- Starts up to `wanted` jobs. The queues take turns: this begins behind the queue `served`.
+CREATE OR REPLACE FUNCTION waxwing._take_work(
+  scope waxwing.scope, wanted integer, take text, INOUT served waxwing.queue_name, OUT jobs json[]
+) LANGUAGE plpgsql AS $$
+DECLARE
+  current waxwing.queue_name := served;
+  has_wrapped boolean := served.queue = '';
+  q waxwing.queues;
+  ids bigint[] := '{}';
+  taken record;
+  suspect bigint;
+BEGIN
+  WHILE cardinality(ids) < wanted LOOP
+    current := waxwing._next_pulled(scope, current);
+    IF current.queue IS NULL THEN
+      -- All requests lock queues in the order of their names.
+      EXIT WHEN has_wrapped OR ids <> '{}';
+      current := ROW('', '');
+      has_wrapped := true;
+      CONTINUE;
+    END IF;
+    BEGIN
+      q := waxwing._lock_queue(current.namespace, current.queue);
+      SELECT array_agg(j.id) AS ids, array_agg(row_to_json(j)) AS jobs INTO STRICT taken FROM (
+        SELECT id, ticket, namespace, queue, kind, grp AS group, attempt, payload, q.timeout
+        FROM waxwing._take(q, wanted - cardinality(ids), q.timeout * interval '1 s', take)
+      ) j HAVING count(*) > 0;
+      ids := ids || taken.ids;
+      jobs := jobs || taken.jobs;
+      served := current;
+    -- This also unlocks a queue that has no room.
+    EXCEPTION WHEN no_data_found OR lock_not_available OR deadlock_detected THEN
+      NULL;
+    END;
+  END LOOP;
+  suspect := CASE WHEN ids <> '{}' THEN waxwing._isolate(ids) END;
+  IF suspect IS NOT NULL THEN
+    jobs := ARRAY['{"alone":true,' || substr(jobs[array_position(ids, suspect)]::text, 2)];
+  END IF;
+END $$;
+
+-- Returns the answer for the worker, and the last queue that has started jobs, if any has.
+CREATE OR REPLACE FUNCTION waxwing._work(
+  scope waxwing.scope, results waxwing.results, abandoned text[], wanted integer, take text,
+  served waxwing.queue_name, checks boolean, OUT answer text, OUT namespace text, OUT queue text
+) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_mergejoin = off SET enable_hashjoin = off
+SET lock_timeout = '100ms' AS $$
+DECLARE
+  again uuid[] := '{}';
+  lost uuid[] := '{}';
+  taken record;
+  setting text;
+BEGIN
+  IF checks THEN
+    PERFORM waxwing._check_pulled(scope);
+  END IF;
+  IF results.outcomes && '{done,answer}' THEN
+    again := waxwing._store_work(scope, results);
+  ELSE
+    -- If a crash loses this commit, the jobs start again.
+    setting := set_config('synchronous_commit', 'off', true);
+  END IF;
+  IF 'running' = ANY (results.outcomes) OR again <> '{}' THEN
+    lost := waxwing._extend_work(scope, results, again);
+  END IF;
+  IF abandoned <> '{}' THEN
+    PERFORM waxwing._abandon(scope, abandoned);
+  END IF;
+  taken := waxwing._take_work(scope, wanted, take, served);
+  answer := json_build_object('jobs', coalesce(taken.jobs, '{}'), 'lost', lost, 'again', again);
+  IF taken.jobs IS NOT NULL THEN
+    namespace := (taken.served).namespace;
+    queue := (taken.served).queue;
+  END IF;
+END $$;
+
+-- The functions behind the routes for single jobs.
+
+CREATE OR REPLACE FUNCTION waxwing.job_take(namespace text, queue text, request text)
+RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
+BEGIN
+  PERFORM waxwing._check_members('the request', request::json, '{count}');
+  RETURN json_build_object('jobs', array(
+    SELECT json_build_object('id', j.id, 'ticket', j.ticket, 'kind', j.kind, 'group', j.grp,
+      'attempt', j.attempt, 'payload', j.payload)
+    FROM waxwing.take(queue, coalesce((request::json->>'count')::integer, 1), namespace) j));
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.job_extend(in_namespace text, job_id text, request text)
+RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
+BEGIN
+  PERFORM waxwing._check_namespace(request::json, in_namespace);
+  PERFORM waxwing.job_show(in_namespace, job_id);
+  PERFORM waxwing.extend(ltrim(job_id, 'job_event')::bigint, (request::json->>'ticket')::uuid);
+  RETURN '{}';
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.job_finish_with_send(in_namespace text, job_id text, request text)
+RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
+DECLARE
+  answer json := waxwing._readable(request::json);
+BEGIN
+  PERFORM waxwing.job_show(in_namespace, job_id);
+  PERFORM waxwing.finish(ltrim(job_id, 'job_event')::bigint, (answer->>'ticket')::uuid, answer);
+  RETURN '{}';
+END $$;
+
+CREATE OR REPLACE FUNCTION waxwing.job_finish(in_namespace text, job_id text, request text)
+RETURNS json LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM waxwing.job_finish_with_send(in_namespace, job_id, request);
+  PERFORM waxwing._refuse_send(waxwing._readable(request::json));
+  RETURN '{}';
+END $$;
