@@ -17,6 +17,10 @@ use super::words::{argument, first_words, lasting, quoted};
 const OUTBOX_LATE_S: f64 = 30.0;
 /// An open transaction is a problem from this age on.
 const TRANSACTION_LONG_S: f64 = 300.0;
+/// Failed jobs are a problem from this number on.
+const FAILED_MANY: u64 = 10;
+/// A pull queue in which no job runs lacks a worker if a job has waited this long.
+const WORKER_LATE_S: f64 = 60.0;
 /// The maximum number of queues that are reported as problems.
 const UNSERVED_MAX: usize = 20;
 
@@ -60,6 +64,7 @@ pub(super) struct DatabaseInputs {
     pub is_dispatcher: bool,
     pub calls: u64,
     pub unserved: Vec<UnservedQueue>,
+    pub crowding: Option<(String, String)>,
     pub unlinked: Vec<String>,
     pub refuses_leases: bool,
     pub overview: Option<DatabaseOverview>,
@@ -86,6 +91,20 @@ pub(super) struct DatabaseOverview {
     pub unsafe_watches: Vec<UnsafeWatch>,
     #[serde(default)]
     pub restore_steps: Vec<RestoreStep>,
+    /// The queues with the longest waits.
+    #[serde(default)]
+    pub queues: Vec<QueueFigures>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+pub(super) struct QueueFigures {
+    pub namespace: String,
+    pub name: String,
+    pub pull: bool,
+    pub paused: bool,
+    pub running: u64,
+    pub rate: Option<f64>,
+    pub oldest_seconds: Option<f64>,
 }
 
 /// A right, owner or watch that a restored database lacks.
@@ -165,6 +184,7 @@ impl DatabaseInputs {
             error: report.error,
             is_dispatcher: report.is_dispatcher,
             calls: report.calls,
+            crowding: report.crowding,
             unlinked: report.unlinked,
             refuses_leases: report.refuses_leases,
             unserved: report.unserved.into_iter().take(UNSERVED_MAX).collect(),
@@ -230,6 +250,7 @@ pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>
         return;
     }
     all.extend(overlap(database));
+    all.extend(database.crowding.as_ref().map(crowding));
     all.extend(database.unserved.iter().map(|queue| unserved(queue, inputs.auth.ignores_rules)));
     let Some(overview) = &database.overview else { return };
     // The dispatcher has newer knowledge of its own.
@@ -237,6 +258,12 @@ pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>
         all.extend(overview.outages.iter().map(|queue| unserved(queue, false)));
     }
     all.extend(overview.blocked_topics.iter().map(blocked));
+    all.extend(without_worker(&overview.queues).take(UNSERVED_MAX));
+    if overview.failed >= FAILED_MANY {
+        let message = "many jobs have failed, and get no further attempt".to_owned();
+        let hint = "run `waxwing job errors`, correct the cause, and retry or delete the jobs";
+        all.push(problem(codes::JOBS_FAILED, "", message, hint));
+    }
     let watches = overview.unsafe_watches.iter();
     all.extend(watches.filter(|watch| watch.reason == "no_primary_key").map(without_key));
     for RestoreStep { subject, message, hint } in &overview.restore_steps {
@@ -262,6 +289,24 @@ pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>
         );
         all.push(problem(codes::TRANSACTION_LONG, "", message, hint));
     }
+}
+
+/// A worker serves a queue in many namespaces, so a job that runs in any of them shows a worker.
+fn without_worker(queues: &[QueueFigures]) -> impl Iterator<Item = DetectedProblem> {
+    let waiting = queues.iter().filter(move |queue| {
+        let is_open = queue.pull && !queue.paused && queue.rate.is_none();
+        is_open
+            && queue.oldest_seconds.is_some_and(|age| age >= WORKER_LATE_S)
+            && !queues.iter().any(|other| other.name == queue.name && other.running > 0)
+    });
+    waiting.map(|QueueFigures { namespace, name, .. }| {
+        let message = format!(
+            "jobs wait in the queue {name} of the namespace {namespace}: no worker takes them"
+        );
+        let hint = "start a worker for this queue, or look at the log of the one that runs";
+        let found = problem(codes::QUEUE_UNSERVED, &format!("{namespace} {name}"), message, hint);
+        DetectedProblem { namespace: namespace.clone(), ..found }
+    })
 }
 
 fn forgets_removals(inputs: &StatusInputs) -> Option<DetectedProblem> {
@@ -310,6 +355,15 @@ fn without_key(UnsafeWatch { namespace, table, .. }: &UnsafeWatch) -> DetectedPr
     );
     let hint = "give the table a primary key";
     let found = problem(codes::WATCH_UNSAFE, &format!("{namespace} {table}"), message, hint);
+    DetectedProblem { namespace: namespace.clone(), ..found }
+}
+
+fn crowding((namespace, queue): &(String, String)) -> DetectedProblem {
+    let message = format!(
+        "slow jobs of the queue {queue} in the namespace {namespace} run in the web server, so pages may wait"
+    );
+    let hint = "let workers run them, or add pushed_jobs = 2 to the app in waxwing.app.toml";
+    let found = problem(codes::JOBS_CROWD_PAGES, namespace, message, hint);
     DetectedProblem { namespace: namespace.clone(), ..found }
 }
 

@@ -4,7 +4,8 @@ use waxwing_database::{DatabaseError, UnservedQueue};
 
 use super::{codes, healthy, report};
 use crate::database::{
-    BlockedTopic, DatabaseInputs, DatabaseOverview, OpenTransaction, RestoreStep, UnsafeWatch,
+    BlockedTopic, DatabaseInputs, DatabaseOverview, OpenTransaction, QueueFigures, RestoreStep,
+    UnsafeWatch,
 };
 use crate::inputs::StatusInputs;
 
@@ -30,6 +31,24 @@ pub(super) fn unserved() -> DatabaseInputs {
 fn outage(is_dispatcher: bool) -> DatabaseInputs {
     let overview = DatabaseOverview { outages: unserved().unserved, ..DatabaseOverview::default() };
     DatabaseInputs { overview: Some(overview), is_dispatcher, ..DatabaseInputs::default() }
+}
+
+pub(super) fn with_failed(failed: u64) -> DatabaseInputs {
+    let overview = DatabaseOverview { failed, ..DatabaseOverview::default() };
+    DatabaseInputs { overview: Some(overview), ..DatabaseInputs::default() }
+}
+
+/// Before `change`, a job has waited for a minute in a pull queue.
+fn pulled(change: fn(&mut QueueFigures)) -> DatabaseInputs {
+    let mut queue =
+        QueueFigures { pull: true, oldest_seconds: Some(60.0), ..QueueFigures::default() };
+    change(&mut queue);
+    let overview = DatabaseOverview { queues: vec![queue], ..DatabaseOverview::default() };
+    DatabaseInputs { overview: Some(overview), ..DatabaseInputs::default() }
+}
+
+pub(super) fn crowding() -> DatabaseInputs {
+    DatabaseInputs { crowding: Some(("shop".into(), "mail".into())), ..DatabaseInputs::default() }
 }
 
 pub(super) fn blocked() -> DatabaseInputs {
@@ -77,6 +96,14 @@ fn database_faults_are_reported_as_their_problems() {
         (unserved(), &["warning queue_unserved"]),
         (outage(false), &["warning queue_unserved"]),
         (outage(true), &[]),
+        (with_failed(9), &[]),
+        (with_failed(10), &["warning jobs_failed"]),
+        (pulled(|_| ()), &["warning queue_unserved"]),
+        (pulled(|queue| queue.running = 1), &[]),
+        (pulled(|queue| queue.paused = true), &[]),
+        (pulled(|queue| queue.rate = Some(0.01)), &[]),
+        (pulled(|queue| queue.oldest_seconds = Some(59.0)), &[]),
+        (crowding(), &["warning jobs_crowd_pages"]),
         (blocked(), &["warning topic_blocked"]),
         (unsafe_watch("no_primary_key"), &["warning watch_unsafe"]),
         (unsafe_watch("leak_hidden_versions"), &[]),
