@@ -5,6 +5,7 @@ import { liveHandler } from 'waxwing-client';
 import { accounts, SESSION_MS } from './accounts.js';
 import { board, newCard } from './board.js';
 import { jobs } from './jobs.js';
+import { report } from './report.js';
 import { teams } from './teams.js';
 import { fail } from './views.js';
 
@@ -18,7 +19,7 @@ export const app = express();
 app.set('trust proxy', 1);
 app.get('/healthz', (req, res) => res.send('ok'));
 // The nodes sign their calls, so this route needs no session. It comes before all body parsers.
-app.post('/waxwing', liveHandler(board, newCard, jobs));
+app.post('/waxwing', liveHandler(board, newCard, report, jobs));
 app.use(express.static(fileURLToPath(new URL('public', import.meta.url))));
 app.use(cookieSession({ name: 'waxwing_starter', secret, sameSite: 'lax', maxAge: SESSION_MS }));
 app.use(express.urlencoded(), accounts, teams);

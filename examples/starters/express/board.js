@@ -3,11 +3,11 @@ import { html, live, publish, refuse } from 'waxwing-client';
 import { namespaceOf, waxwing } from './accounts.js';
 import { isMember, sql, together } from './db.js';
 
-const STAGES = ['To do', 'Doing', 'Done'];
+export const STAGES = ['To do', 'Doing', 'Done'];
 const TITLE_MAX = 80;
 
 /** A page can stay open after its user has left the team, so each event that writes checks. */
-const forMembers = (run) => async (event) =>
+export const forMembers = (run) => async (event) =>
   (await isMember(event.user, event.args.team)) ? run(event) : refuse('forbidden', 'members only');
 
 /** PostgreSQL refuses an id that is no integer. No card has the id 0. */

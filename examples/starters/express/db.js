@@ -17,7 +17,9 @@ const TABLES = `
   CREATE TABLE IF NOT EXISTS cards (
     id ${ID}, team INTEGER NOT NULL REFERENCES teams, author INTEGER NOT NULL REFERENCES users,
     title TEXT NOT NULL, stage INTEGER NOT NULL DEFAULT 0);
-  CREATE INDEX IF NOT EXISTS cards_of_team ON cards (team);`;
+  CREATE INDEX IF NOT EXISTS cards_of_team ON cards (team);
+  CREATE TABLE IF NOT EXISTS reports (
+    team INTEGER PRIMARY KEY REFERENCES teams, job BIGINT, summary TEXT);`;
 
 /**
  * await sql`… WHERE id = ${id}` returns the rows of a statement. The values are parameters.

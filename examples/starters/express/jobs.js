@@ -1,6 +1,7 @@
-// Work in the background. The nodes call a job until it succeeds, so it may run twice.
+// Work in the background. A worker runs a job until it succeeds, so it may run twice.
 import { Routes } from 'waxwing-client';
 import { changeCards } from './board.js';
+import { buildReport } from './report.js';
 
 /** Adds a card for a new member. */
 export function welcome({ team, user }) {
@@ -11,4 +12,6 @@ export function welcome({ team, user }) {
     AND NOT EXISTS (SELECT 1 FROM cards WHERE team = ${team} AND title = ${title})`);
 }
 
-export const jobs = new Routes().job('default', 'welcome', ({ payload }) => welcome(payload));
+export const jobs = new Routes()
+  .job('default', 'welcome', ({ payload }) => welcome(payload))
+  .job('default', 'report', buildReport);

@@ -6,6 +6,7 @@ import { disconnect, namespaceOf, requireLogin } from './accounts.js';
 import { board, newCard } from './board.js';
 import { sql, teamsOf, together } from './db.js';
 import { welcome } from './jobs.js';
+import { report, reportOf } from './report.js';
 import { fail, field, form, page, panel } from './views.js';
 
 export const teams = Router();
@@ -51,12 +52,14 @@ teams.post('/', requireLogin, async (req, res) => {
 teams.get('/teams/:id', requireLogin, requireMember, async (req, res) => {
   const { user, team } = req;
   const options = { namespace: namespaceOf(team), info: { name: user.name } };
+  const { job } = await reportOf(team.id);
   const invitation = new URL(`/invite/${team.invitation}`, process.env.APP_URL);
   const leave = html`<button id="leave-team" class="quiet">Leave team</button>`;
   res.send(page(req, team.name, html`
     <div class="row"><h1>${team.name}</h1>${form(req, `/teams/${team.id}/leave`, leave)}</div>
     ${await newCard(user.id, { team: team.id }, options)}
     ${await board(user.id, { team: team.id }, options)}
+    ${await report(user.id, { team: team.id }, { ...options, state: { job } })}
     <p class="muted">Invite others: <a id="invite" href="${invitation}">${invitation}</a></p>`));
 });
 

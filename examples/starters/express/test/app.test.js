@@ -7,6 +7,7 @@ Object.assign(process.env, {
   APP_URL: 'http://localhost:8000',
   DATABASE: ':memory:',
   DATABASE_URL: '',
+  REPORT_SECONDS: '1',
   SECRET_KEY: 'test',
   WAXWING_APP: `app=test,grpc=127.0.0.1:1,http=127.0.0.1:1,pages=http://127.0.0.1:1,ca=none,
     secret=${'A'.repeat(43)}`,
@@ -15,7 +16,8 @@ const { app } = await import('../app.js');
 const { waxwing } = await import('../accounts.js');
 const { board, newCard } = await import('../board.js');
 const { sql } = await import('../db.js');
-const { welcome } = await import('../jobs.js');
+const { jobs } = await import('../jobs.js');
+const { report } = await import('../report.js');
 
 const removals = mock.method(waxwing, 'remove', async () => []).mock;
 const messages = mock.method(waxwing, 'publish', async () => {}).mock;
@@ -72,10 +74,17 @@ test('only invited users see a board', async () => {
 test('repeated job adds one card', async () => {
   const { user, args: { team } } = await member('ida');
   const payload = { team, user: { id: user, name: 'ida' } };
-  await welcome(payload);
-  await welcome(payload);
+  await jobs.testJob('default', 'welcome', payload);
+  await jobs.testJob('default', 'welcome', payload);
   const cards = await sql`SELECT title FROM cards WHERE team = ${team}`;
   assert.deepEqual(cards, [{ title: 'Say hello to ida' }]);
+});
+
+test('report job sends progress and counts the cards', async () => {
+  const { user, args } = await member('uma');
+  await (await newCard.test(user, args)).submit('add', { title: 'Rice' });
+  assert.deepEqual((await jobs.testJob('default', 'report', args)).progress, [100]);
+  assert.match((await report.test(user, args)).html, /1 to do, 0 doing, 0 done/);
 });
 
 test('health needs no login', async () => {
