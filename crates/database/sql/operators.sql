@@ -116,6 +116,8 @@ RETURNS json LANGUAGE sql STABLE AS $$
     'ended', waxwing._time(j.due - CASE j.status
       WHEN 'done' THEN interval '24 h' WHEN 'failed' THEN interval '14 days' END),
     'payload', CASE WHEN with_payload THEN j.payload END,
+    'batch', (SELECT batch FROM waxwing.tracked_jobs WHERE job = j.id),
+    'progress', CASE WHEN with_payload THEN waxwing._progress_of(j.id) END,
     'reply', CASE WHEN with_payload THEN j.reply END)
 $$;
 
@@ -285,7 +287,8 @@ BEGIN
     'waxwing.extend, waxwing.finish, waxwing.watch, waxwing.unwatch, waxwing.store_watch, '
     'waxwing.delete_watches, waxwing.read_change, waxwing.changed, waxwing.send, '
     'waxwing.store_roles, waxwing.delete_roles, waxwing.read_row, waxwing.row_changed, '
-    'waxwing.realtime_send TO %I', grantee);
+    'waxwing.realtime_send, waxwing.enqueue_batch, waxwing.add_to_batch, waxwing.progress TO %I',
+    grantee);
   RETURN '{}';
 END $$;
 
