@@ -29,7 +29,9 @@ use crate::events::Events;
 use crate::instances::{self, Instances, ThroughDatabase};
 use crate::jobs::QueueName;
 use crate::workers::Workers;
-use crate::{Address, ClusterIdentity, Database, DatabaseError, cron, events, jobs, outbox};
+use crate::{
+    Address, ClusterIdentity, Database, DatabaseError, cron, events, jobs, outbox, progress,
+};
 
 /// As in `waxwing._request_role`.
 const ROLE_TIME: Duration = Duration::from_secs(5);
@@ -159,6 +161,7 @@ impl Dispatcher {
         spawn(&shared, "jobs", jobs::run);
         spawn(&shared, "outbox", outbox::run);
         spawn(&shared, "events", events::run);
+        spawn(&shared, "progress", progress::run);
         Self(shared)
     }
 
