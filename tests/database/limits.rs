@@ -1,5 +1,6 @@
 //! Tests of the limits of a queue, and of the turns of its groups.
 
+use cluster_tests::postgres::Postgres;
 use serde_json::{Value, json};
 
 use crate::app::App;
@@ -55,4 +56,43 @@ async fn backlog_delays_other_group_by_one_job() {
         app.handler.release(1);
     }
     assert_eq!(app.handler.until("q", 5, "group").await, ["large", "a", "large", "z", "large"]);
+}
+
+#[tokio::test]
+async fn bookmark_skips_dead_rows_and_keeps_limits() {
+    let postgres = Postgres::start().await;
+    let (sql, old) = (postgres.connect().await, postgres.connect().await);
+    old.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1").await;
+    sql.run(
+        r#"SELECT waxwing.queue_set('default', 'q', '{"pull": true, "concurrency": 1000}');
+           SELECT waxwing.enqueue('q', 'k', grp => 'g') FROM generate_series(1, 1100);
+           SELECT waxwing.take('q', 1000)"#,
+    )
+    .await;
+    let mark = "UPDATE waxwing.jobs SET status = 'done' WHERE status = 'running';
+                SELECT waxwing.take('q', 4); UPDATE waxwing.bookmarks SET until = 'infinity'";
+    let take = "SELECT string_agg(kind, '' ORDER BY kind) FROM waxwing.take('q', 4)";
+    let read = "SELECT sum(pg_stat_get_xact_tuples_returned(indexrelid)) FROM pg_index
+                WHERE indrelid = 'waxwing.jobs'::regclass";
+    sql.run(mark).await;
+    sql.run("BEGIN").await;
+    let before = sql.json(read).await.as_u64().unwrap();
+    assert_eq!(sql.text(take).await, "kkkk");
+    let entries = sql.json(read).await.as_u64().unwrap() - before;
+    assert!((4..100).contains(&entries), "{entries}");
+    sql.run("COMMIT").await;
+
+    let hide = "UPDATE waxwing.jobs SET status = 'ready', kind = 'x' WHERE id = 1";
+    for (change, expected) in [
+        ("SELECT waxwing.enqueue('q', 'x', grp => 'a')", "kkkx"),
+        ("SELECT waxwing.enqueue('q', 'x', grp => 'z')", "kkkx"),
+        ("SELECT waxwing.enqueue('q', 'x', grp => 'g', priority => -1)", "kkkx"),
+        (&format!("{hide}; UPDATE waxwing.bookmarks SET until = since"), "kkkx"),
+        ("UPDATE waxwing.queues SET concurrency = 6", "kk"),
+        ("UPDATE waxwing.queues SET group_limit = 5", "k"),
+        (&format!("DELETE FROM waxwing.jobs WHERE status = 'ready'; {hide}"), "x"),
+    ] {
+        sql.run(&format!("{mark}; {change}")).await;
+        assert_eq!(sql.text(take).await, expected, "{change}");
+    }
 }

@@ -157,11 +157,12 @@ DECLARE
 BEGIN
   groups := '{}';
   WHILE cardinality(groups) < free AND blocked < 200 LOOP
-    following := coalesce(
-      (SELECT grp FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
-        AND status = 'ready' AND grp > current ORDER BY grp LIMIT 1),
-      (SELECT grp FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
-        AND status = 'ready' ORDER BY grp LIMIT 1));
+    SELECT grp INTO following FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
+      AND status = 'ready' AND grp > current ORDER BY grp LIMIT 1;
+    IF NOT FOUND THEN
+      SELECT grp INTO following FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
+        AND status = 'ready' AND grp < coalesce(first, current || ' ') ORDER BY grp LIMIT 1;
+    END IF;
     laps := laps + (first IS NOT NULL AND following <= current)::integer;
     EXIT WHEN following IS NULL OR laps > 1 OR laps = 1 AND following >= first;
     current := following;
@@ -223,22 +224,46 @@ DECLARE
   free integer;
   chosen record;
   ids bigint[];
+  room integer;
+  mark waxwing.bookmarks;
 BEGIN
   q.group_limit := CASE WHEN is_state THEN 1 ELSE q.group_limit END;
   IF q.rate IS NOT NULL THEN
     q := waxwing._refill(q);
     wanted := least(wanted, floor(q.tokens));
   END IF;
+  IF NOT is_state THEN
+    SELECT * INTO mark FROM waxwing.bookmarks WHERE namespace = q.namespace AND queue = q.name
+    ORDER BY number LIMIT 1;
+  END IF;
   WHILE NOT q.paused AND total < wanted LOOP
-    SELECT jsonb_object_agg(grp, jobs), least(wanted - total, q.concurrency - coalesce(sum(jobs), 0))
-    INTO running, free
-    FROM (SELECT grp, count(*) AS jobs FROM waxwing.jobs
-      WHERE queue = q.name AND namespace = q.namespace AND status = 'running' GROUP BY grp) r;
-    chosen := waxwing._choose_groups(q, free, running, skipped, served);
-    served := chosen.served;
-    EXIT WHEN chosen.groups = '{}';
-    ids := CASE WHEN is_state THEN waxwing._lock_events(q, chosen.groups)
-      ELSE waxwing._lock_jobs(q, chosen.groups, chosen.rooms, free / cardinality(chosen.groups)) END;
+    ids := NULL;
+    IF total = 0 AND waxwing._is_current(mark) THEN
+      SELECT array_agg(id), least(wanted, q.concurrency - count(*)),
+        q.group_limit - count(*) FILTER (WHERE grp = mark.grp)
+      INTO mark.running, free, room
+      FROM waxwing.jobs WHERE id = ANY (mark.running) AND status || '' = 'running';
+      EXIT WHEN free <= 0;
+      free := greatest(0, least(free, room));
+      ids := waxwing._lock_following(mark, free);
+    END IF;
+    IF ids IS NULL THEN
+      mark.since := clock_timestamp();
+      WITH r AS (SELECT id, grp FROM waxwing.jobs
+        WHERE queue = q.name AND namespace = q.namespace AND status = 'running')
+      SELECT jsonb_object_agg(grp, jobs), array(SELECT id FROM r),
+        least(wanted - total, q.concurrency - coalesce(sum(jobs), 0))
+      INTO running, mark.running, free FROM (SELECT grp, count(*) AS jobs FROM r GROUP BY grp) g;
+      chosen := waxwing._choose_groups(q, free, running, skipped, served);
+      served := chosen.served;
+      EXIT WHEN chosen.groups = '{}';
+      ids := CASE WHEN is_state THEN waxwing._lock_events(q, chosen.groups) ELSE
+        waxwing._lock_jobs(q, chosen.groups, chosen.rooms, free / cardinality(chosen.groups)) END;
+      -- With a bookmark, such searches take a fiftieth of the time.
+      mark.until := CASE WHEN NOT is_state AND cardinality(chosen.groups) = 1
+        AND cardinality(ids) = least(free, chosen.rooms[1]) AND cardinality(ids) >= 4
+        THEN mark.since + least((clock_timestamp() - mark.since) * 50, '10 s') END;
+    END IF;
     RETURN QUERY WITH started AS (
       UPDATE waxwing.jobs j
       SET status = 'running', attempt = j.attempt + 1, due = clock_timestamp() + held,
@@ -247,12 +272,21 @@ BEGIN
       WHERE j.id = ANY (ids) RETURNING j.*
     ) SELECT * FROM started ORDER BY priority, turn;
     total := total + cardinality(ids);
-    EXIT WHEN cardinality(ids) = free OR is_state;
+    EXIT WHEN cardinality(ids) = free OR is_state OR mark.until IS NOT NULL;
     -- Open transactions have locked all jobs of these groups.
     IF ids = '{}' THEN
       skipped := skipped || chosen.groups;
     END IF;
   END LOOP;
+  IF total > 0 AND mark.number IS NOT NULL THEN
+    DELETE FROM waxwing.bookmarks
+    WHERE namespace = q.namespace AND queue = q.name AND number = mark.number;
+  END IF;
+  IF total > 0 AND mark.until IS NOT NULL THEN
+    INSERT INTO waxwing.bookmarks (namespace, queue, grp, priority, turn, running, since, until)
+    SELECT namespace, queue, grp, priority, turn, mark.running || ids, mark.since, mark.until
+    FROM waxwing.jobs WHERE id = ids[cardinality(ids)];
+  END IF;
   IF total > 0 AND q.rate IS NOT NULL OR served <> q.last_group THEN
     UPDATE waxwing.queues
     SET last_group = served, tokens = greatest(0, q.tokens - total), tokens_at = q.tokens_at

@@ -139,34 +139,9 @@ BEGIN
   END LOOP;
 END $$;
 
--- The first pull queue with ready jobs that follows a given queue. Its members are NULL at the end.
-CREATE OR REPLACE FUNCTION waxwing._next_pulled(scope waxwing.scope, after waxwing.queue_name)
-RETURNS waxwing.queue_name LANGUAGE plpgsql AS $$
-DECLARE
-  following waxwing.queue_name;
-  q waxwing.queues;
-BEGIN
-  LOOP
-    SELECT namespace, queue INTO following FROM waxwing.jobs
-    WHERE status = 'ready' AND namespace = after.namespace AND queue > after.queue
-      AND after.namespace LIKE ANY (scope.namespaces)
-    ORDER BY queue, grp LIMIT 1;
-    IF NOT FOUND THEN
-      SELECT namespace, queue INTO following FROM waxwing.jobs
-      WHERE status = 'ready' AND namespace > after.namespace ORDER BY namespace, queue LIMIT 1;
-      EXIT WHEN NOT FOUND;
-    END IF;
-    after := following;
-    CONTINUE WHEN NOT waxwing._in_scope(scope, after.namespace, after.queue);
-    q := waxwing._settings(after.namespace, after.queue);
-    EXIT WHEN q.pull AND NOT q.paused;
-  END LOOP;
-  RETURN following;
-END $$;
-
 -- Starts up to `wanted` jobs. The queues take turns: this begins behind the queue `served`.
 CREATE OR REPLACE FUNCTION waxwing._take_work(
-  scope waxwing.scope, wanted integer, take text, INOUT served waxwing.queue_name, OUT jobs json[]
+  scope waxwing.scope, wanted integer, take text, INOUT served waxwing.queue_name, OUT jobs text[]
 ) LANGUAGE plpgsql AS $$
 DECLARE
   current waxwing.queue_name := served;
@@ -174,10 +149,11 @@ DECLARE
   q waxwing.queues;
   ids bigint[] := '{}';
   taken record;
+  head text;
   suspect bigint;
 BEGIN
   WHILE cardinality(ids) < wanted LOOP
-    current := waxwing._next_pulled(scope, current);
+    current := waxwing._next_ready(current.namespace, current.queue);
     IF current.queue IS NULL THEN
       -- All requests lock queues in the order of their names.
       EXIT WHEN has_wrapped OR ids <> '{}';
@@ -185,12 +161,19 @@ BEGIN
       has_wrapped := true;
       CONTINUE;
     END IF;
+    CONTINUE WHEN NOT waxwing._in_scope(scope, current.namespace, current.queue);
+    q := waxwing._settings(current.namespace, current.queue);
+    CONTINUE WHEN q.pull IS NOT TRUE OR q.paused;
     BEGIN
       q := waxwing._lock_queue(current.namespace, current.queue);
-      SELECT array_agg(j.id) AS ids, array_agg(row_to_json(j)) AS jobs INTO STRICT taken FROM (
-        SELECT id, ticket, namespace, queue, kind, grp AS group, attempt, payload, q.timeout
-        FROM waxwing._take(q, wanted - cardinality(ids), q.timeout * interval '1 s', take)
-      ) j HAVING count(*) > 0;
+      -- `row_to_json` would look up the type of each column for each job.
+      head := format('{"namespace":%s,"queue":%s,"timeout":%s,"id":',
+        to_json(q.namespace), to_json(q.name), q.timeout);
+      SELECT array_agg(id) AS ids, array_agg(concat(head, id, ',"ticket":"', ticket, '","kind":',
+        to_json(kind), ',"group":', to_json(grp), ',"attempt":', attempt, ',"payload":', payload, '}'
+      )) AS jobs INTO STRICT taken
+      FROM waxwing._take(q, wanted - cardinality(ids), q.timeout * interval '1 s', take)
+      HAVING count(*) > 0;
       ids := ids || taken.ids;
       jobs := jobs || taken.jobs;
       served := current;
@@ -201,7 +184,7 @@ BEGIN
   END LOOP;
   suspect := CASE WHEN ids <> '{}' THEN waxwing._isolate(ids) END;
   IF suspect IS NOT NULL THEN
-    jobs := ARRAY['{"alone":true,' || substr(jobs[array_position(ids, suspect)]::text, 2)];
+    jobs := ARRAY['{"alone":true,' || substr(jobs[array_position(ids, suspect)], 2)];
   END IF;
 END $$;
 
@@ -235,7 +218,8 @@ BEGIN
     PERFORM waxwing._abandon(scope, abandoned);
   END IF;
   taken := waxwing._take_work(scope, wanted, take, served);
-  answer := json_build_object('jobs', coalesce(taken.jobs, '{}'), 'lost', lost, 'again', again);
+  answer := format('{"jobs":[%s],"lost":%s,"again":%s}',
+    array_to_string(taken.jobs, ','), to_json(lost), to_json(again));
   IF taken.jobs IS NOT NULL THEN
     namespace := (taken.served).namespace;
     queue := (taken.served).queue;

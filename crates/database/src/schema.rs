@@ -14,6 +14,7 @@ pub(crate) const VERSION: i32 = 3;
 const FILES: &[&str] = &[
     include_str!("../sql/schema.sql"),
     include_str!("../sql/binding.sql"),
+    include_str!("../sql/bookmarks.sql"),
     include_str!("../sql/jobs.sql"),
     include_str!("../sql/rounds.sql"),
     include_str!("../sql/crashes.sql"),

@@ -1,0 +1,185 @@
+//! Tests of `POST /v1/work`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_tests::http;
+use cluster_tests::in_process::TestNode;
+use cluster_tests::postgres::Postgres;
+use serde_json::{Value, json};
+use waxwing_config::{Config, Secret};
+use waxwing_rights::AccessPolicy;
+use waxwing_rights::apps::Apps;
+use waxwing_rights::derive::ClusterSecret;
+
+use crate::app::{App, Key, assert_contains};
+
+const WORK: &str = "POST /v1/work";
+
+async fn start() -> App {
+    let app = App::start().await;
+    app.set_queue("mail", json!({"pull": true, "attempts": 1})).await;
+    app
+}
+
+async fn work(app: &App, key: Key, mut body: Value) -> Value {
+    body["queues"] = json!(["mail"]);
+    let (status, answer) = app.http(key, WORK, body).await;
+    assert_eq!(status, 200, "{answer}");
+    answer
+}
+
+/// Enqueues and takes a job. Returns its id, and `answer` with the id and the ticket.
+async fn started(app: &App, mut answer: Value) -> (String, Value) {
+    let id = app.enqueue("mail", Value::Null).await;
+    let job = work(app, Key::Mailer, json!({"count": 1})).await["jobs"][0].take();
+    (answer["id"], answer["ticket"]) = (job["id"].clone(), job["ticket"].clone());
+    (id, answer)
+}
+
+#[tokio::test]
+async fn results_follow_the_rules_of_handlers() {
+    let app = start().await;
+    let send = json!([{"type": "send", "topic": "game:1", "event": "e"}]);
+    let sends = json!({"status": "done", "effects": send});
+    for (key, answer, status, error) in [
+        (Key::Mailer, json!({"status": "done"}), "done", "null"),
+        (Key::Other, json!({"status": "done"}), "running", "null"),
+        (Key::Other, json!({"status": "failed"}), "running", "null"),
+        (Key::Mailer, json!({"status": "error", "error": "a\0b"}), "failed", "a\u{fffd}b"),
+        (Key::Mailer, json!({"status": "later", "after": "1h"}), "scheduled", "null"),
+        (Key::Mailer, json!({"status": "done", "namespace": "other"}), "failed", "unknown member"),
+        (Key::Mailer, sends.clone(), "failed", "cannot use the effect send"),
+        (Key::Backend, sends.clone(), "done", "null"),
+    ] {
+        let (id, result) = started(&app, answer).await;
+        work(&app, key, json!({"results": [result, result]})).await;
+        assert_contains(&app.job(&id, status).await["error"], &[error]);
+    }
+    for (key, answer, expected) in [
+        (Key::Backend, json!({"status": "done", "namespace": "other"}), 400),
+        (Key::Mailer, sends.clone(), 403),
+        (Key::Backend, sends, 200),
+    ] {
+        let (id, result) = started(&app, answer).await;
+        assert_eq!(app.http(key, &format!("POST /v1/jobs/{id}/finish"), result).await.0, expected);
+    }
+    assert_eq!(app.handler.until("game:1", 2, "event").await, ["e", "e"]);
+
+    for (key, body, expected) in [
+        (Key::Page, json!({"queues": ["mail"]}), 403),
+        (Key::Mailer, json!({"queues": ["mail", "bills"]}), 403),
+        (Key::Mailer, json!({"count": 1}), 403),
+        (Key::Backend, json!({"queues": ["bills"], "count": 1}), 409),
+        (Key::Backend, json!({"count": 1001}), 400),
+        (Key::Backend, json!({"wait": -1}), 400),
+        (Key::Backend, json!({"namespace": "other"}), 400),
+        (Key::Backend, json!({"results": [{"status": "done"}]}), 400),
+    ] {
+        assert_eq!(app.http(key, WORK, body.clone()).await.0, expected, "{body}");
+    }
+}
+
+#[tokio::test]
+async fn worker_learns_of_cancelled_and_locked_jobs() {
+    let app = start().await;
+    let ((id, cancelled), (_, long)) =
+        (started(&app, json!({})).await, started(&app, json!({})).await);
+    app.sql.run(&format!("SELECT waxwing.job_cancel(NULL, '{id}')")).await;
+    app.set_queue("mail", json!({"timeout": 900})).await;
+    let answer = work(&app, Key::Mailer, json!({"running": [cancelled, long]})).await;
+    assert_eq!(answer["lost"], json!([cancelled["ticket"]]));
+    assert_eq!(app.sql.text("SELECT due > now() + '10 min' FROM waxwing.jobs").await, "t");
+
+    let (id, locked) = started(&app, json!({"status": "done"})).await;
+    let (other, free) = started(&app, json!({"status": "done"})).await;
+    let open = app.postgres.connect().await;
+    open.run(&format!("BEGIN; SELECT waxwing.job_cancel(NULL, '{id}')")).await;
+    let answer = work(&app, Key::Mailer, json!({"results": [locked, free]})).await;
+    assert_eq!(answer, json!({"jobs": [], "lost": [], "again": [locked["ticket"]]}));
+    app.job(&other, "done").await;
+}
+
+#[tokio::test]
+async fn unused_take_costs_no_attempt() {
+    let app = start().await;
+    let (other, _) = started(&app, json!({})).await;
+    let (id, hand_back) = started(&app, json!({"status": "later", "after": 0})).await;
+    let take = "0123456789abcdef";
+    let body = json!({"results": [hand_back], "count": 1, "take": take});
+    assert_eq!(work(&app, Key::Mailer, body).await["jobs"][0]["attempt"], 1);
+    work(&app, Key::Mailer, json!({"abandoned": [take]})).await;
+    assert_eq!(app.job(&id, "ready").await["attempt"], 0);
+    app.job(&other, "running").await;
+
+    // The worker leaves while the database starts its job.
+    app.sql
+        .run(
+            "CREATE TABLE starts (); SELECT pg_advisory_lock(1);
+             CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0 AS $$ BEGIN
+               PERFORM pg_advisory_xact_lock(1);
+               INSERT INTO public.starts DEFAULT VALUES; RETURN NULL; END $$;
+             CREATE TRIGGER hold AFTER UPDATE ON waxwing.jobs
+               FOR EACH ROW WHEN (NEW.status = 'running') EXECUTE FUNCTION hold()",
+        )
+        .await;
+    let waiting = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted";
+    let watcher = app.postgres.connect().await;
+    tokio::select! {
+        answer = work(&app, Key::Mailer, json!({"count": 1})) => panic!("{answer}"),
+        () = watcher.until(waiting, "1") => {}
+    }
+    // The node has seen the closed connection when it answers a later one.
+    work(&app, Key::Mailer, json!({})).await;
+    app.sql.run("SELECT pg_advisory_unlock(1)").await;
+    app.sql.until("SELECT count(*) FROM starts", "1").await;
+    assert_eq!(app.job(&id, "ready").await["attempt"], 0);
+}
+
+#[tokio::test]
+async fn waiting_take_ends_with_job_or_drain() {
+    let app = start().await;
+    let take = || Box::pin(work(&app, Key::Mailer, json!({"count": 1, "wait": 25})));
+    app.sql.run("SELECT waxwing.enqueue('mail', 'late', run_at => now() + '500 ms')").await;
+    let (first, second) = futures_util::future::select(take(), take()).await.factor_first();
+    assert_eq!(first["jobs"][0]["kind"], "late");
+    let (second, ()) = tokio::join!(second, app.node.drain(Duration::from_secs(20)));
+    assert_eq!(second["jobs"], json!([]));
+}
+
+#[tokio::test]
+async fn namespaces_of_an_app_take_turns() {
+    let postgres = Postgres::start().await;
+    let sql = postgres.connect().await;
+    let secret = ClusterSecret::new(&[b'x'; 32]).unwrap();
+    let key = secret.app_secret("shop", 1).key("shop");
+    let apps = Apps::parse("[[app]]\nname = 'shop'\nnamespaces = ['t_*']", None).unwrap();
+    let access = AccessPolicy::default().with_apps(&apps, &[secret]).unwrap();
+    let mut config = Config::for_test("a");
+    config.security.access = Some(Arc::new(access));
+    config.database.url = Some(Secret::new(postgres.url().into()));
+    let node = Box::pin(TestNode::ready(config)).await;
+    sql.until("SELECT waxwing.overview(NULL)->>'dispatcher'", "a").await;
+    sql.run(
+        r#"SELECT waxwing.queue_set('*', 'q', '{"pull": true}');
+           SELECT waxwing.enqueue(q, 'k', namespace => n) FROM generate_series(1, 2),
+             unnest('{a,t_1,t_2,t_3,tx4}'::text[]) n, unnest('{pushed,q}'::text[]) q"#,
+    )
+    .await;
+    for (header, count, expected) in [
+        ("waxwing-namespace: t_2\r\n", 9, &["t_2", "t_2"][..]),
+        ("", 1, &["t_1"]),
+        ("", 1, &["t_3"]),
+        ("", 9, &["t_1", "t_3"]),
+        ("", 9, &[]),
+    ] {
+        let headers =
+            format!("{header}authorization: Bearer {key}\r\ncontent-type: application/json\r\n");
+        let body = json!({"count": count}).to_string();
+        let response = http::request(node.bound().http.unwrap(), WORK, &headers, &body).await;
+        let answer: Value = serde_json::from_str(&response.unwrap().body).unwrap();
+        let jobs = answer["jobs"].as_array().unwrap_or_else(|| panic!("{answer}"));
+        let taken: Vec<_> = jobs.iter().map(|job| job["namespace"].clone()).collect();
+        assert_eq!(taken, expected);
+    }
+}
