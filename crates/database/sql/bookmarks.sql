@@ -82,3 +82,12 @@ BEGIN
   in_namespace := coalesce(following.namespace, mark.namespace);
   in_queue := coalesce(following.queue, mark.queue);
 END $$;
+
+CREATE OR REPLACE FUNCTION waxwing._may_have_ready(in_namespace text, in_queue text)
+RETURNS boolean LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN waxwing._is_current((SELECT b FROM waxwing.bookmarks b
+      WHERE namespace = in_namespace AND queue = in_queue ORDER BY number LIMIT 1))
+    OR (SELECT grp FROM waxwing.jobs WHERE namespace = in_namespace AND queue = in_queue
+      AND status = 'ready' ORDER BY grp LIMIT 1) IS NOT NULL;
+END $$;
