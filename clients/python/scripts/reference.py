@@ -19,13 +19,15 @@ HEAD = """# Python package
 
 These are the items of the package `waxwing-client`. [Clients](../clients.md#python) and
 [Django](../recipes/django.md) show their use. `clients/python/scripts/reference.py` generates this
-page from the source.
+page from the source. `waxwing_client.django` also exports the functions of `waxwing_client.jobs`.
 """
 #: Headings, with the files that define their items. A package lists its items in `__all__`.
 SECTIONS = {
     "waxwing_client.http": "http.py",
     "waxwing_client.handlers": "handlers.py",
     "waxwing_client.state": "state.py",
+    "waxwing_client.jobs": "jobs/__init__.py",
+    "waxwing_client.worker": "worker.py",
     "waxwing_client.django": "django/__init__.py",
     "waxwing_client.django.testing": "django/testing.py",
     "Template tags": "django/templatetags/waxwing.py",
@@ -73,6 +75,7 @@ def _items(path: Path) -> list[tuple[Path, Item]]:
         _find(path.parents[it.level - 1] / f"{it.module}.py", alias.name)
         for it in ast.walk(module)
         if isinstance(it, ast.ImportFrom) and it.level
+        if (it.level, it.module) != (2, "jobs")  # has its own section
         for alias in it.names
         if alias.name in public
     ]
@@ -101,10 +104,10 @@ def _rows(item: Item, source: list[str]) -> Iterator[tuple[str, str]]:
             text += f"\n- `{name}`: {' '.join(reversed(comment))}"
         if field in item.body and item.name not in ("Live", "FormData", "StateTopic"):
             fields[name] = field
-    if item.name in ("Http", "Cluster", "LivePage", "Refused"):  # Applications create these.
+    if item.name in ("Http", "Cluster", "LivePage", "Refused", "Worker"):  # Users create these.
         yield f"{item.name}({_arguments(methods['__init__'])})", text
     else:
-        bases = [ast.unparse(it).partition("[")[0] for it in item.bases]
+        bases = [ast.unparse(it).partition("[")[0].replace("define.", "jobs.") for it in item.bases]
         public = [name for name in fields if not name.startswith("_")]
         names = public or [it for it in bases if it not in ("AsyncResource", "Generic")]
         yield item.name + (f"({', '.join(names)})" if names else ""), text

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
+import sys
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 from importlib import import_module
 from pathlib import Path
+from threading import Barrier
 from typing import Any
+from unittest.mock import Mock
 from urllib.error import HTTPError
 from urllib.parse import urlencode
 from urllib.request import urlopen
@@ -18,11 +23,13 @@ from django.core.exceptions import ImproperlyConfigured
 from django.db import connection, transaction
 from django.test import Client
 from django_project.settings import HANDLER_SECRET
+from django_tasks import task
 from test_handlers import JOIN, sign
-from test_http_failures import server
+from test_http_failures import node_error, response, server
 from test_recipes import blocks, django, run
 
-from waxwing_client.django import job, publish_in_transaction, use
+from waxwing_client import _transport
+from waxwing_client.django import current_job, enqueue_batch, job, publish_in_transaction, use
 from waxwing_client.errors import WaxwingError
 from waxwing_client.http import Http
 from waxwing_client.testing import Fake
@@ -174,6 +181,90 @@ def test_unanswered_request_is_not_repeated() -> None:
     with server(b"") as (address, requests), pytest.raises(WaxwingError, match="pass once="):
         Http(address).enqueue("mail", "welcome")
     assert len(requests) == 1
+
+
+def test_repeated_request_cannot_double_a_job(monkeypatch: pytest.MonkeyPatch) -> None:
+    answers = node_error(503, "database_down"), response(200, '{"id":7}')
+    with server(*answers) as (address, requests), pytest.raises(WaxwingError, match="database"):
+        Http(address).enqueue("mail", "welcome", key="a")
+    assert len(requests) == 1
+
+    send = Mock(wraps=_transport._send)
+    monkeypatch.setattr(_transport, "_send", send)
+    with server(*answers) as (address, _):
+        assert [Http(address).enqueue("mail", "welcome") for _ in range(2)] == [7, 7]
+    first, repeat, other = (json.loads(it.args[3])["once"] for it in send.call_args_list)
+    assert first == repeat != other
+
+
+@job(queue="tests")
+def slow(seconds: float) -> int:
+    current_job().progress(50)
+    current_job().sleep(seconds)
+    return current_job().attempt
+
+
+@job(queue="tests")
+async def slow_async(seconds: float) -> int:
+    await asyncio.sleep(seconds)
+    return current_job().attempt
+
+
+def test_direct_call_is_a_first_attempt() -> None:
+    assert (slow(0), asyncio.run(slow_async(0))) == (1, 1)
+    with pytest.raises(WaxwingError, match="no job is running"):
+        current_job()
+
+
+@pytest.mark.parametrize("kind", ["slow", "slow_async"])
+def test_pushed_job_stops_at_timeout_or_cancellation(
+    kind: str, fake: Fake, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr("waxwing_client.jobs.attempt._SEARCH_SECONDS", 0)
+    row = call(kind, {"seconds": 20}, queue="tests")
+    send(row | {"timeout": 30})
+    assert "was cancelled" in caplog.text
+    fake.enqueue("tests", kind)
+    assert "timed out" in send(row | {"timeout": 0.3})["error"]
+
+
+def test_stuck_job_gets_no_copies() -> None:
+    barrier = Barrier(2, timeout=20)
+    job(queue="tests", kind="stuck")(lambda: [barrier.wait(), barrier.wait()])
+    row = call("stuck", {}, queue="tests", concurrency=1)
+    with ThreadPoolExecutor() as pool:
+        first = pool.submit(send, row)
+        barrier.wait()
+        assert "still runs" in send(row)["error"]
+        assert send(row | {"id": "job_2"})["status"] == "later"
+        barrier.wait()
+    assert first.result() == {"status": "done"}
+
+
+def test_batch_is_checked_and_sent_after_commit(fake: Fake) -> None:
+    with transaction.atomic():
+        with pytest.raises(TypeError, match="the parameter batch"):
+            enqueue_batch([], then=remind.prepare(user=1))
+        enqueue_batch([remind.prepare(user=it) for it in (1, 2)], namespace="acme")
+        assert not fake.jobs
+    assert fake.read_batch(1, namespace="acme")["total"] == 2
+
+
+@task(priority=5, takes_context=True)
+def divide(context: Any, number: int, *, by: int) -> float:
+    return number / (by * int(context.attempt - 1))
+
+
+def test_task_runs_as_a_job(fake: Fake) -> None:
+    noon = datetime(2030, 1, 1, 12, tzinfo=timezone.utc)
+    assert divide.using(run_after=noon).enqueue(6, by=3).id == "job_1"
+    [row] = fake.jobs
+    assert (row["queue"], row["priority"], row["run_at"]) == ("default", -5, noon.isoformat())
+    assert "ZeroDivisionError" in send(call(row["kind"], row["payload"]))["error"]
+    assert send(call(row["kind"], row["payload"], attempt=2)) == {"status": "done"}
+    for kind in ("task:os.getpid", "task:this.s"):
+        assert "is no task" in send(call(kind, {"args": [], "kwargs": {}}))["error"]
+    assert "this" not in sys.modules
 
 
 SETTINGS = """

@@ -103,7 +103,7 @@ def test_programs_of_the_manual_publish(project: Path) -> None:
 
 
 def test_django_recipe_publishes_to_a_page(project: Path) -> None:
-    settings, views, urls, handler, _, _, unit_test = blocks("recipes/django.md", "python")
+    settings, views, urls, handler, *_, unit_test = blocks("recipes/django.md", "python")
     [template] = blocks("recipes/django.md", "html")
     assert run("-m", "django", "startproject", "site_", ".", cwd=project).wait(60) == 0
     for name, text in {

@@ -20,11 +20,11 @@ from test_handlers import sign
 from test_http_failures import server
 from test_jobs import MANAGE, send
 from test_jobs import postgres as postgres
-from test_recipes import django
+from test_recipes import blocks, django
 
 from waxwing_client.django import send_event, use
 from waxwing_client.errors import WaxwingError
-from waxwing_client.handlers import Routes, push, respond
+from waxwing_client.handlers import Call, Routes, push, respond
 from waxwing_client.http import Http
 from waxwing_client.model import StoredState
 from waxwing_client.state import Refused, StateTopic, backend_event, event, timer
@@ -307,6 +307,23 @@ def use(request):
 
 urlpatterns += [path("use", use)]
 """
+
+
+def test_documented_upgrade_converts_the_old_shape(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("waxwing_client.state._classes", {})
+    names: dict[str, Any] = {"__name__": __name__}
+    exec(blocks("state.md", "python")[0], names)
+
+    def add(state: object) -> Any:
+        values: Any = {"event": "add", "payload": {"item": "tea"}, "state": state, "version": 1}
+        return names["Cart"]._answer(Call("event", "1", "cart:7", "default", "", 1, **values))
+
+    for items in (["tea", "tea"], {"tea": 2}):
+        assert add({"items": items, "other": 1})["state"] == {"items": {"tea": 3}, "other": 1}
+    names["Cart"].upgrade_state = lambda *_: None
+    assert "return the new state" in add({"items": []})["error"]
+    del names["Cart"].upgrade_state
+    assert "in upgrade_state" in add({"items": ["tea"]})["error"]
 
 
 def test_example_runs_with_a_node(postgres: Any, tmp_path: Path) -> None:

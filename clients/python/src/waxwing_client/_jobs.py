@@ -23,6 +23,14 @@ def seconds(after: float | timedelta) -> float:
     return round(max(value, 0), 3)
 
 
+def job_number(id: int | str) -> str:
+    """Return the id of a job without `job_`. It is safe in a path and in a pattern."""
+    number = str(id).removeprefix("job_")
+    if not number or number.strip("0123456789abcdef"):  # A direct call has a random id.
+        raise SettingError("id", f"it is {id!r:.40}; pass the number that enqueue has returned")
+    return number
+
+
 def error_text(error: str) -> str:
     """Return an error as the database can store it."""
     return error[:_ERROR_LENGTH_MAX].replace("\0", "\ufffd")

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import os
 import random
+import socket
 import ssl
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from http.client import HTTPException, HTTPResponse
 from typing import Any, TypeVar
 
@@ -76,6 +78,23 @@ class Transport:
     def close(self) -> None:
         """Close the connections of this thread."""
         self._connections().close()
+
+    def interrupter(self) -> Callable[[], None]:
+        """Return a function with which another thread ends the waiting request of this one."""
+        connections = self._connections()
+
+        def interrupt() -> None:
+            for connection in list(connections.values()):
+                if sock := connection.sock:
+                    with suppress(OSError):
+                        # The method of a TLS socket would also turn the encryption off.
+                        socket.socket.shutdown(sock, socket.SHUT_RDWR)
+
+        return interrupt
+
+    def prefer_next(self) -> None:
+        """Begin later requests with another node."""
+        self._try_last(self._addresses[0])
 
     def request(
         self,

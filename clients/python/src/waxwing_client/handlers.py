@@ -79,6 +79,10 @@ class Call:
     from_topic: str | None = None
     #: In a timer: when it was due, in milliseconds since 1970. An outage makes `time` later.
     due: int | None = None
+    #: In a job that a node pushes: the seconds that the node waits for the answer.
+    timeout: float | None = None
+    #: In a job that a node pushes: how many jobs of its queue may run at a time.
+    concurrency: int | None = None
 
 
 _Decide = TypeVar("_Decide", bound=Callable[[Call], Answer | Awaitable[Answer]])
@@ -123,7 +127,7 @@ class Routes:
         if call.type == "leave":
             return None
         if call.type == "job":
-            hint = 'use @job in Django, or answer calls of the type job with {"status": "done"}'
+            hint = 'use @job and a worker, or answer calls of the type job with {"status": "done"}'
             return {"status": "error", "error": f"Routes runs no jobs; {hint}"}
         if call.version is not None and not call.client:
             # A refusal would drop the event, and its sender may read no reply.
@@ -294,6 +298,7 @@ def _call(row: dict[str, Any]) -> Call:
         values = {"topic": "", "client": "", **values, "live": row}
     elif row.get("type") == "job":
         values |= {name: row[name] for name in ("queue", "kind", "group", "attempt")}
+        values |= {name: row.get(name) for name in ("timeout", "concurrency")}
         values |= {"topic": "", "client": ""}
     elif "version" in row:
         of_state = ("state", "version", "attempt", "due")

@@ -20,12 +20,13 @@ from datetime import datetime, timedelta
 from types import TracebackType
 from typing import Any, Literal
 from urllib.parse import quote, urlencode
+from uuid import uuid4
 
 from . import tokens
 from ._app import COPY, VARIABLE, find_app
 from ._connection import Address
 from ._faults import error_of_node
-from ._jobs import event_row, job_row
+from ._jobs import event_row, job_number, job_row
 from ._json import dumps, utf8
 from ._options import (
     File,
@@ -219,7 +220,8 @@ class Http:
     ) -> int:
         """Enqueue a job with a JSON payload, and return its id. The nodes need a database.
 
-        After `outcome_unknown` or `database_down`, the job may exist. `once` makes a repeat safe.
+        One call enqueues at most one job. After `outcome_unknown` or `database_down`, the job may
+        exist. `once` makes a second call safe.
 
         - `group`: groups, such as customers, take turns in a queue.
         - `after` (seconds) and `run_at` delay the job.
@@ -238,6 +240,32 @@ class Http:
             once=once,
         )
         return self._add_job(queue, row, namespace)
+
+    def enqueue_batch(
+        self,
+        jobs: Iterable[Mapping[str, Any]],
+        *,
+        then: Mapping[str, Any] | None = None,
+        once: Identifier | None = None,
+        namespace: str | None = None,
+    ) -> int:
+        """Enqueue up to 1,000 jobs, and `then` when all have ended. Return the id of the batch.
+
+        Each job is JSON: `{"queue": "photos", "kind": "resize", "payload": {"photo": 7}}`.
+        """
+        once = uuid4().hex if once is None else identifier("once", once)
+        row = {"jobs": list(jobs), "once": once, **({} if then is None else {"then": then})}
+        return self._add_batch(row, namespace)
+
+    def read_job(self, id: int | str, *, namespace: str | None = None) -> dict[str, Any]:
+        """Return a job with its `status`, `progress` and `error`, or raise the code `not_found`."""
+        path = f"/v1/jobs/{job_number(id)}"
+        return dict(self._transport.request("GET", path, None, _tenant(namespace)))
+
+    def read_batch(self, id: int, *, namespace: str | None = None) -> dict[str, Any]:
+        """Return a batch with its `status`, `total`, `done`, `failed` and `cancelled`."""
+        path = f"/v1/batches/{int(id)}"
+        return dict(self._transport.request("GET", path, None, _tenant(namespace)))
 
     def send_event(
         self,
@@ -273,21 +301,31 @@ class Http:
         self._transport.request("DELETE", f"{_topic(topic)}/state", None, _tenant(namespace))
 
     def _add_job(self, queue: str, row: dict[str, Any], namespace: str | None) -> int:
+        if "key" not in row:  # A job can't have both.
+            row = {"once": uuid4().hex, **row}
         return int(self._store("job", f"/v1/queues/{_quote(queue)}/jobs", row, namespace)["id"])
+
+    def _add_batch(self, row: dict[str, Any], namespace: str | None) -> int:
+        return int(self._store("batch", "/v1/batches", row, namespace)["id"])
+
+    def _report(self, id: str, progress: object, attempt: int, namespace: str) -> None:
+        body = utf8(dumps({"progress": progress, "attempt": attempt}))
+        path = f"/v1/jobs/{job_number(id)}/progress"
+        self._transport.request("POST", path, body, _JSON | _tenant(namespace))
 
     def _add_event(
         self, topic: str, row: dict[str, Any], wait: bool, namespace: str | None
     ) -> EventReply:
         path = f"{_topic(topic)}/events{'' if wait else '?wait=false'}"
-        # The database may have stored the event before it failed.
-        final = None if "once" in row else "database_down"
-        it = self._store("event", path, row, namespace, patience=_EVENT_SECONDS, final=final)
+        it = self._store("event", path, row, namespace, patience=_EVENT_SECONDS)
         return EventReply(it["id"], it["status"], it.get("response") or {}, it.get("version"))
 
     def _store(
-        self, what: str, path: str, row: object, namespace: str | None, **options: Any
+        self, what: str, path: str, row: dict[str, Any], namespace: str | None, **options: Any
     ) -> Any:
         body, headers = utf8(dumps(row)), _JSON | _tenant(namespace)
+        # The database may have stored the row before it failed.
+        options["final"] = None if "once" in row else "database_down"
         try:
             return self._transport.request("POST", path, body, headers, repeatable=False, **options)
         except WaxwingError as error:

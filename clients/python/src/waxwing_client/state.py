@@ -118,6 +118,13 @@ class StateTopic:
         self.now = datetime.fromtimestamp(call.time / 1000, timezone.utc)
         self.call, self.effects, self._is_deleted = call, [], False
 
+    def upgrade_state(self, stored: dict[str, Any]) -> dict[str, Any]:
+        """Define it to return stored JSON of an older shape in the shape of this class.
+
+        It runs before each call of a topic that has a state, so it also receives the new shape.
+        """
+        return stored
+
     def on_join(self, *values: Any, **named: Any) -> Any:
         """Define it to admit pages, with `join = "handler"`. It can't change the state.
 
@@ -210,7 +217,12 @@ def _run(cls: type[StateTopic], call: Call) -> dict[str, Any]:
     if not isinstance(stored, dict):
         raise TypeError("the stored state is no JSON object; remove it with `waxwing state delete`")
     topic = cls(call)
-    values = _read(cls, kinds, {name: stored.get(name, getattr(cls, name)) for name in kinds})
+    if stored and cls.upgrade_state is not StateTopic.upgrade_state:
+        stored = plain(topic.upgrade_state(plain(stored)))
+        if not isinstance(stored, dict):
+            raise TypeError(f"{cls.__name__}.upgrade_state returns no dict; return the new state")
+    values = {name: stored.get(name, getattr(cls, name)) for name in kinds}
+    values = _read(cls, kinds, values, "convert the stored value in upgrade_state")
     vars(topic).update(values)
     before, names = plain(values), set(vars(topic))
 
@@ -298,13 +310,18 @@ def _kinds(cls: type[StateTopic]) -> dict[str, Any]:
     return kinds
 
 
-def _read(cls: type[StateTopic], kinds: dict[str, Any], values: dict[str, Any]) -> dict[str, Any]:
+def _read(
+    cls: type[StateTopic],
+    kinds: dict[str, Any],
+    values: dict[str, Any],
+    step: str = "change the value",
+) -> dict[str, Any]:
     """Return copies of the values, with their types. A stored value is never replaced."""
     copies = {}
     for name, kind in kinds.items():
         try:
             copies[name] = convert(plain(values[name]), kind)
         except (ValueError, TypeError) as error:
-            hint = "change the value, or let the annotation allow it"
+            hint = f"{step}, or let the annotation allow it"
             raise TypeError(f"the state {cls.__name__}.{name} is wrong: {error}; {hint}") from None
     return copies

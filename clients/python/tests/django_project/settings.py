@@ -18,4 +18,5 @@ INSTALLED_APPS = [
 MIDDLEWARE = ["django.middleware.csrf.CsrfViewMiddleware"]
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}}
 TEMPLATES = [{"BACKEND": "django.template.backends.django.DjangoTemplates", "APP_DIRS": True}]
+TASKS = {"default": {"BACKEND": "waxwing_client.django.tasks.WaxwingBackend"}}
 WAXWING = {"SECRET": SECRET, "ISSUER": ISSUER, "HANDLER_SECRET": HANDLER_SECRET}

@@ -4,7 +4,7 @@ from django.apps import AppConfig
 
 
 class WaxwingConfig(AppConfig):
-    """Makes the template tags available: `{% load waxwing %}`."""
+    """Provides `{% load waxwing %}` and `manage.py waxwing_worker`."""
 
     name = "waxwing_client.django"
     label = "waxwing"

@@ -13,10 +13,11 @@ from django.db import transaction
 from django.utils.asyncio import async_unsafe
 
 from .._options import check_tenant
+from .._sql import encode_json
 from ..errors import WaxwingError
 from ..http import Confirm
 from ..model import encode
-from ._sql import encode_json, select, uses_sql
+from ._sql import select, uses_sql
 from .client import client
 
 log = logging.getLogger("waxwing_client")

@@ -13,11 +13,12 @@ from django.utils.module_loading import autodiscover_modules
 
 from .._jobs import event_row
 from .._pattern import matches
+from .._sql import encode_json
 from ..handlers import Answer, Call
 from ..model import Identifier
 from ..state import _classes, _failure, _find, _run
 from ._calls import answer_or_refuse
-from ._sql import encode_json, select, uses_sql
+from ._sql import select, uses_sql
 from .client import client
 from .publish import publishing_to, tenant_of
 

@@ -7,7 +7,7 @@ from copy import deepcopy
 from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, cast
 
-from .._jobs import event_row, seconds
+from .._jobs import event_row, job_number, seconds
 from .._options import check_no_options, check_tenant
 from ..errors import WaxwingError
 from ..http import Confirm, Http
@@ -48,6 +48,8 @@ class Fake(Http):
         self._memories: dict[str, Memory] = {}
         #: What was enqueued: `queue`, `kind`, `payload`, `namespace` and the options. No job runs.
         self.jobs: list[dict[str, Any]] = []
+        #: The batches, with `jobs`, `then` and `namespace`. Their jobs are also in `jobs`.
+        self.batches: list[dict[str, Any]] = []
         self._states = States(self)
 
     @property
@@ -153,6 +155,26 @@ class Fake(Http):
         self.jobs.append({"queue": queue, "namespace": namespace or "default", **row})
         return len(self.jobs)
 
+    def _add_batch(self, row: dict[str, Any], namespace: str | None) -> int:
+        for job in row["jobs"]:
+            self._add_job(job["queue"], job, namespace)
+        self.batches.append({"namespace": _name(namespace), "then": None, **row})
+        return len(self.batches)
+
+    def _report(self, id: str, progress: object, attempt: int, namespace: str) -> None:
+        _find(self.jobs, int(job_number(id)), namespace)["progress"] = progress
+
+    def read_job(self, id: int | str, *, namespace: str | None = None) -> dict[str, Any]:
+        """Return an entry of `jobs`. It is `ready` until the test sets its `status`."""
+        number = int(job_number(id))
+        new = {"id": number, "status": "ready", "attempt": 0, "progress": None, "error": None}
+        return new | _find(self.jobs, number, namespace)
+
+    def read_batch(self, id: int, *, namespace: str | None = None) -> dict[str, Any]:
+        batch = _find(self.batches, id, namespace)
+        counts = {"total": len(batch["jobs"]), "done": 0, "failed": 0, "cancelled": 0}
+        return {"id": id, "status": "running", **counts, **batch}
+
     def _add_event(
         self, topic: str, row: dict[str, Any], wait: bool, namespace: str | None
     ) -> EventReply:
@@ -207,6 +229,12 @@ class Fake(Http):
 
     def _memory(self, namespace: str | None) -> Memory:
         return self._memories.setdefault(_name(namespace), Memory())
+
+
+def _find(rows: list[dict[str, Any]], id: int, namespace: str | None) -> dict[str, Any]:
+    if 0 < id <= len(rows) and rows[id - 1]["namespace"] == _name(namespace):
+        return rows[id - 1]
+    raise WaxwingError(f"the id {id} is unknown", code="not_found", hint="check the namespace")
 
 
 def _name(namespace: str | None) -> str:

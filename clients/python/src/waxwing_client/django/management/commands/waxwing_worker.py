@@ -1,0 +1,63 @@
+"""The command `manage.py waxwing_worker`."""
+
+from __future__ import annotations
+
+from argparse import ArgumentParser
+from contextlib import ExitStack
+from threading import current_thread, main_thread
+from typing import Any
+
+from django.conf import settings
+from django.core.management.base import BaseCommand
+from django.db import close_old_connections, reset_queries
+from django.utils import autoreload
+
+from ....jobs import Attempt
+from ....worker import Worker, _add_flags, _exiting, _from_flags
+from ...client import client
+from ...jobs import answer_attempt, discover
+
+
+class _DjangoWorker(Worker):
+    def _known_queues(self) -> set[str]:
+        discover()
+        queues = super()._known_queues()
+        if any(
+            "waxwing" in it["BACKEND"].lower() for it in getattr(settings, "TASKS", {}).values()
+        ):
+            from ...tasks import task_queues
+
+            queues |= task_queues()
+        return queues
+
+    def _answer(self, attempt: Attempt) -> dict[str, Any]:
+        # Django does the same around a request.
+        reset_queries()
+        close_old_connections()
+        try:
+            return answer_attempt(attempt, None)
+        finally:
+            close_old_connections()
+
+
+class Command(BaseCommand):
+    help = "Runs the jobs of pull queues until SIGTERM."
+    requires_system_checks = ()
+
+    def add_arguments(self, parser: ArgumentParser) -> None:
+        _add_flags(parser)
+        parser.add_argument("--reload", action="store_true", help="restart when the code changes")
+
+    def handle(self, *arguments: Any, **flags: Any) -> None:
+        def work() -> None:
+            worker = _from_flags(_DjangoWorker, flags, client())
+            if current_thread() is not main_thread():  # The reloader ends the main thread.
+                at_exit.callback(current_thread().join)
+                at_exit.callback(worker.stop)
+            worker.run()
+
+        with _exiting(), ExitStack() as at_exit:
+            if flags["reload"]:
+                autoreload.run_with_reloader(work)
+            else:
+                work()
