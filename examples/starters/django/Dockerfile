@@ -6,4 +6,5 @@ RUN ./serve install
 USER nobody
 ENV HOST=0.0.0.0 PORT=8000 PYTHONUNBUFFERED=1
 EXPOSE 8000
+# Run a second container with the command `./serve worker` for the jobs.
 CMD ["./serve"]

@@ -58,6 +58,7 @@ AUTH_PASSWORD_VALIDATORS = [
     {"NAME": "django.contrib.auth.password_validation.CommonPasswordValidator"},
 ]
 WAXWING = {"USER": "pk"}  # Tokens name a user by the primary key, which never changes.
+REPORT_SECONDS = int(os.environ.get("REPORT_SECONDS", 10))  # the length of the long job
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
 TIME_ZONE = "UTC"
 LOGIN_URL, LOGIN_REDIRECT_URL = "login", "home"

@@ -11,5 +11,5 @@ urlpatterns = [
     path("teams/<int:id>", views.team, name="team"),
     path("teams/<int:id>/leave", views.leave, name="leave"),
     path("invite/<uuid:invitation>", views.join, name="join"),
-    path("waxwing", handler()),  # The nodes call this view for live parts and jobs.
+    path("waxwing", handler()),  # The nodes call this view for live parts.
 ]

@@ -1,9 +1,12 @@
-"""Work in the background. The nodes call a job until it succeeds, so it may run twice."""
+"""Work in the background. A worker runs a job until it succeeds, so it may run twice."""
 
+import time
+
+from django.conf import settings
 from django.db import transaction
-from waxwing_client.django import job, publish_in_transaction
+from waxwing_client.django import current_job, job, publish_in_transaction
 
-from .models import Card, Team
+from .models import Card, Report, Stage, Team
 
 
 @job()
@@ -16,3 +19,18 @@ def welcome(team: int, user: int) -> None:
         if not Card.objects.filter(**card).exists():
             Card.objects.create(**card)
             publish_in_transaction("board", namespace=joined.namespace)
+
+
+@job()
+def report(team: int) -> None:
+    """A long job. After a deployment, the next worker starts it again."""
+    for step in range(settings.REPORT_SECONDS):
+        current_job().progress(100 * step // settings.REPORT_SECONDS)  # raises if it should stop
+        time.sleep(1)  # stands for slow work
+    save_summary(team)
+
+
+def save_summary(team: int) -> None:
+    cards = Card.objects.filter(team=team)
+    counts = (f"{cards.filter(stage=it).count()} {it.label.lower()}" for it in Stage)
+    Report.objects.filter(team=team).update(summary=", ".join(counts))

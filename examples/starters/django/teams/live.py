@@ -1,12 +1,18 @@
 """The live parts of a team's page. Each team has its own namespace, so all use the same topic."""
 
+from typing import Any
+
 from django.contrib.auth.models import User
 from django.core.exceptions import PermissionDenied
-from django.db import transaction
-from waxwing_client.django import FormData, Live, event, publish_in_transaction
+from django.db import connection, transaction
+from waxwing_client import WaxwingError
+from waxwing_client.django import FormData, Live, client, event, job_topic, publish_in_transaction
 
+from . import jobs
 from .forms import CardForm
-from .models import Card, Stage
+from .models import Card, Report, Stage
+
+UNFINISHED = ("scheduled", "ready", "running")
 
 
 class TeamPart(Live):
@@ -72,3 +78,45 @@ class Board(TeamPart):
         with transaction.atomic():
             Card.objects.filter(team=self.team, id=card).delete()
             publish_in_transaction("board")
+
+
+class TeamReport(TeamPart, name="Report"):
+    """Follows a job. Each change of its progress or status renders the part again."""
+
+    template = "teams/report.html"
+    job: int | None = None
+
+    def get_topics(self) -> list[str]:
+        return [job_topic(self.job)] if self.job else []
+
+    def report(self) -> dict[str, Any]:
+        try:
+            job = self.read_job()
+        except WaxwingError:  # The page also loads while no node runs.
+            job = {}
+        if job.get("status") in UNFINISHED:
+            return {"text": "Building the report…", "percent": job["progress"] or 0}
+        if job.get("status") == "failed":
+            return {"text": "The report has failed."}
+        summary = Report.objects.filter(team=self.team).values_list("summary", flat=True).first()
+        return {"text": summary or "No report yet."}
+
+    def read_job(self) -> dict[str, Any]:
+        try:
+            return client().read_job(self.job, namespace=self.namespace) if self.job else {}
+        except WaxwingError as error:
+            if error.code != "not_found":  # The job was cancelled, or has ended long ago.
+                raise
+            return {}
+
+    @event
+    def build(self) -> None:
+        self.member()
+        with transaction.atomic():
+            report, _ = Report.objects.select_for_update().get_or_create(team_id=self.team)
+            self.job = report.job  # Another member may have started a job.
+            if connection.vendor != "postgresql":  # SQLite can't store jobs.
+                jobs.save_summary(self.team)
+            elif self.read_job().get("status") not in UNFINISHED:
+                self.job = report.job = jobs.report.enqueue(team=self.team)
+                report.save()

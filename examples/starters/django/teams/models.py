@@ -30,3 +30,9 @@ class Card(models.Model):
     author = models.ForeignKey(settings.AUTH_USER_MODEL, models.CASCADE)
     title = models.CharField(max_length=80)
     stage = models.IntegerField(choices=Stage, default=Stage.TO_DO)
+
+
+class Report(models.Model):
+    team = models.OneToOneField(Team, models.CASCADE, primary_key=True)
+    job = models.BigIntegerField(null=True)  # the last job that was enqueued for it
+    summary = models.TextField(default="")

@@ -11,8 +11,8 @@ from waxwing_client.django.testing import LivePage
 from waxwing_client.testing import Fake
 
 from .forms import SignupForm
-from .jobs import welcome
-from .models import Card, Stage, Team
+from .jobs import report, welcome
+from .models import Card, Report, Stage, Team
 
 
 class TeamTests(TestCase):
@@ -41,6 +41,17 @@ class TeamTests(TestCase):
         for _ in range(2):
             welcome(team=self.team.pk, user=self.ann.pk)
         self.assertEqual(Card.objects.get().title, "Say hello to ann")
+
+    def test_report_shows_progress_and_summary(self) -> None:
+        job = self.waxwing.enqueue("default", "report", namespace=self.team.namespace)
+        Report.objects.create(team=self.team, job=job)
+        page = LivePage.of(self.client.get(self.url), "Report")
+        self.waxwing.jobs[0] |= {"status": "running", "progress": 40}
+        self.assertIn('value="40"', page.render())
+        with patch("time.sleep"):
+            report(team=self.team.pk)
+        self.waxwing.jobs[0]["status"] = "done"
+        self.assertIn("0 to do, 0 doing, 0 done", page.render())
 
     def test_health_needs_no_login_or_known_host(self) -> None:
         self.client.logout()
@@ -88,11 +99,13 @@ class TeamTests(TestCase):
         self.assertEqual(Card.objects.get().author, self.ann)
 
     def test_former_member_is_removed_and_cannot_write(self) -> None:
+        page = LivePage.of(self.client.get(self.url), "Report")
         self.client.post(f"{self.url}/leave")
         self.assertEqual(self.waxwing.removed(self.team.namespace), [(str(self.ann.pk), None)])
         self.assertRaises(Refused, self.form.submit, "add", {"title": "Late"})
         self.assertRaises(Refused, self.board.send, "move", card=1, stage=1)
         self.assertRaises(Refused, self.board.send, "delete", card=1)
+        self.assertRaises(Refused, page.send, "build")
 
     def test_logout_removes_the_user(self) -> None:
         self.client.post("/logout")

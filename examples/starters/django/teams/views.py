@@ -20,7 +20,7 @@ from waxwing_client.django import client
 
 from .forms import LoginForm, SignupForm, TeamForm
 from .jobs import welcome
-from .models import Team
+from .models import Report, Team
 
 log = logging.getLogger(__name__)
 
@@ -74,6 +74,7 @@ def team(request: HttpRequest, id: int) -> HttpResponse:
         return render(request, "404.html", status=404)
     invitation = urljoin(settings.APP_URL.geturl(), reverse("join", args=[team.invitation]))
     context = {"team": team, "invitation": invitation, "info": {"name": request.user.username}}
+    context["job"] = Report.objects.filter(team=team).values_list("job", flat=True).first()
     return render(request, "teams/team.html", context)
 
 
