@@ -4,6 +4,8 @@ import { clientArguments } from './options.js';
 import { runtime } from './runtime.js';
 
 export type { AppOptions } from './app.js';
+export { batchTopic, jobTopic } from './batches.js';
+export type { Batch, BatchOptions, NewJob } from './batches.js';
 export { WaxwingError } from './errors.js';
 export { refuse } from './http/calls.js';
 export type { Answer, Call, Decide, Effect } from './http/calls.js';
@@ -15,6 +17,7 @@ export { Routes } from './http/routes.js';
 export { literal, token } from './http/token.js';
 export type { TokenOptions } from './http/token.js';
 export type { JobAnswer, JobCall, JobEffect, JobOptions, RunJob, SendEffect } from './jobs.js';
+export type { RunningJob, StoredJob } from './jobs.js';
 export { html, rawHtml } from './live/html.js';
 export type { Html } from './live/html.js';
 export { live, liveHandler, liveScript } from './live/live.js';
@@ -31,14 +34,16 @@ export type { ConnectOptions } from './node/settings.js';
 export type { Subscription } from './node/subscription.js';
 export type { Tracked } from './node/tracked.js';
 export type { RemoveOptions } from './removal.js';
-export { enqueue, publish, send } from './sql.js';
-export type { Transaction } from './sql.js';
+export { addToBatch, enqueue, enqueueBatch, publish, send } from './sql.js';
+export type { OrmTransaction, Transaction } from './sql.js';
 export type { HttpSendOptions, SendOptions, SentEvent } from './state.js';
 export type { StateAnswer, StateCall, StateEffect } from './state.js';
 export type { StatefulDefinition, StatefulEvent, StatefulJoin } from './stateful/model.js';
 export { stateful } from './stateful/stateful.js';
 export type { Stateful } from './stateful/stateful.js';
 export type { TestTopic } from './stateful/testing.js';
+export { work } from './work.js';
+export type { WorkOptions } from './work.js';
 
 /**
  * Connects over gRPC, learns the addresses of the other nodes, and stays connected. With the variable

@@ -34,6 +34,27 @@ export interface JobCall<Payload = unknown> {
   /** Begins at 1. */
   attempt: number;
   payload: Payload;
+  /** In a call to a handler: the seconds that the node waits. */
+  timeout?: number;
+  /** In a call to a handler: the limit of the queue. */
+  concurrency?: number;
+}
+
+/** What the function of a job receives. */
+export interface RunningJob<Payload = unknown> extends JobCall<Payload> {
+  /** Aborts at a timeout, a cancellation or the worker's stop. The result is ignored after that. */
+  readonly signal: AbortSignal;
+  /** `progress(value)` sends up to 4 KiB of JSON to the job's topic, at most 4 times a second. */
+  readonly progress: (value: Json) => void;
+}
+
+/** A job as the database has it. */
+export interface StoredJob extends Pick<JobCall, 'namespace' | 'queue' | 'kind' | 'group' | 'attempt' | 'payload'> {
+  id: number;
+  status: 'scheduled' | 'ready' | 'running' | 'done' | 'failed';
+  error: string | null;
+  progress: Json;
+  batch: number | null;
 }
 
 export type JobEffect =
@@ -63,7 +84,7 @@ export type JobAnswer<AnyJobEffect = JobEffect> =
   | { status: 'later'; after: number | string };
 
 /** A function that runs a job. Without an answer, the job is done. After an exception, it runs again. */
-export type RunJob<Payload = unknown> = (call: JobCall<Payload>) =>
+export type RunJob<Payload = unknown, Received = JobCall<Payload>> = (call: Received) =>
   JobAnswer<JobEffect | SendEffect> | void | Promise<JobAnswer<JobEffect | SendEffect> | void>;
 
 /** Nodes read nine digits. */
@@ -112,23 +133,29 @@ export function jobRow(kind: string, payload: Json | undefined, options: Omit<Jo
 }
 
 /** Runs a job, and returns the answer for the node. An exception fails only this attempt. */
-export async function runJob(call: JobCall, run: RunJob): Promise<JobAnswer> {
+export async function runJob(call: RunningJob, run: RunJob<unknown, RunningJob>): Promise<JobAnswer> {
   try {
-    const result = ((await run(call)) ?? {}) as { status?: string; error?: string; after?: unknown; effects?: JobEffect[] };
-    const { status, after } = result;
-    const effects = result.effects?.map(effectRow);
-    // A short function returns the result of its last call, which may have any status.
-    const answer =
-      status === 'failed' || status === 'error'
-        ? { status, error: errorText(result.error ?? status), effects }
-        : status === 'later'
-          ? { status, after }
-          : { status: 'done', effects };
-    return JSON.parse(toStorable(answer)) as JobAnswer;
+    return answerOf(await run(call));
   } catch (error) {
-    console.error(`waxwing: ${call.id} (${call.kind}) has failed:`, error);
+    if (!call.signal.aborted) console.error(`waxwing: ${call.id} (${call.kind}) has failed:`, error);
     return { status: 'error', error: errorText(error) };
   }
+}
+
+/** Returns the answer for the result of a job's function. */
+export function answerOf(returned: unknown): JobAnswer {
+  if (!returned) return { status: 'done' };
+  const result = returned as { status?: string; error?: string; after?: unknown; effects?: JobEffect[] };
+  const { status, after } = result;
+  const effects = result.effects?.map(effectRow);
+  // A short function returns the result of its last call, which may have any status.
+  const answer =
+    status === 'failed' || status === 'error'
+      ? { status, error: errorText(result.error ?? status), effects }
+      : status === 'later'
+        ? { status, after }
+        : { status: 'done', effects };
+  return JSON.parse(toStorable(answer)) as JobAnswer;
 }
 
 function effectRow(effect: JobEffect): object {

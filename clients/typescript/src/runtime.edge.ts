@@ -65,6 +65,7 @@ export const runtime: Runtime = {
     const hint = 'use the runtime Node.js, or a public address: waxwing app env --http https://HOST';
     return Promise.reject(new WaxwingError('invalid', text, hint));
   },
+  loadWorker: () => Promise.reject(new WaxwingError('invalid', 'work() needs Node.js', 'use handler(routes)')),
   loadClient() {
     const hint = 'use http() in an edge function';
     return Promise.reject(new WaxwingError('invalid', 'connect() needs Node.js', hint));

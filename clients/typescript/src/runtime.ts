@@ -5,6 +5,7 @@ import { createHmac, createPrivateKey, sign } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Client } from './node/client.js';
 import { pinnedFetch } from './node/pinned.js';
+import type { Worker } from './node/worker.js';
 
 export interface Runtime {
   /** A variable of the environment. */
@@ -21,6 +22,7 @@ export interface Runtime {
   canPin: boolean;
   pinnedFetch: typeof pinnedFetch;
   loadClient(): Promise<typeof Client>;
+  loadWorker(): Promise<typeof Worker>;
   /** A value that follows asynchronous calls. Edge functions have none. */
   createStorage?<Value>(): {
     run<Result>(value: Value, run: () => Result): Result;
@@ -44,4 +46,5 @@ export const runtime: Runtime = {
   pinnedFetch,
   // Loaded late, because functions that only use HTTP start faster without gRPC.
   loadClient: async () => (await import('./node/client.js')).Client,
+  loadWorker: async () => (await import('./node/worker.js')).Worker,
 };

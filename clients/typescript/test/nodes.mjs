@@ -125,8 +125,9 @@ with temporary_postgres(fsync="off") as server:
     const [line] = await Promise.race([once(child.stdout, 'data'), ended]);
     if (!Buffer.isBuffer(line)) throw new Error('PostgreSQL has not started; the reason is above');
     const url = String(line).trim();
-    await run(program, ['database', 'migrate', '--database', url], tmpdir());
-    return { url, stop };
+    const waxwing = (command) => run(program, [...command.split(' '), '--database', url], tmpdir());
+    await waxwing('database migrate');
+    return { url, stop, waxwing };
   } catch (error) {
     await stop();
     throw error;

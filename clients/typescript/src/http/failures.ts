@@ -1,5 +1,6 @@
 import { isOtherAuthority, KEY_STEP, OTHER_AUTHORITY } from '../app.js';
 import { WaxwingError } from '../errors.js';
+import type { Reply } from '../node/pinned.js';
 
 interface Finding {
   reason: string;
@@ -73,7 +74,7 @@ export function parseAnswer(body: string, member: string | undefined): object {
 }
 
 /** Returns the error of an answer. The answer of a proxy has no code. */
-export function refusal(address: string, { status, headers }: Response, body: string): WaxwingError {
+export function refusal(address: string, { status, headers }: Reply, body: string): WaxwingError {
   const seconds = Number(headers.get('retry-after') ?? NaN);
   const retryAfter = Number.isNaN(seconds) ? undefined : seconds;
   const { code, message, hint } = (parseObject(body)?.['error'] ?? {}) as Record<string, unknown>;

@@ -1,8 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AppOptions } from '../app.js';
+import { Attempt, type SendProgress } from '../attempt.js';
 import { WaxwingError } from '../errors.js';
+import type { JobCall } from '../jobs.js';
 import { checkOptions } from '../options.js';
 import { readSecret, respond, type Call, type Decide } from './calls.js';
+import { http, type Http } from './http.js';
 import type { Routes } from './routes.js';
 
 /** Anyone can send a request, and its signature is checked only after the last byte. */
@@ -23,10 +26,11 @@ export type HandlerArguments<Received = Call> =
 export function handler<Received = Call>(
   ...args: HandlerArguments<Received>
 ): (request: Request) => Promise<Response> {
-  const { readKey, decide } = readArguments(args);
+  const { readKey, decideUntil } = readArguments(args);
   return async (request) => {
     const body = await collect(chunksOf(request));
     const header = (name: string) => request.headers.get(name) ?? '';
+    const decide = decideUntil((close) => request.signal?.addEventListener('abort', close));
     const { status, json } = body ? await respond(readKey(), header, body, decide) : TOO_LONG;
     return new Response(json, { status, headers: { 'content-type': 'application/json' } });
   };
@@ -42,11 +46,12 @@ export function handler<Received = Call>(
 export function expressHandler<Received = Call>(
   ...args: HandlerArguments<Received>
 ): (request: IncomingMessage, response: ServerResponse, next?: (error: unknown) => void) => void {
-  const { readKey, decide } = readArguments(args);
+  const { readKey, decideUntil } = readArguments(args);
   const key = readKey();
   const handle = async (request: IncomingMessage, response: ServerResponse) => {
     const body = await readBody(request);
     const header = (name: string) => String(request.headers[name] ?? '');
+    const decide = decideUntil((close) => response.once('close', close));
     const { status, json } = body ? await respond(key, header, body, decide) : TOO_LONG;
     if (!body) response.setHeader('connection', 'close');
     response.writeHead(status, { 'content-type': 'application/json' }).end(json);
@@ -61,13 +66,38 @@ export function expressHandler<Received = Call>(
 
 function readArguments<Received>(
   [first, second]: HandlerArguments<Received>,
-): { readKey: () => Uint8Array; decide: Decide } {
+): { readKey: () => Uint8Array; decideUntil: (onClose: OnClose) => Decide } {
   const hasSecret = !first || typeof first === 'string';
   if (!hasSecret) checkOptions('handler(secret, routes), or handler(routes, options)', second as AppOptions, ['app']);
   const routes = (hasSecret ? second : first) as Routes | Decide;
+  const app = hasSecret ? undefined : (second as AppOptions | undefined)?.app;
+  const decide: Decide = typeof routes === 'function' ? routes : (call) => routes.decide(call);
   return {
-    readKey: () => (hasSecret ? readSecret(first) : readSecret(undefined, (second as AppOptions | undefined)?.app)),
-    decide: typeof routes === 'function' ? routes : (call) => routes.decide(call),
+    readKey: () => readSecret(hasSecret ? first : undefined, app),
+    decideUntil: (onClose) => withAttempts(decide, onClose, app),
+  };
+}
+
+type OnClose = (close: () => void) => void;
+
+/** Gives the jobs of one request their signal and their progress. */
+function withAttempts(decide: Decide, onClose: OnClose, app?: string): Decide {
+  const jobs: Attempt[] = [];
+  let client: Http | undefined;
+  const send: SendProgress = async (job, json) => (client ??= http({ app })).progress(job, json);
+  const close = () => jobs.forEach((job) => job.stop('cancelled', 'the node has ended the call'));
+  return async (call: Call | JobCall) => {
+    if (call.type !== 'job') return decide(call);
+    const job = Attempt.of(call, send);
+    if (jobs.push(job) === 1) onClose(close);
+    // A proxy may keep its connection open after the node has closed its own.
+    const stop = () => job.stop('timeout', "the job has run longer than its queue's timeout");
+    const timer = call.timeout ? setTimeout(stop, call.timeout * 1000) : undefined;
+    try {
+      return await decide(job as unknown as Call);
+    } finally {
+      clearTimeout(timer);
+    }
   };
 }
 

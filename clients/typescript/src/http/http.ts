@@ -1,7 +1,8 @@
 import { checkPlain, findApp, isPublic, NODE_NAME, SET_APP, type App, type AppOptions } from '../app.js';
+import { batchRow, checkId, type Batch, type BatchOptions, type NewJob } from '../batches.js';
 import { WaxwingError } from '../errors.js';
 import { bytesOf, checkNames, wellFormed, wellFormedHeaders } from '../input.js';
-import { jobRow, toStorable, type JobOptions } from '../jobs.js';
+import { jobRow, toStorable, type JobCall, type JobOptions, type StoredJob } from '../jobs.js';
 import { accessHeaders, findKey } from '../key.js';
 import { decode, encode, Message, textOf } from '../model.js';
 import type { Data, Json, Person, Presence, Published } from '../model.js';
@@ -11,7 +12,7 @@ import { removal, type RemoveOptions } from '../removal.js';
 import { runtime } from '../runtime.js';
 import { eventRow, type HttpSendOptions, type SentEvent } from '../state.js';
 import { untilUnblocked } from '../stateful/own-topic.js';
-import { Requests } from './requests.js';
+import { Requests, type Outcome } from './requests.js';
 import { checkTokenOptions, token, type TokenOptions } from './token.js';
 
 export interface HttpOptions extends AppOptions {
@@ -85,7 +86,7 @@ export class Http {
   readonly #app?: App;
 
   /** @internal */
-  constructor(addresses: string[], options: HttpOptions) {
+  constructor(addresses: string[], options: HttpOptions, plain?: Send) {
     const variable = runtime.variable('WAXWING_URL');
     const given = (addresses.length > 0 || !variable ? addresses : variable.split(',')).map(checkUrl);
     const key = findKey(options);
@@ -105,7 +106,8 @@ export class Http {
     const pins = app?.ca && (mustPin || (!own && runtime.canPin));
     const pinned = pins ? runtime.pinnedFetch(app.ca, NODE_NAME, connectSeconds) : undefined;
     // Some platforms refuse `fetch` as the method of another object.
-    const send: Send = (url, init) => ((isPinned(url) && pinned) || own || fetch)(url, init);
+    const send: Send = (url, init) =>
+      ((isPinned(url) && pinned) || (url.startsWith('http:') && plain) || own || fetch)(url, init);
     this.requests = new Requests(urls, accessHeaders(key || app?.key, options.namespace), timeout, send);
     this.namespace = options.namespace?.trim() || undefined;
     this.#app = app;
@@ -194,19 +196,69 @@ export class Http {
    */
   async enqueue(queue: string, kind: string, payload?: Json, { namespace, ...options }: JobOptions = {}): Promise<number> {
     checkNames(queue);
+    const path = `/v1/queues/${encodeURIComponent(queue)}/jobs`;
+    return this.store(path, 'id', jobRow(kind, payload, options), namespace);
+  }
+
+  /** Enqueues up to 1,000 jobs as a batch, and returns its id. Errors are those of `enqueue`. */
+  async enqueueBatch(jobs: readonly NewJob[], options: BatchOptions = {}): Promise<number> {
+    return this.store('/v1/batches', 'id', batchRow(jobs, options), options.namespace);
+  }
+
+  /** Adds up to 1,000 jobs to a batch that has not ended, for example from one of its jobs. */
+  async addToBatch(id: number | string, jobs: readonly NewJob[], options: TenantOptions = {}): Promise<void> {
+    const { namespace } = checkOptions('addToBatch(id, jobs, options)', options, ['namespace']);
+    await this.store(`/v1/batches/${checkId(id)}/jobs`, undefined, batchRow(jobs), namespace);
+  }
+
+  /** Returns a job with its progress. A cancelled or expired job is an error with the code `not_found`. */
+  async job(id: number | string, options: TenantOptions = {}): Promise<StoredJob> {
+    const { namespace } = checkOptions('job(id, options)', options, ['namespace']);
+    return this.requests.json(`/v1/jobs/${checkId(id)}`, 'status', { namespace });
+  }
+
+  /** Returns the counts of a batch. */
+  async batch(id: number | string, options: TenantOptions = {}): Promise<Batch> {
+    const { namespace } = checkOptions('batch(id, options)', options, ['namespace']);
+    return this.requests.json(`/v1/batches/${checkId(id)}`, 'total', { namespace });
+  }
+
+  private async store(path: string, member: 'id' | undefined, row: { once?: string }, namespace?: string) {
     const request = {
       method: 'POST',
       namespace,
       headers: { 'content-type': 'application/json' },
-      body: checkSize('payload', toStorable(jobRow(kind, payload, options))),
+      body: checkSize('payload', toStorable(row)),
       isRepeatable: false,
+      // The node may have lost its database after the commit.
+      doubtfulCode: row.once ? undefined : 'database_down',
     };
     try {
-      return (await this.requests.json<{ id: number }>(`/v1/queues/${encodeURIComponent(queue)}/jobs`, 'id', request)).id;
+      return (await this.requests.json<{ id: number }>(path, member, request)).id;
     } catch (error) {
       if (!(error instanceof WaxwingError) || error.code !== 'outcome_unknown') throw error;
       throw new WaxwingError(error.code, 'the job may or may not be enqueued', 'pass once, and repeat the call');
     }
+  }
+
+  /** @internal */
+  async progress({ id, attempt, namespace }: JobCall, json: string): Promise<void> {
+    await this.requests.json(`/v1/jobs/${checkId(id)}/progress`, undefined, {
+      method: 'POST',
+      namespace,
+      headers: { 'content-type': 'application/json' },
+      body: `{"attempt":${attempt},"progress":${json}}`,
+    });
+  }
+
+  /** @internal */
+  work<Reply>(body: string, seconds: number, signal: AbortSignal): Promise<Outcome<Reply>> {
+    return this.requests.once('/v1/work', 'jobs', { body, signal }, seconds);
+  }
+
+  /** @internal */
+  get nodeCount(): number {
+    return this.requests.addresses.length;
   }
 
   /**

@@ -1,6 +1,6 @@
 import { WaxwingError } from '../errors.js';
 import { tenantHeader } from '../key.js';
-import type { Send } from '../node/pinned.js';
+import type { Reply, Send } from '../node/pinned.js';
 import {
   describeFailures,
   isTemporary,
@@ -24,6 +24,11 @@ interface Init {
   patience?: number;
 }
 
+export type Outcome<T> = { status: number; mayHaveCounted?: boolean } & (
+  | { answer: T; error?: undefined }
+  | { answer?: undefined; error: WaxwingError }
+);
+
 /** Otherwise, Next.js would keep the answer. */
 const noStore = { cache: 'no-store' };
 /** Nodes refuse a longer path. They don't read a much longer one to its end, so the answer can be lost. */
@@ -43,7 +48,7 @@ export class Requests {
   private outageUntil = 0;
 
   constructor(
-    private addresses: readonly string[],
+    public addresses: readonly string[],
     headers: Record<string, string>,
     private readonly timeout: number,
     private readonly fetch: Send,
@@ -79,8 +84,7 @@ export class Requests {
           if (!isRepeatable && wasSent(error)) throw unknownOutcome(address, error);
           failures.set(address, error);
         }
-        // Later requests try this address last.
-        this.addresses = [...this.addresses.filter((it) => it !== address), address];
+        this.tryLast(address);
       }
       if (!retry || ![...failures.values()].some(isTemporary)) throw describeFailures(failures);
       const pause = ((1 + Math.random()) / 2) * PAUSE_MS_MAX;
@@ -92,8 +96,28 @@ export class Requests {
     }
   }
 
+  /** Posts JSON to one node, for a caller that decides about repeats. */
+  async once<T>(path: string, member: string, init: RequestInit, seconds: number): Promise<Outcome<T>> {
+    const address = this.addresses[0]!;
+    const headers = { ...this.#headers, 'content-type': 'application/json' };
+    try {
+      const [reply, text] = await this.send(address + path, { ...init, method: 'POST', headers }, seconds);
+      const { ok, status } = reply;
+      if (ok) return { status, answer: parseAnswer(text, member) as T };
+      this.tryLast(address);
+      return { status, error: refusal(address, reply, text), mayHaveCounted: status >= 500 };
+    } catch (error) {
+      if (!init.signal?.aborted) this.tryLast(address);
+      return { status: 0, error: describeFailures(new Map([[address, error]])), mayHaveCounted: wasSent(error) };
+    }
+  }
+
+  private tryLast(address: string): void {
+    this.addresses = [...this.addresses.filter((it) => it !== address), address];
+  }
+
   /** Returns an answer with its body. Ends in time even if the application's `fetch` ignores its signal. */
-  private async send(url: string, init: RequestInit, seconds: number): Promise<[Response, string]> {
+  private async send(url: string, init: RequestInit, seconds: number): Promise<[Reply, string]> {
     const abort = new AbortController();
     let timer: ReturnType<typeof setTimeout> | undefined;
     const late = new Promise<never>((_, reject) => {
@@ -101,9 +125,10 @@ export class Requests {
         reject(Object.assign(new Error('no answer in time'), { name: 'TimeoutError' }));
         abort.abort();
       };
+      init.signal?.addEventListener('abort', end);
       timer = setTimeout(end, Math.min(seconds * 1000, WAIT_MS_MAX));
     });
-    const read = async (): Promise<[Response, string]> => {
+    const read = async (): Promise<[Reply, string]> => {
       const response = await this.fetch(url, { ...init, ...noStore, signal: abort.signal });
       return [response, await response.text()];
     };
@@ -116,7 +141,7 @@ export class Requests {
 }
 
 /** Returns the error of an answer if another node may get the request, and throws it otherwise. */
-function unaccepted(address: string, response: Response, text: string, isRepeatable: boolean): WaxwingError {
+function unaccepted(address: string, response: Reply, text: string, isRepeatable: boolean): WaxwingError {
   const error = refusal(address, response, text);
   if (!isRepeatable && !error.code && mayBeForwarded(response.status, text)) {
     const what = `${address} answers with the status ${response.status}; the message may or may not have been published`;

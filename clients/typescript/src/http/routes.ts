@@ -1,8 +1,12 @@
 // Chooses the function for a handler call.
+import { Attempts } from '../attempt.js';
 import { WaxwingError } from '../errors.js';
 import { matches } from '../glob.js';
-import { runJob, type JobAnswer, type JobCall, type RunJob } from '../jobs.js';
+import { answerOf, toStorable, type JobAnswer, type JobCall, type RunJob, type RunningJob } from '../jobs.js';
+import type { Json } from '../model.js';
 import { refuse, type Answer, type Call, type Decide } from './calls.js';
+
+type Run = RunJob<unknown, RunningJob>;
 
 /**
  * Passes each call to the first function whose type, pattern and event match. A function returns an
@@ -12,7 +16,8 @@ import { refuse, type Answer, type Call, type Decide } from './calls.js';
  */
 export class Routes {
   private readonly routes: { type: Call['type']; pattern: string; event: string; decide: Decide }[] = [];
-  private readonly jobs: { queue: string; kind: string; run: RunJob }[] = [];
+  private readonly jobs: { queue: string; fits: (call: JobCall) => boolean; run: Run }[] = [];
+  private readonly attempts = new Attempts();
 
   /** Adds the function that decides who joins these topics. */
   join(pattern: string, decide: Decide): this {
@@ -30,13 +35,43 @@ export class Routes {
   }
 
   /** Adds the function for the jobs of this kind in this queue. Both may be patterns. */
-  job<Payload = unknown>(queue: string, kind: string, run: RunJob<Payload>): this {
+  job<Payload = unknown>(queue: string, kind: string, run: RunJob<Payload, RunningJob<Payload>>): this {
     if (![queue, kind].every((it) => it && typeof it === 'string') || typeof run !== 'function') {
       const hint = "write routes.job('mail', 'welcome', (call) => ...)";
       throw new WaxwingError('invalid', 'an argument of a route is missing', hint);
     }
-    this.jobs.push({ queue, kind, run: run as RunJob });
+    const fits = /[*?[\\]/.test(queue + kind)
+      ? (call: JobCall) => matches(queue, call.queue) && matches(kind, call.kind)
+      : (call: JobCall) => call.queue === queue && call.kind === kind;
+    this.jobs.push({ queue, fits, run: run as Run });
     return this;
+  }
+
+  /** @internal */
+  get queues(): string[] {
+    return [...new Set(this.jobs.map(({ queue }) => queue))];
+  }
+
+  /**
+   * Runs a job in a test, without nodes. Returns its answer and the values of its progress, or throws
+   * its exception. `options` replaces members of the job, such as `attempt` or `signal`.
+   */
+  async testJob(
+    queue: string,
+    kind: string,
+    payload: Json = {},
+    options: Partial<RunningJob> = {},
+  ): Promise<JobAnswer & { progress: Json[] }> {
+    const stored = (value: Json) => JSON.parse(toStorable(value)) as Json;
+    const progress: Json[] = [];
+    const job: RunningJob = {
+      type: 'job', id: 'job_0', time: Date.now(), namespace: 'default', queue, kind, group: '', attempt: 1,
+      payload: stored(payload),
+      signal: new AbortController().signal,
+      progress: (value) => void progress.push(stored(value)),
+      ...options,
+    };
+    return { ...answerOf(await this.functionOf(job)(job)), progress };
   }
 
   /** Runs a job, and returns its answer. */
@@ -45,10 +80,7 @@ export class Routes {
   decide(call: Call): Promise<Answer>;
   /** @internal */
   async decide(call: Call | JobCall): Promise<Answer | JobAnswer> {
-    if (call.type === 'job') {
-      const job = this.jobs.find(({ queue, kind }) => matches(queue, call.queue) && matches(kind, call.kind));
-      return runJob(call, job?.run ?? refuseJob);
-    }
+    if (call.type === 'job') return this.attempts.run(call, this.functionOf(call));
     const route = this.routes.find(
       ({ type, pattern, event }) =>
         type === call.type && (event === '*' || event === call.event) && matches(pattern, call.topic),
@@ -64,6 +96,10 @@ export class Routes {
     if (call.type === 'leave') return {};
     if (typeof answer === 'object') return answer;
     throw new WaxwingError('invalid', `a route returns a ${typeof answer}`, 'return {} or refuse(...)');
+  }
+
+  private functionOf(call: JobCall): Run {
+    return this.jobs.find(({ fits }) => fits(call))?.run ?? refuseJob;
   }
 
   private add(type: Call['type'], pattern: string, event: string, decide: Decide): this {

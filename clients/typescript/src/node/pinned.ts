@@ -1,10 +1,12 @@
-// HTTPS to nodes whose certificates must be from the app's authority. `fetch` takes no authority.
+// Requests with the modules of Node.js. `fetch` can't pin the app's authority, and needs more CPU.
+import { Agent as PlainAgent, request as plainRequest } from 'node:http';
 import { Agent, request } from 'node:https';
 
 /** Nodes of some versions close a connection that is idle for 10 s. */
 const IDLE_MS_MAX = 5000;
 
-export type Send = (url: string, init: RequestInit) => Promise<Response>;
+export type Reply = Pick<Response, 'ok' | 'status' | 'text'> & { headers: Pick<Headers, 'get'> };
+export type Send = (url: string, init: RequestInit) => Promise<Reply>;
 
 /**
  * Returns a `fetch` that trusts only `ca`, for certificates with the name `servername`. An error
@@ -13,15 +15,26 @@ export type Send = (url: string, init: RequestInit) => Promise<Response>;
 export function pinnedFetch(ca: string, servername: string, connectSeconds: number): Send {
   // NODE_TLS_REJECT_UNAUTHORIZED must not turn the check off.
   const agent = new Agent({ ca, servername, rejectUnauthorized: true, keepAlive: true, timeout: IDLE_MS_MAX });
+  return fetchWith(agent, true, connectSeconds);
+}
+
+/** Returns a `fetch` for addresses with `http://`. */
+export function plainFetch(connectSeconds: number): Send {
+  return fetchWith(new PlainAgent({ keepAlive: true, timeout: IDLE_MS_MAX }), false, connectSeconds);
+}
+
+function fetchWith(agent: PlainAgent, isPinned: boolean, connectSeconds: number): Send {
+  const [send, opened] = isPinned ? [request, 'secureConnect'] : [plainRequest, 'connect'];
   return (url, { method, headers, body, signal }) =>
     new Promise((resolve, reject) => {
       const options = { agent, method, headers: headers as Record<string, string>, signal: signal ?? undefined };
-      const outgoing = request(url, options, (incoming) => {
+      const outgoing = send(url, options, (incoming) => {
         const chunks: Buffer[] = [];
-        const retryAfter = incoming.headers['retry-after'];
-        const init = { status: incoming.statusCode, headers: retryAfter ? { 'retry-after': retryAfter } : undefined };
+        const status = incoming.statusCode!;
+        const get = (name: string) => incoming.headers[name]?.toString() ?? null;
+        const text = () => Promise.resolve(Buffer.concat(chunks).toString());
         incoming.on('data', (chunk: Buffer) => chunks.push(chunk)).on('error', reject);
-        incoming.on('end', () => resolve(new Response(chunks.length > 0 ? Buffer.concat(chunks) : null, init)));
+        incoming.on('end', () => resolve({ ok: status < 300, status, headers: { get }, text }));
       });
       let isUnsent = true;
       const giveUp = () => outgoing.destroy(Object.assign(new Error('no answer in time'), { code: 'ETIMEDOUT' }));
@@ -30,10 +43,10 @@ export function pinnedFetch(ca: string, servername: string, connectSeconds: numb
         isUnsent = false;
         clearTimeout(timer);
       };
-      outgoing.on('socket', (socket) => (socket.connecting ? socket.once('secureConnect', onOpen) : onOpen()));
+      outgoing.on('socket', (socket) => (socket.connecting ? socket.once(opened, onOpen) : onOpen()));
       outgoing.on('error', (error) => {
         clearTimeout(timer);
-        reject(Object.assign(error, { isUnsent, isPinned: true }));
+        reject(Object.assign(error, { isUnsent, isPinned }));
       });
       // With a text as the body, Node.js would encode the headers in another way.
       outgoing.end(typeof body === 'string' ? Buffer.from(body) : (body as Uint8Array | undefined));

@@ -2,11 +2,13 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { createHmac } from 'node:crypto';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import pg from 'pg';
-import { enqueue, handler, http, liveHandler, publish, Routes } from 'waxwing-client';
+import { enqueue, expressHandler, handler, http, liveHandler, publish, Routes } from 'waxwing-client';
 import { initialFile, startApp, startPostgres, until, unusedAddress, VECTORS } from '../nodes.mjs';
 
 const SECRET = VECTORS.means.handler_secret;
@@ -81,10 +83,51 @@ test('driver may return rows, and keeps its errors', async () => {
   await assert.rejects(failing({ code: '3F000' }), /waxwing database migrate/);
 });
 
-test('unanswered request is not repeated', async (t) => {
-  const fetch = t.mock.fn(async () => new Response('', { status: 502 }));
-  await assert.rejects(http('http://127.0.0.1:7402', { app: '', fetch }).enqueue('mail', 'welcome'), /pass once/);
-  assert.equal(fetch.mock.callCount(), 1);
+test('request that may have counted is not repeated', async (t) => {
+  const down = JSON.stringify({ error: { code: 'database_down', message: 'no answer' } });
+  for (const [body, status, code] of [['', 502, 'outcome_unknown'], [down, 503, 'database_down']]) {
+    const fetch = t.mock.fn(async () => new Response(body, { status }));
+    const waxwing = http('http://127.0.0.1:7402', 'http://127.0.0.1:7412', { app: '', fetch });
+    await assert.rejects(waxwing.enqueue('mail', 'welcome'), { code });
+    await assert.rejects(waxwing.enqueueBatch([]), { code });
+    await assert.rejects(waxwing.addToBatch(1, []), { code });
+    assert.equal(fetch.mock.callCount(), 3);
+  }
+});
+
+test('pushed jobs that ignore their timeout keep slots', async () => {
+  const started = [];
+  const routes = new Routes().job('mail', 'slow', ({ signal }) => new Promise((end) => started.push({ signal, end })));
+  const push = (id) => send(handler(SECRET, routes), { ...call('slow'), id, timeout: 0.01, concurrency: 1 });
+  const first = push('job_1');
+  await until('the signal aborts', () => started[0]?.signal.reason?.code === 'timeout');
+  assert.match((await push('job_1')).error, /previous attempt still runs/);
+  assert.equal((await push('job_2')).status, 'later');
+  started.pop().end();
+  assert.equal((await first).status, 'error');
+  void push('job_1');
+  await until('the slot is free', () => started.length === 1);
+});
+
+test('closed connection aborts a pushed job', async (t) => {
+  let signal;
+  const routes = new Routes().job('mail', 'slow', (job) => once((signal = job.signal), 'abort'));
+  const server = createServer(expressHandler(SECRET, routes)).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  t.after(() => server.close());
+  const sent = assert.rejects(send((it) => fetch(`http://127.0.0.1:${server.address().port}`, it), call('slow')));
+  await until('the job runs', () => signal?.aborted === false);
+  server.closeAllConnections();
+  await Promise.all([sent, until('the signal aborts', () => signal.aborted)]);
+});
+
+test('tested job returns progress and throws', async () => {
+  const routes = new Routes().job('mail', '*', ({ payload, signal, progress }) => {
+    signal.throwIfAborted();
+    progress(payload);
+  });
+  assert.deepEqual(await routes.testJob('mail', 'a', 7), { status: 'done', progress: [7] });
+  await assert.rejects(routes.testJob('mail', 'a', 7, { signal: AbortSignal.abort() }), { name: 'AbortError' });
 });
 
 test('recipe runs only committed jobs', async (t) => {
@@ -98,14 +141,19 @@ test('recipe runs only committed jobs', async (t) => {
   const cluster = await startApp(await initialFile(`http://${address}`), { flags: [`--database-url=${database.url}`] });
   stops.push(cluster.stop);
   const page = readFileSync(new URL('../../../../docs/recipes/node.md', import.meta.url), 'utf8');
-  const code = /`jobs.mjs`:\s*```js\n(.*?)^```$/ms.exec(page)[1].replaceAll('8000', address.split(':')[1]);
-  const server = spawn(process.execPath, ['--input-type=module', '--eval', code], {
-    cwd: fileURLToPath(new URL('../../', import.meta.url)),
-    env: { ...process.env, DATABASE_URL: database.url, WAXWING_APP: cluster.variable },
-  });
-  stops.push(() => server.kill());
   let output = '';
-  for (const stream of [server.stdout, server.stderr]) stream.on('data', (data) => (output += data));
+  const start = (file) => {
+    const code = page.split(`\`${file}\`:\n\n\`\`\`js`)[1].split('```')[0].replaceAll('8000', address.split(':')[1]);
+    const child = spawn(process.execPath, ['--input-type=module', '--eval', code], {
+      cwd: fileURLToPath(new URL('../../', import.meta.url)),
+      env: { ...process.env, DATABASE_URL: database.url, WAXWING_APP: cluster.variable },
+    });
+    stops.push(() => child.kill());
+    for (const stream of [child.stdout, child.stderr]) stream.on('data', (data) => (output += data));
+    return child;
+  };
+  await database.waxwing('queue set mail --pull');
+  const [worker] = ['worker.mjs', 'jobs.mjs'].map(start);
   await until(() => `the server listens: ${output}`, () => output.includes('http://localhost'), 90);
   const tx = new pg.Client(database.url);
   await tx.connect();
@@ -137,4 +185,6 @@ test('recipe runs only committed jobs', async (t) => {
     await assert.rejects(add('mail', 'welcome', 'x'.repeat(300_000)), /and send its id/);
     await assert.rejects(add('_mail', 'welcome'), { name: 'WaxwingError', message: /_mail/ });
   }
+  worker.kill();
+  assert.deepEqual(await once(worker, 'exit'), [0, null]);
 });

@@ -1,0 +1,154 @@
+// Tests workers, batches and the transactions of libraries, with a node and PostgreSQL. A scripted
+// server stands for the node where a test needs a certain answer.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { json } from 'node:stream/consumers';
+import { after, before, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import { drizzle } from 'drizzle-orm/node-postgres';
+import knex from 'knex';
+import pg from 'pg';
+import { addToBatch, enqueue, enqueueBatch, http, jobTopic, Routes, work } from 'waxwing-client';
+import { startApp, startPostgres, until } from '../nodes.mjs';
+
+let database, cluster, waxwing, pool;
+before(async () => {
+  database = await startPostgres();
+  const file = '[[app]]\nname = "shop"\nnamespaces = ["default"]';
+  cluster = await startApp(file, { flags: [`--database-url=${database.url}`] });
+  waxwing = http({ app: cluster.variable, timeout: 60 });
+  pool = new pg.Pool({ connectionString: database.url });
+});
+after(async () => {
+  await pool?.end();
+  await cluster?.stop();
+  await database?.stop();
+});
+
+/** Starts a worker, and returns the function that stops it. */
+function start(t, queue, run, options) {
+  const abort = new AbortController();
+  const all = { app: cluster.variable, grace: 0, signal: abort.signal, ...options };
+  const ended = work(new Routes().job(queue, '*', run), all);
+  const stop = () => Promise.all([abort.abort(), ended]);
+  t.after(stop);
+  return stop;
+}
+
+test('batch runs within the concurrency and ends', async (t) => {
+  await database.waxwing('queue set many --pull');
+  const jobs = Array.from({ length: 25 }, (_, payload) => ({ queue: 'many', kind: 'part', payload }));
+  const then = { queue: 'many', kind: 'end' };
+  const ids = [await enqueueBatch(pool, jobs, { then }), await waxwing.enqueueBatch(jobs, { then })];
+  await Promise.all([addToBatch(pool, ids[0], jobs), waxwing.addToBatch(ids[1], jobs)]);
+  const ends = [];
+  let [running, most] = [0, 0];
+  start(t, 'many', async ({ kind, payload }) => {
+    if (kind === 'end') return void ends.push(payload.batch);
+    most = Math.max(most, (running += 1));
+    for (let turn = 0; turn <= payload * 20; turn += 1) await setImmediate();
+    running -= 1;
+    if (payload === 7) return { status: 'failed', error: 'seven' };
+  }, { concurrency: 4 });
+  await until('both batches end', () => ends.length === 2);
+  assert.deepEqual(new Set(ends), new Set(ids.map((id) => ({ id, total: 50, done: 48, failed: 2, cancelled: 0 }))));
+  assert.deepEqual([most, (await waxwing.batch(ids[0])).status], [4, 'ended']);
+});
+
+test('job learns of stop, cancellation and timeout', async (t) => {
+  t.mock.method(console, 'error', () => {});
+  await database.waxwing('queue set long --pull --attempts 1');
+  const seen = [];
+  const run = async ({ attempt, signal, progress }) => {
+    for (let step = 0; step <= 1000; step += 1) progress([seen.length, step]);
+    await once(signal, 'abort');
+    seen.push(`${signal.reason.code} ${attempt}`);
+  };
+  const id = await waxwing.enqueue('long', 'wait');
+  const reaches = (value) => until(`progress ${value}`, async () => `${(await waxwing.job(id)).progress}` === value);
+  let stop = start(t, 'long', run);
+  await reaches('0,1000');
+  await stop();
+  stop = start(t, 'long', run);
+  await reaches('1,1000');
+  await database.waxwing(`job cancel ${id}`);
+  await until('the job is cancelled', () => seen.length === 2);
+  await assert.rejects(waxwing.job(id), { code: 'not_found' });
+  await stop();
+  const slow = await waxwing.enqueue('long', 'wait');
+  start(t, 'long', run, { timeout: 0.1 });
+  await until('the job fails', async () => /timeout of 0.1 s/.test((await waxwing.job(slow)).error));
+  assert.deepEqual(seen, ['closed 1', 'cancelled 1', 'timeout 1']);
+});
+
+test('job ends in the grace period, with its last progress', async (t) => {
+  await database.waxwing('queue set grace --pull');
+  const id = await waxwing.enqueue('grace', 'short');
+  const stop = start(t, 'grace', ({ progress }) => {
+    void stop();
+    [1, 2, 3].forEach(progress);
+  }, { grace: 60 });
+  await until('the job is done', async () => (await waxwing.job(id)).status === 'done');
+  assert.equal((await waxwing.job(id)).progress, 3);
+});
+
+test('wrong setup names the next step', async () => {
+  for (const [queue, options, advice] of [
+    ['pushed', {}, /pull/],
+    ['*', {}, /pass \{ queues/],
+    ['a', { concurrency: 0 }, /1 or more/],
+    ['a', { timeout: '5m' }, /pass seconds/],
+    ['a', { queue: 'a' }, /'queue' is unknown/],
+  ]) {
+    await assert.rejects(work(new Routes().job(queue, 'a', () => {}), { app: cluster.variable, ...options }), advice);
+  }
+  assert.throws(() => jobTopic('*'), /no number/);
+});
+
+test('suspect runs alone, and a lost result is repeated', async (t) => {
+  t.mock.method(console, 'warn', () => {});
+  const job = (id, alone) => ({ id, ticket: `t${id}`, queue: 'q', kind: 'k', timeout: 0.6, alone });
+  const [jobs, requests, ends] = [[job(1), job(2, true)], [], []];
+  let lost;
+  const server = createServer(async (request, response) => {
+    const body = await json(request);
+    requests.push(body);
+    if (!lost && body.results[0]?.id === 2) return void ((lost = body) && response.destroy());
+    if (!body.wait || jobs.length > 0) response.end(JSON.stringify({ jobs: body.count ? jobs.splice(0, 1) : [] }));
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const at = `127.0.0.1:${server.address().port}`;
+  const app = `app=a,grpc=${at},http=${at},pages=http://${at},ca=none,secret=${'A'.repeat(43)}`;
+  start(t, 'q', () => new Promise((end) => ends.push(end)), { app });
+  t.after(() => server.close().closeAllConnections());
+  const having = (list, id) => requests.filter((it) => it[list].some((row) => row.id === id));
+  await until('the suspect waits', () => having('running', 2).length > 0);
+  assert.equal(ends.length, 1);
+  ends[0]();
+  await until('the suspect runs', () => ends[1] && having('results', 1).length > 0);
+  assert.equal(requests.filter((it) => it.count > 0).length, 2);
+  ends[1]();
+  await until('the result comes again', () => having('results', 2).length === 2);
+  assert.deepEqual(having('results', 2)[1].abandoned, [lost.take]);
+});
+
+test('jobs commit with Drizzle and Knex', async (t) => {
+  const builder = knex({ client: 'pg', connection: database.url });
+  t.after(() => builder.destroy());
+  for (const db of [drizzle(pool), builder]) {
+    let id;
+    const add = async (tx) => (id = await enqueue(tx, 'orm', 'a', ['? $1'], { runAt: new Date(), priority: 1 }));
+    assert.deepEqual((await waxwing.job(await db.transaction(add))).payload, ['? $1']);
+    await assert.rejects(db.transaction((tx) => add(tx).then(() => enqueue(tx, '_', 'a'))), { code: 'invalid' });
+    await assert.rejects(waxwing.job(id), { code: 'not_found' });
+  }
+});
+
+// Prisma is too large to install for this test, so these are the forms of its results and errors.
+test('jobs use the raw query of Prisma', async () => {
+  const wrap = (cause) => Promise.reject({ code: 'P2010', meta: { driverAdapterError: { cause } } });
+  const tx = { $queryRawUnsafe: (text, ...values) => pool.query(text, values).then((it) => it.rows, wrap) };
+  assert.equal((await waxwing.job(await enqueue(tx, 'orm', 'prisma'))).kind, 'prisma');
+  await assert.rejects(enqueue(tx, '_', 'a'), { code: 'invalid' });
+});
