@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks jobs and the outbox while nodes, handlers and PostgreSQL are killed and paused.
+"""Checks jobs and the outbox while nodes, handlers, workers and PostgreSQL are killed and paused.
 
 Without --minutes, the run has a few short faults, and the checker must then find planted bugs.
 """
@@ -9,15 +9,18 @@ from __future__ import annotations
 import sys
 import time
 from collections import Counter
+from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
 from database_run.checker import Records, check
 from database_run.faults import inject_faults, main, plant, say
 from database_run.jobs import JobSystem
-from database_run.load import Load
+from database_run.load import FOLLOW_BATCH, NEW_BATCH, Load
 from database_run.system import PATIENCE, read_lines
+from database_run.workers import COMMANDS, Worker, poison
 from nodes import Failed, wait_until
+from psycopg.types.json import Json
 
 SHORT_FAULTS = [
     ["kill dispatcher", "pause handler"],
@@ -46,6 +49,25 @@ BUGS = [
         ),
     },
 ]
+#: These bugs are planted one at a time.
+BATCH_BUGS = {
+    "batch ended twice": ("b.ended IS NULL AND sums", "sums"),
+    "batch ended early": ("b.cancelled = b.total", "b.cancelled >= b.total - 1"),
+    "batch with wrong counts": ("'done', b.done", "'done', b.total"),
+    "batch without an end": ("cancelled + sums.cancelled", "cancelled"),
+}
+POISON_BUGS = {
+    "neighbour of a poison job failed": ("ANY (ids) AND runs_alone", "ANY (ids) AND false"),
+    "crash without an attempt": (
+        "waxwing._fail_attempt(job, reason)",
+        "waxwing._put_back(job, 'unsent', reason)",
+    ),
+}
+#: The end of a batch counts as a job until a round has enqueued it.
+UNFINISHED = (
+    "SELECT 1 FROM waxwing.jobs WHERE status NOT IN ('done', 'failed')"
+    " UNION ALL SELECT 1 FROM waxwing.batch_changes"
+)
 
 
 def finish_jobs(system: JobSystem, skips_waits: bool) -> None:
@@ -58,7 +80,7 @@ def finish_jobs(system: JobSystem, skips_waits: bool) -> None:
     def count() -> int:
         if skips_waits:
             system.skip_wait("scheduled")
-        return len(system.sql("SELECT 1 FROM waxwing.jobs WHERE status NOT IN ('done', 'failed')"))
+        return len(system.sql(UNFINISHED))
 
     # Another job of the entry would be unfinished in the records.
     system.sql("DELETE FROM waxwing.crons")
@@ -90,6 +112,54 @@ def report(system: JobSystem, records: Records) -> None:
         raise Failed("the run had no commit, no rollback or no job by HTTP")
 
 
+def report_workers(system: JobSystem) -> None:
+    """Fails if the run has missed a case. The progress of a job names its worker."""
+    [counts] = system.sql(
+        "SELECT count(*) FILTER (WHERE queue = 'ends') AS batches,"
+        " count(*) FILTER (WHERE payload->>'plan' = 'poison') AS poison,"
+        " count(*) FILTER (WHERE progress #>> '{}' = 'python') AS python,"
+        " count(*) FILTER (WHERE progress #>> '{}' = 'nodejs') AS nodejs"
+        " FROM waxwing.jobs LEFT JOIN waxwing.tracked_jobs ON job = id"
+    )
+    say(f"batches, poison jobs and jobs of each worker: {counts}")
+    if not all(counts.values()):
+        raise Failed("the run had no batch, no poison job, or a worker without a job")
+
+
+def cancel_batch(system: JobSystem, load: Load) -> set[str]:
+    """Cancels the only job of a new batch, and then follows the batch. Returns the findings."""
+    with system.db.transaction():
+        batch = system.sql(NEW_BATCH, Json([]))[0]["id"]
+        job = {"queue": "lists", "kind": "work", "payload": {"of": batch}, "after": "1h"}
+        system.sql("SELECT waxwing.add_to_batch(%s, %s)", batch, Json([job]))
+
+    def wait_for_round() -> None:
+        wait_until("a round runs", PATIENCE, lambda: not system.sql("TABLE waxwing.batch_changes"))
+
+    cancel = "SELECT waxwing.job_cancel(NULL, job::text) FROM waxwing.tracked_jobs WHERE batch = %s"
+    for statement in (cancel, FOLLOW_BATCH):
+        wait_for_round()
+        system.sql(statement, batch)
+    wait_for_round()
+    return set(check(system.records(load.outcomes)))
+
+
+def find_singly(
+    system: JobSystem, bugs: dict[str, tuple[str, str]], trial: Callable[[], set[str]]
+) -> None:
+    """Each finding must be new in the trial with its bug."""
+    found = set[str]()
+    for name, bug in bugs.items():
+        if name in found:
+            raise Failed(f"found without its bug: {name}")
+        originals = plant(system.db, {name: bug})
+        if name not in (found := trial()):
+            raise Failed(f"the checker has missed the planted bug: {name}")
+        for original in originals:
+            system.sql(original)
+    say(f"found the planted bugs: {', '.join(bugs)}")
+
+
 def find_bugs(system: JobSystem, load: Load, bugs: dict[str, tuple[str, str]]) -> None:
     missing = set(bugs)
     if early := missing & set(check(system.records(load.outcomes))):
@@ -112,19 +182,33 @@ def run(program: Path, folder: Path, seed: int, minutes: float, ports: int) -> N
         system = JobSystem(stack, program, folder, ports)
         load = Load(system.url, system.nodes, system.calls, seed)
         stack.enter_context(load.workers())
+        workers = []
+        for name in COMMANDS:
+            workers.append(worker := Worker(system, name))
+            stack.callback(worker.kill)
 
         def wait_working() -> None:
             load.raise_errors()
             done = "SELECT 1 FROM steps WHERE status = 'done' AND queue = 'single' AND at > %s"
             system.wait_for("jobs run", f"{done} LIMIT 1", time.time())
 
-        with load.writers():
-            inject_faults(system, wait_working, seed, minutes, SHORT_FAULTS)
-        finish_jobs(system, skips_waits=not minutes)
+        with load.threads([worker.revive for worker in workers], pause=0.4):
+            with (
+                load.threads([worker.disturb for worker in workers], pause=20),
+                load.threads([load.write_batch], pause=3),
+                load.writers(),
+            ):
+                inject_faults(system, wait_working, seed, minutes, SHORT_FAULTS)
+            finish_jobs(system, skips_waits=not minutes)
         records = system.records(load.outcomes)
         (folder / "steps.txt").write_text("\n".join(map(str, records.steps)))
         report(system, records)
+        report_workers(system)
+        if found := poison(system, workers):
+            raise Failed(f"a promise is broken: {found}")
         if not minutes:
+            find_singly(system, POISON_BUGS, lambda: poison(system, workers[-1:]))
+            find_singly(system, BATCH_BUGS, lambda: cancel_batch(system, load))
             with load.writers():
                 for bugs in BUGS:
                     find_bugs(system, load, bugs)

@@ -19,6 +19,7 @@ Row = dict[str, Any]
 #: The kind of each broken promise, and the details.
 Findings = Iterator[tuple[str, object]]
 ENDED = ("done", "failed")
+NEVER_DONE = ("empty", "failed", "poison")
 
 
 @dataclass
@@ -29,6 +30,8 @@ class Records:
     counters: list[Row]
     ticks: list[Row]
     jobs: list[Row]
+    #: The batches with changes that no round has seen yet.
+    unswept: list[Row]
     #: The calls that handlers and workers have received.
     calls: list[Row]
     #: The payloads that the subscriber has received, by topic.
@@ -41,7 +44,7 @@ class Records:
 def check(records: Records) -> dict[str, list[object]]:
     """The findings by kind. There must be none if all writers and all jobs have ended."""
     found = defaultdict(list)
-    for part in (commits, results, limits, turns, unique_jobs, attempts, cron, messages):
+    for part in (commits, results, limits, turns, unique_jobs, attempts, batches, cron, messages):
         for kind, details in part(records):
             found[kind].append(details)
     return found
@@ -59,6 +62,8 @@ def commits(records: Records) -> Findings:
     for token in records.outcomes.committed - committed:
         yield "lost commit", token
     for row in records.ledger:
+        if row["is_cancelled"]:
+            continue
         if row["job"] and row["job"] not in jobs:
             yield "lost job", row
         elif row["job"] and not (row["key"] or row["once"]) and stored[row["token"]] != 1:
@@ -103,7 +108,7 @@ def results(records: Records) -> Findings:
             yield "job failed with attempts left", job
         elif is_answered and not any(call["payload"] == job["payload"] for call in own):
             yield "result without a call", job
-        elif job["status"] == "done" and job["payload"].get("plan") in ("empty", "failed"):
+        elif job["status"] == "done" and job["payload"].get("plan") in NEVER_DONE:
             yield "job done without such an answer", job
         # A crash can undo a start, and a job with a key can then be replaced.
         if len({call["payload"].get("token") for call in own}) > 1 and job["id"] not in keyed:
@@ -113,7 +118,10 @@ def results(records: Records) -> Findings:
             yield "lost or doubled effect", (job, runs)
         if published[id] != set(runs):
             yield "message of an effect differs from the result", (job, runs, published[id])
-    for id in calls:
+    cancelled = {f"job_{row['job']}" for row in records.ledger if row["is_cancelled"]}
+    for id in cancelled & {*children, *published}:
+        yield "effect of a cancelled job", id
+    for id in calls.keys() - cancelled:
         yield "call without a job", id
 
 
@@ -209,6 +217,35 @@ def attempts(records: Records) -> Findings:
             is_within = killed < started[step["job"]] and step["at"] < back
             if step["queue"] in queues and is_within and is_in_time:
                 yield "attempt counted without a handler", step
+
+
+def batches(records: Records) -> Findings:
+    """Each batch enqueues one job, after the end of all its jobs, and with their counts."""
+    members: dict[int, list[int]] = defaultdict(list)
+    statuses, ended = {}, set()
+
+    def counts(batch: int) -> dict[str, int]:
+        seen = Counter(statuses[job] for job in members[batch])
+        return {status: seen[status] for status in (*ENDED, "cancelled")}
+
+    for step in records.steps:
+        statuses[step["job"]] = step["status"]
+        if step["old_status"] or not step["payload"]:
+            continue
+        if batch := step["payload"].get("of"):
+            members[batch].append(step["job"])
+        elif given := step["payload"].get("batch"):
+            batch, total = given["id"], len(members[given["id"]])
+            if batch in ended:
+                yield "batch ended twice", step
+            elif not total or sum(counts(batch).values()) < total:
+                yield "batch ended early", step
+            elif given != {"id": batch, "total": total, **counts(batch)}:
+                yield "batch with wrong counts", (step, counts(batch))
+            ended.add(batch)
+    for batch in members.keys() - ended - {row["batch"] for row in records.unswept}:
+        if sum(counts(batch).values()) == len(members[batch]):
+            yield "batch without an end", batch
 
 
 def cron(records: Records) -> Findings:

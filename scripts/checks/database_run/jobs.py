@@ -23,7 +23,7 @@ class JobSystem(System):
         super().__init__(stack, program, folder, ports, "tables.sql")
         for name, settings in QUEUES.items():
             self.sql("SELECT waxwing.queue_set('default', %s, %s)", name, json.dumps(settings))
-        self.handlers[0].queues = ["single", "rated", "cron"]
+        self.handlers[0].queues = ["single", "rated", "cron", "ends"]
         self.handlers[1].queues = ["lists", "turns", "effects"]
         for handler in self.handlers:
             for queue in handler.queues:
@@ -48,9 +48,10 @@ class JobSystem(System):
             "SELECT * FROM counters",
             "SELECT * FROM ticks ORDER BY at",
             "SELECT id, queue, status, attempt, error, payload FROM waxwing.jobs",
+            "SELECT batch FROM waxwing.batch_changes",
         ]
         self.sql("BEGIN ISOLATION LEVEL REPEATABLE READ")
-        steps, ledger, counters, ticks, jobs = map(self.sql, queries)
+        steps, ledger, counters, ticks, jobs, unswept = map(self.sql, queries)
         self.sql("COMMIT")
 
         marks: list[str] = []
@@ -69,5 +70,5 @@ class JobSystem(System):
                 messages[line["topic"]].append(json.loads(line["payload"]))
         calls = read_lines(self.calls)
         return Records(
-            steps, ledger, counters, ticks, jobs, calls, messages, outcomes, self.outages
+            steps, ledger, counters, ticks, jobs, unswept, calls, messages, outcomes, self.outages
         )

@@ -31,11 +31,18 @@ QUEUES: dict[str, dict[str, Any]] = {
     "rated": {"concurrency": 32, "rate": 5, "attempts": 3},
     "turns": {"concurrency": 1, "attempts": 3},
     "pulled": {"concurrency": 2, "group_limit": 1, "attempts": 3, "timeout": 2, "pull": True},
+    "worked": {"concurrency": 4, "group_limit": 2, "attempts": 3, "timeout": 2, "pull": True},
+    "python": {"concurrency": 2, "attempts": 2, "timeout": 60, "pull": True},
+    "nodejs": {"concurrency": 2, "attempts": 2, "timeout": 60, "pull": True},
+    "ends": {"concurrency": 32, "attempts": 3},
     "effects": {"concurrency": 32, "attempts": 3, "calls": 20},
     "cron": {"concurrency": 32, "attempts": 3},
 }
 PLANS = ["done"] * 16 + ["error", "error", "later", "failed", "empty"]
 GROUPS = ["a", "b", "c", "d"]
+NEW_BATCH = """SELECT waxwing.enqueue_batch(%s, '{"queue": "ends", "kind": "end"}') AS id"""
+#: A node calls this for a new subscriber of a batch.
+FOLLOW_BATCH = "SELECT waxwing._follow('{default}', '{batch}', ARRAY[%s::bigint])"
 
 
 @dataclass
@@ -65,6 +72,7 @@ class Load:
         self.url, self.nodes, self.calls, self.seed = url, nodes, calls, seed
         self.outcomes = Outcomes()
         self.numbers = itertools.count()
+        self.batches = 0
         self.futures: list[Future[None]] = []
 
     def raise_errors(self) -> None:
@@ -159,6 +167,39 @@ class Load:
                 self.outcomes.rolled_back.update(tokens)
         if commits:
             self.outcomes.committed.update(tokens)
+
+    def write_batch(self, db: Connection, dice: random.Random, _writer: int) -> None:
+        """A batch for workers and a handler. Each 20th has a poison job, and some lose a job."""
+        plans = dice.choices(["done", "error", "failed"], [6, 1, 1], k=5)
+        if self.batches % 20 == 1:
+            plans[1] = "poison"
+        tokens = [f"t{next(self.numbers)}" for _ in plans]
+        commits = dice.random() < 0.8
+        if not commits:
+            self.outcomes.rolled_back.update(tokens)
+        with db.transaction(force_rollback=not commits):
+            [(batch,)] = db.execute(NEW_BATCH, [Json([])])
+            for queue, plan, token in zip(["worked"] * 4 + ["lists"], plans, tokens, strict=True):
+                payload = {**planned(dice), "plan": plan, "token": token, "of": batch}
+                job = {"queue": queue, "kind": "work", "group": dice.choice("aabc")}
+                db.execute(
+                    "SELECT waxwing.add_to_batch(%s, %s)",
+                    [batch, Json([{**job, "payload": payload}])],
+                )
+                note = "INSERT INTO ledger (token, job) SELECT %s, currval('waxwing.jobs_id_seq')"
+                db.execute(note, [token])
+        if commits:
+            self.outcomes.committed.update(tokens)
+            self.batches += 1
+        if dice.random() < 0.5:
+            time.sleep(dice.choice([0, 0.1]))
+            db.execute(
+                "WITH gone AS (DELETE FROM waxwing.jobs WHERE status NOT IN ('done', 'failed')"
+                " AND id = (SELECT job FROM ledger WHERE token = %s) RETURNING id)"
+                " UPDATE ledger SET is_cancelled = true WHERE job IN (TABLE gone)",
+                tokens[:1],
+            )
+        db.execute(FOLLOW_BATCH, [batch - 5])
 
     def post(self, _db: Connection, dice: random.Random, _writer: int) -> None:
         """Sends a list of jobs to any node."""

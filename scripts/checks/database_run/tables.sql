@@ -3,7 +3,7 @@
 
 -- One row for each message and each job of a committed transaction.
 CREATE TABLE ledger (token text PRIMARY KEY, writer integer, number bigint, job bigint, key text,
-  once text);
+  once text, is_cancelled boolean);
 
 CREATE TABLE counters (id integer PRIMARY KEY, version integer NOT NULL, token text);
 INSERT INTO counters SELECT generate_series(0, 2), 0;
@@ -20,7 +20,12 @@ CREATE TABLE steps (
 
 CREATE FUNCTION record_job() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
-  IF OLD.status = NEW.status AND NEW.status IN ('running', 'scheduled')
+  IF TG_OP = 'DELETE' THEN
+    INSERT INTO public.steps (job, queue, status) VALUES (OLD.id, OLD.queue, 'cancelled');
+    RETURN NULL;
+  -- A new `budget` only marks a job that has a batch or a progress.
+  ELSIF OLD.budget IS DISTINCT FROM NEW.budget
+    OR OLD.status = NEW.status AND NEW.status IN ('running', 'scheduled')
     AND OLD.ticket IS NOT DISTINCT FROM NEW.ticket
   THEN
     RETURN NULL;
@@ -31,7 +36,7 @@ BEGIN
     NEW.status, OLD.attempt, NEW.attempt, extract(epoch FROM OLD.due), extract(epoch FROM NEW.due));
   RETURN NULL;
 END $$;
-CREATE TRIGGER record AFTER INSERT OR UPDATE ON waxwing.jobs
+CREATE TRIGGER record AFTER INSERT OR UPDATE OR DELETE ON waxwing.jobs
 FOR EACH ROW EXECUTE FUNCTION record_job();
 
 -- The entry begins as after an outage of an hour.
