@@ -3,6 +3,7 @@
 mod claim;
 mod cron;
 mod job;
+mod job_filter;
 mod queue;
 mod rows;
 mod state;

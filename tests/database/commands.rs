@@ -149,3 +149,53 @@ async fn commands_manage_queues_jobs_and_cron() {
     }
     Folder::new().fails("job list", 64, "WAXWING_DATABASE_URL");
 }
+
+#[tokio::test]
+async fn filters_find_and_change_many_jobs() {
+    let postgres = Postgres::start().await;
+    let (folder, sql) = (Folder::of(&postgres), postgres.connect().await);
+    sql.run(
+        "INSERT INTO waxwing.jobs (namespace, queue, kind, grp, status, error, due, payload)
+        SELECT namespace, queue, kind, 'g' || n % 2, status, error || n, now() + due::interval, '{}'
+        FROM (VALUES ('a', 'mail', 'hi', 'failed', 'No user ', '14 days', 2100),
+          ('b', 'mail', 'bill', 'failed', 'it''s 100% ', '13 days', 4),
+          ('a', 'video', 'cut', 'scheduled', NULL, '1 day', 3),
+          ('a', 'video', 'cut', 'done', NULL, '1 day', 2),
+          ('a', '_state:game', 'move', 'ready', NULL, '0', 1)
+        ) kinds (namespace, queue, kind, status, error, due, count), generate_series(1, count) n",
+    )
+    .await;
+    let errors = folder.json("job errors");
+    assert_eq!(json!([errors[0]["count"], errors[1]["count"], errors[2]]), json!([2100, 4, null]));
+    for (filter, count) in [
+        ("--status failed --since 1h", 2100),
+        ("--until 1h", 4),
+        ("--until 2020-01-31T12:00:00Z", 0),
+        ("--error %", 4),
+        ("--error IT'S --group g1", 2),
+        ("--kind cut", 5),
+        ("mail -n b", 4),
+        ("--before-id 8", 7),
+    ] {
+        let jobs = folder.json(&format!("job list --limit 5000 {filter}"));
+        assert_eq!(jobs.as_array().unwrap().len(), count, "{filter}");
+    }
+    folder.fails("job cancel", 64, "--all");
+    folder.fails("job delete --since soon", 1, "is not a time");
+    folder.fails("job delete --status ready", 1, "cannot delete");
+    sql.run("BEGIN; SELECT id FROM waxwing.jobs WHERE id = 1 FOR UPDATE").await;
+    assert!(folder.run("job retry 1 2", 1).1.contains("hold 1 of the jobs"));
+    sql.run("COMMIT").await;
+    assert!(folder.run("job retry 1 job_2", 1).1.contains("cannot retry 1 of the jobs"));
+    for (command, count) in [
+        ("retry --all -n a", 2098),
+        ("retry --status scheduled", 3),
+        ("delete --queue video", 2),
+        ("cancel --all", 2103),
+        ("delete --all", 4),
+        ("cancel --queue _state:game", 1),
+    ] {
+        assert_eq!(folder.json(&format!("job {command}"))["count"], count, "{command}");
+    }
+    assert_eq!(folder.json("job list"), json!([]));
+}

@@ -61,6 +61,23 @@ async fn operator_sees_and_retries_a_failed_job() {
         assert_eq!((status, &jobs["failed_jobs"][0]["error"]), (200, &error), "{jobs}");
         assert_eq!(jobs["queues"][0].is_null(), error.is_null(), "{jobs}");
         assert!(!jobs.to_string().contains("private"), "{jobs}");
+        assert_eq!(jobs["errors"][0]["error"], error);
+        let search = format!("GET /status/jobs/search?namespace={namespace}&error=USER");
+        let (status, found) = send(&node, &search, "").await;
+        assert_eq!((status, &found["jobs"][0]["error"]), (200, &error), "{found}");
+        assert!(!found.to_string().contains("private"), "{found}");
+    }
+    // None of these deletes the job.
+    for (namespace, filter, expected) in [
+        ("x", json!({}), 200),
+        ("shop", json!({"cause": "other"}), 200),
+        ("shop", json!({"qeue": "other"}), 400),
+        ("shop", json!({"queue": null}), 400),
+        ("shop", json!({"error": ""}), 400),
+    ] {
+        let body = json!({"namespace": namespace, "action": "delete", "filter": filter});
+        let (status, answer) = send(&node, "POST /status/jobs/change", &body.to_string()).await;
+        assert_eq!(status, expected, "{body}: {answer}");
     }
     for (body, expected) in [
         (json!({"id": id}), 400),

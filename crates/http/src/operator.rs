@@ -4,8 +4,9 @@
 //! | Path | Right |
 //! | --- | --- |
 //! | `GET /status/cluster`, `GET /status/why`, `GET /status/jobs`, `POST /status/follow` | observe |
+//! | `GET /status/jobs/search` | observe |
 //! | `POST /status/test` | to publish to the topic |
-//! | `POST /status/disconnect`, `POST /status/retry` | to administer |
+//! | `POST /status/disconnect`, `POST /status/retry`, `POST /status/jobs/change` | to administer |
 
 mod jobs;
 mod own_page;
@@ -43,6 +44,7 @@ pub(super) fn reading_routes() -> Router<Arc<HttpContext>> {
         .route("/status/cluster", get(cluster))
         .route("/status/why", get(why))
         .route("/status/jobs", get(jobs::overview))
+        .route("/status/jobs/search", get(jobs::search))
 }
 
 /// The paths that read, for connections over the limit. Only few such connections can exist, so
@@ -63,6 +65,7 @@ pub(super) fn changing_routes() -> Router<Arc<HttpContext>> {
         .route("/status/follow", post(follow))
         .route("/status/disconnect", post(disconnect))
         .route("/status/retry", post(jobs::retry))
+        .route("/status/jobs/change", post(jobs::change))
 }
 
 /// Handles `GET /status/cluster?namespace=`. Returns an event stream if the client accepts one,

@@ -20,13 +20,14 @@ use sha2::{Digest as _, Sha256};
 const DOCUMENT: &str = include_str!("page/index.html");
 const STYLE: &str = include_str!("page/style.css");
 /// These files become one script, in this order.
-const SCRIPTS: [&str; 11] = [
+const SCRIPTS: [&str; 12] = [
     include_str!("page/dom.js"),
     include_str!("page/figures.js"),
     include_str!("page/requests.js"),
     include_str!("page/headline.js"),
     include_str!("page/cluster.js"),
     include_str!("page/jobs.js"),
+    include_str!("page/search.js"),
     include_str!("page/why.js"),
     include_str!("page/answer.js"),
     include_str!("page/directory.js"),

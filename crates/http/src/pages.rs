@@ -26,6 +26,8 @@ POST   /status/test                             publish a test message; {\"topic
 POST   /status/follow                           record a topic's messages for 5 minutes; {\"namespace\",\"topic\"}
 POST   /status/disconnect                       end a session; {\"session\"}
 GET    /status/jobs                             queues and failed jobs; ?namespace=
+GET    /status/jobs/search                      find jobs; ?namespace=&queue=&kind=&group=&status=&error=&since=&until=
+POST   /status/jobs/change                      retry, cancel or delete jobs; {\"namespace\",\"action\",\"filter\"}
 POST   /status/retry                            run a failed job again; {\"namespace\",\"id\"}
 GET    /metrics                                 metrics in the Prometheus text format
 GET    /healthz                                 200 if the process runs

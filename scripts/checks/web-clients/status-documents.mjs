@@ -146,7 +146,7 @@ export function jobsOverview(retried) {
   const failed = [[812, "welcome", "550 mailbox <img src=x> is unavailable"], [790, "<b onclick=x>", "x".repeat(1000)]]
     .filter(([id]) => !retried.includes(id))
     .map(([id, kind, error]) =>
-      ({ id, namespace: "shop", queue: "mail", kind, group: "acme", attempt: 20, error, ended: new Date(Date.now() - 90_000).toISOString() }));
+      ({ id, namespace: "shop", queue: "mail", kind, group: "acme", status: "failed", attempt: 20, error, ended: new Date(Date.now() - 90_000).toISOString() }));
   const queue = (name, change) =>
     ({ namespace: "shop", name, paused: false, pull: false, scheduled: 0, ready: 0, running: 0, failed: 0, oldest_seconds: null, ...change });
   return {
@@ -154,6 +154,7 @@ export function jobsOverview(retried) {
     queues: [queue("reports", { paused: true, ready: 3, oldest_seconds: DAY }),
       queue("mail", { ready: 10_000, running: 32, failed: failed.length, oldest_seconds: 250 }), queue("videos", { pull: true })],
     failed_jobs: failed,
+    errors: failed.map(({ id, queue, kind, error }) => ({ count: 1, id, queue, kind, error, cause: error.slice(0, 200) })),
   };
 }
 

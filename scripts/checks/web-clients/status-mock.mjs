@@ -115,11 +115,15 @@ class Mock {
       values(["namespace"]);
       if (this.isDatabaseDown) throw new Failure(503, "database_down", "the database does not answer", "start PostgreSQL");
       json(jobsOverview(this.retried));
-    } else if (route === "POST status/retry") {
-      const { namespace, id } = await body(request, ["namespace", "id"]);
-      if (namespace !== "shop") throw new Failure(404, "not_found", "there is no such job");
-      this.retried.push(id);
-      json({});
+    } else if (route === "GET status/jobs/search") {
+      const { kind } = values(["namespace", "queue", "kind", "group", "status", "error", "cause", "since", "until", "before_id"]);
+      json({ jobs: jobsOverview(this.retried).failed_jobs.filter(job => !kind || job.kind === kind) });
+    } else if (route === "POST status/jobs/change") {
+      // Each request changes one job.
+      const { filter } = await body(request, ["namespace", "action", "filter"]);
+      const job = jobsOverview(this.retried).failed_jobs.find(({ id }) => filter.ids?.includes(id) ?? true);
+      if (job) this.retried.push(job.id);
+      json({ count: job ? 1 : 0, locked: 0, rest: job ? filter : null });
     } else throw new Failure(404, "not_found", "this path does not exist");
   }
 

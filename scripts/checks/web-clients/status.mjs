@@ -183,16 +183,26 @@ async function testPage(tests, mock, open) {
       { route: "POST status/disconnect", session }]);
   });
 
-  await run("a failed job shows its error, and can be retried", async () => {
+  await run("failed jobs show their errors, and can be found and retried", async () => {
     const page = await open(`${mock.url}jobs/`, PHONE);
     await page.locator("#jobs td", { hasText: "550 mailbox <img src=x>" }).waitFor();
     assert.match(await page.locator("#jobs > p").first().textContent(), /^Node b dispatches.*waited 4\smin, in mail\./);
+    await page.getByRole("button", { name: "Show failures like job 790" }).click();
+    page.removeAllListeners("dialog"); // Playwright then declines each question.
+    await page.getByRole("button", { name: "Delete job 790" }).click();
+    assert.equal(await page.getByLabel("Kind").inputValue(), "<b onclick=x>");
+    await page.getByLabel("Kind").fill("");
+    await page.getByRole("button", { name: "Search" }).click();
     assert.equal(await page.locator("main img, main b[onclick]").count(), 0);
     assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "the page is too wide");
     await page.getByRole("button", { name: "Retry job 812" }).click();
-    await page.locator("#retried", { hasText: "Job 812 runs again" }).waitFor();
+    await page.locator("#retried", { hasText: "Retried 1 job" }).waitFor();
     await page.getByRole("button", { name: "Retry job 812" }).waitFor({ state: "detached" });
     assert.deepEqual(mock.retried, [812]);
+    mock.retried = [];
+    page.once("dialog", dialog => dialog.accept());
+    await page.getByRole("button", { name: "Retry all jobs that match" }).click();
+    await page.locator("#retried", { hasText: "Retried 2 jobs" }).waitFor();
     mock.isDatabaseDown = true;
     await page.locator("#jobs", { hasText: "start PostgreSQL" }).waitFor();
     await page.context().close();

@@ -1,24 +1,28 @@
-//! `waxwing job`: adds, lists, retries and cancels jobs.
+//! `waxwing job`: adds, finds, retries, cancels and deletes jobs.
 
 use std::time::Duration;
 
 use anyhow::Context as _;
 use serde_json::value::RawValue;
+use serde_json::{Map, Value};
 use waxwing_config::value::parse_duration;
 use waxwing_database::Database;
 
+use super::job_filter::{JobFilter, Selection};
 use super::rows::{Row, payload, print_json, print_list};
 use super::{Source, filter, namespace};
 use crate::cli::Globals;
 use crate::cli::output::{Mark, Object, escape_line, json, line, object, print_notice};
 
-const STATUSES: [&str; 6] = ["scheduled", "ready", "running", "held", "done", "failed"];
 /// The characters of an error that a list shows.
 const ERROR_LEN_MAX: usize = 60;
+/// The jobs that one query returns.
+const PAGE: usize = 2_000;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  waxwing job add mail welcome '{\"user\":7}' --group acme\n  \
-                        waxwing job list --status failed\n  waxwing job retry 812\n\n\
+                        waxwing job errors\n  waxwing job list --status failed --since 2h\n  \
+                        waxwing job retry 812\n  waxwing job retry --queue mail --error timeout\n\n\
                         An id is unique in all namespaces, so it needs no -n.")]
 pub struct JobArgs {
     #[command(flatten)]
@@ -33,22 +37,27 @@ enum JobCommand {
     Add(Box<AddArgs>),
     /// List the newest jobs. Without -n, those of all namespaces.
     List {
-        /// Only the jobs of this queue.
-        queue: Option<String>,
-        /// Only the jobs with this status.
-        #[arg(long, value_parser = STATUSES)]
-        status: Option<String>,
-        /// The most jobs to list, up to 1000.
+        /// The same as --queue.
+        #[arg(value_name = "QUEUE", conflicts_with = "queue")]
+        of_queue: Option<String>,
+        #[command(flatten)]
+        filter: Box<JobFilter>,
+        /// The most jobs to list.
         #[arg(long, value_name = "N", default_value_t = 50)]
-        #[arg(value_parser = clap::value_parser!(u32).range(1..=1_000))]
+        #[arg(value_parser = clap::value_parser!(u32).range(1..))]
         limit: u32,
     },
+    /// Count the failed jobs by their error.
+    Errors(Box<JobFilter>),
     /// Show a job with its payload and its last error.
     Show(Id),
-    /// Run a failed, held or scheduled job at once. A failed job gets all its attempts again.
-    Retry(Id),
-    /// Delete a job. A handler that runs it continues, but its result does not count.
-    Cancel(Id),
+    /// Give failed jobs all their attempts again. Ids or --status also run scheduled and held jobs
+    /// at once.
+    Retry(Box<Selection>),
+    /// Delete jobs that wait or run. The results of running jobs are ignored.
+    Cancel(Box<Selection>),
+    /// Delete jobs that are done or have failed.
+    Delete(Box<Selection>),
 }
 
 #[derive(Debug, clap::Args)]
@@ -91,14 +100,24 @@ impl JobArgs {
         let database = self.source.open()?;
         let (function, id, result) = match &self.command {
             JobCommand::Add(args) => return add(args, &database, globals).await,
-            JobCommand::List { queue, status, limit } => {
-                let limit = limit.to_string();
-                let filters = [filter(globals), queue.as_deref(), status.as_deref(), Some(&limit)];
-                return list(&database.json("job_list", &filters).await?, globals);
+            JobCommand::List { of_queue, filter, limit } => {
+                let mut members = filter.members()?;
+                members.extend(of_queue.as_deref().map(|name| ("queue".to_owned(), name.into())));
+                return list(&search(members, *limit, &database, globals).await?, globals);
             }
+            JobCommand::Errors(filter) => return errors(filter, &database, globals).await,
             JobCommand::Show(Id { id }) => ("job_show", id, None),
-            JobCommand::Retry(Id { id }) => ("job_retry", id, Some("ready")),
-            JobCommand::Cancel(Id { id }) => ("job_cancel", id, Some("deleted")),
+            JobCommand::Retry(jobs) => match jobs.single() {
+                Some(id) => ("job_retry", id, Some("ready")),
+                None => return jobs.change("retry", "retried", &database, globals).await,
+            },
+            JobCommand::Cancel(jobs) => match jobs.single() {
+                Some(id) => ("job_cancel", id, Some("deleted")),
+                None => return jobs.change("cancel", "cancelled", &database, globals).await,
+            },
+            JobCommand::Delete(jobs) => {
+                return jobs.change("delete", "deleted", &database, globals).await;
+            }
         };
         let job = database.json(function, &[filter(globals), Some(id.as_str())]).await?;
         match result {
@@ -125,6 +144,40 @@ async fn add(args: &AddArgs, database: &Database, globals: &Globals) -> anyhow::
     Ok(line(&id.to_string())?)
 }
 
+/// A JSON list of the newest jobs that match.
+async fn search(
+    mut members: Map<String, Value>,
+    limit: u32,
+    database: &Database,
+    globals: &Globals,
+) -> anyhow::Result<String> {
+    let (limit, mut jobs) = (usize::try_from(limit)?, Vec::new());
+    while jobs.len() < limit {
+        let most = PAGE.min(limit - jobs.len());
+        let (text, count) = (serde_json::to_string(&members)?, most.to_string());
+        let page =
+            database.json("job_search", &[filter(globals), Some(&text), Some(&count)]).await?;
+        let page: Vec<Box<RawValue>> = serde_json::from_str(&page)?;
+        let last = page.get(most - 1).map(|job| Row::parse(job.get())).transpose()?;
+        jobs.extend(page);
+        let Some(id) = last.map(|job| job.cell("id")) else { break };
+        if jobs.len() == limit && !globals.wants_json() {
+            print_notice(globals, &format!("for older jobs, add --before-id {id}"));
+        }
+        members.insert("before_id".to_owned(), id.into());
+    }
+    Ok(serde_json::to_string(&jobs)?)
+}
+
+async fn errors(jobs: &JobFilter, database: &Database, globals: &Globals) -> anyhow::Result<()> {
+    let members = serde_json::to_string(&jobs.members()?)?;
+    let errors = database.json("job_errors", &[filter(globals), Some(&members)]).await?;
+    let head = ["JOBS", "QUEUE", "KIND", "NEWEST", "ERROR"];
+    print_list(&errors, globals, "no errors", &head, |row| {
+        (["count", "queue", "kind", "id", "error"].map(|name| row.cell(name)).to_vec(), Mark::Plain)
+    })
+}
+
 fn list(jobs: &str, globals: &Globals) -> anyhow::Result<()> {
     let head =
         ["ID", "NAMESPACE", "QUEUE", "KIND", "GROUP", "STATUS", "ATTEMPT", "CREATED", "ERROR"];
@@ -146,7 +199,7 @@ fn list(jobs: &str, globals: &Globals) -> anyhow::Result<()> {
 
 fn show(job: &Row) -> anyhow::Result<()> {
     let names = "id namespace queue kind group status priority attempt key once created run_at \
-                 ended error payload reply";
+                 ended batch progress error payload reply";
     for name in names.split(' ') {
         if let Some(value) = job.get(name) {
             line(&format!("{:<11}{}", name.replace('_', " "), escape_line(&value)))?;

@@ -49,6 +49,13 @@ async fn each_path_requires_its_right() {
         // This node has no database.
         ("GET /status/jobs", "", [401, 403, 501, 501]),
         ("GET /status/jobs?namespace=shop", "", [401, 403, 403, 501]),
+        ("GET /status/jobs/search?queue=mail", "", [401, 403, 501, 501]),
+        ("GET /status/jobs/search?namespace=shop", "", [401, 403, 403, 501]),
+        (
+            "POST /status/jobs/change",
+            r#"{"namespace":"acme","action":"retry","filter":{}}"#,
+            [401, 403, 403, 501],
+        ),
         ("POST /status/retry", r#"{"namespace":"acme","id":1}"#, [401, 403, 403, 501]),
     ] {
         let mut statuses = Vec::new();
@@ -126,7 +133,13 @@ async fn only_the_status_page_changes_something() {
         let mut session = session(&node, &caller).await;
         let body = json!({ "session": session.welcome.session_id }).to_string();
         let from = |origin| format!("{}host: x\r\norigin: {origin}\r\n", headers_of(&caller));
-        for path in ["/status/follow", "/status/test", "/status/disconnect", "/status/retry"] {
+        for path in [
+            "/status/follow",
+            "/status/test",
+            "/status/disconnect",
+            "/status/retry",
+            "/status/jobs/change",
+        ] {
             for origin in ["http://evil.test", "http://x:81", "http://x.evil.test", "null"] {
                 let refused = send(&node, &format!("POST {path}"), &from(origin), &body).await;
                 assert_error(&refused, 403, "cross_origin", origin);

@@ -13,6 +13,9 @@ const jobsState = {
   error: null,
   // Creates the elements with the result of the last button.
   result: null,
+  isChanging: false,
+  // The last search, with its jobs or its error.
+  search: null,
   // The signal of the stream that the section belongs to. It aborts with the stream.
   watching: null,
   // Numbers the requests, so that a late answer does not replace a newer one.
@@ -23,6 +26,7 @@ const jobsState = {
 async function watchJobs(signal) {
   if (jobsState.watching === signal) return;
   Object.assign(jobsState, { latest: null, error: null, result: null, watching: signal });
+  if (jobsState.search?.namespace !== pageState.namespace) jobsState.search = null;
   while (!signal.aborted) {
     await readJobs();
     await pause(JOBS_MS, signal);
@@ -42,18 +46,6 @@ async function readJobs() {
   if (signal.aborted || own !== jobsState.requests) return;
   Object.assign(jobsState, change);
   draw();
-}
-
-async function retryJob(button) {
-  const { job, namespace } = button.dataset;
-  button.disabled = true;
-  try {
-    await request("status/retry", { body: { namespace, id: Number(job) } });
-    jobsState.result = () => [sign("ok", false), ` Job ${job} runs again.`];
-  } catch (error) {
-    jobsState.result = () => failure(error);
-  }
-  await readJobs();
 }
 
 const jobCount = count => `${number(count)}${count >= COUNTED_MAX ? "+" : ""}`;
@@ -88,30 +80,15 @@ function queuesTable(queues) {
   return table("Queues", heads, rows, queues.length - rows.length);
 }
 
-function failedJobs({ failed, failed_jobs: jobs }) {
-  const rows = jobs.map(({ id, namespace, queue, kind, group, attempt, error, ended }) => [
-    [named(kind), el("small", {}, ` job ${id} in `, nameList([queue, namespace, group].filter(Boolean)))],
-    [
-      el("p", { class: "job-error", dir: "auto" }, error),
-      el("small", {}, ` ${ago((Date.now() - Date.parse(ended)) / 1000)}, after ${plural(attempt, "attempt")}`),
-    ],
-    el(
-      "button",
-      { type: "button", "data-do": "retry", "data-job": id, "data-namespace": namespace, "aria-label": `Retry job ${id}` },
-      "Retry",
-    ),
-  ]);
-  return [el("h3", {}, "Failed jobs"), table("Failed jobs", ["Job", "Error", " "], rows, failed - rows.length)];
-}
-
 // The content of the section. `null` until the first answer.
 function jobsSection() {
   const { latest, error, result } = jobsState;
   if (!latest) return error && el("p", {}, failure(error));
   return [
     jobsSummary(latest),
-    latest.queues.length > 0 ? queuesTable(latest.queues) : nothing("There is no queue yet."),
-    el("div", {}, latest.failed_jobs.length > 0 && failedJobs(latest)),
+    el("div", { id: "queues" }, latest.queues.length > 0 ? queuesTable(latest.queues) : nothing("There is no queue yet.")),
+    el("div", {}, errorsTable(latest)),
     el("p", { id: "retried", role: "status" }, result?.()),
+    jobSearch(),
   ];
 }

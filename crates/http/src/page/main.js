@@ -93,6 +93,7 @@ function showRefusal(error) {
   const isFirst = error.status === 401 && !credential.text;
   credential.keep("");
   pageState.latest = null;
+  jobsState.search = null;
   showHeadline(
     isFirst ? "info" : "warning",
     isFirst ? "This cluster needs a key" : error.message,
@@ -150,8 +151,7 @@ $("forget").addEventListener("click", () => {
 document.addEventListener("click", event => {
   const button = event.target.closest("[data-do]");
   if (!button) return;
-  if (button.dataset.do === "retry") retryJob(button);
-  else if (button.dataset.do !== "all-nodes") act(button);
+  if (button.dataset.do !== "all-nodes") act(button);
   else {
     pageState.showsAllNodes = true;
     draw();
