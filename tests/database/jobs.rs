@@ -21,6 +21,7 @@ async fn committed_jobs_reach_the_handler() {
     let expected = json!({
         "id": format!("job_{id}"), "type": "job", "time": null, "namespace": "default",
         "queue": "mail", "kind": "hi", "group": "acme", "attempt": 1, "payload": {"user": 7},
+        "timeout": 30, "concurrency": 32,
     });
     assert_eq!(requests, [expected]);
 

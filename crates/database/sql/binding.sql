@@ -36,9 +36,12 @@ CREATE OR REPLACE FUNCTION waxwing._request_role(
 ) RETURNS boolean LANGUAGE plpgsql AS $$
 DECLARE
   was_free boolean;
+  was_mine boolean;
+  ended timestamptz;
   gets_role boolean;
 BEGIN
-  SELECT cluster IS NULL INTO was_free FROM waxwing.meta
+  PERFORM waxwing._follow_clock();
+  SELECT cluster IS NULL, dispatcher = me, until INTO was_free, was_mine, ended FROM waxwing.meta
   WHERE dispatcher IS NULL OR dispatcher = me OR until + wait * interval '1 s' <= now() FOR UPDATE;
   gets_role := FOUND;
   -- After the lock, so that only one of two clusters gets a free database.
@@ -48,6 +51,9 @@ BEGIN
   END IF;
   UPDATE waxwing.meta SET cluster = of_cluster, dispatcher = me, until = now() + interval '5 s'
   WHERE one;
+  IF ended < now() - interval '5 s' THEN
+    PERFORM waxwing._renew_tickets(with_pushed => was_mine);
+  END IF;
   IF was_free OR fingerprints <> '{}' THEN
     DELETE FROM waxwing.fingerprints f WHERE fingerprint <> ALL (fingerprints);
     INSERT INTO waxwing.fingerprints AS f SELECT unnest(fingerprints) ON CONFLICT DO NOTHING;
@@ -71,9 +77,11 @@ BEGIN
   RETURN EXISTS (SELECT FROM waxwing.meta WHERE one AND dispatcher = me AND until > now());
 END $$;
 
-CREATE OR REPLACE FUNCTION waxwing._resign(me text) RETURNS void LANGUAGE sql AS $$
-  UPDATE waxwing.meta SET until = least(until, now()) WHERE dispatcher = me
-$$;
+CREATE OR REPLACE FUNCTION waxwing._resign(me text) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  UPDATE waxwing.meta SET until = least(until, now())
+  WHERE dispatcher = me AND NOT waxwing._is_ahead(until);
+END $$;
 
 -- The work that a cluster takes over with the database. The jobs include events and timers.
 CREATE OR REPLACE FUNCTION waxwing.count_waiting() RETURNS json LANGUAGE sql STABLE AS $$
@@ -88,7 +96,8 @@ CREATE OR REPLACE FUNCTION waxwing.claim(for_cluster text) RETURNS json LANGUAGE
 DECLARE
   m waxwing.meta := waxwing._meta();
 BEGIN
-  UPDATE waxwing.meta SET cluster = for_cluster WHERE until IS NULL OR until <= now();
+  UPDATE waxwing.meta SET cluster = for_cluster
+  WHERE until IS NULL OR until <= now() OR waxwing._is_ahead(until);
   IF NOT FOUND THEN
     PERFORM waxwing._refuse(409,
       format('the node %s of the cluster %s is using this database',

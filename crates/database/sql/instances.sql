@@ -190,7 +190,9 @@ BEGIN
   PERFORM pg_advisory_xact_lock(7400, 3);
   SELECT greatest(max(revision), extract(epoch FROM clock_timestamp()) * 1e6) INTO latest
   FROM waxwing.removals;
-  DELETE FROM waxwing.removals WHERE until_s < extract(epoch FROM now())::bigint - 3600;
+  -- `befores` come from a node's clock, so one wrong clock deletes no removal early.
+  DELETE FROM waxwing.removals WHERE until_s <
+    least(extract(epoch FROM now())::bigint, (SELECT max(b) FROM unnest(befores) b)) - 3600;
   INSERT INTO waxwing.removals AS r
   SELECT sha256(convert_to(t, 'UTF8')), t, max(b), max(u), latest + row_number() OVER ()
   FROM unnest(targets, befores, untils) given (t, b, u) GROUP BY t

@@ -14,13 +14,15 @@ BEGIN
     CREATE TYPE waxwing.offers AS (slots integer, namespaces text[], queues text[], counts integer[]);
     -- | type        | meaning                              | columns          |
     -- | postponed   | the node must send this result again | ticket           |
+    -- | revoked     | the node must close this call        | ticket           |
     -- | sweep_again | more jobs are due                    |                  |
     -- | job         | a job has started                    | up to is_of_page |
     -- | event       | an event has started                 | all              |
     -- | ready_queue | this queue has ready jobs            | namespace, queue |
     CREATE TYPE waxwing.round_row AS (
       type text, namespace text, queue text, id bigint, ticket text, kind text, grp text,
-      attempt integer, payload json, timeout float8, calls integer, is_of_page boolean,
+      attempt integer, payload json, timeout float8, calls integer, concurrency integer,
+      runs_alone boolean, needs_probe boolean, is_of_page boolean,
       state json, version bigint, time_ms bigint);
   END IF;
 END $$;
@@ -36,13 +38,16 @@ BEGIN
     ORDER BY due LIMIT 1000 FOR UPDATE SKIP LOCKED
   LOOP
     IF (SELECT pull FROM waxwing.queues WHERE namespace = job.namespace AND name = job.queue) THEN
-      PERFORM waxwing._fail_attempt(job, 'the worker has not finished or extended the job in time');
+      PERFORM waxwing._crash(job, 'the worker has not finished or extended the job in time; '
+        'look for a crash in its log');
     ELSE
       UPDATE waxwing.jobs SET status = 'ready', ticket = NULL, attempt = attempt - 1, due = ready_since
       WHERE id = job.id;
     END IF;
   END LOOP;
+  PERFORM waxwing._clear_suspects();
   PERFORM waxwing._sweep_events();
+  PERFORM waxwing._sweep_progress();
   DELETE FROM waxwing.jobs WHERE id = ANY (array(
     SELECT old.id FROM unnest('{done,failed}'::text[]) s, LATERAL (
       SELECT id FROM waxwing.jobs
@@ -87,8 +92,12 @@ BEGIN
     reason := 'the handler is down: ' || reason;
     INSERT INTO waxwing.outages VALUES (job.namespace, job.queue, job.id)
     ON CONFLICT (namespace, queue) DO UPDATE SET event = job.id;
-  ELSIF outcome = 'down' THEN
+  ELSIF outcome IN ('down', 'unclear') THEN
     job.turn := nextval('waxwing.turns');
+  END IF;
+  IF outcome = 'unclear' THEN
+    INSERT INTO waxwing.suspects (job_id, needs_probe) VALUES (job.id, true)
+    ON CONFLICT (job_id) DO UPDATE SET needs_probe = true;
   END IF;
   UPDATE waxwing.jobs SET status = 'ready', ticket = NULL, attempt = attempt - 1, due = ready_since,
     error = coalesce(reason, error), turn = job.turn
@@ -103,8 +112,10 @@ END $$;
 -- | answer   | the answer      | for an event, see `_answer_event`                 |
 -- | error    | the reason      | a failed attempt                                  |
 -- | oversize | the reason      | a failed attempt; a page learns the cause         |
+-- | crashed  | the reason      | a failed attempt; the job becomes a suspect       |
 -- | unsent   | the reason      | no attempt; the job keeps its turn                |
 -- | down     | the reason      | no attempt; a job loses its turn, an event not    |
+-- | unclear  | the reason      | like down, but the call may have caused it        |
 -- | running  |                 | the node still waits for the answer               |
 CREATE OR REPLACE FUNCTION waxwing._store(ids bigint[], tickets uuid[], outcomes text[], details text[])
 RETURNS SETOF uuid LANGUAGE plpgsql AS $$
@@ -148,6 +159,8 @@ BEGIN
       WHERE id = job.id;
     ELSIF result.outcome = 'error' THEN
       PERFORM waxwing._fail_attempt(job, result.detail, is_final);
+    ELSIF result.outcome = 'crashed' THEN
+      PERFORM waxwing._crash(job, result.detail);
     ELSIF result.outcome = 'oversize' THEN
       PERFORM waxwing._reply(job, 'failure', '"oversize"');
       job.reply_to := NULL;
@@ -169,9 +182,11 @@ BEGIN
   RETURN (q.pull OR q.paused) IS NOT TRUE;
 END $$;
 
--- Starts jobs and events in the offered queues.
-CREATE OR REPLACE FUNCTION waxwing._start_offered(offers waxwing.offers)
-RETURNS SETOF waxwing.round_row LANGUAGE plpgsql AS $$
+-- Starts jobs and events in the offered queues. The queue i shares the limit `rooms[lanes[i]]` with
+-- the other queues of its handler. NULL is no limit.
+CREATE OR REPLACE FUNCTION waxwing._start_offered(
+  offers waxwing.offers, lanes integer[], rooms integer[]
+) RETURNS SETOF waxwing.round_row LANGUAGE plpgsql AS $$
 DECLARE
   slots integer := offers.slots;
   q waxwing.queues;
@@ -181,28 +196,35 @@ DECLARE
 BEGIN
   FOR i IN 1..cardinality(offers.queues) LOOP
     EXIT WHEN slots <= 0;
+    CONTINUE WHEN rooms[lanes[i]] <= 0;
     -- A lock would write to the disk in each idle round, and wait for the workers that pull.
     PERFORM FROM waxwing.jobs WHERE namespace = offers.namespaces[i] AND queue = offers.queues[i]
       AND status = 'ready' ORDER BY grp LIMIT 1;
     CONTINUE WHEN NOT FOUND OR NOT waxwing._is_dispatched(offers.namespaces[i], offers.queues[i]);
     q := waxwing._lock_queue(offers.namespaces[i], offers.queues[i]);
     CONTINUE WHEN q.pull;
-    wanted := least(slots, offers.counts[i]);
+    wanted := least(slots, offers.counts[i], rooms[lanes[i]]);
     IF waxwing._is_state(q.name) THEN
       events := array(SELECT j FROM waxwing._take(q, wanted, waxwing._ticket_time(q.name)) j);
       -- This statement follows the take, so it sees the state that the last event has stored.
       RETURN QUERY SELECT 'event', j.namespace, j.queue, j.id, j.ticket::text, j.kind, j.grp,
-        j.attempt, j.payload, q.timeout, q.calls, waxwing._is_of_page(j), coalesce(s.state, 'null'),
+        j.attempt, j.payload, q.timeout, q.calls, q.concurrency, false, x.needs_probe IS TRUE,
+        waxwing._is_of_page(j), coalesce(s.state, 'null'),
         coalesce(s.version, 0), floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint
-      FROM unnest(events) j
+      FROM unnest(events) j LEFT JOIN waxwing.suspects x ON x.job_id = j.id
       LEFT JOIN waxwing.states s ON s.namespace = j.namespace AND s.topic = j.grp;
     ELSE
       RETURN QUERY SELECT 'job', j.namespace, j.queue, j.id, j.ticket::text, j.kind, j.grp,
-        j.attempt, j.payload, q.timeout, q.calls, false, NULL::json, NULL::bigint, NULL::bigint
-      FROM waxwing._take(q, wanted, waxwing._ticket_time(q.name)) j;
+        j.attempt, j.payload, q.timeout, q.calls, q.concurrency, x.runs_alone IS TRUE,
+        x.needs_probe IS TRUE, false, NULL::json, NULL::bigint, NULL::bigint
+      FROM waxwing._take(q, wanted, waxwing._ticket_time(q.name)) j
+      LEFT JOIN waxwing.suspects x ON x.job_id = j.id;
     END IF;
     GET DIAGNOSTICS started = ROW_COUNT;
     slots := slots - started;
+    IF lanes[i] IS NOT NULL THEN
+      rooms[lanes[i]] := rooms[lanes[i]] - started;
+    END IF;
   END LOOP;
 END $$;
 
@@ -247,7 +269,7 @@ END $$;
 -- knows no events, and needs a NOTIFY to wake its own tasks.
 CREATE OR REPLACE FUNCTION waxwing._run_round(
   me text, node_version integer, results waxwing.results, sweeps boolean, offers waxwing.offers,
-  lists_after waxwing.queue_name
+  lists_after waxwing.queue_name, lanes integer[] DEFAULT '{}', rooms integer[] DEFAULT '{}'
 ) RETURNS SETOF waxwing.round_row LANGUAGE plpgsql
 SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_mergejoin = off SET enable_hashjoin = off
@@ -267,6 +289,13 @@ BEGIN
     LOOP
       RETURN NEXT waxwing._notice('postponed', ticket => ticket);
     END LOOP;
+    IF node_version > 2 AND 'running' = ANY (results.outcomes) THEN
+      RETURN QUERY SELECT n.*
+      FROM unnest(results.ids, results.tickets, results.outcomes) r (id, ticket, outcome),
+        waxwing._notice('revoked', ticket => r.ticket) n
+      WHERE r.outcome = 'running'
+        AND r.ticket IS DISTINCT FROM (SELECT j.ticket FROM waxwing.jobs j WHERE j.id = r.id);
+    END IF;
   ELSE
     -- If a crash loses this commit, the jobs start again.
     setting := set_config('synchronous_commit', 'off', true);
@@ -279,7 +308,7 @@ BEGIN
       RETURN NEXT waxwing._notice('sweep_again');
     END IF;
   END IF;
-  RETURN QUERY SELECT * FROM waxwing._start_offered(offers);
+  RETURN QUERY SELECT * FROM waxwing._start_offered(offers, lanes, rooms);
   FOREACH name IN ARRAY waxwing._ready_queues(lists_after, with_events => node_version > 1) LOOP
     RETURN NEXT waxwing._notice('ready_queue', name => name);
   END LOOP;

@@ -14,6 +14,9 @@ use waxwing_handlers::{Answer, split_answers};
 use waxwing_pubsub::web::is_reserved;
 use waxwing_webhook::{Call, RequestError, random_id};
 
+/// A request that fails after this time has probably met a time limit of the web server.
+const LONG_REQUEST: Duration = Duration::from_secs(10);
+
 /// A job that this node has started.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Ticket {
@@ -24,6 +27,9 @@ pub(crate) struct Ticket {
     /// A page has given its event a reserved name. Many handlers publish under the name that they
     /// have received.
     has_reserved_name: bool,
+    /// This field and the next are columns of `waxwing.suspects`.
+    pub(crate) runs_alone: bool,
+    pub(crate) needs_probe: bool,
 }
 
 /// A row of the table above `waxwing._store`.
@@ -35,8 +41,10 @@ pub(crate) enum Outcome {
     Event(String),
     Error(String),
     Oversize(String),
+    Crashed(String),
     Unsent(String),
     Down(String),
+    Unclear(String),
     Running,
 }
 
@@ -49,6 +57,8 @@ impl Outcome {
             Self::Oversize(reason) => ("oversize", Some(reason)),
             Self::Unsent(reason) => ("unsent", Some(reason)),
             Self::Down(reason) => ("down", Some(reason)),
+            Self::Crashed(reason) => ("crashed", Some(reason)),
+            Self::Unclear(reason) => ("unclear", Some(reason)),
             Self::Running => ("running", None),
         }
     }
@@ -63,8 +73,8 @@ impl Outcome {
                 Ok(Head { status: "later", .. }) => "later",
                 _ => "error",
             },
-            Self::Error(_) | Self::Oversize(_) => "error",
-            Self::Unsent(_) | Self::Down(_) | Self::Running => "handler_down",
+            Self::Error(_) | Self::Oversize(_) | Self::Crashed(_) => "error",
+            Self::Unsent(_) | Self::Down(_) | Self::Unclear(_) | Self::Running => "handler_down",
         }
     }
 }
@@ -106,15 +116,18 @@ pub(crate) fn call_of(row: &Row, now_ms: u64) -> (Ticket, Call) {
         );
         ("event", body)
     } else {
+        let (timeout, concurrency): (f64, i32) = (row.get("timeout"), row.get("concurrency"));
         let body = format!(
-            r#"{{"id":"job_{job}","type":"job","time":{now_ms},"namespace":{namespace},"queue":{queue},"kind":{kind},"group":{group},"attempt":{attempt},"payload":{payload}}}"#
+            r#"{{"id":"job_{job}","type":"job","time":{now_ms},"namespace":{namespace},"queue":{queue},"kind":{kind},"group":{group},"attempt":{attempt},"timeout":{timeout},"concurrency":{concurrency},"payload":{payload}}}"#
         );
         ("job", body)
     };
     let id = format!("{label}_{job}").into();
     let call = Call { id, kind: label, body: body.into(), needs_body: true };
     let has_reserved_name = row.get("is_of_page") && is_reserved(row.get("kind"));
-    (Ticket { job, text: row.get("ticket"), version, has_reserved_name }, call)
+    let (text, runs_alone, needs_probe) =
+        (row.get("ticket"), row.get("runs_alone"), row.get("needs_probe"));
+    (Ticket { job, text, version, has_reserved_name, runs_alone, needs_probe }, call)
 }
 
 /// The time limit and the length of lists of the job's queue.
@@ -140,26 +153,64 @@ const fn status_of(error: &RequestError) -> Option<u16> {
     }
 }
 
-/// Whether the handler is down. A proxy fails in the same way for an outage and for a call that
-/// crashes its worker, so only a probe can tell them apart.
-pub(crate) async fn is_down(
+/// What has happened to the handler during a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Diagnosis {
+    Working,
+    Crashed,
+    Down,
+    /// It was down before, or the request has crashed its only process.
+    Unclear,
+}
+
+/// A proxy fails in the same way for an outage and for a call that crashes its worker, so only
+/// probes can tell them apart. `was_up` is the result of a probe before the request.
+pub(crate) async fn diagnose<F: Future<Output = Result<Bytes, RequestError>>>(
     error: &RequestError,
-    probe: impl Future<Output = Result<Bytes, RequestError>>,
-) -> bool {
+    was_up: Option<bool>,
+    probe: impl Fn() -> F,
+) -> Diagnosis {
     let is_broken = |error: &RequestError| matches!(error, RequestError::Broken(_));
-    if matches!(status_of(error), Some(502 | 503)) {
-        probe.await.is_err_and(|it| it.is_down() && !is_broken(&it))
-    } else if is_broken(error) {
-        // A proxy for TCP closes each connection.
-        probe.await.is_err_and(|it| is_broken(&it))
-    } else {
-        matches!(error, RequestError::Unreachable(_))
+    let is_down = match error {
+        RequestError::Unreachable(_) => return Diagnosis::Down,
+        _ if !is_broken(error) && !matches!(status_of(error), Some(502 | 503)) => {
+            return Diagnosis::Working;
+        }
+        _ if was_up == Some(false) => return Diagnosis::Down,
+        // A proxy for TCP closes each connection. A dying process may accept one more.
+        RequestError::Broken(_) => {
+            probe().await.is_err_and(|it| is_broken(&it))
+                && probe().await.is_err_and(|it| is_broken(&it))
+        }
+        _ => probe().await.is_err_and(|it| it.is_down() && !is_broken(&it)),
+    };
+    match (is_down, was_up) {
+        (true, None) => Diagnosis::Unclear,
+        // Applications answer with this status themselves.
+        (false, _) if status_of(error) == Some(503) => Diagnosis::Working,
+        _ => Diagnosis::Crashed,
     }
 }
 
 /// Why the queue should slow down. A 504 may be an outage, which then costs fewer attempts.
-pub(crate) fn outage(error: &RequestError, is_down: bool) -> Option<String> {
+pub(crate) fn outage(error: &RequestError, diagnosis: Diagnosis) -> Option<String> {
+    let is_down = matches!(diagnosis, Diagnosis::Down | Diagnosis::Unclear);
     (is_down || status_of(error) == Some(504)).then(|| describe(error, false))
+}
+
+/// Like `describe`, for a request that has reached the handler and lasted for `time`.
+fn describe_attempt(error: &RequestError, is_job: bool, time: Duration) -> String {
+    let may_be_killed =
+        matches!(error, RequestError::Broken(_) | RequestError::Status(500 | 502..=504));
+    let text = describe(error, is_job);
+    if !may_be_killed || time < LONG_REQUEST {
+        return text;
+    }
+    format!(
+        "{text}; after {} s, the web server may have ended the request, as gunicorn does at its \
+         --timeout; let a worker run long jobs",
+        time.as_secs()
+    )
 }
 
 fn describe(error: &RequestError, is_job: bool) -> String {
@@ -201,7 +252,8 @@ pub(crate) fn outcomes(
     answer: &Result<Bytes, RequestError>,
     tickets: &[Ticket],
     is_list: bool,
-    is_down: bool,
+    diagnosis: Diagnosis,
+    time: Duration,
 ) -> Vec<Outcome> {
     let (calls, is_job) = (tickets.len(), tickets.iter().all(|it| it.version.is_none()));
     let of_job = |answer: &RawValue| match serde_json::from_str(answer.get()) {
@@ -221,11 +273,15 @@ pub(crate) fn outcomes(
     {
         Ok(answers) => return answers.into_iter().zip(tickets).map(read).collect(),
         Err(error @ RequestError::Unreachable(_)) => Outcome::Unsent(describe(&error, is_job)),
-        Err(error) if is_down => Outcome::Down(describe(&error, is_job)),
         Err(error @ RequestError::TooLong) if calls == 1 => {
             Outcome::Oversize(describe(&error, is_job))
         }
-        Err(error) => Outcome::Error(describe(&error, is_job)),
+        Err(error) => match diagnosis {
+            Diagnosis::Working => Outcome::Error(describe_attempt(&error, is_job, time)),
+            Diagnosis::Crashed => Outcome::Crashed(describe_attempt(&error, is_job, time)),
+            Diagnosis::Down => Outcome::Down(describe(&error, is_job)),
+            Diagnosis::Unclear => Outcome::Unclear(describe(&error, is_job)),
+        },
     };
     vec![failure; calls]
 }
@@ -237,12 +293,27 @@ mod tests {
     use futures_util::FutureExt as _;
     use waxwing_webhook::RequestError;
 
-    use super::{Ticket, is_down, outcomes};
+    use super::{Diagnosis, Ticket, describe_attempt, diagnose, outcomes};
+
+    #[test]
+    fn late_server_error_names_the_time_limit() {
+        for (status, seconds, expected) in [(500, 30, true), (500, 1, false), (404, 30, false)] {
+            let time = Duration::from_secs(seconds);
+            let text = describe_attempt(&RequestError::Status(status), true, time);
+            assert_eq!(text.contains("--timeout"), expected, "{text}");
+        }
+    }
 
     #[test]
     fn only_requests_to_working_handlers_count_as_attempts() {
-        let tickets =
-            [Ticket { job: 1, text: String::new(), version: None, has_reserved_name: false }];
+        let tickets = [Ticket {
+            job: 1,
+            text: String::new(),
+            version: None,
+            has_reserved_name: false,
+            runs_alone: false,
+            needs_probe: false,
+        }];
         let body = |text: &'static str| Ok(text.into());
         let status = |status| Err(RequestError::Status(status));
         let broken = || Err(RequestError::Broken(String::new()));
@@ -256,23 +327,30 @@ mod tests {
             (body(""), None, "answer"),
             (body("<html>"), None, "error"),
             (unreachable(), None, "unsent"),
-            (status(502), Some(status(503)), "down"),
-            (status(502), Some(timed_out()), "down"),
-            (paused(), Some(paused()), "down"),
-            (broken(), Some(broken()), "down"),
-            (broken(), Some(unreachable()), "error"),
-            (status(502), Some(body("")), "error"),
-            (status(502), Some(broken()), "error"),
+            (status(502), Some(status(503)), "unclear"),
+            (status(502), Some(timed_out()), "unclear"),
+            (paused(), Some(paused()), "unclear"),
+            (broken(), Some(broken()), "unclear"),
+            (broken(), Some(unreachable()), "crashed"),
+            (status(502), Some(body("")), "crashed"),
+            (status(502), Some(broken()), "crashed"),
             (status(503), Some(status(500)), "error"),
             (status(504), None, "error"),
             (status(500), None, "error"),
             (timed_out(), None, "error"),
             (Err(RequestError::TooLong), None, "oversize"),
         ] {
-            let probe = async { probed.clone().expect("this answer needs no probe") };
-            let down = answer.as_ref().is_err_and(|it| is_down(it, probe).now_or_never().unwrap());
-            let outcome = outcomes(&answer, &tickets, false, down).remove(0);
-            assert_eq!(outcome.columns().0, expected, "{answer:?}, {probed:?}");
+            let probe = || async { probed.clone().expect("this answer needs no probe") };
+            let outcome = |was_up| {
+                let diagnosis = answer.as_ref().err().map_or(Diagnosis::Working, |error| {
+                    diagnose(error, was_up, probe).now_or_never().unwrap()
+                });
+                outcomes(&answer, &tickets, false, diagnosis, Duration::ZERO)[0].columns().0
+            };
+            assert_eq!(outcome(None), expected, "{answer:?}, {probed:?}");
+            if expected == "unclear" {
+                assert_eq!([outcome(Some(true)), outcome(Some(false))], ["crashed", "down"]);
+            }
         }
     }
 }

@@ -6,9 +6,12 @@ use tokio_postgres::types::Type;
 
 use crate::{Database, DatabaseError, Schedule};
 
+/// `sql/clock.sql` needs the comparison with `until`.
 const DUE: &str =
     "SELECT namespace, name, pattern, zone, (extract(epoch FROM now()) * 1000)::bigint AS now_ms
-    FROM waxwing.crons WHERE next_at IS NULL OR next_at <= now() ORDER BY next_at LIMIT 1000";
+    FROM waxwing.crons WHERE (next_at IS NULL OR next_at <= now())
+        AND now() < (SELECT until FROM waxwing.meta)
+    ORDER BY next_at LIMIT 1000";
 const ADVANCE: &str = "SELECT waxwing._advance_cron(namespace, name, pattern, zone, next_ms, fault)
     FROM unnest($1, $2, $3, $4, $5, $6) due (namespace, name, pattern, zone, next_ms, fault)";
 

@@ -5,12 +5,14 @@
 //!
 //! Invariant: a result stays in memory until a round has stored it, also without the role.
 
+mod lanes;
+
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
@@ -21,10 +23,13 @@ use waxwing_runtime::supervise::Task;
 use waxwing_webhook::{Call, Health, Request};
 
 use crate::DatabaseError;
-use crate::calls::{Outcome, Ticket, call_of, is_down, outage, outcomes, probe, settings_of};
+use crate::calls::{
+    Diagnosis, Outcome, Ticket, call_of, diagnose, outage, outcomes, probe, settings_of,
+};
 use crate::connection::Argument;
 use crate::dispatcher::{POLL_MAX, POLL_MIN, RETRY_PAUSE, Shared};
 use crate::schema::VERSION;
+use lanes::{Lanes, Place};
 
 const CALLS_MAX: usize = 1_024;
 /// As in `waxwing._ready_queues`.
@@ -37,9 +42,12 @@ const LIST_BYTES_MAX: usize = 512 << 10;
 const EXTEND_INTERVAL: Duration = Duration::from_secs(2);
 /// The health of a queue's handler is dropped if it has had no failure for this time.
 const OUTAGE_TIME: Duration = Duration::from_secs(60);
+/// This many requests fill a small web server. Pages notice that if a request is slow.
+const CROWD: usize = 3;
+const SLOW_REQUEST: Duration = Duration::from_secs(1);
 const ROUND: &str = "SELECT * FROM waxwing._run_round(me => $1, node_version => $2,
     results => ($3, $4::uuid[], $5, $6), sweeps => $7, offers => ($8, $9, $10, $11),
-    lists_after => ($12, $13))";
+    lists_after => ($12, $13), lanes => $14, rooms => $15)";
 const NO_STATE: &str = "no rule gives this topic a state and a handler; set state = true in its \
                         rule in waxwing.app.toml; without that file: waxwing namespace rule --state";
 
@@ -64,6 +72,7 @@ impl QueueName {
 #[derive(Debug, Default)]
 struct RoundRows {
     postponed: HashSet<String>,
+    revoked: HashSet<String>,
     sweeps_again: bool,
     /// The jobs or events of one queue follow each other.
     started: Vec<Row>,
@@ -77,6 +86,9 @@ impl RoundRows {
             match row.get::<_, &str>("type") {
                 "postponed" => {
                     round.postponed.insert(row.get("ticket"));
+                }
+                "revoked" => {
+                    round.revoked.insert(row.get("ticket"));
                 }
                 "sweep_again" => round.sweeps_again = true,
                 "job" | "event" => round.started.push(row),
@@ -97,6 +109,17 @@ struct Offer {
     count: usize,
 }
 
+/// A request that has yet to be sent.
+#[derive(Debug)]
+struct Outgoing {
+    name: QueueName,
+    handler: Arc<Handler>,
+    tickets: Vec<Ticket>,
+    calls: Vec<Call>,
+    is_list: bool,
+    timeout: Duration,
+}
+
 /// A request that has ended.
 #[derive(Debug)]
 struct Ended {
@@ -111,13 +134,17 @@ struct Outage {
     health: Health,
     reason: String,
     last_failure: Time,
+    /// A proxy answers in place of the handler, so a probe precedes each request.
+    has_proxy: bool,
 }
 
 #[derive(Debug)]
 struct Rounds {
     shared: Arc<Shared>,
     ended: mpsc::Sender<Ended>,
-    running: HashSet<Ticket>,
+    /// A request is closed when none of its tickets is left here.
+    running: HashMap<Ticket, Arc<oneshot::Sender<()>>>,
+    lanes: Lanes,
     results: Vec<(Ticket, Outcome)>,
     /// Results whose effects wait for a lock. They are stored again with the next extension.
     postponed: Vec<(Ticket, Outcome)>,
@@ -136,7 +163,8 @@ pub(crate) async fn run(shared: Arc<Shared>) {
     let mut rounds = Rounds {
         shared: shared.clone(),
         ended,
-        running: HashSet::new(),
+        running: HashMap::new(),
+        lanes: Lanes::default(),
         results: Vec::new(),
         postponed: Vec::new(),
         outages: HashMap::new(),
@@ -184,6 +212,8 @@ impl Rounds {
             let (outage, now) =
                 (self.outages.entry(name).or_default(), self.shared.deps.clock.now());
             outage.health.failed(now);
+            outage.has_proxy |=
+                matches!(results[..], [(_, Outcome::Unclear(_) | Outcome::Down(_)), ..]);
             (outage.reason, outage.last_failure) = (reason, now);
         } else {
             self.outages.remove(&name);
@@ -233,6 +263,22 @@ impl Rounds {
         offers
     }
 
+    /// The arguments `lanes` and `rooms` of `waxwing._start_offered`.
+    fn rooms(&self, offers: &[Offer]) -> (Vec<Option<i32>>, Vec<i32>) {
+        let authenticator = self.shared.deps.broker.authenticator();
+        let (mut numbers, mut rooms) = (HashMap::new(), Vec::new());
+        let lanes = offers.iter().map(|offer| {
+            let handler = offer.handler.as_ref()?;
+            let (_, limit) = authenticator.pushed_jobs(&offer.name.namespace, handler);
+            let room = self.lanes.room(handler.url(), limit)?;
+            Some(*numbers.entry(handler.url()).or_insert_with(|| {
+                rooms.push(room as i32);
+                rooms.len() as i32
+            }))
+        });
+        (lanes.collect(), rooms)
+    }
+
     /// Returns whether the next round should follow at once.
     async fn round(&mut self) -> Result<bool, DatabaseError> {
         let (now, dispatches) = (self.shared.deps.clock.now(), self.shared.dispatches());
@@ -246,7 +292,7 @@ impl Rounds {
         if extends {
             self.results.append(&mut self.postponed);
         }
-        let RoundRows { postponed, sweeps_again, started, listed } =
+        let RoundRows { postponed, revoked, sweeps_again, started, listed } =
             self.call(&offers, slots, sweeps, extends).await?;
         // Results can add messages and replies.
         if self.results.iter().any(|(_, outcome)| *outcome != Outcome::Done) {
@@ -256,6 +302,8 @@ impl Rounds {
         self.postponed.extend(results.filter(|(ticket, _)| postponed.contains(&ticket.text)));
         if extends {
             self.next_extension = now + EXTEND_INTERVAL;
+            self.running.retain(|ticket, _| !revoked.contains(&ticket.text));
+            self.lanes.forget_idle();
             self.outages.retain(|_, outage| now.since(outage.last_failure) < OUTAGE_TIME);
         }
         if sweeps && !sweeps_again {
@@ -289,7 +337,7 @@ impl Rounds {
         sweeps: bool,
         extends: bool,
     ) -> Result<RoundRows, DatabaseError> {
-        let running = self.running.iter().filter(|_| extends);
+        let running = self.running.keys().filter(|_| extends);
         let ended = self.results.iter().map(|(ticket, outcome)| (ticket, outcome.columns()));
         let all = ended.chain(running.map(|ticket| (ticket, Outcome::Running.columns())));
         let (all, columns): (Vec<&Ticket>, Vec<_>) = all.unzip();
@@ -300,7 +348,8 @@ impl Rounds {
             .map(|Offer { name, count, .. }| (&*name.namespace, &*name.queue, *count as i32))
             .collect();
         let slots = slots as i32;
-        let arguments: [Argument<'_>; 13] = [
+        let (lanes, rooms) = self.rooms(offers);
+        let arguments: [Argument<'_>; 15] = [
             (&self.shared.me, Type::TEXT),
             (&VERSION, Type::INT4),
             (&ids, Type::INT8_ARRAY),
@@ -314,6 +363,8 @@ impl Rounds {
             (&counts, Type::INT4_ARRAY),
             (&self.cursor.namespace, Type::TEXT),
             (&self.cursor.queue, Type::TEXT),
+            (&lanes, Type::INT4_ARRAY),
+            (&rooms, Type::INT4_ARRAY),
         ];
         self.shared.database.rows(ROUND, &arguments).await.map(RoundRows::of)
     }
@@ -357,39 +408,70 @@ impl Rounds {
         let mut jobs = rows.map(|row| call_of(row, now_ms)).peekable();
         while let Some((ticket, call)) = jobs.next() {
             let (mut bytes, mut tickets, mut calls) = (call.body.len(), vec![ticket], vec![call]);
-            while let Some((ticket, call)) = jobs.next_if(|(_, call): &(Ticket, Call)| {
-                calls.len() < list_len && bytes + call.body.len() <= LIST_BYTES_MAX
+            while let Some((ticket, call)) = jobs.next_if(|(next, call): &(Ticket, Call)| {
+                !tickets[0].runs_alone
+                    && !next.runs_alone
+                    && calls.len() < list_len
+                    && bytes + call.body.len() <= LIST_BYTES_MAX
             }) {
                 bytes += call.body.len();
                 tickets.push(ticket);
                 calls.push(call);
             }
-            let request = Request::of(handler.clone(), &calls, now_ms, list_len > 1);
-            self.send(name, Request { timeout, ..request }, tickets, list_len > 1);
+            let (name, handler) = (name.clone(), handler.clone());
+            self.send(Outgoing { name, handler, tickets, calls, is_list: list_len > 1, timeout });
         }
     }
 
-    fn send(&mut self, name: &QueueName, request: Request, tickets: Vec<Ticket>, is_list: bool) {
-        self.running.extend(tickets.iter().cloned());
-        let (deps, name, ended) = (&self.shared.deps, name.clone(), self.ended.clone());
-        let (transport, handler, clock) =
-            (deps.transport.clone(), request.handler.clone(), deps.clock);
-        let (sent, shutdown) = (transport.send(request), deps.supervisor.shutdown().clone());
-        deps.supervisor.spawn_unlisted(Task::HandlerCalls, async move {
-            let Some(answer) = shutdown.run_until_cancelled(sent).await else { return };
-            let probed = async {
-                let calls = [probe(&name.namespace, clock.unix_ms())];
-                transport.send(Request::of(handler, &calls, clock.unix_ms(), is_list)).await
-            };
-            let decided = async {
-                if let Err(error) = &answer { is_down(error, probed).await } else { false }
-            };
-            let Some(is_down) = shutdown.run_until_cancelled(decided).await else { return };
-            let outcomes = outcomes(&answer, &tickets, is_list, is_down);
-            let results = tickets.into_iter().zip(outcomes).collect();
-            let outage = answer.as_ref().err().and_then(|error| outage(error, is_down));
-            // Without a receiver, the tickets end and the jobs run again.
-            let _ = ended.send(Ended { name, outage, results }).await;
+    fn send(&mut self, request: Outgoing) {
+        let Outgoing { name, handler, tickets, .. } = &request;
+        let (open, closed) = oneshot::channel();
+        let open = Arc::new(open);
+        self.running.extend(tickets.iter().map(|ticket| (ticket.clone(), open.clone())));
+        let place = (!name.is_state())
+            .then(|| self.lanes.enter(handler.url(), tickets.len(), tickets[0].runs_alone));
+        let needs_probe = tickets.iter().any(|ticket| ticket.needs_probe)
+            || self.outages.get(name).is_some_and(|outage| outage.has_proxy);
+        let (shared, ended) = (self.shared.clone(), self.ended.clone());
+        self.shared.deps.supervisor.spawn_unlisted(Task::HandlerCalls, async move {
+            tokio::select! {
+                // Without a receiver, the tickets end and the jobs run again.
+                end = request.send(&shared, place, needs_probe) => drop(ended.send(end).await),
+                _ = closed => {}
+                () = shared.deps.supervisor.shutdown().cancelled() => {}
+            }
         });
+    }
+}
+
+impl Outgoing {
+    async fn send(self, shared: &Shared, place: Option<Place>, needs_probe: bool) -> Ended {
+        let Self { name, handler, tickets, calls, is_list, timeout } = self;
+        let (transport, clock) = (&shared.deps.transport, shared.deps.clock);
+        let request =
+            |calls: &[Call]| Request::of(handler.clone(), calls, clock.unix_ms(), is_list);
+        let probe = || transport.send(request(&[probe(&name.namespace, clock.unix_ms())]));
+        let _turn = if let Some(place) = &place { Some(place.turn().await) } else { None };
+        let was_up =
+            if needs_probe { Some(!probe().await.is_err_and(|it| it.is_down())) } else { None };
+        let (began, sent) = (clock.now(), transport.send(Request { timeout, ..request(&calls) }));
+        drop(calls);
+        let answer = sent.await;
+        let time = clock.now().since(began);
+        let diagnosis = match &answer {
+            Ok(_) => Diagnosis::Working,
+            Err(error) => diagnose(error, was_up, probe).await,
+        };
+        if time >= SLOW_REQUEST
+            && diagnosis == Diagnosis::Working
+            && place.as_ref().is_some_and(|place| place.requests() >= CROWD)
+            && shared.deps.broker.authenticator().pushed_jobs(&name.namespace, &handler)
+                == (true, None)
+        {
+            shared.note_crowding(&name);
+        }
+        let outcomes = outcomes(&answer, &tickets, is_list, diagnosis, time);
+        let outage = answer.as_ref().err().and_then(|error| outage(error, diagnosis));
+        Ended { name, outage, results: tickets.into_iter().zip(outcomes).collect() }
     }
 }
