@@ -222,7 +222,7 @@ def attempts(records: Records) -> Findings:
 def batches(records: Records) -> Findings:
     """Each batch enqueues one job, after the end of all its jobs, and with their counts."""
     members: dict[int, list[int]] = defaultdict(list)
-    statuses, ended = {}, set()
+    statuses, ended = dict[int, str](), set[int]()
 
     def counts(batch: int) -> dict[str, int]:
         seen = Counter(statuses[job] for job in members[batch])
