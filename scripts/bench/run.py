@@ -100,6 +100,7 @@ def command_line() -> argparse.ArgumentParser:
     add("scale", scale.measure, sockets=100_000, nodes=8)
     add("live", live.measure, viewers=5_000, seconds=5.0, rounds=9)
     sizes = {"jobs": 30_000, "samples": 30, "backlog": 1_000_000, "groups": 1}
+    sizes |= {"transaction": 0, "feed": 200}
     add("jobs", jobs.measure, jobs.PARTS, **sizes, seconds=1.5, rounds=3)
     sizes = {"events": 30_000, "topics": 1_000, "senders": 100}
     add("state", state.measure, state.PARTS, **sizes, seconds=3.0, rounds=3)

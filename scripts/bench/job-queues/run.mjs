@@ -71,7 +71,22 @@ async function singles(system, { samples }, group, slots) {
   return { ...figures, others };
 }
 
+/** Opens a transaction for the rest of the turn, and runs `feed` jobs a second beside it. */
+async function age(system, { url, transaction, feed }) {
+  const client = new pg.Client(url);
+  await client.connect();
+  await client.query('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
+  let left = transaction * feed;
+  const stop = await system.work(() => (left -= 1));
+  for (let second = 0; second < transaction; second += 1) {
+    await Promise.all([system.fill(feed), sleep(1000)]);
+  }
+  while (left > 0) await sleep(100);
+  await stop();
+}
+
 async function speed(system, options) {
+  if (options.transaction) await age(system, options);
   const { milliseconds } = system.add ? await singles(system, options) : { milliseconds: [] };
   await fill(system, options);
   return { milliseconds, rate: await rate(system, options) };

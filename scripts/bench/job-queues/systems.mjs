@@ -187,6 +187,26 @@ async function waxwingPull(options) {
   };
 }
 
+async function waxwingWorker(options, concurrency = SLOTS) {
+  const { Routes, work } = await import('../../../clients/typescript/dist/esm/index.js');
+  const { pool, fill } = await waxwingQueue(options, { pull: true, concurrency });
+  delete process.env.WAXWING_APP;
+  process.env.WAXWING_URL = `http://${options.http}`;
+  return {
+    add: () => pool.query("SELECT waxwing.enqueue('bench', 'empty')"),
+    fill,
+    async work(ran) {
+      const stop = new AbortController();
+      const routes = new Routes().job('bench', 'empty', () => void ran());
+      const working = work(routes, { concurrency, key: options.key, signal: stop.signal });
+      return () => {
+        stop.abort();
+        return working;
+      };
+    },
+  };
+}
+
 const BATCHING = { localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
 
 export const SYSTEMS = {
@@ -195,6 +215,8 @@ export const SYSTEMS = {
   'graphile-serial': (options) => graphileWorker(options, {}, 1),
   'pg-boss': pgBoss,
   bullmq: bullMq,
+  worker: waxwingWorker,
+  'worker-500': (options) => waxwingWorker(options, 500),
   calls: (options) => waxwingHandler(options, 1),
   lists: (options) => waxwingHandler(options, SLOTS),
   take: waxwingPull,

@@ -21,7 +21,10 @@ from measurements.servers import redis
 from measurements.tools import PATIENCE_S, ROOT
 
 FOLDER = ROOT / "scripts/bench/job-queues"
+CLIENT = ROOT / "clients/typescript"
+WORKERS = {"worker": "Waxwing, a worker", "worker-500": "Waxwing, a worker with 500 slots"}
 OURS = {
+    **WORKERS,
     "calls": "Waxwing, a call for each job",
     "lists": "Waxwing, lists of 32",
     "take": "Waxwing, `take` in SQL",
@@ -96,7 +99,7 @@ def waxwing(program: Path, url: str, rule: str) -> Iterator[dict[str, str]]:
         yield {"secret": secret, "http": node.http, "key": node.key}
 
 
-def turn(program: Path, server: Postgres, system: str, **options: object) -> Any:
+def turn(program: Path, server: Postgres, system: str, **options: Any) -> Any:
     """The figures of one system, which has an empty database and the machine for itself."""
     url, port = server.url.removesuffix("postgres") + "bench", free_port()
     with ExitStack() as stack:
@@ -114,7 +117,7 @@ def turn(program: Path, server: Postgres, system: str, **options: object) -> Any
             input=json.dumps({"system": system, "url": url, "port": port, **options}),
             stdout=subprocess.PIPE,
             text=True,
-            timeout=PATIENCE_S,
+            timeout=PATIENCE_S + 2 * options.get("transaction", 0),
             check=True,
         )
     return json.loads(done.stdout)
@@ -144,6 +147,7 @@ def measure(
     jobs: int,
     backlog: int,
     groups: int,
+    transaction: int,
     **sizes: float,
 ) -> None:
     """Jobs per second and their delay, beside graphile-worker, pg-boss and BullMQ.
@@ -154,16 +158,26 @@ def measure(
     A turn first times --samples single jobs on an idle queue, from the start of the enqueue to the
     handler. This includes the commit. It then works on --jobs waiting jobs for at most --seconds.
 
+    --jobs 1000000 compares the systems with a million waiting jobs. --transaction 600 begins each
+    turn with a transaction that stays open, and runs --feed jobs a second for 600 seconds first.
+
     `backlog` enqueues --backlog jobs in --groups groups, and then single jobs of another group. It
     counts the calls that arrive between the commit of such a job and its own call. They include
     calls that were on their way at the commit.
 
     This needs PostgreSQL, redis-server and Node.js 22.18. It runs `npm ci` in
-    scripts/bench/job-queues.
+    scripts/bench/job-queues, and builds clients/typescript.
     """
     if min(jobs, backlog) < 1000 or min(rounds, groups, *sizes.values()) <= 0:
         raise Failed("give --jobs and --backlog at least 1000, and other options more than 0")
+    if transaction < 0:
+        raise Failed("give --transaction a number of seconds, or 0 for none")
+    sizes["transaction"] = transaction
     versions = prepare("bullmq" in only)
+    if WORKERS.keys() & only:
+        if not (CLIENT / "node_modules").exists():
+            output("npm", "--prefix", CLIENT, "ci", "--no-audit", "--no-fund")
+        output("npm", "--prefix", CLIENT, "run", "build")
     turns: dict[str, list[Any]] = {system: [] for system in only if system in SYSTEMS}
     with temporary_postgres() as server:
         progress(f"PostgreSQL {server.sql('SHOW server_version').split()[0]}, {versions}")
