@@ -12,7 +12,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -108,11 +108,25 @@ async function use(tests, browser, parent, kind) {
     context.on("weberror", error => errors.push(error.error()));
     return context.newPage();
   };
-  const [ann, bob] = [await open(), await open()];
+  let [ann, bob] = [await open(), await open()];
   let dev, board;
   // Each step needs the earlier ones.
   const failed = tests.failed;
   const step = (what, test, seconds) => tests.failed === failed && tests.run(`${kind}: ${what}`, test, seconds);
+
+  const startDev = (...options) => {
+    dev = start(["./dev", "--base-port", `${base}`, ...options], folder);
+    return until("the server answers", () => {
+      assert.equal(dev.child.exitCode, null, "./dev has ended");
+      return fetch(`http://${HOST}:${port}/signup`).then(answer => answer.ok, () => false);
+    }, 240);
+  };
+  const stopDev = async () => {
+    await Promise.all([ann, bob].map(page => page.context().close()));
+    signal(dev.child.pid, "SIGINT");
+    await until("./dev has ended", () => dev.hasEnded);
+    for (const address of [port, base + 4]) await assert.rejects(fetch(`http://${HOST}:${address}/`));
+  };
 
   let seconds;
   await step("two users see each other on a new board", async () => {
@@ -121,11 +135,7 @@ async function use(tests, browser, parent, kind) {
     const variables = readFileSync(join(folder, ".env"), "utf8").replace("localhost:8000", `localhost:${port}`);
     writeFileSync(join(folder, ".env"), variables);
     appendFileSync(join(folder, PLAIN_PAGE[kind][0]), PLAIN_PAGE[kind][1]);
-    dev = start(["./dev", "--base-port", `${base}`], folder);
-    await until("the server answers", () => {
-      assert.equal(dev.child.exitCode, null, "./dev has ended");
-      return fetch(`http://${HOST}:${port}/signup`).then(answer => answer.ok, () => false);
-    }, 240);
+    await startDev();
     const started = (performance.now() - begin) / 1000;
 
     board = await meet(url, ann, bob);
@@ -157,6 +167,11 @@ async function use(tests, browser, parent, kind) {
     await shows(ann, ".card", "Feed the birds");
   });
 
+  await step("the report needs no worker with SQLite", async () => {
+    await ann.click("#build-report");
+    await shows(ann, "#report", "3 to do, 0 doing, 0 done");
+  });
+
   await step("leaving the team ends the board in another window", async () => {
     await expectEnd(bob, board, "#leave-team");
     await seesOnline(ann, ["ann"]);
@@ -176,12 +191,19 @@ async function use(tests, browser, parent, kind) {
     assert.deepEqual(errors, []);
   });
 
-  await Promise.all([ann, bob].map(page => page.context().close()));
-  await step("Ctrl-C ends the nodes and the server", async () => {
-    signal(dev.child.pid, "SIGINT");
-    await until("./dev has ended", () => dev.hasEnded);
-    for (const address of [port, base + 4]) await assert.rejects(fetch(`http://${HOST}:${address}/`));
-  });
+  await step("Ctrl-C ends the nodes and the server", stopDev);
+
+  await step("a worker builds the report, and pages show its progress", async () => {
+    appendFileSync(join(folder, ".env"), "\nREPORT_SECONDS=3\n");
+    [ann, bob] = await Promise.all([open(), open(), startDev("--database")]);
+    await meet(url, ann, bob);
+    await ann.click("#build-report");
+    await ann.waitForFunction(() => document.querySelector("#report progress")?.value > 0);
+    await bob.reload();
+    for (const page of [ann, bob]) await shows(page, "#report", "1 to do, 0 doing, 0 done");
+    assert.deepEqual(errors, []);
+  }, 300);
+  await step("Ctrl-C also ends the worker", stopDev);
   await step(`the board needs at most ${SECONDS_MAX} s`, () => assert.ok(seconds <= SECONDS_MAX));
   if (dev && tests.failed > failed) console.log(`${kind}: output of ./dev:\n${dev.output}`);
   if (dev && !dev.hasEnded) signal(dev.child.pid, "SIGTERM");
@@ -194,6 +216,8 @@ if (!existsSync(CHROMIUM)) {
 }
 const tests = new Tests();
 const parent = mkdtempSync(join(tmpdir(), "waxwing-starters-"));
+// Under root, PostgreSQL runs as another user.
+chmodSync(parent, 0o755);
 const browser = await chromium.launch({ executablePath: CHROMIUM, args: ["--disable-quic", "--disable-background-networking"] });
 const folders = new Map();
 for (const kind of chosen.length ? chosen : Object.keys(LINTERS)) folders.set(kind, await use(tests, browser, parent, kind));
