@@ -198,9 +198,8 @@ BEGIN
     EXIT WHEN slots <= 0;
     CONTINUE WHEN rooms[lanes[i]] <= 0;
     -- A lock would write to the disk in each idle round, and wait for the workers that pull.
-    PERFORM FROM waxwing.jobs WHERE namespace = offers.namespaces[i] AND queue = offers.queues[i]
-      AND status = 'ready' ORDER BY grp LIMIT 1;
-    CONTINUE WHEN NOT FOUND OR NOT waxwing._is_dispatched(offers.namespaces[i], offers.queues[i]);
+    CONTINUE WHEN NOT waxwing._may_have_ready(offers.namespaces[i], offers.queues[i])
+      OR NOT waxwing._is_dispatched(offers.namespaces[i], offers.queues[i]);
     q := waxwing._lock_queue(offers.namespaces[i], offers.queues[i]);
     CONTINUE WHEN q.pull;
     wanted := least(slots, offers.counts[i], rooms[lanes[i]]);
@@ -236,14 +235,8 @@ DECLARE
   listed waxwing.queue_name[] := '{}';
 BEGIN
   WHILE cardinality(listed) < 64 LOOP
-    SELECT namespace, queue INTO following FROM waxwing.jobs
-    WHERE status = 'ready' AND namespace = after.namespace AND queue > after.queue
-    ORDER BY queue, grp LIMIT 1;
-    IF NOT FOUND THEN
-      SELECT namespace, queue INTO following FROM waxwing.jobs
-      WHERE status = 'ready' AND namespace > after.namespace ORDER BY namespace, queue LIMIT 1;
-      EXIT WHEN NOT FOUND;
-    END IF;
+    following := waxwing._next_ready(after.namespace, after.queue);
+    EXIT WHEN following.queue IS NULL;
     after := following;
     CONTINUE WHEN waxwing._is_state(following.queue) AND NOT with_events;
     IF waxwing._is_dispatched(following.namespace, following.queue) THEN

@@ -40,6 +40,7 @@ const RECENT_MAX: usize = 4;
 const LIST_BYTES_MAX: usize = 512 << 10;
 /// A third of the time for which the database holds an event.
 const EXTEND_INTERVAL: Duration = Duration::from_secs(2);
+const SWEEP_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The health of a queue's handler is dropped if it has had no failure for this time.
 const OUTAGE_TIME: Duration = Duration::from_secs(60);
 /// This many requests fill a small web server. Pages notice that if a request is slow.
@@ -294,9 +295,10 @@ impl Rounds {
         }
         let RoundRows { postponed, revoked, sweeps_again, started, listed } =
             self.call(&offers, slots, sweeps, extends).await?;
-        // Results can add messages and replies.
+        // Results can add messages, replies and jobs.
         if self.results.iter().any(|(_, outcome)| *outcome != Outcome::Done) {
             self.shared.new_messages.notify_one();
+            self.shared.workers.new_jobs.notify_waiters();
         }
         let results = self.results.drain(..);
         self.postponed.extend(results.filter(|(ticket, _)| postponed.contains(&ticket.text)));
@@ -307,7 +309,9 @@ impl Rounds {
             self.outages.retain(|_, outage| now.since(outage.last_failure) < OUTAGE_TIME);
         }
         if sweeps && !sweeps_again {
-            self.next_sweep = now + POLL_MAX / 2;
+            // An old transaction makes sweeps slow.
+            let pause = 10 * self.shared.deps.clock.now().since(now);
+            self.next_sweep = now + pause.clamp(POLL_MAX / 2, SWEEP_PAUSE_MAX);
         }
         let mut has_more = sweeps_again;
         let of_one_queue = |one: &Row, next: &Row| {
