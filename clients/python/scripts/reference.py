@@ -35,12 +35,15 @@ SECTIONS = {
     "waxwing_client.testing": "testing/__init__.py",
     "Fixtures for pytest": "testing/plugin.py",
 }
-#: Results and base classes, which applications don't import.
+#: Items from other files, such as results and base classes.
 UNLISTED = {
+    "django/testing.py": [("django/pieces.py", it) for it in ("capture_pieces", "CapturedPieces")],
     "http.py": [("model.py", it) for it in ("History", "EventReply", "StoredState")],
     "__init__.py": [("subscription.py", "EventStream")],
 }
 
+#: Classes whose objects users create.
+_CREATED = ("Http", "Cluster", "LivePage", "Output", "Refused", "Worker")
 _IMPLICIT = ("self", "cls", "context")
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
@@ -104,7 +107,7 @@ def _rows(item: Item, source: list[str]) -> Iterator[tuple[str, str]]:
             text += f"\n- `{name}`: {' '.join(reversed(comment))}"
         if field in item.body and item.name not in ("Live", "FormData", "StateTopic"):
             fields[name] = field
-    if item.name in ("Http", "Cluster", "LivePage", "Refused", "Worker"):  # Users create these.
+    if item.name in _CREATED:
         yield f"{item.name}({_arguments(methods['__init__'])})", text
     else:
         bases = [ast.unparse(it).partition("[")[0].replace("define.", "jobs.") for it in item.bases]

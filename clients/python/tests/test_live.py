@@ -18,7 +18,7 @@ from django.core.exceptions import BadRequest, ImproperlyConfigured, PermissionD
 from django.db import connection
 from django.http import HttpResponse
 from django.template import Context, RequestContext, Template, TemplateSyntaxError
-from django.test import Client, RequestFactory
+from django.test import Client, RequestFactory, override_settings
 from django.utils import timezone, translation
 from django_project.settings import HANDLER_SECRET
 from test_handlers import JOIN, sign
@@ -358,6 +358,16 @@ def test_one_view_serves_parts_and_routes(path: str) -> None:
     assert (join, event["state"]) == ({"response": {"user": "ann"}}, {"count": 3})
 
 
+def test_debug_shows_only_exceptions_of_events(caplog: pytest.LogCaptureFixture) -> None:
+    response = post(EVENT | {"event": "spoil"}).json()["response"]
+    assert response["reason"] == "exception"
+    assert response["message"].startswith("TypeError: the state Counter.count")
+    assert "Traceback" in caplog.text
+    type("Blank", (Live,), {})
+    assert post([RENDER | {"name": "Blank"}, EVENT]).json()[0]["retry"]
+
+
+@override_settings(DEBUG=False)
 def test_exception_fails_only_its_call(caplog: pytest.LogCaptureFixture) -> None:
     failing = EVENT | {"event": "fail", "payload": {"how": "crash"}}
     first, second = post([failing, EVENT]).json()

@@ -65,9 +65,10 @@ def plain(value: Any) -> Any:
 
 
 def _is_form(kind: Any) -> bool:
-    """Whether the type is `FormData`, which only Django projects import."""
+    """Whether the type is `FormData` or `FormErrors`, which only Django projects import."""
     form = sys.modules.get(f"{__package__}.django.form")
-    return form is not None and isinstance(kind, type) and issubclass(kind, form.FormData)
+    kinds = () if form is None else (form.FormData, form.FormErrors)
+    return isinstance(kind, type) and issubclass(kind, kinds)
 
 
 def takes_list(kind: Any) -> bool:

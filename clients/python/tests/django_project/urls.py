@@ -8,7 +8,7 @@ from django.http import HttpRequest, HttpResponse
 from django.template import engines
 from django.urls import path
 
-from waxwing_client.django import apublish, handler, publish
+from waxwing_client.django import apublish, handler, publish, upload_handler
 from waxwing_client.handlers import Answer, Call, Routes, accept
 
 
@@ -71,6 +71,7 @@ urlpatterns = [
     path("wrong", wrong),
     path("page", page),
     path("waxwing", handler(answer)),
+    path("waxwing/upload", upload_handler()),
     path("parts", handler()),
     path("routes", handler(routes)),
     path("waxwing-async", answer_async),

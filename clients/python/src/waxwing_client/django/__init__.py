@@ -15,38 +15,56 @@ from ..jobs import (
     later,
 )
 from ..state import Refused, event
+from .actions import close_dialog, flash, keep_form, reset_form, skip_render, upload_error
 from .client import client, use
-from .form import FormData
+from .form import FormData, FormErrors, sent_form
 from .handler import handler
 from .jobs import Job, job
 from .page import render_live
 from .part import Live
+from .pieces import Output, put_row, remove_row, start_work
 from .publish import apublish, publish, publish_in_transaction
 from .token import page_token
 from .topics import send_event
+from .upload_view import upload_handler
+from .uploads import Upload
 
 __all__ = [
     "FormData",
+    "FormErrors",
     "Job",
     "JobStopped",
     "Live",
+    "Output",
     "Refused",
+    "Upload",
     "apublish",
     "batch_topic",
     "client",
+    "close_dialog",
     "current_job",
     "done",
     "enqueue_batch",
     "event",
     "failed",
+    "flash",
     "handler",
     "job",
     "job_topic",
+    "keep_form",
     "later",
     "page_token",
     "publish",
     "publish_in_transaction",
+    "put_row",
+    "remove_row",
     "render_live",
+    "reset_form",
     "send_event",
+    "sent_form",
+    "skip_render",
+    "start_work",
+    "upload_error",
+    "upload_handler",
     "use",
 ]

@@ -10,9 +10,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from django.apps import apps
 from django.conf import settings
 from django.contrib.auth import get_user_model
-from django.core.exceptions import ImproperlyConfigured
+from django.core.exceptions import ImproperlyConfigured, ValidationError
 from django.db.models import Model
 from django.http import HttpRequest
 
@@ -46,7 +47,7 @@ def with_key(request: HttpRequest, info: Any) -> Any:
 
 def without_key(info: Any) -> Any:
     """Return the `info` that the application has passed."""
-    if _key_of(info) is None:
+    if key_of(info) is None:
         return info
     rest = {name: it for name, it in info.items() if name != _KEY}
     return rest[_VALUE] if rest.keys() == {_VALUE} else rest or None
@@ -54,7 +55,7 @@ def without_key(info: Any) -> Any:
 
 def find_outdated(users: Sequence[tuple[str | None, Any]]) -> set[int]:
     """Take `user` and `info` of calls. Return the places where the account is not this user."""
-    keys = {at: key for at, (_, info) in enumerate(users) if (key := _key_of(info)) is not None}
+    keys = {at: key for at, (_, info) in enumerate(users) if (key := key_of(info)) is not None}
     if not keys or _mode() == "fixed_name":
         return set()
     accounts = get_user_model()._default_manager.filter(pk__in=set(keys.values()))
@@ -62,7 +63,26 @@ def find_outdated(users: Sequence[tuple[str | None, Any]]) -> set[int]:
     return {at for at, key in keys.items() if (key, users[at][0]) not in valid}
 
 
-def _key_of(info: Any) -> str | None:
+def has_accounts() -> bool:
+    """Whether calls can query the accounts."""
+    return apps.is_installed("django.contrib.auth") and _mode() != "fixed_name"
+
+
+def account_of(user: str | None) -> Any:
+    """Return the active account for the claim `sub`, or else `AnonymousUser`."""
+    from django.contrib.auth.models import AnonymousUser
+
+    model = get_user_model()
+    field = "pk" if _mode() == "pk" else model.USERNAME_FIELD
+    try:
+        found = [] if user is None else list(model._default_manager.filter(**{field: user})[:2])
+    except (ValueError, ValidationError):  # The text is no primary key.
+        found = []
+    return found[0] if len(found) == 1 and found[0].is_active else AnonymousUser()
+
+
+def key_of(info: Any) -> str | None:
+    """Return the primary key in the claim `info`."""
     key = info.get(_KEY) if isinstance(info, dict) else None
     return key if isinstance(key, str) else None
 

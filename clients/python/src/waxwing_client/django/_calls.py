@@ -21,10 +21,12 @@ from django.utils import timezone, translation
 from .._convert import convert, plain, takes_list
 from .._json import dumps
 from ._accounts import without_key
+from .actions import RunningEvent, running
 from .client import setting
 from .form import FormData
 from .part import Live, Refused, annotations_of, find, is_event, is_reserved
 from .publish import publishing_to
+from .uploads import delete_after_commit, read_form
 
 Json = dict[str, Any]
 
@@ -70,27 +72,48 @@ def answer_or_refuse(function: Callable[[], Json]) -> Json:
 
 def run(cls: type[Live], call: Json) -> Json:
     """Run the event or `on_url` if the call has one, and render."""
-    result: Json = {}
-    with _surroundings(call):
-        if call["type"] != "live_render":
-            result = _change(create(cls, call), call)
-        if "redirect" in result:
-            return result
-        call = call | {"state": result.get("state", call["state"])}
-        part = create(cls, call | {"user": None, "info": None} if cls.shared else call)
-        for value in vars(part).values():
-            if isinstance(value, FormData):
-                value._hides_errors = True
-        html = part.render()
-        if "redirect" in part._answer:
-            return result | {"redirect": part._answer["redirect"]}
-        if not isinstance(html, str):
-            kind = type(html).__name__
-            raise TypeError(f"{cls._name}.render returns a {kind}; return the HTML as a str")
-        result |= {"html": html, "topics": _topics_of(part)}
-        if (title := part.get_title()) is not None:
-            result["title"] = str(title)
-        return result
+    with _surroundings(call), running(None):
+        if call["type"] == "live_event":
+            return _run_event(cls, call)
+        result: Json = {}
+        if call["type"] == "live_url":
+            result = _change(create(cls, call), call, None)
+        return result | _render(cls, call, result)
+
+
+def _run_event(cls: type[Live], call: Json) -> Json:
+    part = create(cls, call)
+    with ExitStack() as files:
+        form, keys = read_form(call, cls._upload_limits, files) if "form" in call else (None, [])
+        with running(event := RunningEvent(part._answer, form)):
+            result = _change(part, call, form)
+            is_changed = result.keys() & {"state", "url", "redirect"}
+            is_skipped = event.skips_render and call.get("may_skip_render") and not is_changed
+            result |= {"render": False} if is_skipped else _render(cls, call, result)
+    if keys and not event.keeps_form:
+        delete_after_commit(keys)
+    return result
+
+
+def _render(cls: type[Live], call: Json, change: Json) -> Json:
+    """Return the members that a render adds to the answer `change`."""
+    if "redirect" in change:
+        return {}
+    call = call | {"state": change.get("state", call["state"])}
+    part = create(cls, call | {"user": None, "info": None} if cls.shared else call)
+    for value in vars(part).values():
+        if isinstance(value, FormData):
+            value._hides_errors = True
+    html = part.render()
+    if "redirect" in part._answer:
+        return {"redirect": part._answer["redirect"]}
+    if not isinstance(html, str):
+        kind = type(html).__name__
+        raise TypeError(f"{cls._name}.render returns a {kind}; return the HTML as a str")
+    result = {"html": html, "topics": _topics_of(part)}
+    if (title := part.get_title()) is not None:
+        result["title"] = str(title)
+    return result
 
 
 def create(cls: type[Live], call: Json) -> Live:
@@ -165,7 +188,7 @@ def _topics_of(part: Live) -> list[str]:
     return list(topics)
 
 
-def _change(part: Live, call: Json) -> Json:
+def _change(part: Live, call: Json, form: FormData | None) -> Json:
     """Run the event or `on_url`. Return the answer without its HTML."""
     cls, result, before = type(part), part._answer, dict(vars(part))
     if call["type"] == "live_url":
@@ -174,9 +197,6 @@ def _change(part: Live, call: Json) -> Json:
         if not is_event(cls, call["event"]):
             hint = "define a method with @event"
             raise Refused("unknown_event", f"{cls._name} has no {call['event']!r:.80}; {hint}")
-        form = None
-        if "form" in call:
-            form = FormData._of(call["form"], call.get("unused", ()), call.get("target"))
         payload = call.get("payload")
         values = payload if isinstance(payload, dict) else {}
         response = _invoke(getattr(part, call["event"]), values, form=form, payload=payload)
@@ -189,7 +209,9 @@ def _change(part: Live, call: Json) -> Json:
             _visit(part, QueryDict(result["url"][1:]))
     _check_assignments(part, before)
     state = dump_state(cls, {name: getattr(part, name) for name in state_of(cls)})
-    return result if dumps(state) == dumps(call["state"]) else result | {"state": state}
+    if dumps(state) != dumps(call["state"]):
+        result["state"] = state
+    return result
 
 
 def _check_assignments(part: Live, before: Json) -> None:

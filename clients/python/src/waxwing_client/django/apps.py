@@ -4,7 +4,7 @@ from django.apps import AppConfig
 
 
 class WaxwingConfig(AppConfig):
-    """Provides `{% load waxwing %}` and `manage.py waxwing_worker`."""
+    """Provides `{% load waxwing %}` and the commands for `manage.py`."""
 
     name = "waxwing_client.django"
     label = "waxwing"

@@ -1,4 +1,4 @@
-"""The content of a form in a live part.
+"""The content and the errors of a form in a live part.
 
 Only a render hides errors. An event sees all errors, also those of untouched fields.
 """
@@ -6,18 +6,27 @@ Only a render hides errors. An event sees all errors, also those of untouched fi
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from copy import deepcopy
 from typing import Any, TypeVar
 
-from django.forms import BaseForm
+from django.core.exceptions import NON_FIELD_ERRORS
+from django.forms import BaseForm, BoundField, FileField, SelectDateWidget
 from django.http import QueryDict
+from django.utils.datastructures import MultiValueDict
+
+from .._convert import convert, plain
+from .actions import current, keep_form
 
 _Form = TypeVar("_Form", bound=BaseForm)
+#: An error can repeat the typed text, and has to fit into the state.
+_ERROR_LENGTH_MAX = 200
 
 
 class FormData(QueryDict):
-    """The `QueryDict` of a form, which the state can hold: `draft: FormData = FormData()`.
+    """The `QueryDict` of a form. An event receives it as `form`.
 
-    An event receives it as `form`. `FormData()` is a form that the user has not sent yet.
+    `FormData()` is a form that the user has not sent yet. The state can hold a short form without
+    passwords: `draft: FormData = FormData()`. For other forms, use `FormErrors`.
     """
 
     #: In an event of `phx-change`: the name of the field that has changed.
@@ -30,6 +39,8 @@ class FormData(QueryDict):
     def __init__(self, *args: Any, **options: Any) -> None:
         # The stubs of `QueryDict.__init__` would give `FormData()` another type.
         super().__init__(*args, **options)
+        #: In a submit: the uploads, as in `request.FILES`. Copy those that you want to keep.
+        self.files: MultiValueDict[str, Any] = MultiValueDict()
 
     def bind(self, form_class: type[_Form], **options: Any) -> _Form:
         """Return a Django form with this data. `options` are for the form, such as `instance`.
@@ -37,26 +48,39 @@ class FormData(QueryDict):
         A template shows only the errors of fields that the user has touched, and all errors after
         a submit. `is_valid` always checks all fields.
         """
+        if self.files:
+            options.setdefault("files", self.files)
         form = form_class(data=self if self._is_sent else None, **options)
         if self._hides_errors and self._touched is not None:
             is_valid = form.is_valid()
             form.is_valid = lambda: is_valid  # type: ignore[method-assign]
             for field in form:
-                suffixes = ["", *getattr(field.field.widget, "widgets_names", ())]
-                if not any(field.html_name + it in self._touched for it in suffixes):
+                if not self._has_touched(field):
                     form.errors.pop(field.name, None)
         return form
 
+    def _has_touched(self, field: BoundField) -> bool:
+        widget = field.field.widget
+        names = [field.html_name + it for it in ("", *getattr(widget, "widgets_names", ()))]
+        if isinstance(widget, SelectDateWidget):
+            parts = widget.year_field, widget.month_field, widget.day_field
+            names += [it % field.html_name for it in parts]
+        return self._touched is None or any(it in self._touched for it in names)
+
     @classmethod
     def _of(
-        cls, fields: Mapping[str, list[str]], unused: Iterable[str] = (), target: str | None = None
+        cls,
+        fields: Mapping[str, list[str]],
+        unused: Iterable[str] = (),
+        target: str | None = None,
+        used: Iterable[str] = (),
     ) -> FormData:
         data = cls(mutable=True)
         for name, values in fields.items():
             data.setlist(name, values)
         data._mutable, data._is_sent, data.target = False, True, target
         if target is not None:
-            data._touched = sorted({*fields, target}.difference(unused))
+            data._touched = sorted({*fields, target}.difference(unused).union(used))
         return data
 
     def _dump(self) -> object:
@@ -78,3 +102,58 @@ class FormData(QueryDict):
         copy = super().__deepcopy__(memo)
         vars(copy).update(vars(self), _mutable=True)
         return copy
+
+
+class FormErrors(dict[str, list[str]]):
+    """The errors of a form by field, for the state: `errors: FormErrors = FormErrors()`.
+
+    The typed text stays in the browser, so it may be long or a password.
+    """
+
+    def check(self, form: FormData, form_class: type[_Form], **options: Any) -> _Form | None:
+        """In an event: store the errors. Return the Django form if it is valid, or else None.
+
+        A change stores the errors of touched fields, and a submit all errors. The page keeps the
+        typed text until a submit is valid. `options` are for the form, such as `instance`.
+        """
+        bound, is_change = form.bind(form_class, **options), form.target is not None
+        is_valid, errors = bound.is_valid(), dict(bound.errors)
+        for it in bound:
+            # Only a submit has files.
+            if is_change and (isinstance(it.field, FileField) or not form._has_touched(it)):
+                errors.pop(it.name, None)
+        self.clear()
+        for name, texts in errors.items():
+            self[bound.add_prefix(name)] = [str(it)[:_ERROR_LENGTH_MAX] for it in texts]
+        if is_change or not is_valid:
+            keep_form()
+        return bound if is_valid else None
+
+    def show(self, form: _Form) -> _Form:
+        """Add the errors to a form without data, for a template: `self.errors.show(CardForm())`."""
+        vars(form).setdefault("cleaned_data", {})  # for `add_error`
+        for name in (*form.fields, NON_FIELD_ERRORS):
+            for text in self.get(form.add_prefix(name), ()):
+                form.add_error(name, text)
+        return form
+
+    def _dump(self) -> object:
+        return plain(dict(self))
+
+    @classmethod
+    def _load(cls, value: Any) -> FormErrors:
+        return cls(convert(value, dict[str, list[str]]))
+
+
+def sent_form() -> FormData:
+    """Return the form of a change or of a kept submit, as for a preview: `{{ sent_form.text }}`.
+
+    Each other render receives an empty form, also the render after a message on a topic.
+    """
+    event = current.get()
+    if event is None or event.form is None or (event.form.target is None and not event.keeps_form):
+        return FormData()
+    keep_form()  # The next render lacks these values, so the page must hold them.
+    form = deepcopy(event.form)
+    form._hides_errors = True
+    return form

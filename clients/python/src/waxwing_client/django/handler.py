@@ -11,13 +11,14 @@ from inspect import isawaitable, iscoroutinefunction
 from typing import Any, cast
 
 from asgiref.sync import async_to_sync, sync_to_async
+from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.core.signals import got_request_exception
 from django.db import connections, transaction
 from django.http import HttpRequest, HttpResponse
 
 from ..errors import SettingError, WaxwingError
-from ..handlers import Answer, Call, Request, Routes, read
+from ..handlers import Answer, Call, Request, Routes, read, refuse
 from ._accounts import OUTDATED, find_outdated, without_key
 from ._calls import answer as answer_live
 from .client import setting
@@ -38,7 +39,8 @@ def handler(
     `Routes`, or one function, answers the other calls. Without such calls, use `handler()`.
 
     The view checks the signature of the nodes, so it needs no login and no CSRF token. It refuses
-    the calls of a page whose account is deleted or has lost its name, with `token_expired`.
+    the calls of a page whose account is deleted or has lost its name, with `token_expired`. With
+    `DEBUG`, a page shows the exception of its failed event.
     """
     function = Routes() if function is None else function
     if iscoroutinefunction(function):
@@ -118,12 +120,15 @@ def _own(call: Call, request: Request, http_request: HttpRequest) -> Answer:
 def _live(call: dict[str, Any], request: Request, http_request: HttpRequest) -> Answer:
     try:
         return answer_live(call)
-    except Exception:
-        if len(request.calls) == 1:
+    except Exception as error:
+        is_shown = settings.DEBUG and call["type"] == "live_event"
+        if len(request.calls) == 1 and not is_shown:
             raise
         # The other calls come from other pages, so only this one fails.
         got_request_exception.send(sender=None, request=http_request)
         logging.getLogger("django.request").exception("the live part %s failed", call["name"])
+        if is_shown:
+            return refuse("exception", f"{type(error).__name__}: {error}"[:500])
         return {"status": "error", "response": {"reason": "handler_failed"}, "retry": True}
 
 

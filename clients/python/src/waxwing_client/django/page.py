@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 from datetime import datetime, timedelta
 from typing import Any
 
 from django.conf import settings
 from django.core.exceptions import BadRequest, ImproperlyConfigured
 from django.http import HttpRequest
+from django.middleware.csrf import get_token
 from django.utils import timezone, translation
-from django.utils.html import format_html
+from django.utils.html import format_html, format_html_join
 from django.utils.safestring import SafeString, mark_safe
 
 from .._convert import plain
@@ -19,8 +21,18 @@ from .._options import check_tenant
 from ..tokens import TokenTooLongError
 from ._accounts import user_of, with_key
 from ._calls import LANGUAGE, ZONE, create, dump_state, read_args, run, state_of
+from ._context import CSRF_PLACEHOLDER, warn_once
 from .client import client
 from .part import Live, Refused, find
+from .upload_view import describe
+
+_QUOTED = r""""[^"]*"|'[^']*'"""
+#: A comment, an element that holds only text, or a start tag.
+_MARKUP = re.compile(
+    rf"""(?is)<!--.*?(?:-->|$)|<(script|style|textarea)[\s>].*?(?:</\1|$)"""
+    rf"""|<[a-z](?:{_QUOTED}|[^"'<>])*>"""
+)
+_CSRF_INPUT = '<input type="hidden" name="csrfmiddlewaretoken" value="{}">'
 
 
 def render_live(
@@ -68,10 +80,36 @@ def render_live(
     except TokenTooLongError as error:
         hint = "keep ids in args and state, and load data in the render"
         raise ValueError(f"the token of {name} is too long; {hint}") from error
-    # Only the main part follows the address.
+    html = first["html"]
+    attributes = {"id": id, "data-phx-session": token}
+    if cls._upload_limits:
+        owner = {"namespace": call["namespace"] or client()._namespace, "info": info}
+        attributes["data-waxwing-uploads"] = describe(call | owner, cls._upload_limits)
+    if _needs_csrf_token(request, html):
+        attributes["data-waxwing-csrf"] = csrf = get_token(request)
+        if not cls.shared:
+            html = html.replace(_CSRF_INPUT.format(CSRF_PLACEHOLDER), _CSRF_INPUT.format(csrf))
+    if "phx-submit" in html:
+        html = _MARKUP.sub(_stop_early_submit, html)
+    start = format_html_join("", ' {}="{}"', attributes.items())
+    # Parts with this attribute follow the address.
     main = "" if cls.on_url is Live.on_url else " data-phx-main"
-    html = mark_safe(first["html"])
-    return format_html('<div id="{}" data-phx-session="{}"{}>{}</div>', id, token, main, html)
+    return format_html("<{0}{1}{2}>{3}</{0}>", cls._root_element, start, main, mark_safe(html))
+
+
+def _needs_csrf_token(request: HttpRequest, html: str) -> bool:
+    """A guest's page gets a token only if it uses one, because a cache may share that page."""
+    is_used = f'value="{CSRF_PLACEHOLDER}"' in html or request.META.get("CSRF_COOKIE_NEEDS_UPDATE")
+    return bool(is_used or (user_of(request) and hasattr(request, "csrf_processing_done")))
+
+
+def _stop_early_submit(found: re.Match[str]) -> str:
+    """Before the script has loaded, a browser would put the fields of a form into the address."""
+    if not re.match(r"(?i)<form\s", tag := found[0]):
+        return tag
+    names = re.sub(rf"=\s*({_QUOTED}|\S*)", " ", tag[:-1]).lower().split()
+    is_get = "phx-submit" in names and "method" not in names
+    return f'{tag[:-1]} method="dialog">' if is_get else tag
 
 
 def _args(cls: type[Live], values: dict[str, Any]) -> Any:
@@ -80,6 +118,9 @@ def _args(cls: type[Live], values: dict[str, Any]) -> Any:
         args = plain(read_args(cls, plain(values)))
     except TypeError as error:
         raise TypeError(f"an argument of {cls._name} is wrong: {error}, or pass its id") from None
+    if any("csrf" in it.lower() for it in args):
+        hint = "remove the argument, and write {% csrf_token %} in the part's template"
+        warn_once(f"{cls._name} has a CSRF token as an argument, so its pages reload; {hint}")
     if (language := translation.get_language()) not in (None, settings.LANGUAGE_CODE):
         args[LANGUAGE] = language
     if (zone := timezone.get_current_timezone()) != timezone.get_default_timezone():

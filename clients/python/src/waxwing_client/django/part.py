@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from functools import cache
+from inspect import signature
 from typing import Any, ClassVar, get_origin, get_type_hints
 
 from django.core.exceptions import ImproperlyConfigured
@@ -16,8 +17,13 @@ from django.utils.module_loading import autodiscover_modules
 
 from ..state import Refused as Refused
 from ..state import event as event
+from ._context import PartContext
+from .uploads import Upload
 
 _SETTINGS = {"template", "topics", "track", "shared", "page_title"}
+#: Elements that have no children, or whose children LiveView can't patch or send.
+_NO_ROOT = "area|base|br|col|embed|hr|img|input|link|meta|source|track|wbr"
+_NO_ROOT += "|script|style|template|textarea|form"
 #: The classes with each name, by their paths.
 _classes: dict[str, dict[str, type[Live]]] = {}
 
@@ -34,7 +40,9 @@ class Live:
                 self.count += by
 
     Define parts in `live.py` of an installed app, where each worker finds them. A part has the
-    name of its class, or that of `class Counter(Live, name="shop-counter")`.
+    name of its class, or that of `class Counter(Live, name="shop-counter")`. The keyword
+    `element="tr"` replaces the `div` around the template, and `uploads` has an `Upload` for the
+    name of each file input. Subclasses inherit both.
 
     Annotated names with a default are the state. The other arguments of `{% live %}` are the args,
     which never change; annotate one without a default to keep its type, as in `order: UUID`. Users
@@ -42,7 +50,8 @@ class Live:
     and temporary attributes that begin with `_`.
     """
 
-    #: The template. Its context has the args, the state and the part as `page`, but no request.
+    #: The template. Its context has the args, the state, the part as `page`, `csrf_token` and
+    #: `sent_form`, but no request. A part that is not shared also has `user` and `perms`.
     template: ClassVar[str] = ""
     #: A message on one of them renders the part again. `"team:{team}"` uses args and state.
     topics: ClassVar[Sequence[str]] = ()
@@ -66,9 +75,28 @@ class Live:
 
     _name: ClassVar[str]
     _kinds: ClassVar[dict[str, Any]]
+    _root_element: ClassVar[str] = "div"
+    _upload_limits: ClassVar[Mapping[str, Upload]] = {}
 
-    def __init_subclass__(cls, name: str | None = None, **options: Any) -> None:
+    def __init_subclass__(
+        cls,
+        name: str | None = None,
+        element: str | None = None,
+        uploads: Mapping[str, Upload] | None = None,
+        **options: Any,
+    ) -> None:
         super().__init_subclass__(**options)
+        if element is not None:
+            if not re.fullmatch(r"[a-z][a-z0-9-]*", element) or re.fullmatch(_NO_ROOT, element):
+                hint = 'use one such as "tr" or "section", and put this one into the template'
+                raise ImproperlyConfigured(f"a part can't be the element {element!r}; {hint}")
+            cls._root_element = element
+        if uploads is not None:
+            limits = uploads.values() if isinstance(uploads, Mapping) else [None]
+            if not all(isinstance(it, Upload) for it in limits):
+                hint = 'write uploads={"photo": Upload()}'
+                raise ImproperlyConfigured(f"{cls.__name__} has wrong uploads; {hint}")
+            cls._upload_limits = dict(uploads)
         cls._name = name or cls.__name__
         if not re.fullmatch(r"[A-Za-z0-9_-]{1,64}", cls._name):
             hint = f'use up to 64 of A-Z, a-z, 0-9, _ and -: class {cls.__name__}(Live, name="...")'
@@ -83,9 +111,8 @@ class Live:
     def on_url(self, *values: Any, **named: Any) -> None:
         """Define it to set the state from the query: `def on_url(self, sort: str = "date")`.
 
-        It runs before the first HTML. After a patch link or the back button, it runs for the first
-        part of the page that defines it. Parameters are as in events, and `query` receives the
-        complete `QueryDict`.
+        It runs before the first HTML, and after a patch link, the back button or `patch` of any
+        part. Parameters are as in events, and `query` receives the complete `QueryDict`.
         """
 
     def get_topics(self) -> Sequence[str]:
@@ -104,15 +131,24 @@ class Live:
         """
         if not self.template:
             raise ImproperlyConfigured(f'{self._name} has no template; set template = "NAME.html"')
-        return render_to_string(self.template, {**self._context(), "page": self})
+        return render_to_string(self.template, PartContext(self))
 
     def push(self, event: str, payload: Mapping[str, Any] | None = None) -> None:
         """In an event: send an event to `handleEvent` of this page's hooks."""
         effect = {"type": "push", "event": event, "payload": payload or {}}
         self._answer.setdefault("effects", []).append(effect)
 
-    def patch(self, **query: Any) -> None:
-        """In an event: replace the query of the page's address. `on_url` runs after the event."""
+    def patch(self, *, replace: Any = None, **query: Any) -> None:
+        """In an event: replace the query of the page's address. `on_url` runs after the event.
+
+        `replace=True` adds no entry to the browser's history, as for a search while the user types.
+        `replace` is a value of the query if it is no bool, or if `on_url` has such a parameter.
+        """
+        self._answer.pop("replace", None)
+        if not isinstance(replace, bool) or "replace" in signature(self.on_url).parameters:
+            query["replace"] = replace
+        elif replace:
+            self._answer["replace"] = True
         text = urlencode({name: it for name, it in query.items() if it is not None}, doseq=True)
         self._answer["url"] = text and f"?{text}"
 

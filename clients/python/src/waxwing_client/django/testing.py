@@ -5,10 +5,13 @@ from __future__ import annotations
 import re
 from base64 import urlsafe_b64decode
 from collections.abc import Iterable, Mapping
+from html.parser import HTMLParser
 from typing import Any
 
+from django.core.files.uploadedfile import UploadedFile
 from django.http import HttpRequest, HttpResponse, QueryDict
-from django.test import TestCase
+from django.test import RequestFactory, TestCase
+from django.utils.http import urlencode
 
 from .._convert import plain
 from .._json import dumps, loads
@@ -18,6 +21,24 @@ from ._calls import answer
 from .client import _current, use
 from .page import render_live
 from .part import Live, Refused
+from .pieces import CapturedPieces as CapturedPieces
+from .pieces import capture_pieces as capture_pieces
+from .upload_view import receive
+from .uploads import FIELD_PREFIX
+
+
+class _Elements(HTMLParser):
+    """Collects the attributes of the elements that have a certain attribute."""
+
+    def __init__(self, html: str, attribute: str) -> None:
+        super().__init__()
+        self.attribute = attribute
+        self.found: list[dict[str, str]] = []
+        self.feed(html)
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        if self.attribute in dict(attrs):
+            self.found.append({name: it or "" for name, it in attrs})
 
 
 class _User(str):
@@ -64,6 +85,9 @@ class LivePage:
         if claims is None:
             raise AssertionError(f"the page has no live part {name}: {html:.200}")
         self._claim = claims["live"]
+        roots = _Elements(html, "data-waxwing-uploads").found
+        root = next((it for it in roots if f"lv:{it['id']}" in claims["subscribe"]), None)
+        self._ticket = root and loads(root["data-waxwing-uploads"])["ticket"]
         self._user = {"user": claims.get("sub"), "info": claims.get("info")}
         #: The client that receives what events publish: that of `use`, or a new one.
         self.fake = fake
@@ -77,6 +101,12 @@ class LivePage:
         self.html: str = ""
         #: The last answer, with `topics`, `title`, `response`, `url`, `redirect` and `effects`.
         self.answer: dict[str, Any] = {}
+        #: The texts of all calls of `flash`.
+        self.flashes: list[str] = []
+        #: Whether the last answer has kept the typed text, as after an invalid submit.
+        self.kept = False
+        #: Whether the last answer has replaced the entry of the browser's history.
+        self.replaced = False
         self.render()
 
     def render(self) -> str:
@@ -88,14 +118,38 @@ class LivePage:
         payload = values if payload is None else payload
         return self._call("live_event", self._user, event=event, payload=payload)
 
-    def change(self, event: str, form: Mapping[str, Any], unused: Iterable[str] = ()) -> str:
-        """Send a form as `phx-change` does. The user has touched all fields but the `unused`."""
+    def tick(self, id: str) -> str:
+        """Send the event of the timer element with this id, without waiting for its time."""
+        timers = _Elements(self.html, "data-waxwing-event").found
+        if (timer := next((it for it in timers if it.get("id") == id), None)) is None:
+            raise AssertionError(f"the part has no timer with the id {id!r}: {self.html:.200}")
+        delay = timer.get("data-waxwing-every", timer.get("data-waxwing-after", ""))
+        if not (delay.isdecimal() and 250 <= int(delay) <= 86_400_000 and timer in timers[:8]):
+            raise Refused("invalid_timer", "use 250 to 86,400,000 ms, and at most 8 timers")
+        names = [it for it in timer if it.startswith("phx-value-")]
+        values = {it.removeprefix("phx-value-"): timer[it] for it in names}
+        return self.send(timer["data-waxwing-event"], values)
+
+    def change(
+        self,
+        event: str,
+        form: Mapping[str, Any],
+        unused: Iterable[str] = (),
+        used: Iterable[str] = (),
+    ) -> str:
+        """Send a form as `phx-change` does. The user has touched all fields but the `unused`.
+
+        `used` names touched fields that have no value, such as a box that is not checked.
+        """
         unused = list(unused)
         target = next((it for it in reversed(list(form)) if it not in unused), "")
-        return self._form(event, form, {}, unused=unused, target=target)
+        return self._form(event, form, {}, unused=unused, used=list(used), target=target)
 
     def submit(self, event: str, form: Mapping[str, Any], /, **values: Any) -> str:
-        """Send a form as `phx-submit` does. A field has a value, or a list of values."""
+        """Send a form as `phx-submit` does. A field has a value, or a list of values.
+
+        A `SimpleUploadedFile` as a value passes the checks of `upload_handler`, and is stored.
+        """
         return self._form(event, form, values, unused=[])
 
     def patch(self, query: str) -> str:
@@ -104,13 +158,28 @@ class LivePage:
         return self._call("live_url", self._user, query=fields)
 
     def _form(self, event: str, form: Mapping[str, Any], payload: Any, **members: Any) -> str:
-        lists = {name: it if isinstance(it, list) else [it] for name, it in form.items()}
-        members["form"] = {name: [str(it) for it in values] for name, values in lists.items()}
+        fields: dict[str, list[str]] = {name: [] for name, it in form.items() if it == []}
+        members["form"] = fields
+        for name, values in form.items():
+            for it in values if isinstance(values, list) else [values]:
+                if not isinstance(it, UploadedFile):
+                    fields.setdefault(name, []).append(str(it))
+                elif "target" not in members:  # A change sends no files.
+                    fields.setdefault(FIELD_PREFIX + name, []).append(self._upload(name, it))
         return self._call("live_event", self._user, event=event, payload=payload, **members)
+
+    def _upload(self, field: str, file: UploadedFile[bytes]) -> str:
+        if not self._ticket:
+            hint = f'add uploads={{"{field}": Upload()}} to its class'
+            raise Refused("upload_forbidden", f"{self._claim['name']} takes no files; {hint}")
+        path, body = "/?" + urlencode({"field": field, "name": file.name}), b"".join(file.chunks())
+        headers = {"x-upload-ticket": self._ticket, "x-upload-type": file.content_type or ""}
+        headers["content-length"] = str(len(body))
+        return receive(RequestFactory().generic("POST", path, body, headers=headers))
 
     def _call(self, type: str, user: Mapping[str, Any], **members: Any) -> str:
         call = {"type": type, "namespace": self.namespace, "state": self.state, **user, **members}
-        call |= {"name": self._claim["name"], "args": self._claim["args"]}
+        call |= {"name": self._claim["name"], "args": self._claim["args"], "may_skip_render": True}
         if "track" in self._claim:
             call |= {"people": self.people[:100], "people_count": len(self.people)}
         is_outdated = find_outdated([(call.get("user"), call.get("info"))])
@@ -120,6 +189,10 @@ class LivePage:
         if result.get("status") == "error":
             raise Refused(result["response"]["reason"], result["response"]["message"])
         self.answer = result
+        effects = result.get("effects", [])
+        self.flashes += [it["payload"]["text"] for it in effects if it["event"] == "waxwing:flash"]
+        self.kept = any(it["event"] == "waxwing:keep" for it in effects)
+        self.replaced = "replace" in result
         self.state = result.get("state", self.state)
         self.html = str(result.get("html", self.html))
         return self.html

@@ -1,0 +1,233 @@
+"""Uploads of live parts in Django: the view, the references and the command."""
+
+from __future__ import annotations
+
+import json
+import re
+import time
+from collections.abc import Iterator
+from html import unescape
+from io import BytesIO
+from pathlib import Path
+from typing import Any
+from unittest.mock import patch
+from urllib.parse import urlencode
+
+import pytest
+from django import forms
+from django.contrib.auth import get_user_model
+from django.core import mail
+from django.core.exceptions import ImproperlyConfigured
+from django.core.files.uploadedfile import SimpleUploadedFile
+from django.core.management import call_command
+from django.http import HttpRequest, HttpResponse
+from django.test import Client, override_settings
+from test_accounts import ann as ann
+from test_live import show
+from test_recipes import blocks
+
+from waxwing_client.django import (
+    FormData,
+    FormErrors,
+    Live,
+    Refused,
+    Upload,
+    event,
+    render_live,
+    upload_error,
+)
+from waxwing_client.django.testing import LivePage
+
+pytestmark = pytest.mark.usefixtures("waxwing_fake")
+
+PNG = b"\x89PNG\r\n\x1a\n"
+LIMITS = {"receipt": Upload(20, 2, ["image/*", "text/*"]), "other": Upload()}
+
+
+class ExpenseForm(forms.Form):
+    receipt = forms.FileField()
+
+
+class Expense(Live, uploads=LIMITS):
+    template = "counter.html"
+    errors: FormErrors = FormErrors()
+
+    @event
+    def save(self, form: FormData) -> dict[str, Any]:
+        self.errors.check(form, ExpenseForm)
+        if "blurred" in form:
+            upload_error("receipt", "It is blurred.")
+        if "late" in form:
+            raise Refused("late")
+        files = form.files.getlist("receipt")
+        return {
+            "fields": list(form),
+            "files": [[it.name, it.content_type, it.read().hex()] for it in files],
+        }
+
+
+class Refund(Expense): ...
+
+
+@pytest.fixture(autouse=True)
+def storage(tmp_path: Path) -> Iterator[None]:
+    with override_settings(MEDIA_ROOT=tmp_path):
+        yield
+
+
+def stored(folder: Path) -> int:
+    return len(list(folder.glob("waxwing-uploads/*/*")))
+
+
+def ago(seconds: int) -> Any:
+    return patch("time.time", return_value=time.time() - seconds)
+
+
+def ticket_of(html: str) -> str:
+    found = json.loads(unescape(re.findall('data-waxwing-uploads="(.*?)"', html)[0]))
+    assert (found["url"], found["fields"]["receipt"]["max_size"]) == ("/waxwing/upload", 20)
+    return str(found["ticket"])
+
+
+def upload(
+    ticket: str = "",
+    field: str = "receipt",
+    name: str = "a.png",
+    type: str = "image/png",
+    body: bytes = PNG,
+    **environ: Any,
+) -> Any:
+    """Post a file as the script does, by default for ann."""
+    headers = {
+        "x-upload-ticket": ticket or ticket_of(show('{% live "Expense" %}')),
+        "x-upload-type": type,
+    }
+    path = "/waxwing/upload?" + urlencode({"field": field, "name": name})
+    browser = Client(enforce_csrf_checks=True)
+    return browser.post(path, body, "application/octet-stream", headers=headers, **environ)
+
+
+def refusal(page: LivePage, *references: str, field: str = "receipt") -> str:
+    with pytest.raises(Refused) as refused:
+        page.submit("save", {f"_upload:{field}": list(references)})
+    return refused.value.code
+
+
+def test_event_receives_files_and_deletes_them(tmp_path: Path) -> None:
+    page = LivePage(Expense, namespace="t-1", team=7)
+    files = [SimpleUploadedFile("empty.txt", b""), SimpleUploadedFile("ж&.png", PNG, "image/png")]
+    page.change("save", {"receipt": files})
+    assert page.state == {"errors": {}}
+    page.submit("save", {"receipt": files, "note": "a"})
+    expected = [["empty.txt", "text/plain", ""], ["ж&.png", "image/png", PNG.hex()]]
+    assert page.answer["response"] == {"fields": ["note"], "files": expected}
+    assert (page.kept, stored(tmp_path)) == (False, 0)
+
+
+def test_reference_lasts_until_a_submit_succeeds() -> None:
+    page, reference = LivePage(Expense, user="ann"), upload().json()["reference"]
+    form = {"_upload:receipt": reference}
+    page.submit("save", form | {"blurred": 1})
+    assert page.answer["effects"][0]["payload"]["message"] == "It is blurred."
+    with pytest.raises(Refused, match="late"):
+        page.submit("save", form | {"late": 1})
+    page.submit("save", form)
+    assert refusal(page, reference) == "bad_upload"
+
+
+@pytest.mark.parametrize(
+    ("change", "status", "reason"),
+    [
+        ({"ticket": "a:b:é"}, 403, "upload_forbidden"),
+        ({"field": "unknown"}, 403, "upload_forbidden"),
+        *[
+            ({"name": it}, 400, "bad_file_name")
+            for it in ("", "..", "../a", "a\\b", "a\n", "ж" * 128)
+        ],
+        ({"body": PNG + bytes(13)}, 413, "file_too_large"),
+        ({"CONTENT_LENGTH": ""}, 413, "file_too_large"),
+        ({"CONTENT_LENGTH": "9", "wsgi.input": BytesIO(PNG)}, 400, "upload_failed"),
+        *[
+            ({"type": it}, 415, "bad_file_type")
+            for it in ("", "image/*", "image/svg+xml", "image/jpeg", "video/mp4")
+        ],
+        ({"field": "other", "type": "Image/PNG; a=b", "body": b"<html>"}, 415, "bad_file_type"),
+    ],
+)
+def test_bad_file_is_not_stored(tmp_path: Path, change: Any, status: int, reason: str) -> None:
+    response = upload(**change)
+    assert (response.status_code, response.json()["reason"], stored(tmp_path)) == (
+        status,
+        reason,
+        0,
+    )
+
+
+def test_forged_foreign_or_expired_reference_is_refused() -> None:
+    page, reference = LivePage(Expense, user="ann"), upload().json()["reference"]
+    ticket = ticket_of(show('{% live "Expense" %}'))
+    with ago(3601):
+        old_ticket, old = ticket_of(show('{% live "Expense" %}')), upload().json()["reference"]
+    assert [upload(it).status_code for it in (old_ticket, reference)] == [403, 403]
+    others = [
+        LivePage(Expense),
+        LivePage(Expense, user="bob"),
+        LivePage(Expense, user="ann", namespace="t-1"),
+        LivePage(Expense, user="ann", team=7),
+        LivePage(Refund, user="ann"),
+    ]
+    reasons = {refusal(it, reference) for it in others}
+    reasons |= {refusal(page, it) for it in ("", "x" + reference, old, ticket)}
+    reasons |= {refusal(page, reference, field=it) for it in ("other", "unknown")}
+    assert reasons | {refusal(page, reference, reference)} == {"bad_upload"}
+    assert refusal(page, *[upload().json()["reference"] for _ in range(3)]) == "too_many_files"
+    page.submit("save", {"_upload:receipt": reference})
+
+
+def test_reference_does_not_pass_with_a_name(ann: HttpRequest) -> None:
+    reference = upload(ticket_of(render_live(ann, Expense))).json()["reference"]
+    get_user_model().objects.update(username="anna")
+    ann.user = get_user_model().objects.create(username="ann")
+    assert refusal(LivePage.of(HttpResponse(render_live(ann, Expense))), reference) == "bad_upload"
+
+
+def test_full_folder_stops_only_its_guest() -> None:
+    first, second = (ticket_of(render_live(HttpRequest(), Expense)) for _ in range(2))
+    with ago(3601):
+        assert upload(first).status_code == 200
+    assert [upload(first).status_code for _ in range(101)] == [200] * 100 + [429]
+    assert upload(second).status_code == 200
+
+
+def test_command_deletes_only_old_uploads(tmp_path: Path) -> None:
+    assert call_command("waxwing_clean_uploads") == "Deleted uploads: 0"
+    for seconds in (7000, 7300):
+        with ago(seconds):
+            upload()
+    [folder] = tmp_path.glob("*/*")
+    (folder / "1-notes").touch()
+    assert (call_command("waxwing_clean_uploads"), stored(tmp_path)) == ("Deleted uploads: 1", 2)
+
+
+def test_wrong_setup_names_its_mistake() -> None:
+    with pytest.raises(ImproperlyConfigured, match="wrong type"):
+        Upload(types="image/png")
+    with pytest.raises(ImproperlyConfigured, match="wrong limit"):
+        Upload(max_files=0)
+    with pytest.raises(ImproperlyConfigured, match="wrong uploads"):
+        type("Odd", (Live,), {}, uploads=["photo"])
+    with pytest.raises(Refused, match="add uploads="):
+        LivePage("Counter").submit("add", {"photo": SimpleUploadedFile("a", b"")})
+    with override_settings(ROOT_URLCONF=()), pytest.raises(ImproperlyConfigured, match="no route"):
+        LivePage(Expense)
+
+
+@override_settings(EMAIL_BACKEND="django.core.mail.backends.locmem.EmailBackend")
+def test_recipe_sends_the_picture() -> None:
+    [code] = (it for it in blocks("recipes/django.md", "python") if "class Contact(" in it)
+    exec(code.replace("chat/contact.html", "signup.html"), {"__name__": __name__})
+    page = LivePage("Contact")
+    assert "errors=text " in page.change("check", {"text": "Help"})
+    picture = SimpleUploadedFile("a.png", PNG, "image/png")
+    page.submit("send", {"text": "Please help me.", "picture": picture})
+    assert mail.outbox.pop().attachments == [("a.png", PNG, "image/png")]
