@@ -2,7 +2,7 @@
 FROM python:3.13-slim
 WORKDIR /app
 COPY . .
-RUN ./serve install
+RUN ./serve install && install -d -o nobody uploads
 USER nobody
 ENV HOST=0.0.0.0 PORT=8000 PYTHONUNBUFFERED=1
 EXPOSE 8000

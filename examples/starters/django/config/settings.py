@@ -64,6 +64,8 @@ TIME_ZONE = "UTC"
 LOGIN_URL, LOGIN_REDIRECT_URL = "login", "home"
 ROOT_URLCONF, WSGI_APPLICATION = "config.urls", "config.wsgi.application"
 STATIC_URL, STATIC_ROOT = "static/", BASE_DIR / "static"
+# Uploads wait here for their event. Servers on several hosts need a common storage in STORAGES.
+MEDIA_ROOT = Path(os.environ.get("STATE_DIRECTORY", BASE_DIR), "uploads")
 
 if not DEBUG:
     MIDDLEWARE.insert(2, "whitenoise.middleware.WhiteNoiseMiddleware")  # serves STATIC_ROOT

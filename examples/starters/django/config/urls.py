@@ -1,5 +1,5 @@
 from django.urls import path
-from waxwing_client.django import handler
+from waxwing_client.django import handler, upload_handler
 
 from teams import views
 
@@ -12,4 +12,5 @@ urlpatterns = [
     path("teams/<int:id>/leave", views.leave, name="leave"),
     path("invite/<uuid:invitation>", views.join, name="join"),
     path("waxwing", handler()),  # The nodes call this view for live parts.
+    path("waxwing/upload", upload_handler()),  # Pages post their files to this view.
 ]

@@ -1,3 +1,5 @@
+from typing import Any
+
 from django import forms
 from django.contrib.auth.forms import AuthenticationForm, UsernameField
 from django.contrib.auth.models import User
@@ -37,3 +39,24 @@ class CardForm(forms.Form):
         max_length=80,
         error_messages={"required": "Write a title.", "max_length": "Use at most 80 characters."},
     )
+
+
+class QuestionForm(forms.Form):
+    question = forms.CharField(max_length=500, error_messages={"required": "Write a question."})
+
+
+class ProfileForm(forms.Form):
+    about = forms.CharField(
+        required=False, max_length=500, error_messages={"max_length": "Use at most 500 characters."}
+    )
+    password = forms.CharField(required=False, strip=False)
+    photo = forms.FileField(required=False)
+
+    def __init__(self, user: User | None = None, **options: Any) -> None:
+        super().__init__(**options)
+        self.user = user
+
+    def clean_password(self) -> None:
+        """Only a submit passes the user, because a check of the password is slow."""
+        if self.user and not self.user.check_password(self.cleaned_data["password"]):
+            raise forms.ValidationError("Wrong password.")

@@ -1,12 +1,13 @@
 """Work in the background. A worker runs a job until it succeeds, so it may run twice."""
 
 import time
+from collections.abc import Iterator
 
 from django.conf import settings
 from django.db import transaction
-from waxwing_client.django import current_job, job, publish_in_transaction
+from waxwing_client.django import Output, current_job, job, publish_in_transaction
 
-from .models import Card, Report, Stage, Team
+from .models import Answer, Card, Report, Stage, Team
 
 
 @job()
@@ -34,3 +35,28 @@ def save_summary(team: int) -> None:
     cards = Card.objects.filter(team=team)
     counts = (f"{cards.filter(stage=it).count()} {it.label.lower()}" for it in Stage)
     Report.objects.filter(team=team).update(summary=", ".join(counts))
+
+
+@job()
+def answer(id: int) -> None:
+    """Stream an answer to its page. A second attempt replaces the text of the first."""
+    running = Answer.objects.filter(id=id, running=True)
+    if not (row := running.first()):
+        return
+    text = ""
+    with Output(row.topic, namespace=row.team.namespace) as output:
+        for count, word in enumerate(ask_model(row.question)):
+            text += word
+            output.text(word)
+            output.progress(count / 60)
+            if count % 5 == 0 and not running.update(text=text):
+                return  # The user has clicked "Stop".
+        running.update(text=text, running=False)  # The part renders at the end of the block.
+
+
+def ask_model(question: str) -> Iterator[str]:
+    """A stand-in for a language model."""
+    yield f"You asked: {question}."
+    for number in range(1, 61):
+        time.sleep(0.1)
+        yield f" {number}"

@@ -1,18 +1,32 @@
-"""The live parts of a team's page. Each team has its own namespace, so all use the same topic."""
+"""The live parts of a team's page. Each team has its own namespace, with its own topics."""
 
+from functools import cached_property
 from typing import Any
 
 from django.contrib.auth.models import User
 from django.core.exceptions import PermissionDenied
 from django.db import connection, transaction
 from waxwing_client import WaxwingError
-from waxwing_client.django import FormData, Live, client, event, job_topic, publish_in_transaction
+from waxwing_client.django import (
+    FormData,
+    FormErrors,
+    Live,
+    Upload,
+    client,
+    close_dialog,
+    event,
+    flash,
+    job_topic,
+    publish_in_transaction,
+    start_work,
+)
 
 from . import jobs
-from .forms import CardForm
-from .models import Card, Report, Stage
+from .forms import CardForm, ProfileForm, QuestionForm
+from .models import Answer, Card, Profile, Report, Stage
 
 UNFINISHED = ("scheduled", "ready", "running")
+PHOTO = Upload(max_size=1_000_000, types=["image/png", "image/jpeg"])
 
 
 class TeamPart(Live):
@@ -26,31 +40,27 @@ class TeamPart(Live):
 
 
 class NewCard(TeamPart):
-    """Each page has its own form, with the typed text as the state."""
+    """The browser holds the typed text, and the state holds the errors."""
 
     template = "teams/new_card.html"
-    draft: FormData = FormData()
-
-    def form(self) -> CardForm:
-        return self.draft.bind(CardForm)
+    errors: FormErrors = FormErrors()
 
     @event
     def check(self, form: FormData) -> None:
-        self.draft = form
+        self.errors.check(form, CardForm)
 
     @event
     def recover(self, form: FormData) -> None:
         """The page sends its form after a lost connection. An empty one needs no error."""
-        self.draft = form if form.get("title") else FormData()
+        self.errors.check(form if form.get("title") else FormData(), CardForm)
 
     @event
     def add(self, form: FormData) -> None:
-        author, self.draft = self.member(), form
-        if (card := self.form()).is_valid():
+        author = self.member()
+        if card := self.errors.check(form, CardForm):
             with transaction.atomic():
                 Card.objects.create(team_id=self.team, author=author, **card.cleaned_data)
                 publish_in_transaction("board")
-            self.draft = FormData()
 
 
 class Board(TeamPart):
@@ -120,3 +130,57 @@ class TeamReport(TeamPart, name="Report"):
             elif self.read_job().get("status") not in UNFINISHED:
                 self.job = report.job = jobs.report.enqueue(team=self.team)
                 report.save()
+
+
+class UserProfile(TeamPart, name="Profile", uploads={"photo": PHOTO}):
+    """A form in a dialog, with a password and an upload."""
+
+    template = "teams/profile.html"
+    errors: FormErrors = FormErrors()
+
+    def profile(self) -> Profile | None:
+        return Profile.objects.filter(user=self.user).defer("photo").first()
+
+    @event
+    def check(self, form: FormData) -> None:
+        self.member()
+        self.errors.check(form, ProfileForm)
+
+    @event
+    def save(self, form: FormData) -> None:
+        user = self.member()
+        if valid := self.errors.check(form, ProfileForm, user=user):
+            values = {"about": valid.cleaned_data["about"]}
+            if photo := valid.cleaned_data["photo"]:  # The upload is deleted after this event.
+                values |= {"photo": photo.read(), "photo_name": photo.name}
+            Profile.objects.update_or_create(user=user, defaults=values)
+            close_dialog("profile-dialog")
+            flash("Profile saved.", "success")
+
+
+class Assistant(TeamPart):
+    """Shows the user's newest answer. A job appends the words without a render."""
+
+    template = "teams/assistant.html"
+    errors: FormErrors = FormErrors()
+
+    @cached_property
+    def answer(self) -> Answer | None:
+        return Answer.objects.filter(team=self.team, user=self.user).last()
+
+    def get_topics(self) -> list[str]:
+        return [self.answer.topic] if self.answer else []
+
+    @event
+    def ask(self, form: FormData) -> None:
+        user = self.member()
+        if valid := self.errors.check(form, QuestionForm):
+            with transaction.atomic():
+                self.stop()
+                answer = Answer.objects.create(team_id=self.team, user=user, **valid.cleaned_data)
+                start_work(jobs.answer, id=answer.pk)
+
+    @event
+    def stop(self) -> None:
+        answers = Answer.objects.filter(team=self.team, user=self.member(), running=True)
+        answers.update(running=False)

@@ -36,3 +36,23 @@ class Report(models.Model):
     team = models.OneToOneField(Team, models.CASCADE, primary_key=True)
     job = models.BigIntegerField(null=True)  # the last job that was enqueued for it
     summary = models.TextField(default="")
+
+
+class Profile(models.Model):
+    user = models.OneToOneField(settings.AUTH_USER_MODEL, models.CASCADE, primary_key=True)
+    about = models.TextField(default="")
+    photo = models.BinaryField(null=True)
+    photo_name = models.TextField(default="")
+
+
+class Answer(models.Model):
+    team = models.ForeignKey(Team, models.CASCADE)
+    user = models.ForeignKey(settings.AUTH_USER_MODEL, models.CASCADE)
+    question = models.TextField()
+    text = models.TextField(default="")
+    running = models.BooleanField(default=True)
+
+    @property
+    def topic(self) -> str:
+        """Only parts that name this topic receive the streamed text."""
+        return f"lv:answer:{self.pk}"

@@ -1,24 +1,27 @@
 """These tests need no nodes: `Fake` replaces the client, and `LivePage` the browser."""
 
 from contextlib import ExitStack
+from tempfile import TemporaryDirectory
 from unittest.mock import patch
 from urllib.parse import urlsplit
 
 from django.contrib.auth.models import User
+from django.core.files.uploadedfile import SimpleUploadedFile
 from django.test import TestCase
 from waxwing_client.django import Refused, use
-from waxwing_client.django.testing import LivePage
+from waxwing_client.django.testing import LivePage, capture_pieces
 from waxwing_client.testing import Fake
 
 from .forms import SignupForm
 from .jobs import report, welcome
-from .models import Card, Report, Stage, Team
+from .models import Answer, Card, Profile, Report, Stage, Team
 
 
 class TeamTests(TestCase):
     def setUp(self) -> None:
         self.addCleanup((stack := ExitStack()).close)
         self.waxwing = stack.enter_context(use(Fake()))
+        stack.enter_context(self.settings(MEDIA_ROOT=stack.enter_context(TemporaryDirectory())))
         self.ann = User.objects.create_user("ann")
         self.client.force_login(self.ann)
         self.url = self.client.post("/", {"team": "Birds"}).url
@@ -74,8 +77,40 @@ class TeamTests(TestCase):
         self.assertNotIn("Write a title", self.form.change("recover", {"title": ""}))
         self.assertFalse(Card.objects.exists())
 
+    def test_profile_needs_password_and_real_photo(self) -> None:
+        page = LivePage.of(self.client.get(self.url), "Profile")
+        self.ann.set_password("kettles")
+        self.ann.save()
+        png = b"\x89PNG\r\n\x1a\n"
+        form = {"about": "<b>Hi", "photo": SimpleUploadedFile("me.png", png, "image/png")}
+        self.assertIn("Wrong password.", page.submit("save", form))
+        self.assertTrue(page.kept)
+        form["password"] = "kettles"
+        text = SimpleUploadedFile("me.png", b"text", "image/png")
+        self.assertRaises(Refused, page.submit, "save", form | {"photo": text})
+        self.assertRegex(page.submit("save", form), r"(?s)&lt;b&gt;Hi.*me\.png")
+        self.assertEqual(page.flashes, ["Profile saved."])
+        self.assertEqual(bytes(Profile.objects.get().photo), png)
+
+    def test_answer_streams_only_to_its_user(self) -> None:
+        page = LivePage.of(self.client.get(self.url), "Assistant")
+        with patch("time.sleep"), capture_pieces() as pieces:
+            page.submit("ask", {"question": "Why"})
+        [topic] = page.answer["topics"]
+        self.assertRegex(pieces.text(topic), r"^You asked: Why\. 1 2 .* 60$")
+        self.assertIn(f'<div id="answer">{pieces.text(topic)}<', page.render())
+        self.client.force_login(self.team.members.create(username="bob"))
+        self.assertEqual(LivePage.of(self.client.get(self.url), "Assistant").answer["topics"], [])
+
+    def test_stop_ends_the_answer(self) -> None:
+        page = LivePage.of(self.client.get(self.url), "Assistant")
+        with patch("time.sleep", lambda _: page.send("stop")), capture_pieces() as pieces:
+            page.submit("ask", {"question": "Why"})
+        self.assertEqual(pieces.text(Answer.objects.get().topic), "You asked: Why. 1 2 3 4 5")
+
     def test_board_shows_cards_and_people_as_text(self) -> None:
-        self.assertIn('value=""', self.form.submit("add", {"title": "<b>Seeds"}))
+        self.form.submit("add", {"title": "<b>Seeds"})
+        self.assertFalse(self.form.kept)
         [message] = self.waxwing.messages_of(self.team.namespace)
         self.assertIn(message.topic, self.board.answer["topics"])
         self.board.people = [{"key": "2", "info": {"name": "<i>bob"}}]
@@ -100,12 +135,16 @@ class TeamTests(TestCase):
 
     def test_former_member_is_removed_and_cannot_write(self) -> None:
         page = LivePage.of(self.client.get(self.url), "Report")
+        profile = LivePage.of(self.client.get(self.url), "Profile")
+        assistant = LivePage.of(self.client.get(self.url), "Assistant")
         self.client.post(f"{self.url}/leave")
         self.assertEqual(self.waxwing.removed(self.team.namespace), [(str(self.ann.pk), None)])
         self.assertRaises(Refused, self.form.submit, "add", {"title": "Late"})
         self.assertRaises(Refused, self.board.send, "move", card=1, stage=1)
         self.assertRaises(Refused, self.board.send, "delete", card=1)
         self.assertRaises(Refused, page.send, "build")
+        self.assertRaises(Refused, profile.submit, "save", {})
+        self.assertRaises(Refused, assistant.submit, "ask", {"question": "Why"})
 
     def test_logout_removes_the_user(self) -> None:
         self.client.post("/logout")
