@@ -20,6 +20,7 @@ import tempfile
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from http.client import HTTPSConnection
 from pathlib import Path
@@ -67,9 +68,20 @@ class Trial:
         if 1 + len(commands.splitlines()) + (self.target == "platform") > COMMANDS_MAX:
             raise Failed(f"the README needs more than {COMMANDS_MAX} commands")
         commands = commands.replace("example.com", DOMAIN).replace("--hosts server", "--hosts a")
+        self.type(commands)
+
+    def type(self, commands: str) -> None:
         url = self.database.url.replace("127.0.0.1", GATEWAY).replace("postgres@", "shop:word@")
         path = f"{self.machine.tools}:{os.environ['PATH']}"
         shell(commands, self.clone, PATH=path, PRODUCTION_DATABASE=url)
+
+    def repeat_job(self) -> None:
+        """Checks that a worker runs after a deployment."""
+        job = self.database.sql("""
+            SELECT waxwing.enqueue(queue, kind, payload, namespace => namespace)
+            FROM waxwing.jobs WHERE kind = 'welcome' LIMIT 1""")
+        status = f"SELECT status FROM waxwing.jobs WHERE id = {job}"
+        wait_until("the new worker runs a job", 30, lambda: self.database.sql(status) == "done")
 
     def is_healthy(self, domain: str, instance: str | None = None) -> bool:
         context = ssl.create_default_context(cafile=self.root)
@@ -122,6 +134,11 @@ def check_host(trial: Trial) -> None:
         wait_until("the backend answers through Caddy", 30, lambda: trial.is_healthy(DOMAIN))
         with trial.users(data):
             pass
+        on_host = partial(run, trial.machine.tools / "ssh", "-l", "root", "a")
+        old = on_host("cat /run/waxwing-worker.pid").strip()
+        trial.type("echo CHANGED=1 >>waxwing-deploy/backend.env; waxwing-deploy/apply.sh")
+        on_host(f"! test -e /proc/{old}/cwd")
+        trial.repeat_job()
 
 
 def check_platform(trial: Trial) -> None:
@@ -147,8 +164,14 @@ def check_platform(trial: Trial) -> None:
         services.append((prefix + DOMAIN, image, variables))
         sites.append(site(prefix + DOMAIN, health, [20 + number, 10 + number]))
 
+    command = re.findall(r"command\s+`(./serve worker)`", (pushed / "README.md").read_text())[0]
+
     def deploy(stack: ExitStack, first: int) -> None:
         for number, (domain, image, variables) in enumerate(services, first):
+            # Not last, because Chromium aborts its requests just after a network link appears.
+            if domain == DOMAIN:
+                worker = replace(image, commands=image.commands | {"CMD": command.split()})
+                stack.enter_context(instance(worker, variables, first + len(services)))
             stack.enter_context(instance(image, variables, number))
             is_routed = partial(trial.is_healthy, domain, address(number))
             wait_until(f"{domain} leads to the instance {number}", 60, is_routed, pause=0.2)
@@ -163,6 +186,7 @@ def check_platform(trial: Trial) -> None:
             old.close()
             step("online")
             step("write After")
+            trial.repeat_job()
 
 
 def check(program: Path, parent: Path, target: str) -> None:
