@@ -258,7 +258,7 @@ impl Dispatcher {
     ) -> Result<Answer, DatabaseError> {
         let (database, line, work) = (self.database()?.clone(), line.clone(), work.clone());
         let ((send, answered), (confirm, confirmed)) = (oneshot::channel(), oneshot::channel());
-        self.0.deps.supervisor.spawn_unlisted(Task::Database("workers"), async move {
+        self.0.deps.supervisor.spawn_unlisted(Task::HandlerCalls, async move {
             let answer = line.call(&database, &work, checks).await;
             let has_jobs = answer.as_ref().is_ok_and(|answer| answer.has_jobs);
             let _ = send.send(answer);
