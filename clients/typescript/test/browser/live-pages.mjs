@@ -1,4 +1,4 @@
-// Three nodes, a backend and Chromium, for the tests of live pages.
+// Nodes, a backend and Chromium, for the tests of live pages.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -10,9 +10,9 @@ import { startBalancer } from './pages.mjs';
 const FOLDER = fileURLToPath(new URL('.', import.meta.url));
 const PYTHON = process.env.PYTHON ?? 'python3';
 const COMMANDS = {
-  Express: (port) => [process.execPath, 'live-express.mjs', port],
-  Django: (port) => [
-    ...[PYTHON, '-B', '-m', 'django', 'runserver', '--noreload', '--settings=live_django'],
+  Express: (name, port) => [process.execPath, `${name}-express.mjs`, port],
+  Django: (name, port) => [
+    ...[PYTHON, '-B', '-m', 'django', 'runserver', '--noreload', `--settings=${name}_django`],
     `127.0.0.1:${port}`,
   ],
 };
@@ -23,7 +23,7 @@ const hasDjango = await imports.then(() => true, () => false);
 export const noDjango =
   !hasDjango && !process.env.CI && 'set PYTHON to a Python with django and waxwing-client';
 
-const applicationAt = (url) => `[[app]]
+const applicationAt = (url, history) => `[[app]]
 name = "shop"
 origins = ["${url}"]
 handler = "${url}/waxwing"
@@ -31,6 +31,8 @@ handler = "${url}/waxwing"
 [[app.rule]]
 pattern = "lv:*"
 join = "live"
+history = "${history}"
+history_events = ["*"]
 `;
 
 export class Site {
@@ -40,13 +42,19 @@ export class Site {
   #names = 0;
   log = '';
 
+  /** `backend` is the start of the names of the two backends' files. */
+  constructor({ backend = 'live', nodes = 3, history = '10000 1h 4MB' } = {}) {
+    this.options = { backend, nodes, history };
+  }
+
   async start() {
     this.port = await freePorts(1);
     this.url = `http://127.0.0.1:${this.port}`;
     this.balancer = await startBalancer(this.#targets);
     this.browser = await launch();
     const pages = `http://${this.balancer.address}`;
-    this.cluster = await startApp(applicationAt(this.url), { nodes: 3, pages });
+    const { nodes, history } = this.options;
+    this.cluster = await startApp(applicationAt(this.url, history), { nodes, pages });
     this.direct(this.cluster.web[0]);
   }
 
@@ -61,7 +69,7 @@ export class Site {
   }
 
   async startBackend(kind) {
-    const [program, ...args] = COMMANDS[kind](this.port);
+    const [program, ...args] = COMMANDS[kind](this.options.backend, this.port);
     const env = { ...process.env, WAXWING_APP: this.cluster.variable.trim() };
     this.#backend = spawn(program, args, { cwd: FOLDER, env, stdio: ['ignore', 'ignore', 'pipe'] });
     this.#backend.stderr.on('data', (data) => (this.log = `${this.log}${data}`.slice(-3000)));
