@@ -13,7 +13,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
-from database_run.checker import Records, check
+from database_run.checker import Records, batch_ends, check
 from database_run.faults import inject_faults, main, plant, say
 from database_run.jobs import JobSystem
 from database_run.load import FOLLOW_BATCH, NEW_BATCH, Load
@@ -126,8 +126,9 @@ def report_workers(system: JobSystem) -> None:
         raise Failed("the run had no batch, no poison job, or a worker without a job")
 
 
-def cancel_batch(system: JobSystem, load: Load) -> set[str]:
+def cancel_batch(system: JobSystem) -> set[str]:
     """Cancels the only job of a new batch, and then follows the batch. Returns the findings."""
+    [last] = system.sql("SELECT max(place) FROM steps")
     with system.db.transaction():
         batch = system.sql(NEW_BATCH, Json([]))[0]["id"]
         job = {"queue": "lists", "kind": "work", "payload": {"of": batch}, "after": "1h"}
@@ -141,7 +142,8 @@ def cancel_batch(system: JobSystem, load: Load) -> set[str]:
         wait_for_round()
         system.sql(statement, batch)
     wait_for_round()
-    return set(check(system.records(load.outcomes)))
+    steps = system.sql("SELECT * FROM steps WHERE place > %s ORDER BY place", last["max"])
+    return {kind for kind, _ in batch_ends(steps, unswept=[])}
 
 
 def find_singly(
@@ -208,7 +210,7 @@ def run(program: Path, folder: Path, seed: int, minutes: float, ports: int) -> N
             raise Failed(f"a promise is broken: {found}")
         if not minutes:
             find_singly(system, POISON_BUGS, lambda: poison(system, workers[-1:]))
-            find_singly(system, BATCH_BUGS, lambda: cancel_batch(system, load))
+            find_singly(system, BATCH_BUGS, lambda: cancel_batch(system))
             with load.writers():
                 for bugs in BUGS:
                     find_bugs(system, load, bugs)

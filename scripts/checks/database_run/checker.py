@@ -220,6 +220,10 @@ def attempts(records: Records) -> Findings:
 
 
 def batches(records: Records) -> Findings:
+    return batch_ends(records.steps, records.unswept)
+
+
+def batch_ends(steps: list[Row], unswept: list[Row]) -> Findings:
     """Each batch enqueues one job, after the end of all its jobs, and with their counts."""
     members: dict[int, list[int]] = defaultdict(list)
     statuses, ended = dict[int, str](), set[int]()
@@ -228,7 +232,7 @@ def batches(records: Records) -> Findings:
         seen = Counter(statuses[job] for job in members[batch])
         return {status: seen[status] for status in (*ENDED, "cancelled")}
 
-    for step in records.steps:
+    for step in steps:
         statuses[step["job"]] = step["status"]
         if step["old_status"] or not step["payload"]:
             continue
@@ -243,7 +247,7 @@ def batches(records: Records) -> Findings:
             elif given != {"id": batch, "total": total, **counts(batch)}:
                 yield "batch with wrong counts", (step, counts(batch))
             ended.add(batch)
-    for batch in members.keys() - ended - {row["batch"] for row in records.unswept}:
+    for batch in members.keys() - ended - {row["batch"] for row in unswept}:
         if sum(counts(batch).values()) == len(members[batch]):
             yield "batch without an end", batch
 

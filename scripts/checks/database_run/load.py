@@ -169,9 +169,13 @@ class Load:
             self.outcomes.committed.update(tokens)
 
     def write_batch(self, db: Connection, dice: random.Random, _writer: int) -> None:
-        """A batch for workers and a handler. Each 20th has a poison job, and some lose a job."""
+        """A batch for workers and a handler. Each 30th has a poison job, and some lose a job."""
+        # A backlog would only make the run longer.
+        waiting = "SELECT 1 FROM waxwing.jobs WHERE queue = 'worked' AND status = 'ready' OFFSET 7"
+        if db.execute(waiting).fetchone():
+            return
         plans = dice.choices(["done", "error", "failed"], [6, 1, 1], k=5)
-        if self.batches % 20 == 1:
+        if self.batches % 30 == 1:
             plans[1] = "poison"
         tokens = [f"t{next(self.numbers)}" for _ in plans]
         commits = dice.random() < 0.8

@@ -176,11 +176,15 @@ class System:
         """Ends the tickets of running jobs, as 15 seconds without a dispatcher do."""
         self.skip_wait("running")
 
-    def skip_wait(self, status: str) -> None:
+    def skip_wait(self, status: str, queues: str = "%") -> None:
+        """`queues` is a pattern for LIKE. The suspect of a crash stays one."""
         self.sql(
-            "UPDATE waxwing.jobs SET due = now() WHERE id IN (SELECT id FROM waxwing.jobs"
-            " WHERE status = %s AND due > now() FOR UPDATE SKIP LOCKED)",
+            "WITH moved AS (UPDATE waxwing.jobs SET due = now() WHERE id IN ("
+            " SELECT id FROM waxwing.jobs WHERE status = %s AND queue LIKE %s AND due > now()"
+            " FOR UPDATE SKIP LOCKED) RETURNING id)"
+            " UPDATE waxwing.suspects SET retry_at = now() WHERE job_id IN (TABLE moved)",
             status,
+            queues,
         )
 
     @contextmanager

@@ -99,10 +99,11 @@ def poison(system: System, workers: list[Worker]) -> set[str]:
 
 
 def skip_wait(system: System, queue: str, status: str) -> None:
-    """Moves the jobs of a queue out of this status. A suspect stays one."""
-    statement = (
-        "WITH moved AS (UPDATE waxwing.jobs SET due = now() WHERE queue = %s AND status = %s"
-        " RETURNING id), kept AS (UPDATE waxwing.suspects SET retry_at = now()"
-        " WHERE job_id IN (TABLE moved)) TABLE moved"
-    )
-    wait_until(f"no job is {status}", PATIENCE, lambda: not system.sql(statement, queue, status))
+    """Moves the jobs of a queue out of this status."""
+
+    def have_moved() -> bool:
+        system.skip_wait(status, queue)
+        left = "SELECT 1 FROM waxwing.jobs WHERE queue = %s AND status = %s"
+        return not system.sql(left, queue, status)
+
+    wait_until(f"no job is {status}", PATIENCE, have_moved)
