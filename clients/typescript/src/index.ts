@@ -20,11 +20,15 @@ export type { JobAnswer, JobCall, JobEffect, JobOptions, RunJob, SendEffect } fr
 export type { RunningJob, StoredJob } from './jobs.js';
 export { html, rawHtml } from './live/html.js';
 export type { Html } from './live/html.js';
-export { live, liveHandler, liveScript } from './live/live.js';
+export { live, liveHandler, liveScript, uploadHandler } from './live/live.js';
 export type { LiveHandler, LivePart } from './live/live.js';
 export type { LiveAnswer, LiveContext, LiveDefinition, LiveEvent } from './live/model.js';
 export type { LiveFields, LiveOptions, LivePerson, LiveRender, LiveUser } from './live/model.js';
+export type { LiveFile, UploadLimits, UploadStorage } from './live/model.js';
+export { capturePieces, output, putRow, removeRow, startWork } from './live/pieces.js';
+export type { CapturedPieces, Output, PieceOptions } from './live/pieces.js';
 export type { TestPage } from './live/testing.js';
+export { cleanUploads, configureUploads, diskStorage } from './live/uploads.js';
 export { Message } from './model.js';
 export type { Data, Gap, Json, Person, PersonEvent, Presence, Published } from './model.js';
 export type { Client, JoinOptions, PublishOptions, SubscribeOptions } from './node/client.js';

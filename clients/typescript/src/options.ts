@@ -26,7 +26,7 @@ declare const console: { warn(text: string): void };
 const WARNINGS_MAX = 100;
 const warnings = new Set<string>();
 
-function warnOnce(text: string): void {
+export function warnOnce(text: string): void {
   if (warnings.has(text) || warnings.size >= WARNINGS_MAX) return;
   warnings.add(text);
   console.warn(`waxwing: ${text}`);

@@ -3,6 +3,7 @@
 import { ed25519 } from '@noble/curves/ed25519';
 import { hmac } from '@noble/hashes/hmac';
 import { sha256 } from '@noble/hashes/sha2';
+import { randomBytes } from '@noble/hashes/utils';
 import { WaxwingError } from './errors.js';
 import type { Runtime } from './runtime.js';
 
@@ -54,6 +55,7 @@ export const runtime: Runtime = {
   },
   // The platforms encode other characters in different ways.
   toHeader: (text) => (/^[ -~]*$/.test(text) ? text : undefined),
+  randomBytes,
   hmacSha256: (key, ...parts) => parts.reduce((mac, part) => mac.update(part), hmac.create(sha256, key)).digest(),
   signEd25519(pem, data) {
     const key = readEd25519Key(pem);
@@ -64,6 +66,10 @@ export const runtime: Runtime = {
     const text = "an edge function can't check the authority of WAXWING_APP";
     const hint = 'use the runtime Node.js, or a public address: waxwing app env --http https://HOST';
     return Promise.reject(new WaxwingError('invalid', text, hint));
+  },
+  loadDisk() {
+    const hint = 'pass a storage to configureUploads';
+    return Promise.reject(new WaxwingError('invalid', 'an edge function has no files', hint));
   },
   loadWorker: () => Promise.reject(new WaxwingError('invalid', 'work() needs Node.js', 'use handler(routes)')),
   loadClient() {

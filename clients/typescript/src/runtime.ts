@@ -1,9 +1,10 @@
 // What the package uses of Node.js. In the build for edge functions, `runtime.edge.ts` replaces this
 // file. No other file outside `node/` may import a module of Node.js, or use `Buffer` or `process`.
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { createHmac, createPrivateKey, sign } from 'node:crypto';
+import { createHmac, createPrivateKey, randomBytes, sign } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Client } from './node/client.js';
+import type * as Disk from './node/disk.js';
 import { pinnedFetch } from './node/pinned.js';
 import type { Worker } from './node/worker.js';
 
@@ -15,6 +16,7 @@ export interface Runtime {
   toBase64(bytes: Uint8Array): string;
   /** The value with which `fetch` sends a text as UTF-8. `undefined` if there is none. */
   toHeader(text: string): string | undefined;
+  randomBytes(length: number): Uint8Array;
   hmacSha256(key: Uint8Array, ...parts: Uint8Array[]): Uint8Array;
   /** `undefined` if the key is of another kind. Throws if the key can't be read. */
   signEd25519(pem: string, data: Uint8Array): Uint8Array | undefined;
@@ -22,6 +24,7 @@ export interface Runtime {
   canPin: boolean;
   pinnedFetch: typeof pinnedFetch;
   loadClient(): Promise<typeof Client>;
+  loadDisk(): Promise<typeof Disk>;
   loadWorker(): Promise<typeof Worker>;
   /** A value that follows asynchronous calls. Edge functions have none. */
   createStorage?<Value>(): {
@@ -36,6 +39,7 @@ export const runtime: Runtime = {
   fromBase64: (text) => Buffer.from(text, 'base64'),
   toBase64: (bytes) => Buffer.from(bytes).toString('base64'),
   toHeader: (text) => Buffer.from(text).toString('latin1'),
+  randomBytes,
   hmacSha256: (key, ...parts) => parts.reduce((hmac, part) => hmac.update(part), createHmac('sha256', key)).digest(),
   signEd25519(pem, data) {
     const key = createPrivateKey(pem);
@@ -46,5 +50,6 @@ export const runtime: Runtime = {
   pinnedFetch,
   // Loaded late, because functions that only use HTTP start faster without gRPC.
   loadClient: async () => (await import('./node/client.js')).Client,
+  loadDisk: () => import('./node/disk.js'),
   loadWorker: async () => (await import('./node/worker.js')).Worker,
 };

@@ -143,7 +143,7 @@ async function answerList(rows: Row[], answer: (row: Row) => Promise<string>): P
 }
 
 /** Takes the same time wherever the texts differ. */
-function isEqual(given: string, expected: string): boolean {
+export function isEqual(given: string, expected: string): boolean {
   let difference = given.length ^ expected.length;
   for (let at = 0; at < expected.length; at += 1) difference |= given.charCodeAt(at) ^ expected.charCodeAt(at);
   return difference === 0;

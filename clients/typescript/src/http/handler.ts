@@ -49,7 +49,7 @@ export function expressHandler<Received = Call>(
   const { readKey, decideUntil } = readArguments(args);
   const key = readKey();
   const handle = async (request: IncomingMessage, response: ServerResponse) => {
-    const body = await readBody(request);
+    const body = await collect(bodyOf(request));
     const header = (name: string) => String(request.headers[name] ?? '');
     const decide = decideUntil((close) => response.once('close', close));
     const { status, json } = body ? await respond(key, header, body, decide) : TOO_LONG;
@@ -101,23 +101,25 @@ function withAttempts(decide: Decide, onClose: OnClose, app?: string): Decide {
   };
 }
 
-async function readBody(request: IncomingMessage & { body?: unknown }): Promise<Uint8Array | undefined> {
-  if (request.body instanceof Uint8Array) return request.body;
+type Chunks = AsyncIterable<Uint8Array> | Uint8Array[];
+
+export function bodyOf(request: IncomingMessage & { body?: unknown }): Chunks {
+  if (request.body instanceof Uint8Array) return [request.body];
   if (request.readableEnded) {
     throw new WaxwingError('invalid', 'the body has been parsed', 'put the handler before express.json()');
   }
-  return collect(request.iterator({ destroyOnReturn: false }));
+  return request.iterator({ destroyOnReturn: false });
 }
 
 /** Not all runtimes can iterate over a stream. */
-async function* chunksOf({ body }: Request): AsyncIterable<Uint8Array> {
+export async function* chunksOf({ body }: Request): AsyncIterable<Uint8Array> {
   if (!body) return;
   const reader = body.getReader();
   for (let read = await reader.read(); !read.done; read = await reader.read()) yield read.value as Uint8Array;
 }
 
 /** Returns all bytes, or `undefined` as soon as there are too many. */
-async function collect(source: AsyncIterable<Uint8Array>): Promise<Uint8Array | undefined> {
+async function collect(source: Chunks): Promise<Uint8Array | undefined> {
   const chunks: Uint8Array[] = [];
   let length = 0;
   for await (const chunk of source) {

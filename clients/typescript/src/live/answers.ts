@@ -4,17 +4,53 @@ import { WaxwingError } from '../errors.js';
 import { refuse, type Effect } from '../http/calls.js';
 import { toJson, wellFormed } from '../input.js';
 import type { Json } from '../model.js';
+import { checkOptions } from '../options.js';
 import { isHtml } from './html.js';
 import type { LiveAnswer, LiveCall, LiveContext, LiveDefinition, LiveFields } from './model.js';
+import type { LiveEvent } from './model.js';
+import { limitsOf, takeFiles, type Uploads } from './uploads.js';
 
 export type Values = Record<string, Json>;
 export type Definition = LiveDefinition<Values, Values>;
 type Context = LiveContext<Values, Values>;
+type Sent = Pick<LiveEvent<Values, Values>, 'form' | 'files' | 'csrfToken'>;
 
 const TOPICS_MAX = 32;
+const KEEP = 'waxwing:keep';
+/** The script replaces this value when it posts a form, so no node receives the token. */
+export const CSRF_PLACEHOLDER = 'waxwing-csrf';
+
+/** Checks the uploads of a call, answers it, and deletes the files that the page no longer needs. */
+export async function answerCall(
+  part: Definition,
+  call: LiveCall,
+  { uploads, csrfToken = CSRF_PLACEHOLDER }: { uploads?: () => Uploads; csrfToken?: string },
+): Promise<LiveAnswer> {
+  const form = toParams(call.form ?? '');
+  if (call.type !== 'live_event') return runAndRender(part, call, { form, files: {}, csrfToken });
+  const taken = await takeFiles(call, form, limitsOf(call.name, part.uploads), uploads);
+  if ('refusal' in taken) return taken.refusal;
+  const answer = await runAndRender(part, call, { form, files: taken.files, csrfToken });
+  if (answer.status === 'error' || isKept(answer)) return answer;
+  // The event has succeeded, so the user must not repeat it.
+  const log = (error: unknown) => console.error("waxwing: can't delete an upload:", error);
+  await Promise.all(taken.keys.map((key) => uploads!().storage.delete(key).catch(log)));
+  return answer;
+}
+
+/** The payloads of the effects `push` with this event. */
+export function pushesOf({ effects = [] }: LiveAnswer, event: string): unknown[] {
+  return effects.flatMap((it) => (it.type === 'push' && it.event === event ? [it.payload] : []));
+}
+
+export const isKept = (answer: LiveAnswer) => pushesOf(answer, KEEP).length > 0;
+
+function keep(answer: LiveAnswer): void {
+  if (!isKept(answer)) (answer.effects ??= []).push({ type: 'push', event: KEEP, payload: {} });
+}
 
 /** Runs the event or `url` of a call, and renders the result. */
-export async function answerCall(part: Definition, call: LiveCall): Promise<LiveAnswer> {
+async function runAndRender(part: Definition, call: LiveCall, sent: Sent): Promise<LiveAnswer> {
   const { name, namespace, user, info, people = [], people_count: peopleCount = 0 } = call;
   const state = completeState(part, call.state ?? {});
   // Each function gets its own args, so an event can't leave a user in them for `render`.
@@ -23,9 +59,11 @@ export async function answerCall(part: Definition, call: LiveCall): Promise<Live
   };
   const answer: LiveAnswer = {};
   const context = { ...contextOf(state), user, info };
+  let maySkip = false;
 
   if (call.type === 'live_event') {
-    const refusal = await runEvent(part, call, context, answer);
+    const skipRender = () => void (maySkip = call.may_skip_render === true);
+    const refusal = await runEvent(part, call, { ...context, ...sent, skipRender }, answer);
     if (refusal) return refusal;
     if (answer.redirect !== undefined) return answer;
   }
@@ -37,9 +75,22 @@ export async function answerCall(part: Definition, call: LiveCall): Promise<Live
   checkState(name, part, state);
   const next = completeState(part, state);
   if (call.type !== 'live_render' && toJson(next) !== toJson(call.state ?? {})) answer.state = next;
+  if (maySkip && !answer.state && answer.url === undefined) return { ...answer, render: false };
 
   const view = { ...contextOf(copy(next)), ...(part.shared ? {} : { user, info }) };
-  const rendered = await part.render({ ...view, redirect: (to) => redirect(answer, to) });
+  const forRender = {
+    ...view,
+    csrfToken: sent.csrfToken,
+    redirect: (to: string) => redirect(answer, to),
+    get form() {
+      if (call.target === undefined && !isKept(answer)) return new URLSearchParams();
+      // The next render will not have these values, so the page must keep them.
+      keep(answer);
+      return sent.form;
+    },
+  };
+  // A render that copies its context for a template engine has not read the form.
+  const rendered = await part.render(Object.defineProperty(forRender, 'form', { enumerable: false }));
   if (isRefusal(rendered)) return refusalOf(rendered);
   if (answer.redirect !== undefined) return answer;
   if (typeof rendered !== 'string' && !isHtml(rendered)) {
@@ -55,16 +106,24 @@ export async function answerCall(part: Definition, call: LiveCall): Promise<Live
 }
 
 /** Adds what the event does to `answer`, or returns a refusal. */
-async function runEvent(part: Definition, call: LiveCall, context: Context, answer: LiveAnswer) {
+async function runEvent(
+  part: Definition,
+  call: LiveCall,
+  context: Context & Sent & { skipRender: () => void },
+  answer: LiveAnswer,
+) {
   const run = Object.entries(part.events ?? {}).find(([name]) => name === call.event)?.[1];
   if (!run) return refuse('unknown_event', `the part '${call.name}' does not list this event`);
   const add = (effect: Effect) => void (answer.effects ??= []).push(effect);
-  const { payload = {}, form = '', unused = [], target } = call;
+  const push = (event: string, payload: Json = {}) => add({ type: 'push', event, payload });
+  const { payload = {}, unused = [], target } = call;
+  const touched = new Set(context.form.keys());
+  for (const name of unused) touched.delete(name);
   const before = toJson(context.state);
   const result = await run({
     ...context,
     payload: isObject(payload) ? payload : { value: payload },
-    form: toParams(form),
+    used: call.used ?? [...touched],
     unused,
     target,
     publish: (topic, event = 'changed', payload = {}) => {
@@ -73,18 +132,41 @@ async function runEvent(part: Definition, call: LiveCall, context: Context, answ
       }
       add({ type: 'publish', topic: checkTopic(call.name, topic), event, payload });
     },
-    push: (event, payload = {}) => add({ type: 'push', event, payload }),
+    push,
+    keepForm: () => keep(answer),
+    resetForm: (id) => push('waxwing:reset', { form: id === undefined ? null : textFor('resetForm', id) }),
+    closeDialog: (id) => push('waxwing:close', { id: textFor('closeDialog', id) }),
+    flash: (text, kind = 'info') => {
+      push('waxwing:flash', { text: textFor('flash', text), kind: textFor('the kind of a flash', kind) });
+    },
+    uploadError: (field, text) => {
+      if (!Object.hasOwn(context.files, field)) {
+        const hint = 'name a field of `uploads`';
+        throw new WaxwingError('invalid', `the part '${call.name}' has no upload '${field}'`, hint);
+      }
+      push('waxwing:upload_error', { field, reason: 'refused', message: textFor('uploadError', text) });
+      keep(answer);
+    },
     reply: (response) => {
       if (!isObject(response)) throw new WaxwingError('invalid', 'reply needs an object');
       answer.response = response;
     },
-    patch: (query) => void (answer.url = `?${toParams(query).toString()}`.replace(/^\?$/, '')),
+    patch: (query, options = {}) => {
+      answer.url = `?${toParams(query).toString()}`.replace(/^\?$/, '');
+      if (checkOptions('patch(query, options)', options, ['replace'])?.replace) answer.replace = true;
+      else delete answer.replace;
+    },
     redirect: (to) => redirect(answer, to),
   });
   if (isRefusal(result)) return refusalOf(result);
   if (!returnsState(result, context.state, before)) return undefined;
   const text = `the event '${call.event}' of the part '${call.name}' has returned a new state`;
   throw new WaxwingError('invalid', text, 'change `state` in place, and return nothing');
+}
+
+function textFor(use: string, text: unknown): string {
+  if (typeof text === 'string') return wellFormed(text);
+  throw new WaxwingError('invalid', `${use} needs a text`, 'pass a plain string');
 }
 
 /** Whether an event has returned a new state instead of changing `state`, which was `before`. */

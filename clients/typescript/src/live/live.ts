@@ -1,23 +1,26 @@
-// Parts of live pages: their first HTML with its token, and the handler that nodes call.
+// Parts of live pages: their first HTML with its token, and the routes for nodes and uploads.
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { findApp, SET_APP, toBase64Url, type App, type AppOptions } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { matches } from '../glob.js';
 import { refuse, type Decide } from '../http/calls.js';
-import { expressHandler, handler } from '../http/handler.js';
+import { bodyOf, chunksOf, expressHandler, handler } from '../http/handler.js';
 import { Routes } from '../http/routes.js';
 import { token, TokenTooLongError } from '../http/token.js';
-import { checkNames, TOKEN_LENGTH_MAX, toJson } from '../input.js';
-import { encode, type Json } from '../model.js';
-import { checkOptions } from '../options.js';
+import { checkNames, TOKEN_LENGTH_MAX, toJson, wellFormed } from '../input.js';
+import { encode } from '../model.js';
+import { checkOptions, warnOnce } from '../options.js';
 import { runtime } from '../runtime.js';
 import type { StateCall } from '../state.js';
 import type { Stateful } from '../stateful/stateful.js';
 import { accepted, answerCall, checkState, checkTopic, completeState } from './answers.js';
-import { copy, isObject, type Definition, type Values } from './answers.js';
+import { copy, CSRF_PLACEHOLDER, isObject, type Definition, type Values } from './answers.js';
 import { html, rawHtml, type Html } from './html.js';
+import { guardForms } from './markup.js';
 import type { LiveCall, LiveDefinition, LiveOptions, LiveUser } from './model.js';
 import { TestPage } from './testing.js';
+import { receiveUpload } from './upload-route.js';
+import { limitsOf, sortKeys, ticketOf, uploadSettings, type Uploads } from './uploads.js';
 
 /**
  * A part of a live page. `await part(user, args, options)` returns its first `Html`, with a token
@@ -41,8 +44,13 @@ type AnyPart = Pick<LivePart<never, never>, 'definition'>;
 type AnyStateful = Pick<Stateful<never>, 'pattern' | 'answer'>;
 type Next = (error: unknown) => void;
 
-const MEMBERS = ['state', 'events', 'url', 'render', 'title', 'topics', 'track', 'shared'];
-const OPTIONS = ['namespace', 'info', 'state', 'query', 'expires', 'app'] as const;
+const MEMBERS = [
+  'state', 'events', 'url', 'render', 'title', 'topics', 'track', 'shared', 'element', 'uploads',
+];
+const OPTIONS = ['namespace', 'info', 'state', 'query', 'expires', 'csrfToken', 'app'] as const;
+/** Elements that can't contain the HTML of a part. */
+const NO_ROOT =
+  /^(area|base|br|col|embed|hr|img|input|link|meta|source|track|wbr|script|style|template|textarea|form)$/;
 
 /**
  * Defines a part of a live page. Pass it to `liveHandler`, and call it in a view.
@@ -58,20 +66,31 @@ export function live<State extends object, Args extends object = Record<string, 
   options: LiveDefinition<State, Args>,
 ): LivePart<State, Args> {
   const definition = checkDefinition(name, options as unknown as Definition);
+  const fields = limitsOf(name, definition.uploads);
   const part = async (user?: LiveUser, args?: Args, options: LiveOptions<State> = {}) => {
     const app = requireApp(options);
     const { call, answer } = await begin(name, definition, user, args, options);
     const hash = runtime.hmacSha256(encode(name), encode(toJson(sortKeys(call.args))));
     const id = `${name}-${toBase64Url(hash).slice(0, 16)}`;
-    const { track, shared, url } = definition;
+    const { track, shared, url, uploads, element = 'div' } = definition;
     const tracked = typeof track === 'function' ? track(copy(call.args)) : track;
     const topic = track === undefined ? undefined : checkTopic(name, tracked);
     const claim = { name, args: call.args, state: call.state, topics: answer.topics, track: topic };
     const signed = sign(app, id, call, copy({ ...claim, shared }), options.expires);
-    const content = rawHtml(answer.html ?? '');
-    // Only the main part follows the address.
-    const main = url && ' data-phx-main';
-    return html`<div id="${id}" data-phx-session="${signed}"${main}>${content}</div>`;
+    const content = guardForms(answer.html ?? '');
+    const { csrfToken } = options;
+    if (!csrfToken && content.includes(CSRF_PLACEHOLDER)) {
+      warnOnce(`the part '${name}' renders csrfToken; write part(user, args, { csrfToken })`);
+    }
+    const ticket = uploads && ticketOf(app.tokenSecret, call, fields, options.expires);
+    const attributes = [
+      // Parts with this attribute follow the address.
+      url && ' data-phx-main',
+      csrfToken && html` data-waxwing-csrf="${csrfToken}"`,
+      ticket && html` data-waxwing-uploads="${toJson({ url: uploadSettings().url, ticket, fields })}"`,
+    ];
+    const start = html`<${element} id="${id}" data-phx-session="${signed}"${attributes}>`;
+    return html`${start}${rawHtml(content)}</${element}>`;
   };
   const test = async (user?: LiveUser, args?: Args, options: LiveOptions<State> = {}) => {
     const { call, answer } = await begin(name, definition, user, args, options);
@@ -80,11 +99,15 @@ export function live<State extends object, Args extends object = Record<string, 
   return Object.assign(Object.defineProperty(part, 'name', { value: name }), { test, definition });
 }
 
-/** Returns the tag that loads the script of live pages from the nodes. Put it into your layout. */
-export function liveScript(options: AppOptions = {}): Html {
+/**
+ * Returns the tag that loads the script of live pages from the nodes. Put it into your layout, with
+ * the `nonce` of your content security policy if you have one.
+ */
+export function liveScript(options: AppOptions & { nonce?: string } = {}): Html {
   // An application may pass the options of its parts.
-  checkOptions<LiveOptions<object>>('liveScript(options)', options, OPTIONS);
-  return html`<script defer src="${requireApp(options).pages[0]}/v1/live.js"></script>`;
+  checkOptions<LiveOptions<object> & typeof options>('liveScript(options)', options, ['nonce', ...OPTIONS]);
+  const nonce = options.nonce && html` nonce="${options.nonce}"`;
+  return html`<script defer src="${requireApp(options).pages[0]}/v1/live.js"${nonce}></script>`;
 }
 
 /**
@@ -130,20 +153,66 @@ export function liveHandler(
     }
     const liveCall = call as unknown as LiveCall;
     const definition = definitions.get(liveCall.name);
-    if (definition) return answerCall(definition, liveCall);
-    return refuse('unknown_part', `pass the part '${liveCall.name}' to liveHandler`);
+    if (!definition) return refuse('unknown_part', `pass the part '${liveCall.name}' to liveHandler`);
+    const answer = answerCall(definition, liveCall, { uploads: () => uploadsOf(options) });
+    const isShown = liveCall.type === 'live_event' && runtime.variable('NODE_ENV') === 'development';
+    return isShown ? answer.catch(showException) : answer;
   };
   // The secret is read at the first request, because a build of Next.js imports routes without it.
+  return routeOf(
+    (request) => handler(decide, options)(request),
+    (...args) => expressHandler(decide, options)(...args),
+  );
+}
+
+function showException(error: unknown) {
+  console.error('waxwing: the handler has failed:', error);
+  return refuse('exception', wellFormed(String(error).slice(0, 500)));
+}
+
+/**
+ * Returns the route to which pages post files. The part's ticket authorizes a request, so put the
+ * route before body parsers, the login and the check of CSRF tokens.
+ *
+ *     app.post('/waxwing/upload', uploadHandler());
+ */
+export function uploadHandler(options: AppOptions = {}): LiveHandler {
+  checkOptions('uploadHandler(options)', options, ['app']);
+  const headers = { 'content-type': 'application/json' };
+  const queryOf = (url = '') => new URLSearchParams(url.replace(/^[^?]*/, ''));
+  return routeOf(
+    async (request) => {
+      const header = (name: string) => request.headers.get(name) ?? '';
+      const result = await receiveUpload(uploadsOf(options), queryOf(request.url), header, chunksOf(request));
+      return new Response(toJson(result.body), { status: result.status, headers });
+    },
+    (request, response, next) => {
+      const header = (name: string) => String(request.headers[name] ?? '');
+      receiveUpload(uploadsOf(options), queryOf(request.url), header, bodyOf(request))
+        // A browser reads a refusal only after it has sent the complete file.
+        .finally(() => request.resume())
+        .then(({ status, body }) => response.writeHead(status, headers).end(toJson(body)))
+        .catch(next);
+    },
+  );
+}
+
+function uploadsOf(options: AppOptions): Uploads {
+  return { secret: requireApp(options).tokenSecret, storage: uploadSettings().storage };
+}
+
+function routeOf(
+  forFetch: (request: Request) => Promise<Response>,
+  forNode: (request: IncomingMessage, response: ServerResponse, next: Next) => void,
+): LiveHandler {
   const route = (request: IncomingMessage | Request, response?: ServerResponse, next?: Next) => {
-    if (typeof response?.writeHead !== 'function') {
-      return handler(decide, options)(request as Request);
-    }
+    if (typeof response?.writeHead !== 'function') return forFetch(request as Request);
     next ??= (error) => {
       console.error('waxwing: the handler has failed:', error);
       response.writeHead(500).end();
     };
     try {
-      expressHandler(decide, options)(request as IncomingMessage, response, next);
+      forNode(request as IncomingMessage, response, next);
     } catch (error) {
       next(error);
     }
@@ -159,12 +228,16 @@ function checkDefinition(name: string, definition: Definition): Definition {
     fail('has an invalid name', 'use 1 to 64 of A-Z, a-z, 0-9, _ and -');
   }
   if (typeof definition?.render !== 'function') fail('has no render', 'add render: () => html`…`');
-  const { state = {}, events = {}, shared = false } = definition;
+  const { state = {}, events = {}, shared = false, element = 'div', uploads = {} } = definition;
   for (const member of Object.keys(definition)) {
     if (MEMBERS.includes(member)) continue;
     fail(`has the unknown member '${member}'`, `use ${MEMBERS.join(', ')}`);
   }
   if (typeof shared !== 'boolean') fail('has an invalid `shared`', 'write true or false');
+  if (typeof element !== 'string' || !/^[a-z][a-z\d-]*$/.test(element) || NO_ROOT.test(element)) {
+    fail('has an invalid `element`', "name one that contains other elements, such as 'tr', but no form");
+  }
+  if (!isObject(uploads)) fail('has invalid `uploads`', 'write uploads: { receipt: {} }');
   if (!isObject(state)) fail('has no object as its state', 'write state: { count: 0 }');
   checkState(name, definition, state);
   for (const [member, value] of Object.entries(state)) {
@@ -195,13 +268,19 @@ async function begin(
   }
   checkNames(sub ?? '');
   if (!isObject(args)) fail('needs an object as its args', 'write part(user, { team: 7 })');
+  for (const arg of Object.keys(args).filter((it) => /csrf/i.test(it))) {
+    warnOnce(`the page reloads when the arg '${arg}' of the part '${name}' changes; use the option csrfToken`);
+  }
   if (definition.url && query === undefined) {
     fail('has `url`, and needs the query', 'write part(user, args, { query: req.query })');
   }
   checkState(name, definition, state);
   const first = { name, namespace, user: sub, info, args, state: completeState(definition, state) };
   const call = copy<FirstCall>(first);
-  const answer = accepted(name, await answerCall(definition, { ...call, type: 'live_url', query }));
+  // With the real token, a form works before the script has loaded.
+  const csrfToken = definition.shared ? undefined : options.csrfToken;
+  const result = await answerCall(definition, { ...call, type: 'live_url', query }, { csrfToken });
+  const answer = accepted(name, result);
   return { call: { ...call, state: answer.state ?? call.state }, answer };
 }
 
@@ -224,11 +303,4 @@ function requireApp({ app }: AppOptions): App {
   const found = findApp(app);
   if (found) return found;
   throw new WaxwingError('invalid', 'live pages need WAXWING_APP, which is not set', SET_APP);
-}
-
-function sortKeys(value: Json): Json {
-  if (Array.isArray(value)) return value.map(sortKeys);
-  if (!isObject(value)) return value;
-  const names = Object.keys(value).sort();
-  return Object.fromEntries(names.map((name) => [name, sortKeys(value[name]!)]));
 }

@@ -36,6 +36,41 @@ export interface LiveContext<State, Args> {
 export interface LiveRender<State, Args> extends LiveContext<State, Args> {
   /** Makes the browser load an address. The first HTML is then empty. */
   redirect: (to: string) => void;
+  /** The fields of a change, or of a submit with `keepForm()`. It is empty for other renders. */
+  readonly form: URLSearchParams;
+  /** The value for a hidden input. When the page posts the form, it sends the option `csrfToken`. */
+  csrfToken: string;
+}
+
+/** The limits of one file input. */
+export interface UploadLimits {
+  /** Bytes of each file. Default: 10,000,000. */
+  maxSize?: number;
+  /** From 1 to 100. Default: 1. */
+  maxFiles?: number;
+  /** Such as `application/pdf`. `image/*` means PNG, JPEG, GIF and WebP. Default: any type. */
+  types?: readonly string[];
+}
+
+/** An uploaded file. Copy its bytes in the event, because a successful submit deletes it. */
+export interface LiveFile {
+  name: string;
+  /** The browser's claim. The route checks the first bytes of PNG, JPEG, GIF, WebP and PDF. */
+  type: string;
+  size: number;
+  bytes(): Promise<Uint8Array>;
+}
+
+/** Keeps files between their upload and their event. */
+export interface UploadStorage {
+  /** Stores all chunks. It must fail if reading them fails. */
+  put(key: string, chunks: AsyncIterable<Uint8Array>): Promise<unknown>;
+  /** Returns the bytes of a file. */
+  get(key: string): Promise<Uint8Array>;
+  /** Deletes a file if it exists. */
+  delete(key: string): Promise<unknown>;
+  /** Returns all keys that begin with the prefix, which ends with `/`. */
+  list(prefix: string): Promise<string[]>;
 }
 
 /** What the function of an event receives. The page can send any values, so check them. */
@@ -46,6 +81,10 @@ export interface LiveEvent<State, Args> extends LiveRender<State, Args> {
   form: URLSearchParams;
   /** The names of the fields that the user has not touched. */
   unused: string[];
+  /** The names of the fields that the user has touched, including boxes that are not checked. */
+  used: string[];
+  /** A list for each field in `uploads`. Only a submit has files. */
+  files: Record<string, LiveFile[]>;
   /** The name of the field that has changed. A submit has none. */
   target?: string;
   /** `publish(topic)` renders all parts of the tenant again that have this topic. */
@@ -54,8 +93,23 @@ export interface LiveEvent<State, Args> extends LiveRender<State, Args> {
   push: (event: string, payload?: Json) => void;
   /** `reply(object)` answers the hook that has sent the event. */
   reply: (response: Record<string, Json>) => void;
-  /** `patch(query)` replaces the query of the page's address, and calls `url` with it. */
-  patch: (query: LiveFields) => void;
+  /**
+   * `patch(query)` replaces the query of the page's address, and calls `url` with it.
+   * `patch(query, { replace: true })` adds no entry to the browser's history.
+   */
+  patch: (query: LiveFields, options?: { replace?: boolean }) => void;
+  /** `keepForm()` keeps what the user has typed and uploaded. Call it when you check or reject a form. */
+  keepForm: () => void;
+  /** `resetForm(id)` shows a form's rendered values. Default: the event's form, or else all forms. */
+  resetForm: (id?: string) => void;
+  /** `closeDialog(id)` closes a `dialog` or `details`. */
+  closeDialog: (id: string) => void;
+  /** `flash(text, kind)` shows a notice once, also after a redirect. The default kind is `info`. */
+  flash: (text: string, kind?: 'info' | 'success' | 'error') => void;
+  /** `uploadError(field, text)` shows an error beside a file input, and keeps the form. */
+  uploadError: (field: string, text: string) => void;
+  /** `skipRender()` keeps the HTML, as after `putRow`. A new state or address still causes a render. */
+  skipRender: () => void;
 }
 
 /** The definition of a part. `render`, `url` and events can return `refuse(reason)`. */
@@ -76,6 +130,10 @@ export interface LiveDefinition<State, Args> {
   track?: string | ((args: Args) => string);
   /** Renders without a user, and once for all viewers with equal args and state. */
   shared?: boolean;
+  /** The element around the rendered HTML, such as `tr`. Default: `div`. */
+  element?: string;
+  /** The names of the file inputs, with their limits. They need the route `uploadHandler()`. */
+  uploads?: Record<string, UploadLimits>;
 }
 
 type Rendered = Html | string | Answer | void;
@@ -92,6 +150,8 @@ export interface LiveOptions<State> extends AppOptions {
   query?: LiveFields;
   /** Seconds until the token expires. Default: 3600. */
   expires?: number;
+  /** The session's token against forged requests, for ordinary forms in the part. */
+  csrfToken?: string;
 }
 
 /** What a part answers to a node. */
@@ -102,6 +162,9 @@ export interface LiveAnswer extends Answer {
   title?: string;
   /** The new query. */
   url?: string;
+  replace?: boolean;
+  /** The part keeps its HTML. */
+  render?: false;
   redirect?: string;
 }
 
@@ -120,6 +183,8 @@ export interface LiveCall {
   payload?: Json;
   form?: LiveFields;
   unused?: string[];
+  used?: string[];
+  may_skip_render?: boolean;
   target?: string;
   query?: LiveFields;
 }

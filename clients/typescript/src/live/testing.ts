@@ -1,7 +1,11 @@
 // Sends the calls of a node to one part, in an application's tests.
+import { WaxwingError } from '../errors.js';
 import type { Json } from '../model.js';
-import { accepted, answerCall, copy, toParams, type Definition } from './answers.js';
-import type { LiveAnswer, LiveCall, LiveFields, LivePerson } from './model.js';
+import { accepted, answerCall, copy, isKept, pushesOf, toParams, type Definition } from './answers.js';
+import { findTimer } from './markup.js';
+import type { LiveAnswer, LiveCall, LiveFields, LivePerson, UploadStorage } from './model.js';
+import { receiveUpload } from './upload-route.js';
+import { FIELD_PREFIX, limitsOf, ticketOf, type Uploads } from './uploads.js';
 
 /**
  * A part in a test. Each method returns the answer that a node would receive. A refusal throws a
@@ -17,6 +21,13 @@ export class TestPage<State> {
   state: State;
   /** Set it, and call `render`, to test who is online. */
   people: LivePerson[] = [];
+  /** The texts of all calls of `flash`. */
+  flashes: string[] = [];
+  /** Whether the last answer has kept the form. */
+  kept = false;
+  /** Whether the last answer has replaced the entry in the browser's history. */
+  replaced = false;
+  private readonly uploads: Uploads = { secret: 'test', storage: memoryStorage() };
 
   /** @internal */
   constructor(
@@ -37,15 +48,26 @@ export class TestPage<State> {
   change(
     event: string,
     form: LiveFields,
-    options: { target?: string; unused?: string[]; payload?: Json } = {},
+    options: { target?: string; used?: string[]; unused?: string[]; payload?: Json } = {},
   ): Promise<LiveAnswer> {
     const [target] = toParams(form).keys();
     return this.call({ type: 'live_event', event, form, target, ...options });
   }
 
-  /** Submits a form. */
-  submit(event: string, form: LiveFields, payload: Json = {}): Promise<LiveAnswer> {
-    return this.call({ type: 'live_event', event, form, payload });
+  /** Submits a form. A `File` among the fields passes the checks of `uploadHandler`, and stays in memory. */
+  async submit(event: string, form: LiveFields, payload: Json = {}): Promise<LiveAnswer> {
+    const fields = toParams(form);
+    for (const [field, values] of typeof form === 'string' ? [] : Object.entries(form)) {
+      for (const file of [values].flat()) {
+        if (file instanceof Blob) fields.append(FIELD_PREFIX + field, await this.upload(field, file));
+      }
+    }
+    return this.call({ type: 'live_event', event, form: fields, payload });
+  }
+
+  /** Sends the event of the timer with this id. A missing or invalid timer throws `invalid_timer`. */
+  async tick(id: string): Promise<LiveAnswer> {
+    return this.call({ type: 'live_event', ...findTimer(this.html, id) });
   }
 
   /** Follows a patch link. */
@@ -58,12 +80,45 @@ export class TestPage<State> {
     return this.call({ type: 'live_render' });
   }
 
+  private async upload(field: string, file: Blob & { name?: string }): Promise<string> {
+    const limits = limitsOf(this.first.name, this.definition.uploads);
+    const headers: Record<string, string> = {
+      'x-upload-ticket': ticketOf(this.uploads.secret, this.first, limits),
+      'x-upload-type': file.type,
+      'content-length': String(file.size),
+    };
+    const query = toParams({ field, name: file.name });
+    const bytes = new Uint8Array(await file.arrayBuffer());
+    const { body } = await receiveUpload(this.uploads, query, (it) => headers[it]!, [bytes]);
+    if ('reference' in body) return body.reference;
+    const hint = Object.hasOwn(limits, field) ? body.message : 'add the field to `uploads`';
+    throw new WaxwingError(body.reason, `the upload '${field}' is refused: ${body.reason}`, hint);
+  }
+
   private async call(members: Omit<LiveCall, 'name'>): Promise<LiveAnswer> {
     const present = { state: this.state, people: this.people, people_count: this.people.length };
-    const call = { ...copy<LiveCall>({ ...this.first, ...present }), ...members };
-    const answer = accepted(call.name, copy<LiveAnswer>(await answerCall(this.definition, call)));
+    const call = { ...copy<LiveCall>({ ...this.first, ...present }), ...members, may_skip_render: true };
+    const result = await answerCall(this.definition, call, { uploads: () => this.uploads });
+    const answer = accepted(call.name, copy<LiveAnswer>(result));
+    this.flashes.push(...pushesOf(answer, 'waxwing:flash').map((it) => (it as { text: string }).text));
+    this.kept = isKept(answer);
+    this.replaced = answer.replace === true;
     this.html = answer.html ?? this.html;
     this.state = (answer.state as State | undefined) ?? this.state;
     return answer;
   }
+}
+
+function memoryStorage(): UploadStorage {
+  const files = new Map<string, Blob>();
+  return {
+    async put(key, chunks) {
+      const all = [];
+      for await (const chunk of chunks) all.push(chunk);
+      files.set(key, new Blob(all));
+    },
+    get: async (key) => new Uint8Array(await files.get(key)!.arrayBuffer()),
+    delete: (key) => Promise.resolve(files.delete(key)),
+    list: (prefix) => Promise.resolve([...files.keys()].filter((key) => key.startsWith(prefix))),
+  };
 }

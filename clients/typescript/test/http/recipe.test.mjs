@@ -37,13 +37,34 @@ after(async () => {
   await cluster?.stop();
 });
 
+/** Runs a server of the page until the test ends. The next one needs its port. */
+async function run(t, file) {
+  const server = spawn(process.execPath, [file], { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'] });
+  const exit = once(server, 'exit');
+  t.after(() => server.kill() && exit);
+  await once(server.stdout, 'data');
+  return server;
+}
+
+test('live form keeps its file through an error', { skip: noBrowser, timeout: 60_000 }, async (t) => {
+  const printed = once((await run(t, 'contact.mjs')).stdout, 'data');
+  const browser = await launch();
+  t.after(() => browser.close());
+  const page = await browser.newPage();
+  await page.goto(`http://${address}/`);
+  const file = { name: 'a.gif', mimeType: 'image/gif', buffer: Buffer.from('GIF89a') };
+  await page.setInputFiles('.phx-connected input', file);
+  await page.click('button');
+  await page.getByText('Write 10 letters').waitFor();
+  await page.fill('textarea', 'Long enough');
+  await page.click('button');
+  await page.getByText('Thank you.').waitFor();
+  assert.equal(String(await printed), 'Long enough <Buffer 47 49 46 38 39 61>\n');
+  await until('the form is empty', async () => (await page.inputValue('textarea')) === '');
+});
+
 test('Express application shows messages and people', { skip: noBrowser, timeout: 60_000 }, async (t) => {
-  const server = spawn(process.execPath, ['server.mjs'], {
-    cwd: folder,
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
-  t.after(() => server.kill());
-  await new Promise((resolve) => server.stdout.once('data', resolve));
+  await run(t, 'server.mjs');
   const browser = await launch();
   t.after(() => browser.close());
   const open = async () => {

@@ -1,8 +1,6 @@
 // Tests live parts without nodes: the HTML, the token, and the answers to signed calls.
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
-import { once } from 'node:events';
-import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -10,8 +8,7 @@ import express from 'express';
 import ts from 'typescript';
 import { html, live, liveHandler, liveScript, rawHtml, refuse, Routes } from 'waxwing-client';
 import { VECTORS } from '../nodes.mjs';
-
-process.env.WAXWING_APP = VECTORS.value;
+import { answerOf, serve, signed } from './calls.mjs';
 
 const counter = live('counter', {
   state: { count: 0, note: '' },
@@ -29,30 +26,7 @@ const counter = live('counter', {
 });
 const ADD = { type: 'live_event', name: 'counter', event: 'add', state: { count: 1 } };
 
-function signed(call) {
-  const [body, at] = [JSON.stringify(call), Math.floor(Date.now() / 1000)];
-  const key = Buffer.from(VECTORS.means.handler_secret.replace('whsec_', ''), 'base64');
-  const signature = createHmac('sha256', key).update(`1.${at}.${body}`).digest('base64');
-  const headers = {
-    'content-type': 'application/json',
-    'webhook-id': '1',
-    'webhook-timestamp': `${at}`,
-    'webhook-signature': `v1,${signature}`,
-  };
-  return { method: 'POST', headers, body };
-}
-
-async function ask(call, ...parts) {
-  const request = new Request('http://127.0.0.1/', signed(call));
-  return (await liveHandler(counter, ...parts)(request, { params: {} })).json();
-}
-
-async function serve(t, listener) {
-  const server = createServer(listener).listen(0, '127.0.0.1');
-  t.after(() => server.close().closeAllConnections());
-  await once(server, 'listening');
-  return `http://127.0.0.1:${server.address().port}/`;
-}
+const ask = (call, ...parts) => answerOf(call, counter, ...parts);
 
 function read(part) {
   const form = /^<div id="([\w-]+)" data-phx-session="([\w.-]+)"( data-phx-main)?>(.*)<\/div>$/s;
@@ -86,6 +60,14 @@ test('mistakes name their cause', async () => {
     [() => html`${counter('ann')}`, /received a promise .*await/],
     [() => JSON.stringify(html`<b>`), /res.send\(String/],
     [() => live('a b', { render }), /invalid name/],
+    [() => live('a', { render, element: 'tr onclick' }), /invalid `element`/],
+    [() => live('a', { render, element: 'input' }), /invalid `element`/],
+    [() => live('a', { render, uploads: ['b'] }), /invalid `uploads`/],
+    [() => live('a', { render, uploads: { b: { max_size: 1 } } }), /'max_size' is unknown/],
+    [() => live('a', { render, uploads: { b: { maxSize: '1MB' } } }), /invalid uploads.b/],
+    [() => live('a', { render, uploads: { b: { types: ['.png'] } } }), /invalid uploads.b/],
+    [() => send(({ uploadError }) => uploadError('b', 'No.')), /has no upload 'b'/],
+    [() => send(({ closeDialog }) => closeDialog()), /closeDialog needs a text/],
     [() => live('a', {}), /has no render/],
     [() => live('a', { render, topic: ['a'] }), /member 'topic'/],
     [() => live('a', { render, state: { b: undefined } }), /no JSON in state.b/],
