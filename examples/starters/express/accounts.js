@@ -15,6 +15,12 @@ export const namespaceOf = (team) => `team-${team.id}`;
 const hashOf = (password, salt) =>
   promisify(scrypt)(password.normalize('NFKC'), salt, 32, { N: 2 ** 14, r: 8, p: 5 });
 
+/** Takes the same time if the user does not exist. */
+export async function hasPassword(user, password) {
+  const hash = await hashOf(password, user?.salt ?? '');
+  return Boolean(user) && timingSafeEqual(hash, Buffer.from(user.hash, 'hex'));
+}
+
 /** Finds the user of each request, and refuses forms from other sites. */
 accounts.use(async (req, res, next) => {
   req.session.csrf ??= randomUUID();
@@ -87,8 +93,7 @@ accounts.get('/login', (req, res) => showForm(req, res, false));
 accounts.post('/login', async (req, res) => {
   const name = field(req, 'username').trim();
   const [user] = await sql`SELECT * FROM users WHERE lower(name) = lower(${name})`;
-  const hash = await hashOf(field(req, 'password'), user?.salt ?? '');
-  if (user && timingSafeEqual(hash, Buffer.from(user.hash, 'hex'))) await logIn(req, res, user);
+  if (await hasPassword(user, field(req, 'password'))) await logIn(req, res, user);
   else showForm(req, res, false, 'The name or the password is wrong.');
 });
 

@@ -1,25 +1,30 @@
 import { fileURLToPath } from 'node:url';
 import cookieSession from 'cookie-session';
 import express from 'express';
-import { liveHandler } from 'waxwing-client';
+import { configureUploads, liveHandler, uploadHandler } from 'waxwing-client';
 import { accounts, SESSION_MS } from './accounts.js';
+import { assistant } from './assistant.js';
 import { board, newCard } from './board.js';
 import { jobs } from './jobs.js';
+import { profile } from './profile.js';
 import { report } from './report.js';
 import { teams } from './teams.js';
+import { storage } from './uploads.js';
 import { fail } from './views.js';
 
 for (const name of ['APP_URL', 'SECRET_KEY', 'WAXWING_APP']) {
   if (!process.env[name]) throw new Error(`${name} is not set. Set it, or start with ./dev.`);
 }
 const secret = process.env.SECRET_KEY;
+configureUploads({ storage });
 
 export const app = express();
 // Behind a proxy with HTTPS, this makes the cookie secure.
 app.set('trust proxy', 1);
 app.get('/healthz', (req, res) => res.send('ok'));
-// The nodes sign their calls, so this route needs no session. It comes before all body parsers.
-app.post('/waxwing', liveHandler(board, newCard, report, jobs));
+// These two routes check signatures, so they need no session. They come before all body parsers.
+app.post('/waxwing', liveHandler(board, newCard, report, profile, assistant, jobs));
+app.post('/waxwing/upload', uploadHandler());
 app.use(express.static(fileURLToPath(new URL('public', import.meta.url))));
 app.use(cookieSession({ name: 'waxwing_starter', secret, sameSite: 'lax', maxAge: SESSION_MS }));
 app.use(express.urlencoded(), accounts, teams);

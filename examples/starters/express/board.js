@@ -23,40 +23,39 @@ export function changeCards(team, statement) {
   });
 }
 
-function checkTitle(state, form) {
-  state.title = (form.get('title') ?? '').slice(0, 1000);
-  const { length } = [...state.title.trim()];
-  if (length === 0) state.error = 'Write a title.';
-  else if (length > TITLE_MAX) state.error = `Use at most ${TITLE_MAX} characters.`;
-  else state.error = /\p{Cc}/u.test(state.title) ? 'Remove tabs and control characters.' : '';
+const titleOf = (form) => (form.get('title') ?? '').trim();
+
+function errorOf(title) {
+  if (!title) return 'Write a title.';
+  if ([...title].length > TITLE_MAX) return `Use at most ${TITLE_MAX} characters.`;
+  return /\p{Cc}/u.test(title) ? 'Remove tabs and control characters.' : '';
 }
 
-/** Each page has its own form, with the text and its error as the state. */
+/** The browser holds the typed text, and the state holds its error. */
 export const newCard = live('new-card', {
-  state: { title: '', error: '' },
+  state: { error: '' },
   events: {
-    check({ state, form, unused }) {
-      checkTitle(state, form);
-      if (unused.includes('title')) state.error = '';
+    check({ state, form, used, keepForm }) {
+      state.error = used.includes('title') ? errorOf(titleOf(form)) : '';
+      keepForm();
     },
     // After a reconnect, the page sends its form again. An empty one is no mistake then.
-    recover({ state, form }) {
-      checkTitle(state, form);
-      if (!state.title) state.error = '';
+    recover({ state, form, keepForm }) {
+      state.error = form.get('title') ? errorOf(titleOf(form)) : '';
+      keepForm();
     },
-    add: forMembers(async ({ args, state, user, form }) => {
-      checkTitle(state, form);
-      if (state.error) return;
-      const title = state.title.trim();
+    add: forMembers(async ({ args, state, user, form, keepForm }) => {
+      const title = titleOf(form);
+      state.error = errorOf(title);
+      if (state.error) return keepForm();
       await changeCards(args.team, (sql) => sql`
         INSERT INTO cards (team, author, title) VALUES (${args.team}, ${user}, ${title})`);
-      state.title = '';
     }),
   },
   render: ({ state }) => html`
     <form id="new-card" phx-change="check" phx-submit="add" phx-auto-recover="recover">
       <div class="row">
-        <input name="title" value="${state.title}" placeholder="What needs to be done?"
+        <input name="title" placeholder="What needs to be done?"
           aria-label="Title of a new card" aria-describedby="title-error"
           aria-invalid="${state.error ? 'true' : 'false'}" autocomplete="off">
         <button>Add card</button>

@@ -19,7 +19,14 @@ const TABLES = `
     title TEXT NOT NULL, stage INTEGER NOT NULL DEFAULT 0);
   CREATE INDEX IF NOT EXISTS cards_of_team ON cards (team);
   CREATE TABLE IF NOT EXISTS reports (
-    team INTEGER PRIMARY KEY REFERENCES teams, job BIGINT, summary TEXT);`;
+    team INTEGER PRIMARY KEY REFERENCES teams, job BIGINT, summary TEXT);
+  CREATE TABLE IF NOT EXISTS uploads (id TEXT PRIMARY KEY, data BYTEA NOT NULL);
+  CREATE TABLE IF NOT EXISTS profiles (
+    owner INTEGER PRIMARY KEY REFERENCES users, about TEXT NOT NULL, photo BYTEA, photo_name TEXT);
+  CREATE TABLE IF NOT EXISTS answers (
+    id ${ID}, team INTEGER NOT NULL REFERENCES teams, owner INTEGER NOT NULL REFERENCES users,
+    question TEXT NOT NULL, text TEXT NOT NULL DEFAULT '', running BOOLEAN NOT NULL DEFAULT TRUE);
+  CREATE INDEX IF NOT EXISTS answers_of_owner ON answers (owner, team);`;
 
 /**
  * await sql`… WHERE id = ${id}` returns the rows of a statement. The values are parameters.

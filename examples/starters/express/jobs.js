@@ -1,5 +1,6 @@
 // Work in the background. A worker runs a job until it succeeds, so it may run twice.
 import { Routes } from 'waxwing-client';
+import { writeAnswer } from './answers.js';
 import { changeCards } from './board.js';
 import { buildReport } from './report.js';
 
@@ -14,4 +15,5 @@ export function welcome({ team, user }) {
 
 export const jobs = new Routes()
   .job('default', 'welcome', ({ payload }) => welcome(payload))
-  .job('default', 'report', buildReport);
+  .job('default', 'report', buildReport)
+  .job('default', 'answer', writeAnswer);

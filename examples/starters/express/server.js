@@ -1,3 +1,4 @@
+import { cleanUploads } from 'waxwing-client';
 import { app } from './app.js';
 
 const { APP_URL, HOST = '127.0.0.1', PORT = new URL(APP_URL).port || 8000 } = process.env;
@@ -5,6 +6,8 @@ const server = app.listen(Number(PORT), HOST, (error) => {
   if (error) throw new Error(`${error.message}. End the other program, or change APP_URL in .env.`);
   console.log(`waxwing-starter runs at ${APP_URL}`);
 });
+// Deletes the files of forms that were never saved.
+setInterval(() => cleanUploads().catch(console.error), 10 * 60 * 1000).unref();
 // The proxy must close an idle connection first, or a request can meet a closed one.
 server.keepAliveTimeout = 15 * 60 * 1000;
 // Open requests get 2 seconds to complete, so a deployment loses no event.

@@ -3,9 +3,11 @@ import { randomUUID } from 'node:crypto';
 import { Router } from 'express';
 import { enqueue, html } from 'waxwing-client';
 import { disconnect, namespaceOf, requireLogin } from './accounts.js';
+import { assistant, newestAnswer } from './assistant.js';
 import { board, newCard } from './board.js';
 import { sql, teamsOf, together } from './db.js';
 import { welcome } from './jobs.js';
+import { profile } from './profile.js';
 import { report, reportOf } from './report.js';
 import { fail, field, form, page, panel } from './views.js';
 
@@ -53,6 +55,7 @@ teams.get('/teams/:id', requireLogin, requireMember, async (req, res) => {
   const { user, team } = req;
   const options = { namespace: namespaceOf(team), info: { name: user.name } };
   const { job } = await reportOf(team.id);
+  const answer = await newestAnswer(user.id, team.id);
   const invitation = new URL(`/invite/${team.invitation}`, process.env.APP_URL);
   const leave = html`<button id="leave-team" class="quiet">Leave team</button>`;
   res.send(page(req, team.name, html`
@@ -60,6 +63,8 @@ teams.get('/teams/:id', requireLogin, requireMember, async (req, res) => {
     ${await newCard(user.id, { team: team.id }, options)}
     ${await board(user.id, { team: team.id }, options)}
     ${await report(user.id, { team: team.id }, { ...options, state: { job } })}
+    ${await profile(user.id, { team: team.id }, options)}
+    ${await assistant(user.id, { team: team.id }, { ...options, state: { answer } })}
     <p class="muted">Invite others: <a id="invite" href="${invitation}">${invitation}</a></p>`));
 });
 

@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, mock, test } from 'node:test';
+import timers from 'node:timers/promises';
+import { capturePieces } from 'waxwing-client';
 
 Object.assign(process.env, {
   APP_URL: 'http://localhost:8000',
@@ -14,10 +16,13 @@ Object.assign(process.env, {
 });
 const { app } = await import('../app.js');
 const { waxwing } = await import('../accounts.js');
+const { assistant } = await import('../assistant.js');
 const { board, newCard } = await import('../board.js');
 const { sql } = await import('../db.js');
 const { jobs } = await import('../jobs.js');
+const { profile } = await import('../profile.js');
 const { report } = await import('../report.js');
+const { storage } = await import('../uploads.js');
 
 const removals = mock.method(waxwing, 'remove', async () => []).mock;
 const messages = mock.method(waxwing, 'publish', async () => {}).mock;
@@ -99,14 +104,57 @@ test('form checks the title and adds a card', async () => {
   assert.equal(form.state.error, '');
   await form.change('check', { title: 'deleted without a connection' });
   await form.change('recover', { title: '' });
-  assert.deepEqual(form.state, { title: '', error: '' });
+  assert.deepEqual(form.state, { error: '' });
   await form.change('check', { title: 'a'.repeat(81) });
   assert.match(form.html, /at most 80/);
   messages.resetCalls();
-  for (const title of [' ', '<b>Milk']) await form.submit('add', { title });
+  for (const [title, kept] of [[' ', true], ['<b>Milk', false]]) {
+    await form.submit('add', { title });
+    assert.equal(form.kept, kept);
+  }
   const message = ['board', {}, { namespace: `team-${args.team}` }];
   assert.deepEqual(messages.calls.map((call) => call.arguments), [message]);
   assert.match((await board.test(user, args)).html, /&lt;b&gt;Milk/);
+});
+
+test('profile needs the password and a real photo', async () => {
+  const { user, args } = await member('pia');
+  const page = await profile.test(user, args);
+  const png = Buffer.from('89504e470d0a1a0a00', 'hex');
+  const fileOf = (bytes) => new File([bytes], 'me.png', { type: 'image/png' });
+  const form = { about: '<b>Hi', password: 'long enough', photo: fileOf(png) };
+  assert.match((await page.submit('save', { ...form, password: 'other' })).html, /Wrong password/);
+  assert.ok(page.kept);
+  await assert.rejects(page.submit('save', { ...form, photo: fileOf('text') }), /bad_file_type/);
+  assert.match((await page.submit('save', form)).html, /&lt;b&gt;Hi.*me\.png/s);
+  assert.deepEqual(page.flashes, ['Profile saved.']);
+  await page.submit('save', { ...form, photo: undefined });
+  const [{ photo }] = await sql`SELECT photo FROM profiles WHERE owner = ${user}`;
+  assert.deepEqual(Buffer.from(photo), png);
+});
+
+test('storage keeps an upload until its deletion', async () => {
+  await storage.put('a/1', [Buffer.of(0), Buffer.of(255)]);
+  assert.deepEqual(await storage.get('a/1'), Buffer.of(0, 255));
+  assert.deepEqual([await storage.list('a/'), await storage.list('b/')], [['a/1'], []]);
+  await storage.delete('a/1');
+  assert.deepEqual(await storage.list('a/'), []);
+});
+
+test('answer streams to its user until a stop', async (t) => {
+  const [amy, ben] = [await member('amy'), await member('ben')];
+  const page = await assistant.test(amy.user, amy.args);
+  async function ask() {
+    const pieces = await capturePieces(() => page.submit('ask', { question: 'Why' }));
+    return pieces.text(`lv:answer:${page.state.answer}`);
+  }
+  const pause = t.mock.method(timers, 'setTimeout', async () => {}).mock;
+  assert.match(await ask(), /^You asked: Why\. 1 2 .* 60$/);
+  assert.match((await amy.visit(amy.path)).text, /<div id="answer">You asked.* 60</);
+  const { text } = await ben.visit(/\/invite\/[\w-]+/.exec(amy.text)[0], {});
+  assert.match(text, /<div id="answer"><\/div>/);
+  pause.mockImplementation(() => page.send('stop'));
+  assert.equal(await ask(), 'You asked: Why. 1 2 3 4 5');
 });
 
 test('members move and delete only their cards', async () => {
@@ -130,6 +178,9 @@ test('leaving and logout remove the user from the nodes', async () => {
   await lea.visit(`${lea.path}/leave`, {});
   await assert.rejects(form.submit('add', { title: 'Late' }), { code: 'forbidden' });
   for (const name of ['move', 'delete']) await assert.rejects(cards.send(name), /forbidden/);
+  for (const [part, event] of [[profile, 'save'], [assistant, 'ask']]) {
+    await assert.rejects((await part.test(lea.user, lea.args)).submit(event, {}), /forbidden/);
+  }
   await tom.visit('/logout', {});
   assert.match((await tom.visit(tom.path)).path, /^\/login/);
   const removal = ({ user, args }) => [user, undefined, { namespace: `team-${args.team}` }];

@@ -1,0 +1,37 @@
+// The job that streams the answer of a language model to its user's page.
+import timers from 'node:timers/promises';
+import { output } from 'waxwing-client';
+import { sql } from './db.js';
+
+const WORDS = 60;
+
+/** Only parts that name this topic receive the streamed text. */
+export const topicOf = (id) => `lv:answer:${id}`;
+
+/** Replace this stand-in with the stream of your model. */
+async function* askModel(question, signal) {
+  yield `You asked: ${question}.`;
+  for (let word = 1; word <= WORDS; word += 1) {
+    await timers.setTimeout(100, null, { signal });
+    yield ` ${word}`;
+  }
+}
+
+export function writeAnswer({ payload: { id }, namespace, signal }) {
+  // The part renders when the output ends, so save the text inside this function.
+  return output(topicOf(id), { namespace }, async (out) => {
+    const [answer] = await sql`SELECT question FROM answers WHERE id = ${id} AND running`;
+    if (!answer) return;
+    let [text, count] = ['', 0];
+    for await (const word of askModel(answer.question, signal)) {
+      text += word;
+      out.text(word);
+      out.progress(Math.min(count / WORDS, 1));
+      if (count++ % 5 > 0) continue;
+      const [saved] = await sql`
+        UPDATE answers SET text = ${text} WHERE id = ${id} AND running RETURNING id`;
+      if (!saved) return; // The user has clicked Stop.
+    }
+    await sql`UPDATE answers SET text = ${text}, running = FALSE WHERE id = ${id} AND running`;
+  });
+}

@@ -1,0 +1,61 @@
+// The live part that asks a question. A job appends the words of the answer without a render.
+import { html, live, startWork } from 'waxwing-client';
+import { topicOf } from './answers.js';
+import { forMembers } from './board.js';
+import { sql } from './db.js';
+import { jobs } from './jobs.js';
+
+export async function newestAnswer(user, team) {
+  const [row] = await sql`
+    SELECT max(id) AS id FROM answers WHERE owner = ${user} AND team = ${team}`;
+  return row.id;
+}
+
+async function stop({ user, args: { team } }) {
+  await sql`
+    UPDATE answers SET running = FALSE WHERE owner = ${user} AND team = ${team} AND running`;
+}
+
+export const assistant = live('assistant', {
+  // This id decides whose text the page receives, so never take it from a form or a payload.
+  state: { answer: null, error: '' },
+  topics: (args, { answer }) => (answer ? [topicOf(answer)] : []),
+  events: {
+    ask: forMembers(async ({ args, state, user, namespace, form, keepForm }) => {
+      const question = (form.get('question') ?? '').trim();
+      if (!question) state.error = 'Write a question.';
+      else state.error = [...question].length > 500 ? 'Use at most 500 characters.' : '';
+      if (state.error) return keepForm();
+      await stop({ user, args });
+      const [{ id }] = await sql`
+        INSERT INTO answers (team, owner, question) VALUES (${args.team}, ${user}, ${question})
+        RETURNING id`;
+      await startWork(jobs, 'default', 'answer', { id }, { namespace });
+      state.answer = id;
+    }),
+    stop: forMembers(stop),
+  },
+  async render({ state }) {
+    const [answer] = await sql`SELECT * FROM answers WHERE id = ${state.answer}`;
+    return html`
+      <section class="section">
+        <h2>Assistant</h2>
+        <form id="ask" phx-submit="ask">
+          <div class="row">
+            <input name="question" autocomplete="off" placeholder="Ask a question"
+              aria-label="Question" aria-describedby="question-error">
+            <button>Ask</button>
+          </div>
+          <p id="question-error" class="error" aria-live="polite">${state.error}</p>
+        </form>
+        ${answer?.running ? running(answer) : html`<div id="answer">${answer?.text}</div>`}
+      </section>`;
+  },
+});
+
+const running = ({ id, text }) => html`
+  <div id="answer" data-waxwing-output="${topicOf(id)}">${text}</div>
+  <div class="row">
+    <progress data-waxwing-progress="${topicOf(id)}" max="1" aria-label="Answer"></progress>
+    <button id="stop" class="quiet" phx-click="stop">Stop</button>
+  </div>`;
