@@ -160,17 +160,23 @@ def test_skipped_render_needs_equal_state_and_new_node() -> None:
     assert post(EVENT | {"name": "Quiet"}).json()["html"] == "2"
 
 
+def on_replace(self: Live, replace: bool = False) -> None: ...
+
+
 @pytest.mark.parametrize(
     ("value", "on_url", "url", "replaced"),
     [
         (True, Live.on_url, "?q=a", True),
         (False, Live.on_url, "?q=a", False),
         ("b", Live.on_url, "?q=a&replace=b", False),
-        (True, lambda _, replace=False: None, "?q=a&replace=True", False),
+        (True, on_replace, "?q=a&replace=True", False),
     ],
 )
 def test_replace_is_option_or_query(value: Any, on_url: Any, url: str, replaced: bool) -> None:
-    search = event(lambda self: self.patch(q="a", replace=value))
+    @event
+    def search(self: Live) -> None:
+        self.patch(q="a", replace=value)
+
     page = LivePage(part("-", search=search, on_url=on_url))
     page.send("search")
     assert (page.answer["url"], page.replaced) == (url, replaced)
@@ -245,7 +251,7 @@ def test_shared_render_warns_and_has_no_user(
 @pytest.mark.parametrize("shared", [False, True])
 def test_csrf_token_of_the_root_is_accepted(shared: bool) -> None:
     sample = part("{% csrf_token %}", shared=shared)
-    view = csrf_protect(lambda request: HttpResponse(render_live(request, sample)))
+    view: Any = csrf_protect(lambda request: HttpResponse(render_live(request, sample)))
     response = view((browser := RequestFactory()).get("/"))
     [token] = re.findall('data-waxwing-csrf="(.*?)"', html := response.content.decode())
     assert f'value="{"waxwing-csrf" if shared else token}"' in html

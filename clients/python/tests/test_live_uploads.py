@@ -163,7 +163,7 @@ def test_bad_file_is_not_stored(tmp_path: Path, change: Any, status: int, reason
     )
 
 
-def test_forged_foreign_or_expired_reference_is_refused() -> None:
+def test_forged_foreign_or_expired_reference_is_refused(caplog: pytest.LogCaptureFixture) -> None:
     page, reference = LivePage(Expense, user="ann"), upload().json()["reference"]
     ticket = ticket_of(show('{% live "Expense" %}'))
     with ago(3601):
@@ -177,6 +177,7 @@ def test_forged_foreign_or_expired_reference_is_refused() -> None:
         LivePage(Refund, user="ann"),
     ]
     reasons = {refusal(it, reference) for it in others}
+    assert "pass namespace to the tag" in caplog.text
     reasons |= {refusal(page, it) for it in ("", "x" + reference, old, ticket)}
     reasons |= {refusal(page, reference, field=it) for it in ("other", "unknown")}
     assert reasons | {refusal(page, reference, reference)} == {"bad_upload"}

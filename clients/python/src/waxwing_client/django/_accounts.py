@@ -73,7 +73,7 @@ def account_of(user: str | None) -> Any:
     from django.contrib.auth.models import AnonymousUser
 
     model = get_user_model()
-    field = "pk" if _mode() == "pk" else model.USERNAME_FIELD
+    field = "pk" if _mode() == "pk" else str(model.USERNAME_FIELD)
     try:
         found = [] if user is None else list(model._default_manager.filter(**{field: user})[:2])
     except (ValueError, ValidationError):  # The text is no primary key.

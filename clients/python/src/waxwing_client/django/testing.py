@@ -7,11 +7,11 @@ from base64 import urlsafe_b64decode
 from collections.abc import Iterable, Mapping
 from html.parser import HTMLParser
 from typing import Any
+from urllib.parse import urlencode
 
 from django.core.files.uploadedfile import UploadedFile
 from django.http import HttpRequest, HttpResponse, QueryDict
 from django.test import RequestFactory, TestCase
-from django.utils.http import urlencode
 
 from .._convert import plain
 from .._json import dumps, loads

@@ -22,6 +22,7 @@ from django.db import transaction
 
 from ..state import Refused
 from ._accounts import key_of
+from ._context import warn_once
 from .form import FormData
 from .publish import log
 
@@ -85,11 +86,19 @@ def read_form(
         for it in (unsign(text, REFERENCE_SALT) for text in references):
             is_own = field in limits and it.get("field") == field and it["owner"] == owner_of(call)
             if not is_own or it["key"] in keys or not default_storage.exists(it["key"]):
+                _warn_of_namespace(call, it.get("owner"))
                 raise Refused("bad_upload", "The upload is not valid. Send the file again.")
             keys.append(it["key"])
             file = stack.enter_context(default_storage.open(it["key"]))
             form.files.appendlist(field, UploadedFile(file, it["name"], it["type"], it["size"]))
     return form, keys
+
+
+def _warn_of_namespace(call: Mapping[str, Any], owner: object) -> None:
+    """The nodes use an app's only namespace for a token without one, which a view can't know."""
+    if owner_of(call) != owner == owner_of({**call, "namespace": None}):
+        hint = 'pass namespace to the tag, or set WAXWING["NAMESPACE"]'
+        warn_once(f'{call["name"]} refuses an upload for the namespace "default"; {hint}')
 
 
 def delete_after_commit(keys: Sequence[str]) -> None:
