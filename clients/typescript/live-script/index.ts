@@ -1,15 +1,34 @@
 // The script that nodes serve as /v1/live.js. It connects the live parts of a page with LiveView.
 //
-// `window.waxwing` has the options of LiveView's `LiveSocket`, such as `hooks`, and optionally
-// `url`, the nodes' address for pages. `window.liveSocket` is the `LiveSocket`.
+// `window.waxwing` has the options of LiveView's `LiveSocket`, such as `hooks`, and those of
+// `Options`. `window.liveSocket` is the `LiveSocket`.
 import { LiveSocket, type LiveSocketOptions } from 'phoenix_live_view';
 import { memoryStorage, pageStorage, storedTab } from '../src/browser/storage.js';
+import { startAddress } from './address.js';
+import { startCsrf } from './csrf.js';
+import { startDialogs } from './dialogs.js';
+import { startDrafts } from './drafts.js';
+import { startForms } from './forms.js';
+import { startNotices } from './notices.js';
+import { ROOT, watchPatches } from './page.js';
+import { startPieces } from './pieces.js';
 import { report } from './report.js';
 import { PageSocket } from './socket.js';
+import { startTimers } from './timers.js';
+import { startUploads } from './uploads.js';
+
+interface Options {
+  /** The nodes' address for pages. */
+  url?: string;
+  /** Texts for the user, under `error`, `offline`, or the reason of a failure. */
+  texts?: Record<string, string>;
+  /** `false` turns off the notices of failed events and of a lost connection. */
+  notices?: boolean;
+}
 
 declare global {
   interface Window {
-    waxwing?: LiveSocketOptions & { url?: string };
+    waxwing?: LiveSocketOptions & Options;
     liveSocket?: LiveSocket;
   }
 }
@@ -32,7 +51,17 @@ async function start(): Promise<void> {
     const hint = "load it from a node, or set window.waxwing.url to the nodes' address for pages";
     return report(`the script can't tell where the nodes are; ${hint}`);
   }
-  checkParts();
+  startAddress(checkParts());
+  // A dialog must be open before its field can get the focus back.
+  startDialogs();
+  startDrafts();
+  startForms();
+  startCsrf();
+  startNotices();
+  startTimers();
+  startPieces();
+  startUploads();
+  options.dom = watchPatches(options.dom);
   const address = new URL(`${url.replace(/\/$/, '')}/v1/live`, location.href).href;
   const live = new PageLiveSocket(address.replace(/^http/, 'ws'), PageSocket, options);
   window.liveSocket = live;
@@ -48,10 +77,11 @@ function addressOfScript(): string | undefined {
   return /^(https?:\/\/[^?#]+)\/v1\/live\.js(?:[?#]|$)/.exec(source)?.[1];
 }
 
-/** Makes exactly one part the main part, which follows the address. */
-function checkParts(): void {
-  const parts = [...document.querySelectorAll('[data-phx-session]')];
+/** Makes exactly one part the main part. Returns the parts that follow the address. */
+function checkParts(): Element[] {
+  const parts = [...document.querySelectorAll(ROOT)];
   const main = parts.find((part) => part.hasAttribute('data-phx-main')) ?? parts[0];
+  const followers = parts.filter((part) => part === main || part.hasAttribute('data-phx-main'));
   const ids = new Set<string>();
   for (const part of parts) {
     part.toggleAttribute('data-phx-main', part === main);
@@ -60,6 +90,7 @@ function checkParts(): void {
     }
     ids.add(part.id);
   }
+  return followers;
 }
 
 // Later scripts of the page can still set `window.waxwing`, also deferred ones and modules.

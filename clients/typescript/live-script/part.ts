@@ -4,6 +4,10 @@
 // Invariant: LiveView sees no timeout and no refusal. It would reload the page, leave a button
 // disabled, or give up a part that is not the main one.
 import { expand, type Delta } from './delta.js';
+import { LOCK } from './drafts.js';
+import { setAway } from './notices.js';
+import { afterDiff, automatic, emit, ERROR_EVENT, privateOf, quiet } from './page.js';
+import type { Effect, Payload } from './page.js';
 import type { Renewal, TokenHolder } from './renewal.js';
 import { report, reportFailure, type Failure } from './report.js';
 
@@ -11,7 +15,7 @@ import { report, reportFailure, type Failure } from './report.js';
 interface Push {
   readonly ref: string;
   readonly event: string;
-  payload(): { event?: string; meta?: { _target?: string } };
+  payload(): Payload;
   receive(status: string, callback: (response: never) => void): Push;
   trigger(status: string, response: object): void;
   cancelTimeout(): void;
@@ -39,8 +43,7 @@ interface Diff {
   seal?: string;
   /** The title. */
   t?: string;
-  /** Events for the page. */
-  e?: [string, Failure][];
+  e?: Effect[];
 }
 
 interface Reply {
@@ -55,7 +58,6 @@ interface Join {
   redirect?: string;
 }
 
-const ERROR_EVENT = 'waxwing:error';
 /** A reply that no listener of phoenix.js receives. */
 const IGNORED: Reply = { status: 'ignored' };
 const NEEDS_TOKEN = ['token_expired', 'removed', 'revoked'];
@@ -64,6 +66,8 @@ const NOT_FOR_STATE = ['unauthenticated', 'live_off'];
 
 /** Failures of an event that a restart of the backend can cause. */
 const BACKEND_AWAY = ['handler_down', 'handler_no_answer', 'busy'];
+
+const TABLE_CONTENT = /^(?:\s|<!--(?:(?!-->)[^])*-->)*<(tr|td|th|tbody|thead|tfoot)[\s>]/i;
 
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
@@ -94,7 +98,10 @@ export class Part implements TokenHolder {
   ) {
     const channel = (this.channel = open(() => this.joinPayload(join())));
     const push = channel.push.bind(channel);
-    channel.push = (...args) => this.observe(push(...args));
+    channel.push = (event, payload, timeout) => {
+      if (this.root) emit('push', this.root, payload);
+      return this.observe(push(event, payload, timeout));
+    };
     channel.onMessage = (event, payload, ref) => {
       if (channel.state === 'leaving' || channel.state === 'closed') return payload;
       if (event === 'diff') return channel.state === 'joined' ? this.complete(payload) : {};
@@ -103,8 +110,16 @@ export class Part implements TokenHolder {
       const isTimeout = event?.startsWith('chan_reply_') && (payload as Reply).status === 'timeout';
       return isTimeout ? this.onTimeout(event) : payload;
     };
-    channel.onClose(() => renewal.remove(this));
+    channel.onClose(() => {
+      renewal.remove(this);
+      setAway(this, false);
+    });
     renewal.add(this);
+    setAway(this, true);
+  }
+
+  get root(): HTMLElement | null {
+    return document.getElementById(this.id);
   }
 
   get isLive(): boolean {
@@ -113,7 +128,7 @@ export class Part implements TokenHolder {
 
   setToken(token: string): void {
     this.token = this.untriedToken = token;
-    document.getElementById(this.id)?.setAttribute('data-phx-session', token);
+    this.root?.setAttribute('data-phx-session', token);
     const { channel } = this;
     if (channel.state === 'joined') this.sendToken();
     if (channel.state === 'errored' && channel.socket.isConnected()) {
@@ -143,7 +158,8 @@ export class Part implements TokenHolder {
     const { token: session, seal } = this;
     // After a new query from the backend, LiveView's `url` can be relative.
     const url = join.url && location.href;
-    return { ...join, url, session, seal, delta: 1, version: window.liveSocket?.version() };
+    const version = window.liveSocket?.version();
+    return { ...join, url, session, seal, delta: 1, pieces: 1, version };
   }
 
   private observe(push: Push): Push {
@@ -161,8 +177,13 @@ export class Part implements TokenHolder {
     }
     const push = [...this.waiting].find((it) => it.ref === ref);
     if (push && status !== 'ok') return { status: 'ok', response: this.failure(push, response) };
+    if (push && quiet.has(push.payload())) {
+      const refusal = response.diff?.e?.find(([name]) => name === ERROR_EVENT);
+      if (refusal) return { status, response: refusal[1] };
+    }
     if (push?.payload().meta?._target && response.diff) this.onFormChanged(response.diff);
     if (response.diff) this.complete(response.diff);
+    if (push && this.root) emit('answer', this.root, push.payload(), response);
     return reply;
   }
 
@@ -172,17 +193,24 @@ export class Part implements TokenHolder {
       ([name, failure]) => name === ERROR_EVENT && BACKEND_AWAY.includes(failure.reason ?? ''),
     );
     // A join would end the later events. A later change also has all values.
-    if (hasFailed && this.waiting.size > 1) return;
+    const byUser = [...this.waiting].filter((push) => !automatic.has(push.payload()));
+    if (hasFailed && byUser.length > 1) return;
     // An event that always fails must not cause joins without end.
     if (hasFailed && !this.hasFormFailed) queueMicrotask(() => this.joinAgain());
     this.hasFormFailed = hasFailed;
   }
 
   private onJoined(reply: Reply): Reply {
+    const isFirst = this.html.length === 0;
     this.html = new Uint8Array();
     const rendered = this.complete(reply.response?.rendered ?? {});
     // LiveView would name the page "undefined".
     if (!document.querySelector('title')) rendered.t ??= '';
+    if (isFirst) this.checkElement(rendered[0] ?? '');
+    // LiveView would show these outdated copies after the next event of their elements.
+    for (const it of this.root?.querySelectorAll(`[${LOCK}]`) ?? []) delete privateOf(it)[LOCK];
+    afterDiff(rendered, () => this.root && emit('joined', this.root));
+    setAway(this, false);
     this.reported.clear();
     this.isStateRefused = false;
     // The channel has the state `joined` when this has returned.
@@ -191,6 +219,14 @@ export class Part implements TokenHolder {
       else this.sendToken();
     });
     return reply;
+  }
+
+  /** The browser moves a <div> out of a table. */
+  private checkElement(html: string): void {
+    const tag = TABLE_CONTENT.exec(html)?.[1];
+    if (!tag || this.root?.localName !== 'div') return;
+    const hint = `set the part's \`element\`, such as "tr", and render only that element's content`;
+    report(`${this.id} is a <div>, which can't contain <${tag}>; ${hint}`);
   }
 
   /** A new token may help. Otherwise the page's address shows whether the part is gone. */
@@ -211,6 +247,7 @@ export class Part implements TokenHolder {
 
   /** The join has failed or ended. phoenix.js repeats it. */
   private onError(failure: Failure & { source?: string }): void {
+    setAway(this, true);
     const needsToken = NEEDS_TOKEN.includes(failure.reason ?? '');
     if (needsToken && this.sentToken === this.token) this.renewal.soon();
     // An old token is no problem if a new one helps.
@@ -240,7 +277,8 @@ export class Part implements TokenHolder {
   }
 
   /** The response that a node gives to a failed event. */
-  private failure(push: Push, { reason, message }: Failure): { diff: Diff } {
+  private failure(push: Push, { reason, message }: Failure): Failure & { diff?: Diff } {
+    if (quiet.has(push.payload())) return { reason, message };
     const { event } = push.payload();
     return { diff: this.complete({ e: [[ERROR_EVENT, { reason, message, event }]] }) };
   }
@@ -259,6 +297,7 @@ export class Part implements TokenHolder {
       if (failure.reason === 'token_expired') this.renewal.soon();
     }
     if (diff[0] !== undefined) this.html = new TextEncoder().encode(diff[0]);
+    if ((delta || 0 in diff) && this.root) emit('html', this.root, diff.e ?? []);
     if (!delta) return diff;
     const html = expand(this.html, delta);
     if (html) {

@@ -10,6 +10,7 @@ import { report } from './report.js';
 export interface TokenHolder {
   readonly id: string;
   readonly token: string;
+  readonly root: Element | null;
   /** Whether the part is joined with its token. */
   readonly isLive: boolean;
   /** Whether the backend has refused to render the part with its present state. */
@@ -28,14 +29,18 @@ const STAY_MS = 10_000;
 const RELOADED = 'waxwing:reloaded';
 /** Statuses below 500 that say nothing about the user's rights. */
 const TRY_LATER = [408, 425, 429];
+/** Attributes of a part's element that expire, as its token does. */
+const RENEWED = ['data-waxwing-uploads', 'data-waxwing-csrf'];
 
-/** All times are those of `performance.now()`, so the device's clock does not matter. */
+/** Times are those of `performance.now()`, so the device's clock does not matter. */
 export class Renewal {
   private readonly address = location.href;
   private readonly parts = new Set<TokenHolder>();
   private readonly stayUntil = pageStorage()?.getItem(RELOADED) ? performance.now() + STAY_MS : 0;
   private timer: number | undefined;
   private dueAt = Infinity;
+  /** `dueAt` by `Date.now()`, which also runs while the device sleeps. */
+  private dueDate = Infinity;
   private lastAt = -Infinity;
   /** Requests since all parts were live. */
   private requests = 0;
@@ -45,7 +50,10 @@ export class Renewal {
   constructor() {
     pageStorage()?.setItem(RELOADED, '');
     document.addEventListener('visibilitychange', () => {
-      if (document.visibilityState === 'visible') this.soon();
+      if (document.visibilityState !== 'visible') return;
+      const left = this.dueDate - Date.now();
+      if (left <= 0 || [...this.parts].some((part) => !part.isLive)) this.soon();
+      else this.renewAt(performance.now() + left);
     });
   }
 
@@ -79,12 +87,13 @@ export class Renewal {
   private renewAt(time: number): void {
     if (time >= this.dueAt) return;
     this.dueAt = time;
+    this.dueDate = Date.now() + time - performance.now();
     clearTimeout(this.timer);
     this.timer = setTimeout(() => void this.renew(), Math.max(time - performance.now(), 0));
   }
 
   private async renew(): Promise<void> {
-    this.dueAt = Infinity;
+    this.dueAt = this.dueDate = Infinity;
     if (this.parts.size === 0 || this.isBusy) return;
     this.isBusy = true;
     const page = await this.load().catch((error: Error) => {
@@ -97,9 +106,15 @@ export class Renewal {
     this.requests += 1;
     if (!page) return this.soon();
     for (const part of this.parts) {
-      const token = page.getElementById(part.id)?.dataset.phxSession;
+      const fresh = page.getElementById(part.id);
+      const token = fresh?.dataset.phxSession;
       if (!token || claimsOf(token).sub !== claimsOf(part.token).sub || part.isStateRefused) {
         return this.reload(part);
+      }
+      for (const name of RENEWED) {
+        const value = fresh.getAttribute(name);
+        if (value === null) part.root?.removeAttribute(name);
+        else part.root?.setAttribute(name, value);
       }
       part.setToken(token);
       this.plan(token);

@@ -14,6 +14,29 @@ export const RENEW_FILE = join(ROOT, '../../crates/web/src/renew.js');
 /** The published file of LiveView contains a fork of morphdom, but not its licence. */
 const INSIDE = { phoenix_live_view: ['morphdom'] };
 
+/** Where LiveView reads the id of a form, and how often. An input named `id` hides the property. */
+const ID_READS = [
+  [/\b(form|newForm)\.id\b/g, 11],
+  [/(?<=return )(node)\.id(?=;| \|\|)/g, 2],
+];
+
+/** Makes LiveView read these ids from the attribute, and export the class that patches elements. */
+const adaptLiveView = {
+  name: 'adapt-live-view',
+  setup({ onLoad }) {
+    onLoad({ filter: /phoenix_live_view\.esm\.js$/ }, ({ path }) => {
+      let source = readFileSync(path, 'utf8');
+      for (const [pattern, count] of ID_READS) {
+        if (source.match(pattern)?.length !== count) {
+          throw new Error(`LiveView does not have ${pattern} ${count} times; update ID_READS`);
+        }
+        source = source.replace(pattern, '$1.getAttribute("id")');
+      }
+      return { contents: `${source}\nexport { DOMPatch };` };
+    });
+  },
+};
+
 /** @returns {Promise<string>} */
 export const bundle = () =>
   bundleOf('The client of Waxwing for browsers', {
@@ -29,6 +52,7 @@ export const bundle = () =>
 export const bundleLive = () =>
   bundleOf('The script of Waxwing for live pages', {
     entryPoints: ['live-script/index.ts'],
+    plugins: [adaptLiveView],
     format: 'iife',
     minify: true,
   });

@@ -1,0 +1,129 @@
+// Completes the events of forms, and ends drafts when the application has taken or changed them.
+//
+// Invariant: an answer never discards an edit that the user has made after its event.
+import { drafts, KEEP_EVENT, renderedOf, TOUCHED, type Draft } from './drafts.js';
+import { FIELDS, isBox, isLiveField, isSame, signatureOf, valueOf, write } from './fields.js';
+import { afterDiff, automatic, emit, ERROR_EVENT, on, onPhx, privateOf } from './page.js';
+import type { Answer, Payload } from './page.js';
+import { report } from './report.js';
+
+/** The node refuses more names. */
+const USED_MAX = 2000;
+
+/** The form of an event, with its drafts. A form that is sent again after a join has no entry. */
+const sources = new WeakMap<Payload, { form: HTMLFormElement; own: Draft[]; isSubmit: boolean }>();
+/** The drafts of the part when the event was sent. */
+const sentDrafts = new WeakMap<Payload, Draft[]>();
+const keys = new WeakMap<HTMLFormElement, { signature: string; key: string }>();
+const keptForms = new WeakSet<HTMLFormElement>();
+let lastKey = 0;
+
+const draftsIn = (root: Element) => [...drafts.values()].filter((it) => root.contains(it.field));
+const isCurrent = (draft: Draft) => drafts.get(draft.field) === draft;
+const fieldsOf = (scope: Element) =>
+  [...((scope as HTMLFormElement).elements ?? scope.querySelectorAll(FIELDS))].filter(isLiveField);
+
+export function startForms(): void {
+  onPhx<{ eventType: string; payload?: Payload }>('push', ({ eventType, payload }, { target }) => {
+    if (!(target instanceof HTMLFormElement) || !payload) return;
+    if (['change', 'submit'].includes(eventType)) describe(target, payload, eventType === 'submit');
+  });
+  on('push', (root, payload) => {
+    sentDrafts.set(payload, draftsIn(root));
+    if (payload.type !== 'form') return;
+    const fields = new URLSearchParams(payload.value as string);
+    const source = sources.get(payload);
+    if (source?.isSubmit) emit('submit', source.form, fields);
+    // Nodes read raw UTF-8, which has a third of the size.
+    const escape = (text: string) => text.replace(/[%&+=]/g, encodeURIComponent);
+    payload.value = [...fields].map((pair) => pair.map(escape).join('=')).join('&');
+  });
+  on('answer', onAnswer);
+  addEventListener('reset', ({ target, defaultPrevented }) => {
+    if (defaultPrevented || !(target instanceof HTMLFormElement)) return;
+    reset(target, [...drafts.values()]);
+    // The browser writes the defaults next.
+    for (const field of fieldsOf(target)) {
+      if (field instanceof HTMLSelectElement) {
+        const value = valueOf(field);
+        for (const option of field.options) option.defaultSelected = value.includes(option.value);
+      } else if (!isBox(field) && field.type !== 'file') {
+        field.defaultValue = field.value;
+      }
+    }
+  });
+}
+
+function describe(form: HTMLFormElement, payload: Payload, isSubmit: boolean): void {
+  const signature = signatureOf(form);
+  if (keys.get(form)?.signature !== signature) keys.set(form, { signature, key: `${++lastKey}` });
+  const own = [...drafts.values()].filter(({ field }) => field.form === form);
+  for (const draft of own) privateOf(draft.field)[TOUCHED[0]] = draft.isSent = true;
+  const touched = [...form.elements].filter((it) => TOUCHED.some((mark) => privateOf(it)[mark]));
+  const used = [...new Set(touched.flatMap((it) => it.getAttribute('name') || []))];
+  Object.assign(payload, { form_key: keys.get(form)?.key, used: used.slice(0, USED_MAX) });
+  sources.set(payload, { form, own, isSubmit });
+}
+
+function onAnswer(root: HTMLElement, payload: Payload, { diff, redirect }: Answer): void {
+  // A change that a later one has replaced has no diff.
+  if (!diff || redirect) return;
+  const effects = diff.e ?? [];
+  const has = (name: string) => effects.some(([it]) => it === name);
+  const source = sources.get(payload);
+  const sent = sentDrafts.get(payload) ?? [];
+  const isAddress = payload.url !== undefined;
+  const isByUser = payload.type === 'form' ? source : isAddress || !automatic.has(payload);
+  const bases = new Map(isByUser ? sent.map((draft) => [draft, draft.base]) : []);
+  afterDiff(diff, () => {
+    // The patch can have replaced the form's element.
+    const form = source?.own.find(isCurrent)?.field.form ?? source?.form;
+    if (form && has(KEEP_EVENT)) keptForms.add(form);
+    if (!has(KEEP_EVENT) && !has(ERROR_EVENT)) {
+      if (form && source?.isSubmit) reset(form, source.own, isAccepted(form, source.own));
+      for (const draft of draftsIn(root)) settle(draft, bases.get(draft));
+      const focused = document.activeElement;
+      if (isAddress && isLiveField(focused) && root.contains(focused) && !drafts.has(focused)) {
+        write(focused, renderedOf(focused));
+      }
+    }
+    for (const [name, detail] of effects) {
+      if (name !== 'waxwing:reset') continue;
+      const id = detail?.form;
+      const scope = id ? root.querySelector(`#${CSS.escape(id)}`) : (form ?? root);
+      if (scope) reset(scope, sent);
+      else report(`${root.id} can't reset the form "${id}"; give a form of the part this id`);
+    }
+  });
+}
+
+/** A part with the form in its state repeats the text of an invalid submit, without keep. */
+function isAccepted(form: HTMLFormElement, own: Draft[]): boolean {
+  const isReplaced = ({ field, base }: Draft) =>
+    !['password', 'file'].includes(field.type) && !isSame(valueOf(field), base);
+  return keptForms.has(form) || own.some(isReplaced);
+}
+
+/** Ends the draft if the application renders its value, or has changed the field in this answer. */
+function settle({ field, base }: Draft, before = base): void {
+  if (isSame(base, before) && !isSame(base, valueOf(field))) return;
+  drafts.delete(field);
+  // As in LiveView, text does not change under the caret.
+  if (field !== document.activeElement || isBox(field)) write(field, base);
+}
+
+/** Shows the rendered values, except in fields whose draft is not among `ended`. */
+function reset(scope: Element, ended: Draft[], clearsTouched = true): void {
+  for (const { field } of ended.filter(isCurrent)) {
+    if (field.form === scope || scope.contains(field)) drafts.delete(field);
+  }
+  const chosen = [...drafts.keys()].filter((field) => field.matches('[type=radio]:checked'));
+  for (const field of fieldsOf(scope).filter((it) => !drafts.has(it))) {
+    write(field, renderedOf(field));
+    if (clearsTouched) for (const mark of TOUCHED) delete privateOf(field)[mark];
+  }
+  // The rendered choice of a group has just unchecked a later one.
+  for (const radio of chosen) write(radio, [true]);
+  const forms = scope instanceof HTMLFormElement ? [scope] : scope.querySelectorAll('form');
+  for (const form of forms) emit('reset', form);
+}

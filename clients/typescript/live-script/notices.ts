@@ -1,0 +1,113 @@
+// Short messages for the user: a failed event, a lost connection, and the application's flashes.
+import { pageStorage } from '../src/browser/storage.js';
+import { ERROR_EVENT, on, onPhx, rootOf, text } from './page.js';
+import { report, type Failure } from './report.js';
+
+interface Flash {
+  text?: string;
+  kind?: string;
+}
+
+/** The name of the effect, and the key of the flashes that wait for the next page. */
+const FLASH = 'waxwing:flash';
+const SHOWN_MS = 8000;
+/** A shorter outage shows no notice. */
+const PATIENCE_MS = 2000;
+/** `:where` lets each rule of the application win. */
+const STYLES = `
+:where(#waxwing-notices) { position: fixed; inset: auto 0 1rem; margin: 0 auto; padding: 0;
+  width: fit-content; max-width: min(40rem, 90vw); border: 0; background: none;
+  pointer-events: none }
+:where(.waxwing-notice) { margin: .5rem 0 0; padding: .6rem 1rem; border-radius: .4rem;
+  font: 1rem/1.4 system-ui, sans-serif; overflow-wrap: anywhere; color: #fff; background: #334155 }
+:where(.waxwing-notice[data-kind=error]) { background: #b91c1c }
+:where(.waxwing-notice[data-kind=success]) { background: #166534 }`;
+
+/** The parts that are not joined, each with the timer of its notice. */
+const away = new Map<{ id: string }, number>();
+let area: HTMLElement | undefined;
+let error: HTMLElement | undefined;
+let offline: HTMLElement | undefined;
+
+const isWanted = () => window.waxwing?.notices !== false && !window.liveSocket?.isUnloaded();
+
+export function startNotices(): void {
+  onPhx<Failure>(ERROR_EVENT, ({ reason = 'error', message }) => {
+    if (!isWanted()) return;
+    const words = text(reason, text('error', 'That did not work. Please try again.'));
+    const details = reason === 'exception' && message ? ` ${message}` : '';
+    remove(error);
+    error = flash({ text: words + details, kind: 'error' });
+  });
+  onPhx(FLASH, flash);
+  addEventListener('submit', ({ target }) => {
+    const root = target instanceof Element && target.hasAttribute('phx-submit') && rootOf(target);
+    if (root && [...away.keys()].some(({ id }) => id === root.id)) showOffline();
+  });
+  on('answer', (_root, _payload, { diff, redirect }) => {
+    if (!redirect || !diff?.e) return;
+    swapStored(diff.e.filter(([name]) => name === FLASH).map(([, detail]) => detail));
+    diff.e = diff.e.filter(([name]) => name !== FLASH);
+  });
+  swapStored([]).forEach(flash);
+}
+
+export function setAway(part: { id: string }, isAway: boolean): void {
+  if (isAway === away.has(part)) return;
+  if (isAway) return void away.set(part, setTimeout(showOffline, PATIENCE_MS));
+  clearTimeout(away.get(part));
+  away.delete(part);
+  if (away.size === 0) remove(offline);
+}
+
+/** Stores flashes for the next page, and returns those that were stored. */
+function swapStored(flashes: object[]): Flash[] {
+  const storage = pageStorage() as Storage | undefined;
+  try {
+    const stored = storage?.getItem(FLASH);
+    if (flashes.length > 0) storage?.setItem(FLASH, JSON.stringify(flashes));
+    else storage?.removeItem(FLASH);
+    return [...(JSON.parse(stored ?? '[]') as Flash[])];
+  } catch (cause) {
+    report(`a flash is lost, because sessionStorage has failed: ${String(cause)}`);
+    return [];
+  }
+}
+
+function showOffline(): void {
+  if (offline?.isConnected || !isWanted()) return;
+  offline = show(text('offline', 'Connection lost. Reconnecting…'), 'offline');
+}
+
+function flash({ text = '', kind = 'info' }: Flash): HTMLElement {
+  const notice = show(text, kind);
+  setTimeout(() => remove(notice), SHOWN_MS);
+  return notice;
+}
+
+function show(words: string, kind: string): HTMLElement {
+  const notice = document.createElement('p');
+  notice.className = 'waxwing-notice';
+  notice.dataset.kind = kind;
+  notice.setAttribute('role', ['error', 'offline'].includes(kind) ? 'alert' : 'status');
+  notice.textContent = words;
+  // A popover that is inserted and shown again is above a modal dialog that has opened since.
+  document.body.append((area ??= createArea()));
+  area.showPopover?.();
+  return area.appendChild(notice);
+}
+
+function remove(notice: HTMLElement | undefined): void {
+  notice?.remove();
+  if (!area?.firstChild) area?.remove();
+}
+
+function createArea(): HTMLElement {
+  // Unlike <style>, such a sheet needs no nonce.
+  if (document.adoptedStyleSheets) {
+    const sheet = new CSSStyleSheet();
+    sheet.replaceSync(STYLES);
+    document.adoptedStyleSheets = [sheet, ...document.adoptedStyleSheets];
+  }
+  return Object.assign(document.createElement('div'), { id: 'waxwing-notices', popover: 'manual' });
+}

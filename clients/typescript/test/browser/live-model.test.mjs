@@ -1,0 +1,326 @@
+// What a user has typed or opened stays. Random steps in a browser are compared with a model, and
+// single cases show when the application's value wins.
+//
+// SEED and STEPS choose the run. LIVE_SCRIPT is the path of another live.js.
+/* global document, liveSocket */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { after, before, describe, test } from 'node:test';
+import express from 'express';
+import { html, http, live, liveHandler, liveScript, refuse } from 'waxwing-client';
+import { LIVE_FILE } from '../../scripts/bundle.mjs';
+import { startApp } from '../nodes.mjs';
+import { launch, skip } from './chromium.mjs';
+
+const SEED = Number(process.env.SEED ?? 1);
+const STEPS = Number(process.env.STEPS ?? 150);
+const DEFAULTS = { text: 'Hi', password: '', story: '', box: false, size: 'm', side: 'left' };
+
+let renders = 0;
+/** While the test holds the backend, events wait for this promise. */
+let gate;
+let release;
+let submitted;
+const hold = () => void (gate ??= new Promise((resolve) => (release = resolve)));
+
+/** The paragraphs come and go, so patches replace and move the elements after them. */
+const formOf = (id, length) => html`<form id="${id}" phx-change="check" phx-submit="save">
+  <input type="hidden" name="id" value="${id}">${length % 2 === 1 && html`<p>odd</p>`}
+  <input name="text" value="Hi"><input type="password" name="password" id="${id}-password">
+  <textarea name="story" phx-debounce="20"></textarea><input type="checkbox" name="box">
+  <select name="size"><option>s</option><option selected>m</option><option>l</option></select>
+  <input type="radio" name="side" value="left" checked>
+  <input type="radio" name="side" value="right">
+  <details><summary>Help</summary>${renders}</details>
+  ${['valid', 'invalid', 'failing'].map((it) => html`<button name="end" value="${it}"></button>`)}
+  <button type="button" phx-click="clear" phx-value-id="${id}"></button>
+  <button type="reset"></button></form>`;
+
+const forms = live('forms', {
+  state: { a: 0, b: 0, clicks: 0 },
+  topics: () => ['renders'],
+  events: {
+    async check({ state, form, keepForm }) {
+      await gate;
+      state[form.get('id')] = form.get('text').length + form.get('story').length;
+      keepForm();
+    },
+    async save({ form, keepForm }) {
+      await gate;
+      const values = Object.keys(DEFAULTS).map((name) => [name, form.get(name)]);
+      submitted = { ...Object.fromEntries(values), box: form.has('box') };
+      if (form.get('end') === 'failing') return refuse('sold_out', 'no ticket is left');
+      if (form.get('end') === 'invalid') keepForm();
+    },
+    async clear({ payload, resetForm }) {
+      await gate;
+      resetForm(payload.id);
+    },
+    click: ({ state }) => void (state.clicks += 1),
+  },
+  render: ({ state }) => html`<output>${renders}</output>
+    <button phx-click="click">${state.clicks}</button>${renders % 2 === 1 && html`<p>odd</p>`}
+    <div>${formOf('a', state.a)}<dialog id="dialog">${formOf('b', state.b)}</dialog></div>`,
+});
+
+/** A part whose fields show its state. */
+const editor = live('editor', {
+  state: { title: 'one', code: '', isDone: false, rows: [1, 2] },
+  events: {
+    next: ({ state }) => void Object.assign(state, { title: 'two', code: '', isDone: false }),
+    code: ({ state, form }) => void (state.code = form.get('code').toUpperCase()),
+    done: ({ state }) => void (state.isDone = true),
+    add: ({ state }) => void state.rows.unshift(state.rows.length + 1),
+  },
+  render: ({ state }) => html`<input id="title" value="${state.title}">
+    <form phx-change="code"><input id="code" name="code" value="${state.code}"></form>
+    <input id="done" type="checkbox" phx-click="done" ${state.isDone && 'checked'}>
+    <button id="next" phx-click="next"></button><button id="add" phx-click="add"></button>
+    ${state.rows.map((row) => html`<form phx-value-row="${row}">
+      <input name="note"><input type="file" name="file"></form>`)}`,
+});
+
+const preview = live('preview', {
+  events: { check() {}, other() {} },
+  render: ({ form }) => html`<button id="other" phx-click="other"></button>
+    <form phx-change="check"><input id="echo" name="echo" value="${form.get('echo')}"></form>`,
+});
+
+const debounced = live('debounced', {
+  state: { hasHint: false, changes: [] },
+  events: {
+    check: ({ state, form }) => void state.changes.push(`${form.get('a')} ${form.get('b')}`),
+    hint: ({ state }) => void (state.hasHint = true),
+  },
+  render: ({ state }) => html`<button id="hint" phx-click="hint">${state.changes.join()}</button>
+    <form phx-change="check">${state.hasHint && html`<p>hint</p>`}
+      <input name="a" value="first"><input name="b" phx-debounce="blur"></form>`,
+});
+
+const PARTS = { forms, editor, preview, debounced };
+let server, cluster, browser, url;
+
+async function start() {
+  const app = express();
+  await once((server = app.listen(0, '127.0.0.1')), 'listening');
+  url = `http://127.0.0.1:${server.address().port}`;
+  cluster = await startApp(`[[app]]
+name = "shop"
+origins = ["${url}"]
+handler = "${url}/waxwing"
+rule = [{ pattern = "lv:*", join = "live" }]`);
+  process.env.WAXWING_APP = cluster.variable.trim();
+  app.post('/waxwing', liveHandler(...Object.values(PARTS)));
+  app.get('/parts/:name', async ({ params }, response) =>
+    response.send(`${html`<!doctype html>${liveScript()}${await PARTS[params.name]('ann', {})}`}`));
+  browser = await launch();
+}
+
+const waitFor = (tab, condition, value) => tab.waitForFunction(condition, value, { polling: 5 });
+
+/** Lets the backend answer, and waits until the part is joined and has all replies. */
+function settle(tab) {
+  gate = release?.();
+  return waitFor(tab, () => document.querySelector('.phx-connected:not(:has([data-phx-ref-src]))'));
+}
+
+async function open(context, name) {
+  const tab = await browser.newPage();
+  const exceptions = [];
+  tab.on('pageerror', (error) => exceptions.push(error.stack));
+  context.after(() => tab.close().then(() => assert.deepEqual(exceptions, [])));
+  const path = process.env.LIVE_SCRIPT ?? LIVE_FILE;
+  await tab.route(/\/v1\/live\.js/, (route) => route.fulfill({ path }));
+  await tab.goto(`${url}/parts/${name}`);
+  await settle(tab);
+  return tab;
+}
+
+const click = (tab, selector) => tab.evaluate((it) => document.querySelector(it).click(), selector);
+
+/** Runs in the page, and returns what the model describes. */
+function readPage() {
+  const page = { isModal: document.querySelector('dialog').matches('[open]:modal'), help: {} };
+  for (const form of document.forms) {
+    const { id, box, ...fields } = Object.fromEntries(new globalThis.FormData(form));
+    page[id] = { ...fields, box: box === 'on' };
+    page.help[id] = form.querySelector('details').open;
+  }
+  return page;
+}
+
+/** Each step acts in the page, and changes the model. */
+function stepsOf(tab, model, pick) {
+  let isOnline = true;
+  /** A modal dialog blocks the other form. */
+  const id = () => (model.isModal ? 'b' : 'a');
+  const steps = {
+    async type() {
+      const name = pick(['text', 'password', 'story']);
+      await tab.evaluate((selector) => {
+        const field = document.querySelector(selector);
+        field.focus();
+        field.setSelectionRange(field.value.length, field.value.length);
+      }, `#${id()} [name=${name}]`);
+      for (let count = pick([1, 2, 3]); count > 0; count--) {
+        const letter = pick([...'aя &+=%<"']);
+        await tab.keyboard.insertText(letter);
+        model[id()][name] += letter;
+      }
+    },
+    async box() {
+      await click(tab, `#${id()} [name=box]`);
+      model[id()].box = !model[id()].box;
+    },
+    side: () => click(tab, `#${id()} [value=${(model[id()].side = pick(['left', 'right']))}]`),
+    size: () => tab.evaluate(([selector, value]) => {
+      const select = Object.assign(document.querySelector(selector), { value });
+      select.focus();
+      select.dispatchEvent(new globalThis.Event('input', { bubbles: true }));
+    }, [`#${id()} select`, (model[id()].size = pick([...'sml']))]),
+    blur: () => tab.evaluate(() => document.activeElement.blur()),
+    async help() {
+      await click(tab, `#${id()} summary`);
+      model.help[id()] = !model.help[id()];
+    },
+    async dialog() {
+      model.isModal = !model.isModal;
+      const method = model.isModal ? 'showModal' : 'close';
+      await tab.evaluate((method) => document.querySelector('dialog')[method](), method);
+    },
+    click: () => click(tab, '[phx-click=click]'),
+    async render() {
+      renders += 1;
+      await http().publish('renders', {});
+      if (!isOnline) return;
+      await settle(tab);
+      await waitFor(tab, (it) => document.querySelector('output').value === it, `${renders}`);
+    },
+    hold,
+    async disconnect() {
+      isOnline = false;
+      await tab.evaluate(() => new Promise((done) => liveSocket.socket.disconnect(done)));
+      await waitFor(tab, () => !document.querySelector('.phx-connected'));
+    },
+    async connect() {
+      isOnline = true;
+      await tab.evaluate(() => liveSocket.socket.connect());
+      await settle(tab);
+    },
+    async submit() {
+      const [end, sent] = [pick(['valid', 'invalid', 'failing']), model[id()]];
+      hold();
+      await click(tab, `#${id()} [value=${end}]`);
+      if (!isOnline) return;
+      model[id()] = { ...(end === 'valid' ? DEFAULTS : sent) };
+      if (pick([true, false])) await steps.size();
+      await settle(tab);
+      assert.deepEqual(submitted, sent);
+    },
+    async clear() {
+      await click(tab, `#${id()} [phx-click=clear]`);
+      if (!isOnline) return;
+      model[id()] = { ...DEFAULTS };
+      await settle(tab);
+    },
+    async reset() {
+      await click(tab, `#${id()} [type=reset]`);
+      model[id()] = { ...DEFAULTS };
+    },
+  };
+  return steps;
+}
+
+describe('drafts in live pages', { skip }, () => {
+  before(start);
+  after(async () => {
+    await Promise.all([browser?.close(), cluster?.stop()]);
+    server?.close();
+  });
+
+  test('fields equal the model after each random step', async (context) => {
+    let random = SEED;
+    const pick = (items) => {
+      random = (Math.imul(random, 1664525) + 1013904223) >>> 0;
+      return items[Math.floor((random / 2 ** 32) * items.length)];
+    };
+    const tab = await open(context, 'forms');
+    const help = { a: false, b: false };
+    const model = { a: { ...DEFAULTS }, b: { ...DEFAULTS }, isModal: false, help };
+    const steps = stepsOf(tab, model, pick);
+    const frequent = ['type', 'type', 'type', 'render', 'submit', 'connect', 'connect'];
+    const plan = Array.from({ length: STEPS }, () => pick([...Object.keys(steps), ...frequent]));
+    for (const [index, name] of [...plan, 'connect', 'blur', 'render'].entries()) {
+      try {
+        await steps[name]();
+        assert.deepEqual(await tab.evaluate(readPage), model);
+      } catch (cause) {
+        const command = `SEED=${SEED} STEPS=${STEPS} node --test test/browser/live-model.test.mjs`;
+        const last = plan.slice(0, index + 1).slice(-8);
+        throw new Error(`step ${index + 1} failed (${last}); repeat with ${command}`, { cause });
+      }
+    }
+  });
+
+  const press = (tab, selector) => tab.click(selector).then(() => settle(tab));
+
+  test('own event replaces the fields that it changes', async (context) => {
+    const tab = await open(context, 'editor');
+    const read = () =>
+      Promise.all([tab.inputValue('#title'), tab.inputValue('#code'), tab.isChecked('#done')]);
+    await tab.fill('#title', 'typed');
+    await tab.fill('#code', 'ab');
+    await press(tab, '#done');
+    assert.deepEqual(await read(), ['typed', 'AB', true]);
+    await press(tab, '#next');
+    assert.deepEqual(await read(), ['two', '', false]);
+  });
+
+  test('value that a script has written stays', async (context) => {
+    const tab = await open(context, 'editor');
+    await tab.fill('#title', 'typed');
+    await tab.evaluate(() => (document.querySelector('#title').value = ''));
+    await press(tab, '#add');
+    assert.equal(await tab.inputValue('#title'), '');
+  });
+
+  test('text, file and focus follow a moved row', async (context) => {
+    const tab = await open(context, 'editor');
+    const file = { name: 'a.txt', mimeType: 'text/plain', buffer: Buffer.from('a') };
+    await tab.setInputFiles('[phx-value-row="1"] [name=file]', file);
+    await tab.fill('[phx-value-row="1"] [name=note]', 'ac');
+    await tab.keyboard.press('ArrowLeft');
+    await click(tab, '#add');
+    await settle(tab);
+    await tab.keyboard.type('b');
+    const rows = await tab.$$eval('[phx-value-row]', (all) =>
+      all.map(({ note, file }) => [note.value, file.files.length]));
+    assert.deepEqual(rows, [['', 0], ['abc', 1], ['', 0]]);
+  });
+
+  test('replaced field sends one complete change', async (context) => {
+    const tab = await open(context, 'debounced');
+    await tab.fill('[name=b]', 'typed');
+    await click(tab, '#hint');
+    await settle(tab);
+    await press(tab, '[name=a]');
+    assert.equal(await tab.textContent('#hint'), 'first typed');
+  });
+
+  test('replaced field keeps the focus before any edit', async (context) => {
+    const tab = await open(context, 'debounced');
+    await tab.focus('[name=b]');
+    await click(tab, '#hint');
+    await settle(tab);
+    await tab.keyboard.insertText('typed');
+    assert.equal(await tab.inputValue('[name=b]'), 'typed');
+  });
+
+  test('text outlives a preview that repeats it', async (context) => {
+    const tab = await open(context, 'preview');
+    await tab.fill('#echo', 'typed');
+    await tab.waitForSelector('#echo[value=typed]');
+    await press(tab, '#other');
+    assert.equal(await tab.inputValue('#echo'), 'typed');
+  });
+});
