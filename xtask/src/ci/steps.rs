@@ -150,7 +150,7 @@ pub(crate) const STEPS: &[CiStep] = &[
         .lanes(&[Second]),
     step("jobs", "jobs and state under faults; row policies", database_faults)
         .if_changed(paths::JOBS)
-        .needs(&["build", "pip"])
+        .needs(TOOLS)
         .lanes(&[Second]),
     step("overlap", "deployments that overlap, under load", || python("scripts/checks/overlap.py"))
         .if_changed(paths::OVERLAP)
