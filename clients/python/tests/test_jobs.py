@@ -235,7 +235,8 @@ def test_stuck_job_gets_no_copies() -> None:
     with ThreadPoolExecutor() as pool:
         first = pool.submit(send, row)
         barrier.wait()
-        assert "still runs" in send(row)["error"]
+        assert send(row)["status"] == "later"
+        assert "still runs" in send(row | {"attempt": 9})["error"]
         assert send(row | {"id": "job_2"})["status"] == "later"
         barrier.wait()
     assert first.result() == {"status": "done"}

@@ -150,6 +150,25 @@ def test_cancellation_frees_room_and_sigterm_hands_back(project: Project) -> Non
     assert project.postgres.sql("SELECT status, attempt FROM waxwing.jobs") == "ready|0"
 
 
+@pytest.mark.parametrize(("failures", "is_alone"), [(1, False), (9, True)])
+def test_suspect_runs_alone_longer_after_more_failures(
+    project: Project, failures: int, is_alone: bool
+) -> None:
+    code = "import jobs, waxwing_client.worker as w; w._ALONE_SECONDS = 0.1; w.Worker().run()"
+    suspect, other = (project.http.enqueue("default", it) for it in ("wait", "quick"))
+    sql = project.postgres.sql
+    sql(f"INSERT INTO waxwing.suspects VALUES ({suspect}, true)")
+    sql(f"UPDATE waxwing.jobs SET attempt = {failures} WHERE id = {suspect}")
+    with project.start("-c", code):
+        project.wait(suspect, "progress", "started")
+        if is_alone:
+            first = sql(due := f"SELECT due FROM waxwing.jobs WHERE id = {suspect}")
+            wait_for(lambda: sql(due) != first, "the worker extends the ticket")
+            assert project.http.read_job(other)["status"] == "ready"
+            sql(f"DELETE FROM waxwing.jobs WHERE id = {suspect}")
+        project.wait(other, "status", "done")
+
+
 def test_bad_jobs_fail_alone(project: Project) -> None:
     errors = {"wait": "timed out", "exit": "SystemExit", "large": "bytes", "other": "@job"}
     ids = {kind: project.http.enqueue("default", kind) for kind in [*errors, "stuck"]}

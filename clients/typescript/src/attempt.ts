@@ -19,6 +19,7 @@ export class Attempt {
   #pause?: ReturnType<typeof setTimeout>;
   #hasEnded = false;
   #hasWarned = false;
+  #hasTimedOut = false;
 
   private constructor(send?: SendProgress) {
     this.#send = send;
@@ -45,8 +46,13 @@ export class Attempt {
     return this.#reason !== undefined;
   }
 
+  get hasTimedOut(): boolean {
+    return this.#hasTimedOut;
+  }
+
   stop(code: 'timeout' | 'cancelled' | 'closed', text: string): void {
     if (this.#hasEnded) return;
+    this.#hasTimedOut ||= code === 'timeout';
     this.#reason ??= new WaxwingError(code, text);
     this.#abort?.abort(this.#reason);
   }
@@ -82,11 +88,14 @@ export class Attempt {
 /** The functions that run in this process. Nodes don't know of those that ignore their signal. */
 export class Attempts {
   private readonly running = new Set<Attempt & JobCall>();
-  private readonly byId = new Map<string, Attempt>();
+  private readonly byId = new Map<string, Attempt & JobCall>();
 
   async run(call: JobCall, run: RunJob<unknown, RunningJob>): Promise<JobAnswer> {
     const job = 'isStopped' in call ? (call as Attempt & JobCall) : Attempt.of(call);
-    if (this.byId.get(job.id)?.isStopped) {
+    const previous = this.byId.get(job.id);
+    if (previous?.isStopped) {
+      // The nodes repeat an attempt after their own failure, which must cost the job nothing.
+      if (previous.attempt === job.attempt && !previous.hasTimedOut) return { status: 'later', after: 5 };
       return { status: 'error', error: 'the previous attempt still runs; end the job when its signal aborts' };
     }
     if (this.isFull(job)) return { status: 'later', after: 5 };

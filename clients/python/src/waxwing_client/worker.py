@@ -19,7 +19,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from importlib import import_module
 from queue import Empty, SimpleQueue
-from threading import Condition, Thread, Timer, current_thread, main_thread
+from threading import TIMEOUT_MAX, Condition, Thread, Timer, current_thread, main_thread
 from typing import Any
 from uuid import uuid4
 
@@ -31,7 +31,7 @@ from .jobs.define import call_function, default_client, registry
 from .jobs.outcome import answer_of, error_answer, later
 
 _WAIT_SECONDS, _EXTEND_SECONDS, _PAUSE_SECONDS = 20, 2.0, 1.0
-#: How long a job that may have crashed a worker waits for the end of the other jobs.
+#: How long the suspect of a crash waits for the other jobs, and how long it then runs alone.
 _ALONE_SECONDS = 30.0
 #: After the grace period: the time for functions to return, and then for the last results.
 _RETURN_SECONDS, _STORE_SECONDS = 2.0, 3.0
@@ -175,7 +175,9 @@ class Worker:
         job.control.deadline = time.monotonic() + self._timeout
         self._ready.put(job)
         if job.row.get("alone"):
-            self._wait_for(lambda: job.answer)
+            # The time grows, so that a job which crashes late also ends up alone.
+            growth = 4 ** min(max(job.row["attempt"] - 2, 0), 10)
+            self._wait_for(lambda: job.answer, min(_ALONE_SECONDS * growth, TIMEOUT_MAX))
 
     def _work(self) -> None:
         names = ("namespace", "queue", "kind", "group", "attempt", "payload")

@@ -34,7 +34,7 @@ const ANSWER_SECONDS = 8;
 const TICK_MS = 100;
 const EXTEND_MS = 2000;
 const RETRY_MS = 1000;
-/** How long a suspect of a crash waits for the other jobs to end. */
+/** How long a suspect of a crash waits for the other jobs, and how long it then runs alone. */
 const SUSPECT_MS = 30_000;
 /** After the grace period: the time for functions to end, and then for nodes to store the results. */
 const [CLEAN_UP_MS, STORE_MS] = [2000, 5000];
@@ -55,7 +55,7 @@ export class Worker {
   private reports = 0;
   private failures = 0;
   private isExtending = false;
-  private alone?: Attempt;
+  private alone?: Held;
   private isScheduled = false;
   private isAccepted = false;
   private hasEnded = false;
@@ -135,7 +135,7 @@ export class Worker {
   private pump(): void {
     this.isScheduled = false;
     if (this.hasEnded || this.refusal) return;
-    if (this.alone?.isStopped) this.alone = undefined;
+    if (this.alone && !staysAlone(this.alone)) this.alone = undefined;
     const [suspect] = this.suspects;
     if (suspect) {
       const isTime = this.running + this.requested === 0 || performance.now() - suspect.taken > SUSPECT_MS;
@@ -238,11 +238,11 @@ export class Worker {
   /** A function keeps its slot until it returns, also after its signal. */
   private async start(held: Held): Promise<void> {
     if (this.graceEnd !== undefined || held.job.isStopped) return this.finish(held, HAND_BACK);
-    if (held.row.alone) [this.alone, held.taken] = [held.job, performance.now()];
+    if (held.row.alone) [this.alone, held.taken] = [held, performance.now()];
     this.running += 1;
     const answer = await this.routes.decide(held.job);
     this.running -= 1;
-    if (this.alone === held.job) this.alone = undefined;
+    if (this.alone === held) this.alone = undefined;
     this.finish(held, held.job.isStopped ? HAND_BACK : answer);
   }
 
@@ -252,6 +252,11 @@ export class Worker {
     held.result = resultOf(held, answer);
     this.results.push(held);
   }
+}
+
+/** The time grows with the attempts, so that a job which crashes late also ends up alone. */
+function staysAlone({ job, taken }: Held): boolean {
+  return !job.isStopped && performance.now() - taken < SUSPECT_MS * 4 ** Math.max(job.attempt - 2, 0);
 }
 
 function resultOf({ row: { id, ticket } }: Held, answer: JobAnswer): string {

@@ -109,9 +109,9 @@ test('pushed jobs that ignore their timeout keep slots', async () => {
   await until('the slot is free', () => started.length === 1);
 });
 
-test('closed connection aborts a pushed job', async (t) => {
+test('closed connection aborts, and costs no attempt', async (t) => {
   let signal;
-  const routes = new Routes().job('mail', 'slow', (job) => once((signal = job.signal), 'abort'));
+  const routes = new Routes().job('mail', 'slow', (job) => new Promise(() => (signal = job.signal)));
   const server = createServer(expressHandler(SECRET, routes)).listen(0, '127.0.0.1');
   await once(server, 'listening');
   t.after(() => server.close());
@@ -119,6 +119,9 @@ test('closed connection aborts a pushed job', async (t) => {
   await until('the job runs', () => signal?.aborted === false);
   server.closeAllConnections();
   await Promise.all([sent, until('the signal aborts', () => signal.aborted)]);
+  for (const [attempt, status] of [[1, 'later'], [2, 'error']]) {
+    assert.equal((await send(handler(SECRET, routes), { ...call('slow'), attempt })).status, status);
+  }
 });
 
 test('tested job returns progress and throws', async () => {

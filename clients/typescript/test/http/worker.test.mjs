@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
+import { performance } from 'node:perf_hooks';
 import { json } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
@@ -108,7 +109,7 @@ test('wrong setup names the next step', async () => {
 
 test('suspect runs alone, and a lost result is repeated', async (t) => {
   t.mock.method(console, 'warn', () => {});
-  const job = (id, alone) => ({ id, ticket: `t${id}`, queue: 'q', kind: 'k', timeout: 0.6, alone });
+  const job = (id, alone) => ({ id, ticket: `t${id}`, queue: 'q', kind: 'k', attempt: 2, timeout: 0.6, alone });
   const [jobs, requests, ends] = [[job(1), job(2, true)], [], []];
   let lost;
   const server = createServer(async (request, response) => {
@@ -131,6 +132,23 @@ test('suspect runs alone, and a lost result is repeated', async (t) => {
   ends[1]();
   await until('the result comes again', () => having('results', 2).length === 2);
   assert.deepEqual(having('results', 2)[1].abandoned, [lost.take]);
+});
+
+test('long suspect frees its worker after a time', async (t) => {
+  await database.waxwing('queue set crashed --pull');
+  const id = await waxwing.enqueue('crashed', 'long');
+  await pool.query('INSERT INTO waxwing.suspects VALUES ($1, true)', [id]);
+  await waxwing.enqueue('crashed', 'other');
+  const started = [];
+  start(t, 'crashed', async ({ kind, signal }) => {
+    started.push(kind);
+    await once(signal, 'abort');
+  });
+  await until('the suspect runs', () => started.length > 0);
+  assert.deepEqual(started, ['long']);
+  const now = performance.now.bind(performance);
+  t.mock.method(performance, 'now', () => now() + 30_000);
+  await until('the other job runs', () => started.includes('other'));
 });
 
 test('jobs commit with Drizzle and Knex', async (t) => {

@@ -132,7 +132,11 @@ def run(attempt: Attempt, function: Callable[[Attempt], dict[str, Any]]) -> dict
     """Return the answer of `function`, after the last progress is sent."""
     control, queue = attempt._control, (attempt.namespace, attempt.queue)
     with _lock:
-        if attempt.id in _running:
+        if previous := _running.get(attempt.id):
+            # The nodes repeat an attempt after their own failure, which must cost the job nothing.
+            has_time = time.monotonic() < previous._control.deadline
+            if previous.attempt == attempt.attempt and has_time:
+                return later(5).answer
             hint = "call current_job().raise_if_stopped() between the steps of the job"
             return {"status": "error", "error": f"the previous attempt still runs; {hint}"}
         if attempt.concurrency and attempt.concurrency <= sum(
