@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::ops::Deref;
 
 use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use ring::hmac;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
@@ -25,12 +25,23 @@ pub fn sign(secret: &str, claims: &Value) -> String {
     format!("{signed}.{}", URL_SAFE_NO_PAD.encode(hmac::sign(&key, signed.as_bytes())))
 }
 
+/// The payload of a message with this piece. `secret` is that of the handler.
+pub fn sign_piece(secret: &str, topic: &str, piece: &str) -> Value {
+    let key = STANDARD.decode(secret.trim_start_matches("whsec_")).expect("a valid secret");
+    let signed = format!("waxwing.piece\n{topic}\n{piece}");
+    let mac = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &key), signed.as_bytes());
+    let digits = Vec::from_iter(mac.as_ref().iter().map(|byte| format!("{byte:02x}")));
+    json!({ "piece": piece, "mac": digits.concat() })
+}
+
 /// One live element of a page.
 #[derive(Debug, Default)]
 pub struct Part {
     pub html: String,
     /// Each HTML that the part has received, in order.
     pub versions: Vec<String>,
+    /// The pieces that have arrived since the last HTML.
+    pub pieces: Vec<Value>,
     pub seal: Option<String>,
     pub title: Option<String>,
     /// The last diff as it arrived.
@@ -111,6 +122,7 @@ impl Page {
         let part = self.parts.entry(self.selected.clone()).or_default();
         if self.has_script {
             merge(&mut payload, json!({ "delta": 1, "version": "1.2.12", "seal": part.seal }));
+            payload["pieces"] = json!(1);
         }
         merge(&mut payload, changes);
         part.join_reference = (self.last_reference + 1).to_string();
@@ -279,6 +291,10 @@ impl Part {
         if let Some(html) = expanded.or_else(|| member("0")) {
             self.versions.push(html.clone());
             self.html = html;
+            self.pieces.clear();
+        }
+        if diff["e"][0][0] == "waxwing:pieces" {
+            self.pieces.extend_from_slice(diff["e"][0][1]["pieces"].as_array().expect("a list"));
         }
         self.diff = diff.clone();
     }

@@ -4,6 +4,7 @@
 mod access;
 mod events;
 mod failures;
+mod pieces;
 mod renders;
 
 use std::net::{Ipv4Addr, SocketAddr};
@@ -112,7 +113,7 @@ impl Site {
     }
 
     /// Sends a request of the backend to the node `a`.
-    async fn post(&self, namespace: &'static str, path: &str, body: &Value) {
+    pub(crate) async fn post(&self, namespace: &'static str, path: &str, body: &Value) {
         let node = self.cluster.node("a");
         let (status, answer) = caller(namespace).http(&node, "POST", path, &body.to_string()).await;
         assert!(status == 200 && !answer.contains("error"), "{answer}");

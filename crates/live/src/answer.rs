@@ -21,7 +21,7 @@ pub(crate) type LiveAnswer = Result<Rendered, PartError>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Rendered {
-    /// Only a redirect can do without.
+    /// Only a redirect and a skipped render can do without.
     pub(crate) html: Option<String>,
     pub(crate) title: Option<String>,
     pub(crate) topics: Option<Vec<String>>,
@@ -30,6 +30,10 @@ pub(crate) struct Rendered {
     pub(crate) state: Option<Box<str>>,
     /// A new query, with its `?`, or an empty text.
     pub(crate) url: Option<String>,
+    /// Whether `url` replaces the current entry of the browser's history.
+    pub(crate) replaces_url: bool,
+    /// The part keeps its HTML and its view.
+    pub(crate) skips_render: bool,
     /// A JSON object for a hook.
     pub(crate) response: Option<Box<RawValue>>,
     /// Events for hooks, with JSON.
@@ -51,6 +55,10 @@ struct RawAnswer<'a> {
     state: Option<&'a RawValue>,
     #[serde(borrow)]
     url: Option<&'a RawValue>,
+    #[serde(borrow)]
+    replace: Option<&'a RawValue>,
+    #[serde(borrow)]
+    render: Option<&'a RawValue>,
 }
 
 /// Reads the answers to a request. An error completes the sentence "the answer …", and contains no
@@ -90,7 +98,16 @@ fn answer(value: &RawValue, is_render: bool) -> Result<LiveAnswer, String> {
         )?,
         ..Rendered::default()
     };
-    if rendered.html.is_none() && rendered.redirect.is_none() {
+    let skips_render =
+        !is_render && member(raw.render, |_| true, "needs true or false as render")? == Some(false);
+    if skips_render
+        && [raw.html, raw.title, raw.state, raw.topics, raw.url].iter().any(Option::is_some)
+    {
+        return Err(
+            "has render: false, so it can't have html, title, state, topics or url".to_owned()
+        );
+    }
+    if rendered.html.is_none() && rendered.redirect.is_none() && !skips_render {
         return Err("has no html; pass the calls of live pages to their parts".to_owned());
     }
     if is_render {
@@ -110,6 +127,9 @@ fn answer(value: &RawValue, is_render: bool) -> Result<LiveAnswer, String> {
     Ok(Ok(Rendered {
         state: state.transpose()?.map(Into::into),
         url: member(raw.url, is_query, "needs a url that is empty or begins with ?")?,
+        replaces_url: member(raw.replace, |_| true, "needs true or false as replace")?
+            == Some(true),
+        skips_render,
         response: Some(response).filter(|it| it.get() != "{}"),
         pushes: pushes.collect::<Result<_, _>>()?,
         messages,
@@ -169,6 +189,11 @@ mod tests {
     fn invalid_answers_name_their_member() {
         for (text, expected) in [
             ("{}", "has no html"),
+            (r#"{"render":true}"#, "has no html"),
+            (r#"{"render":0}"#, "as render"),
+            (r#"{"render":false,"html":""}"#, "render: false"),
+            (r#"{"render":false,"state":{}}"#, "render: false"),
+            (r#"{"html":"","url":"","replace":"yes"}"#, "as replace"),
             (r#"{"html":7}"#, "as html"),
             (r#"{"html":"\ud800"}"#, "UTF-8"),
             (r#"{"html":"","state":[1]}"#, "as state"),
@@ -181,5 +206,6 @@ mod tests {
             let error = read(text, false).unwrap_err();
             assert!(error.contains(expected), "{text}: {error}");
         }
+        assert!(read(r#"{"render":false}"#, true).unwrap_err().contains("has no html"));
     }
 }

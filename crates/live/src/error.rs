@@ -29,6 +29,8 @@ pub enum PartError {
     StateTooLarge { len: usize, max: usize },
     #[error("the event is invalid: {0}")]
     InvalidEvent(&'static str),
+    #[error("the part has no such topic; name it in topics, and begin it with lv:")]
+    UnknownTopic,
     #[error("this page sends too many events; send fewer")]
     TooManyEvents,
     #[error("the part has ended; the page joins it again by itself")]
@@ -49,6 +51,7 @@ impl PartError {
             Self::OtherUser => "other_user",
             Self::StateTooLarge { .. } => "state_too_large",
             Self::InvalidEvent(_) => "invalid_event",
+            Self::UnknownTopic => "unknown_topic",
             Self::TooManyEvents => "too_many_events",
             Self::Lost => "channel_lost",
         }

@@ -10,6 +10,7 @@ use super::PartError;
 const NAME_LEN_MAX: usize = 255;
 /// Largest number of values in a form or a query. LiveView adds one for each unused field.
 const FIELDS_MAX: usize = 2_000;
+const TOO_MANY_FIELDS: &str = "it has more than 2,000 fields; split the form";
 /// LiveView sends a second field with this prefix for each one that the user has not touched.
 const UNUSED: &str = "_unused_";
 /// The name of the field that has changed.
@@ -34,12 +35,22 @@ pub struct PageEvent {
     unused: Option<Vec<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     query: Option<Fields>,
+    /// The fields that the user has touched, also boxes without a value.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    used: Option<Vec<String>>,
+    /// Differs for each form of a page. Only our script sends it.
+    #[serde(skip)]
+    form_key: Option<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) may_skip_render: bool,
 }
 
 #[derive(Deserialize)]
 struct RawEvent<'a> {
     r#type: Option<String>,
     event: String,
+    form_key: Option<String>,
+    used: Option<Vec<String>>,
     #[serde(borrow)]
     value: Option<&'a RawValue>,
     #[serde(borrow)]
@@ -49,8 +60,9 @@ struct RawEvent<'a> {
 impl PageEvent {
     /// Reads the payload of the message `event`.
     pub fn parse(payload: &[u8]) -> Result<Self, PartError> {
-        let RawEvent { r#type, event, value, meta } = serde_json::from_slice(payload)
-            .map_err(|_| PartError::InvalidEvent("it must be an object with the text event"))?;
+        let RawEvent { r#type, event, form_key, used, value, meta } =
+            serde_json::from_slice(payload)
+                .map_err(|_| PartError::InvalidEvent("it must be an object with the text event"))?;
         if !(1..=NAME_LEN_MAX).contains(&event.len()) {
             return Err(PartError::InvalidEvent("its name must have 1 to 255 bytes"));
         }
@@ -65,6 +77,12 @@ impl PageEvent {
                 ..Self::default()
             });
         }
+        if form_key.as_ref().is_some_and(|key| key.len() > NAME_LEN_MAX) {
+            return Err(PartError::InvalidEvent("its form_key must have at most 255 bytes"));
+        }
+        if used.as_ref().is_some_and(|used| used.len() > FIELDS_MAX) {
+            return Err(PartError::InvalidEvent(TOO_MANY_FIELDS));
+        }
         let encoded = value.and_then(text);
         let mut form = fields(&encoded.ok_or(PartError::InvalidEvent("a form must be text"))?)?;
         // LiveView 1.0 sends it among the fields.
@@ -77,7 +95,9 @@ impl PageEvent {
             form: Some(form),
             target,
             unused: Some(unused),
-            query: None,
+            used,
+            form_key,
+            ..Self::default()
         })
     }
 
@@ -96,11 +116,13 @@ impl PageEvent {
         if self.event.is_some() { "live_event" } else { "live_url" }
     }
 
-    /// Whether both are changes of the same field. The later one then has all values.
+    /// Whether both are changes of one field in one form. The later one then has all values.
     pub(crate) fn replaces(&self, earlier: &Self) -> bool {
         let [payload, earlier_payload] =
             [self, earlier].map(|it| it.payload.as_deref().map(RawValue::get));
         self.target.is_some()
+            && self.form_key.is_some()
+            && self.form_key == earlier.form_key
             && (&self.event, &self.target) == (&earlier.event, &earlier.target)
             && payload == earlier_payload
     }
@@ -110,7 +132,7 @@ fn fields(encoded: &str) -> Result<Fields, PartError> {
     let mut fields = Fields::new();
     for (count, (name, value)) in form_urlencoded::parse(encoded.as_bytes()).enumerate() {
         if count == FIELDS_MAX {
-            return Err(PartError::InvalidEvent("it has more than 2,000 fields; split the form"));
+            return Err(PartError::InvalidEvent(TOO_MANY_FIELDS));
         }
         fields.entry(name.into_owned()).or_default().push(value.into_owned());
     }
@@ -134,7 +156,7 @@ mod tests {
     }
 
     fn form(value: &str, meta: &Value) -> Value {
-        json!({ "type": "form", "event": "check", "value": value, "meta": meta })
+        json!({ "type": "form", "event": "check", "value": value, "meta": meta, "form_key": "1" })
     }
 
     #[test]
@@ -143,6 +165,10 @@ mod tests {
             (
                 json!({ "type": "click", "event": "add", "value": { "by": "5" } }),
                 json!({ "event": "add", "payload": { "by": "5" } }),
+            ),
+            (
+                json!({ "type": "form", "event": "a", "value": "", "used": ["box"] }),
+                json!({ "event": "a", "payload": {}, "form": {}, "unused": [], "used": ["box"] }),
             ),
             (json!({ "type": "hook", "event": "ask" }), json!({ "event": "ask", "payload": {} })),
             (
@@ -177,13 +203,24 @@ mod tests {
             assert!(!change(other).replaces(&earlier));
         }
         assert!(!change(json!({})).replaces(&change(json!({}))), "a submit");
+        let of_form = |key: Value| {
+            let mut sent = form("a=1", &json!({ "_target": "a" }));
+            sent["form_key"] = key;
+            parse(&sent)
+        };
+        assert!(!of_form(json!("2")).replaces(&earlier), "another form");
+        assert!(!of_form(Value::Null).replaces(&of_form(Value::Null)), "unknown forms");
     }
 
     #[test]
     fn invalid_events_are_refused() {
         let [no_text, long] = [json!(1), json!("a=&".repeat(2_001))]
             .map(|value| json!({ "type": "form", "event": "a", "value": value }).to_string());
-        for payload in ["", "{}", r#"{"event":""}"#, &no_text, &long] {
+        let [key, used] = [("form_key", json!("k".repeat(256))), ("used", json!(vec!["a"; 2_001]))]
+            .map(|(name, it)| {
+                json!({ "type": "form", "event": "a", "value": "", name: it }).to_string()
+            });
+        for payload in ["", "{}", r#"{"event":""}"#, &no_text, &long, &key, &used] {
             let error = PageEvent::parse(payload.as_bytes()).unwrap_err();
             assert_eq!(error.code(), "invalid_event", "{payload}");
         }

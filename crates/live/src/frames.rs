@@ -29,6 +29,8 @@ pub struct Page {
     pub path: Box<str>,
     /// Whether the page has our script.
     pub wants_deltas: bool,
+    /// Whether the script applies streamed output and rows.
+    pub wants_pieces: bool,
 }
 
 /// Identifies one `Html` on this node, so that parts can share a diff without comparing texts.
@@ -68,10 +70,16 @@ impl Html {
         self.text.len()
     }
 
-    /// The members of a diff that turn `old` into this HTML. Empty if both are the same.
-    pub(crate) fn diff(&self, old: Option<&Self>, wants_delta: bool) -> Vec<String> {
+    /// The members of a diff that turn `old` into this HTML. Empty if both are the same,
+    /// unless rows have changed the page since `old`.
+    pub(crate) fn diff(
+        &self,
+        old: Option<&Self>,
+        has_rows: bool,
+        wants_delta: bool,
+    ) -> Vec<String> {
         let mut members = Vec::new();
-        if old.is_none_or(|old| old.text != self.text) {
+        if has_rows || old.is_none_or(|old| old.text != self.text) {
             members.push(if wants_delta {
                 format!(r#""delta":{}"#, delta::encode(old.map_or("", |old| &old.text), &self.text))
             } else {
@@ -123,7 +131,8 @@ impl Page {
         if let Some(to) = &answer.redirect {
             members.push(format!(r#""redirect":{}"#, json!({ "to": to })));
         } else if let Some(query) = &answer.url {
-            let patch = json!({ "to": format!("{}{query}", self.path), "kind": "push" });
+            let kind = if answer.replaces_url { "replace" } else { "push" };
+            let patch = json!({ "to": format!("{}{query}", self.path), "kind": kind });
             members.push(format!(r#""live_patch":{patch}"#));
         }
         object(&members)

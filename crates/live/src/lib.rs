@@ -5,6 +5,7 @@
 //! - `claim` reads a part from its token, and `seal` protects the state that a page keeps.
 //! - `event` reads what pages send, and `frames` writes what they receive, with a `delta`.
 //! - `call` and `answer` are the JSON that nodes and backends exchange.
+//! - `piece` checks the streamed output and the rows that backends publish.
 //! - `schedule` decides which calls are made, and which parts show their results.
 //! - `site` is the task that does all this for the parts of one namespace.
 //!
@@ -12,6 +13,7 @@
 //!
 //! - A namespace without parts has no task and no subscription.
 //! - A part receives only HTML from a call for its user, or from a shared render.
+//! - A part receives only signed pieces, from topics that its backend has named for it.
 
 mod answer;
 mod call;
@@ -21,6 +23,7 @@ mod error;
 mod event;
 mod frames;
 pub mod fuzz;
+mod piece;
 mod sample;
 mod schedule;
 mod seal;
@@ -46,11 +49,12 @@ pub use claim::Claim;
 pub use error::PartError;
 pub use event::PageEvent;
 pub use frames::{Page, failure_response};
+pub use piece::Replay;
 pub use sample::{Sample, SampleAnswer, SampleResult};
 
 use call::LiveCalls;
 use schedule::PartId;
-use site::{Input, NewPart, Site, WaitingEvent};
+use site::{Input, NewPart, Site, WaitingEvent, WaitingReplay};
 
 /// Largest number of events of a part that wait for an earlier one.
 const EVENTS_MAX: usize = 64;
@@ -224,6 +228,19 @@ impl Part {
             let _counted = counted.ok_or(PartError::TooManyEvents)?;
             result.await.unwrap_or(Err(PartError::Lost))
         }
+    }
+
+    /// Sends the page earlier output of one of the part's topics. After an error, the caller sends
+    /// the reply.
+    pub fn replay(
+        &self,
+        replay: Replay,
+        reference: Option<Box<str>>,
+    ) -> impl Future<Output = Result<(), PartError>> + Send + use<> {
+        let (done, result) = oneshot::channel();
+        let waiting = WaitingReplay { id: self.id, replay, reference, done };
+        let _ = self.site.send(Input::Replay(Box::new(waiting)));
+        async { result.await.unwrap_or(Err(PartError::Lost)) }
     }
 
     /// Continues with a new token. The reply has a new seal, because the state in this token can

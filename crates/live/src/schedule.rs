@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waxwing_base::types::Time;
+use waxwing_pubsub::pieces::TOPIC_PREFIX;
 
 use super::view::View;
 
@@ -124,6 +125,8 @@ enum Phase {
 struct Topic {
     /// Number of parts, also outside groups.
     parts: usize,
+    /// These parts, if the topic can have pieces.
+    piece_receivers: BTreeSet<PartId>,
     groups: BTreeSet<GroupId>,
     /// The last change. `None` until the subscription is confirmed.
     changed: Option<Tick>,
@@ -175,9 +178,25 @@ impl<E> Schedule<E> {
         self.topics.contains_key(topic)
     }
 
+    pub(crate) fn piece_receivers(&self, topic: &str) -> Vec<PartId> {
+        self.topics.get(topic).into_iter().flat_map(|it| &it.piece_receivers).copied().collect()
+    }
+
+    pub(crate) fn is_paused(&self, id: PartId) -> bool {
+        self.parts.get(&id).is_some_and(|part| part.is_paused)
+    }
+
+    /// Whether the part shows a result from after the last change of its topics.
+    pub(crate) fn is_current(&self, id: PartId) -> bool {
+        self.parts.get(&id).is_some_and(|part| {
+            let mut topics = part.view.topics.iter().filter_map(|name| self.topics.get(name));
+            part.shows.is_some() && topics.all(|topic| topic.changed <= part.shows)
+        })
+    }
+
     /// The caller subscribes to the view's topics, and reports each confirmation to `changed`.
     pub(crate) fn join(&mut self, id: PartId, view: View) {
-        self.hold_topics(&view);
+        self.hold_topics(id, &view);
         let (view, place, events) = (Arc::new(view), Place::Outside, VecDeque::new());
         let part = Part { view, place, shows: None, has_joined: false, is_paused: false, events };
         self.parts.insert(id, part);
@@ -188,7 +207,7 @@ impl<E> Schedule<E> {
     pub(crate) fn leave(&mut self, id: PartId) {
         self.leave_group(id);
         if let Some(part) = self.parts.remove(&id) {
-            self.release_topics(&part.view);
+            self.release_topics(id, &part.view);
         }
     }
 
@@ -213,6 +232,17 @@ impl<E> Schedule<E> {
             self.set_view(id, Arc::new(view));
         }
         self.place(id);
+    }
+
+    /// The part keeps its view and its HTML, so a render that is due still happens.
+    pub(crate) fn event_done_without_render(&mut self, id: PartId) {
+        self.parts.entry(id).and_modify(|part| part.place = Place::Outside);
+        self.place(id);
+    }
+
+    /// The part must be paused.
+    pub(crate) fn render_after_pause(&mut self, id: PartId) {
+        self.parts.entry(id).and_modify(|part| part.shows = None);
     }
 
     /// A paused part receives no renders, and begins no events. Returns whether that has changed.
@@ -251,11 +281,11 @@ impl<E> Schedule<E> {
 
     /// The part must be outside all groups.
     fn set_view(&mut self, id: PartId, view: Arc<View>) {
-        self.hold_topics(&view);
+        self.hold_topics(id, &view);
         if let Some(old) =
             self.parts.get_mut(&id).map(|part| std::mem::replace(&mut part.view, view))
         {
-            self.release_topics(&old);
+            self.release_topics(id, &old);
         }
     }
 
@@ -313,16 +343,23 @@ impl<E> Schedule<E> {
         }
     }
 
-    fn hold_topics(&mut self, view: &View) {
+    fn hold_topics(&mut self, id: PartId, view: &View) {
         for name in &view.topics {
-            self.topics.entry(name.clone()).or_default().parts += 1;
+            let topic = self.topics.entry(name.clone()).or_default();
+            topic.parts += 1;
+            topic.piece_receivers.extend(name.starts_with(TOPIC_PREFIX).then_some(id));
         }
     }
 
-    fn release_topics(&mut self, view: &View) {
+    fn release_topics(&mut self, id: PartId, view: &View) {
         for name in &view.topics {
             let Some(topic) = self.topics.get_mut(name) else { continue };
             topic.parts -= 1;
+            if topic.piece_receivers.contains(&id)
+                && self.parts.get(&id).is_none_or(|part| !part.view.topics.contains(name))
+            {
+                topic.piece_receivers.remove(&id);
+            }
             if topic.parts == 0 {
                 self.timers.remove(&(topic.next_visit, Timer::Visit(name.clone())));
                 self.topics.remove(name);
@@ -395,7 +432,7 @@ impl<E> Schedule<E> {
     }
 
     fn enter_group(&mut self, id: PartId) {
-        let since = self.next_tick();
+        let (since, is_current) = (self.next_tick(), self.is_current(id));
         let Some(part) = self.parts.get_mut(&id) else { return };
         let group_id = *self.by_view.entry(part.view.clone()).or_insert(GroupId(since.0));
         let group = self.groups.entry(group_id).or_insert_with(|| {
@@ -404,8 +441,7 @@ impl<E> Schedule<E> {
             }
             Group::new(part.view.clone(), since)
         });
-        let mut topics = part.view.topics.iter().filter_map(|name| self.topics.get(name));
-        group.is_marked |= part.shows.is_none() || topics.any(|topic| topic.changed > part.shows);
+        group.is_marked |= !is_current;
         group.joining += usize::from(!part.has_joined);
         group.parts.insert(id);
         // The parts of a group share one copy of their view.

@@ -2,12 +2,15 @@
 //! to topics, calls the backend, and puts frames into the mailboxes of pages.
 //!
 //! `renders` calls the backend for a group, and `events` for one part. `turns` limits these calls.
+//! `pieces` forwards streamed output and rows, and `replays` sends earlier output.
 //!
 //! Invariant: only this task sends HTML to a part. So each delta starts from the HTML that the page
 //! has received last.
 
 mod events;
+mod pieces;
 mod renders;
+mod replays;
 mod turns;
 
 use std::collections::{BTreeSet, HashMap};
@@ -23,10 +26,13 @@ use tokio::sync::{mpsc, oneshot};
 use waxwing_base::types::{Namespace, SessionId, Time};
 use waxwing_broker::AuthContext;
 use waxwing_handlers::HandlerError;
+use waxwing_pubsub::Batch;
+use waxwing_pubsub::pieces::TOPIC_PREFIX;
 use waxwing_replicator::Query;
 use waxwing_webhook::Call;
 
 pub(crate) use events::WaitingEvent;
+pub(crate) use replays::WaitingReplay;
 
 use super::answer::Rendered;
 use super::call::Subject;
@@ -36,6 +42,7 @@ use super::seal::Sealer;
 use super::view::View;
 use super::{Join, PartEnd, PartError, PartReport, Shared};
 use events::{AnsweredEvent, QueuedEvent};
+use pieces::{PieceTopic, RecentRows};
 use renders::AnsweredRender;
 use turns::Turns;
 
@@ -47,6 +54,7 @@ pub(crate) enum Input {
     Join(Box<NewPart>),
     Event(PartId, Box<WaitingEvent>),
     Renew { id: PartId, auth: AuthContext, reference: Option<Box<str>>, done: oneshot::Sender<()> },
+    Replay(Box<WaitingReplay>),
     Leave(PartId),
     Report(SessionId, oneshot::Sender<Vec<PartReport>>),
 }
@@ -67,11 +75,21 @@ pub(crate) struct Site {
     joins: BTreeSet<(Time, PartId)>,
     turns: Turns,
     subscriptions: HashMap<Arc<str>, AbortHandle>,
-    /// The name of a topic after each of its changes.
-    changes: SelectAll<Abortable<BoxStream<'static, Arc<str>>>>,
+    piece_topics: HashMap<Arc<str>, PieceTopic>,
+    recent_rows: RecentRows,
+    changes: SelectAll<Abortable<BoxStream<'static, Change>>>,
     running: FuturesUnordered<BoxFuture<'static, Done>>,
     /// What this site has added to the node's numbers of parts and groups.
     counted: [u64; 2],
+}
+
+/// News from a subscription.
+struct Change {
+    topic: Arc<str>,
+    /// Empty unless the topic can have pieces.
+    batches: Vec<Arc<Batch>>,
+    /// The parts must render, whatever the batches contain.
+    must_render: bool,
 }
 
 struct OpenPart {
@@ -83,6 +101,11 @@ struct OpenPart {
     join: Option<Box<OpenJoin>>,
     /// Why the last render has failed.
     failure: Option<Box<HandlerError>>,
+    /// Rows have changed the page since its last HTML.
+    has_rows: bool,
+    /// The part has skipped output, because its page did not read.
+    lacks_output: bool,
+    has_replay: bool,
     end: oneshot::Sender<PartEnd>,
 }
 
@@ -95,6 +118,7 @@ struct OpenJoin {
 enum Done {
     Render(Box<AnsweredRender>),
     Event(Box<AnsweredEvent>),
+    Replay(Box<WaitingReplay>, Result<String, PartError>),
     HasRoom(PartId),
 }
 
@@ -108,6 +132,8 @@ impl Site {
             joins: BTreeSet::new(),
             turns: Turns::default(),
             subscriptions: HashMap::new(),
+            piece_topics: HashMap::new(),
+            recent_rows: RecentRows::default(),
             changes: SelectAll::new(),
             running: FuturesUnordered::new(),
             counted: [0; 2],
@@ -124,7 +150,7 @@ impl Site {
             let wait = due.min().map(|at| at.since(clock.now()));
             tokio::select! {
                 Some(input) = inbox.recv() => self.receive(input),
-                Some(topic) = self.changes.next() => self.schedule.changed(&topic, clock.now()),
+                Some(change) = self.changes.next() => self.changed(change).await,
                 Some(done) = self.running.next() => self.finish(done).await,
                 () = tokio::time::sleep(wait.unwrap_or_default()), if wait.is_some() => {
                     self.run_timers(clock.now());
@@ -153,16 +179,31 @@ impl Site {
                 self.renew(id, auth, reference.as_deref());
                 let _ = done.send(());
             }
+            Input::Replay(waiting) => self.begin_replay(waiting),
             Input::Leave(id) => self.end(id, PartError::Lost),
             Input::Report(session, reply) => _ = reply.send(self.report(session)),
+        }
+    }
+
+    async fn changed(&mut self, Change { topic, batches, mut must_render }: Change) {
+        if let Some(piece_topic) = self.piece_topics.get(&topic) {
+            piece_topic.is_confirmed.send_replace(true);
+            must_render |= self.receive_pieces(&topic, &batches).await;
+        }
+        if must_render {
+            self.schedule.changed(&topic, self.shared.deps.clock.now());
         }
     }
 
     async fn finish(&mut self, done: Done) {
         match done {
             Done::Render(answered) => self.finish_render(*answered).await,
-            Done::Event(answered) => self.finish_event(*answered),
-            Done::HasRoom(id) => _ = self.schedule.set_paused(id, false),
+            Done::Event(answered) => self.finish_event(*answered).await,
+            Done::Replay(waiting, response) => self.finish_replay(*waiting, response),
+            Done::HasRoom(id) => {
+                self.schedule.set_paused(id, false);
+                self.repeat_output(id);
+            }
         }
     }
 
@@ -200,7 +241,17 @@ impl Site {
             return;
         }
         let join = Some(Box::new(OpenJoin { reference, version }));
-        let part = OpenPart { auth, page, html: None, join, failure: None, end };
+        let part = OpenPart {
+            auth,
+            page,
+            html: None,
+            join,
+            failure: None,
+            has_rows: false,
+            lacks_output: false,
+            has_replay: false,
+            end,
+        };
         self.parts.insert(id, part);
         self.joins.insert((since + JOIN_TIME_MAX, id));
         self.schedule.join(id, view);
@@ -212,9 +263,15 @@ impl Site {
         };
         let seal = with_sealer(&auth, view, |sealer| sealer.seal(&view.state));
         let response = part.page.event_response(Vec::new(), seal, &Rendered::default());
-        let reply = part.page.reply(&view.channel, reference, &response);
         part.auth = auth;
-        if !self.send(id, reply) {
+        self.send_reply(id, reference, &response);
+    }
+
+    fn send_reply(&mut self, id: PartId, reference: Option<&str>, response: &str) {
+        let (Some(part), Some(view)) = (self.parts.get(&id), self.schedule.view(id)) else {
+            return;
+        };
+        if !self.send(id, part.page.reply(&view.channel, reference, response)) {
             self.pause(id);
         }
     }
@@ -234,12 +291,17 @@ impl Site {
             }
             let changes = self.shared.deps.broker.changes(auth, topic);
             let changes = changes.inspect_err(|_| self.unsubscribe_unused(&view.topics))?;
-            let names = stream::unfold((changes, topic.clone()), async |(mut changes, topic)| {
-                changes.next().await;
-                Some((topic.clone(), (changes, topic)))
+            let changes = stream::unfold((changes, topic.clone()), async |(mut changes, topic)| {
+                let (has_pieces, mut batches) = (topic.starts_with(TOPIC_PREFIX), Vec::new());
+                let keep = |batch| batches.extend(has_pieces.then_some(batch));
+                let must_render = changes.next(keep).await || !has_pieces;
+                Some((Change { topic: topic.clone(), batches, must_render }, (changes, topic)))
             });
-            let (names, subscription) = stream::abortable(names.boxed());
-            self.changes.push(names);
+            let (changes, subscription) = stream::abortable(changes.boxed());
+            self.changes.push(changes);
+            if topic.starts_with(TOPIC_PREFIX) {
+                self.piece_topics.insert(topic.clone(), PieceTopic::default());
+            }
             self.subscriptions.insert(topic.clone(), subscription);
         }
         Ok(())
@@ -248,6 +310,7 @@ impl Site {
     fn unsubscribe_unused(&mut self, topics: &[Arc<str>]) {
         for topic in topics.iter().filter(|topic| !self.schedule.has_topic(topic)) {
             self.subscriptions.remove(topic).inspect(AbortHandle::abort);
+            self.piece_topics.remove(topic);
         }
     }
 

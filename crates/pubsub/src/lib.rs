@@ -21,6 +21,7 @@ pub mod interest;
 pub mod mailbox;
 pub mod messages;
 pub mod pattern;
+pub mod pieces;
 pub mod registry;
 pub mod resp;
 mod split_map;

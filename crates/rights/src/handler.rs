@@ -155,6 +155,14 @@ impl Handler {
         signatures.join(" ")
     }
 
+    /// The signature of a piece of a live page, for each secret. A call's id has no line break,
+    /// so none of these signatures is that of a call.
+    pub fn sign_piece(&self, topic: &str, piece: &str) -> impl Iterator<Item = impl AsRef<[u8]>> {
+        let signed = format!("waxwing.piece\n{topic}\n{piece}");
+        let keys = self.keys.iter().map(|key| hmac::Key::new(hmac::HMAC_SHA256, key));
+        keys.map(move |key| hmac::sign(&key, signed.as_bytes()))
+    }
+
     /// One signature of these texts for each secret. Each purpose has keys of its own, so none of
     /// these signatures is that of a call.
     pub fn sign_for(

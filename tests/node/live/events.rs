@@ -28,7 +28,7 @@ async fn events_arrive_in_order_one_at_a_time() {
             "time": call["time"].as_u64().unwrap(), "namespace": "tenant-1",
             "name": "Counter", "args": { "team": 7 }, "state": { "count": n },
             "user": "ann", "info": { "name": "Ann" },
-            "event": "add", "payload": { "n": n.to_string() },
+            "event": "add", "payload": { "n": n.to_string() }, "may_skip_render": true,
         });
         assert_eq!(call, &expected);
     }
@@ -49,7 +49,9 @@ async fn waiting_changes_of_one_field_are_merged() {
         ("save", "tag=1&tag=2", json!({ "step": "2" })),
         ("save", "tag=1&tag=2", json!({ "step": "2" })),
     ] {
-        let form = json!({ "type": "form", "event": event, "value": value, "meta": meta });
+        let form = json!({
+            "type": "form", "event": event, "value": value, "meta": meta, "form_key": "1",
+        });
         references.push(page.push("event", form).await);
         site.backend.until("live_event", 1).await;
     }
@@ -90,12 +92,31 @@ async fn answer_sets_title_address_and_effects() {
     assert_eq!(view(&page)["state"]["query"], json!({ "a": ["1", "Ö"] }));
     let patch = page.hook("answer", json!({ "url": "?page=2" })).await.unwrap();
     assert!(patch["live_patch"]["to"].as_str().unwrap().ends_with("?page=2"), "{patch}");
+    assert_eq!(patch["live_patch"]["kind"], "push");
+    let patch = page.hook("answer", json!({ "url": "", "replace": true })).await.unwrap();
+    assert_eq!(patch["live_patch"], json!({ "to": "/", "kind": "replace" }));
     let left = page.hook("answer", json!({ "redirect": "/login", "html": null })).await.unwrap();
     assert_eq!(left["redirect"], json!({ "to": "/login" }));
 
     // A link to another part makes the browser load the address.
     let link = json!({ "url": null, "redirect": "http://localhost/other" });
     assert_eq!(other.join_with(&counter("bob"), link).await.unwrap_err(), "error: unauthorized");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn event_without_render_keeps_a_due_render() {
+    let site = Site::start().await;
+    let mut page = site.open(&board("ann")).await;
+    let skip = json!({ "render": false, "html": null, "state": null, "response": { "a": 1 } });
+    assert_eq!(page.hook("answer", skip.clone()).await, Ok(json!({ "diff": { "r": { "a": 1 } } })));
+    let held = site.database.renders.write().await;
+    let version = site.change("team:7").await;
+    site.backend.until("live_render", 2).await;
+    page.hook("answer", skip).await.unwrap();
+    drop(held);
+    shows(&mut page, version).await;
+    let calls = site.backend.calls("live_event");
+    assert_eq!([0, 1].map(|at| calls[at]["may_skip_render"].as_bool()), [Some(true), None]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -25,6 +25,11 @@ async fn each_node_names_troubles_of_parts() {
     assert!(ann.click("nothing").await.is_err());
     all_name(&nodes, ("ann", ""), "live_event", "unknown_event").await;
 
+    let _di = site.open(&token(json!({ "topics": ["lv:rows"] }), json!({ "sub": "di" }))).await;
+    let unsigned = json!([{ "topic": "lv:rows", "event": "waxwing:rows", "payload": "{}" }]);
+    site.post("default", "/v1/publish", &unsigned).await;
+    all_name(&nodes, ("di", ""), "live_event", "A piece for di in `lv:rows` was dropped").await;
+
     let mut bob = Page::connect(site.web("b")).await;
     assert!(bob.join(&token(json!({ "name": "crash" }), json!({ "sub": "bob" }))).await.is_err());
     let words = "`lv:crash-1` of bob was refused: the answer has the status 500";

@@ -1,4 +1,4 @@
-//! Subscriptions of the node itself, which report only that a topic has changed.
+//! Subscriptions of the node itself, which report the changes of a topic.
 //!
 //! Invariant: such a subscription counts against the limits and the quota like that of a client.
 
@@ -9,7 +9,8 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use tokio::sync::Notify;
 use waxwing_base::types::{SessionId, Topic};
-use waxwing_pubsub::{Copies, Mailbox};
+use waxwing_pubsub::mailbox::MailboxEntry;
+use waxwing_pubsub::{Batch, Copies, Mailbox};
 use waxwing_replicator::{Update, WatchId, Watcher, Watching};
 use waxwing_router::InactiveSubscriptions;
 
@@ -81,15 +82,24 @@ pub(super) fn subscribe(
 impl TopicChanges {
     /// Waits for a change since the last call. The first call waits for the confirmation instead.
     /// Don't use this value after a cancelled call.
-    pub async fn next(&mut self) {
+    ///
+    /// Passes new batches to `receive`. Returns whether anything else has happened: the
+    /// confirmation, a gap or a change of presence.
+    pub async fn next(&mut self, mut receive: impl FnMut(Arc<Batch>) + Send) -> bool {
         if let Some(inactive) = self.inactive.take() {
             // A watch begins with the current list.
             self.presence.0.notified().await;
-            return self.activate(inactive).await;
+            self.activate(inactive).await;
+            return true;
         }
+        let mut has_other = false;
+        let mut take = |entry| match entry {
+            MailboxEntry::Batch(batch) => receive(batch),
+            _ => has_other = true,
+        };
         let taken = tokio::select! {
-            taken = poll_fn(|cx| self.mailbox.poll_entries(cx, usize::MAX, &mut drop)) => taken,
-            () = self.presence.0.notified() => Ok(()),
+            taken = poll_fn(|cx| self.mailbox.poll_entries(cx, usize::MAX, &mut take)) => taken,
+            () = self.presence.0.notified() => return true,
         };
         if taken.is_err() {
             // The node has stood still for so long that the mailbox counts as stalled.
@@ -98,6 +108,7 @@ impl TopicChanges {
             self.mailbox = mailbox;
             self.activate(inactive).await;
         }
+        has_other || taken.is_err()
     }
 
     async fn activate(&self, inactive: InactiveSubscriptions) {

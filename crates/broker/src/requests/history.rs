@@ -1,5 +1,6 @@
 //! Reads and deletes messages of topics with history, for clients of all fronts.
 
+use waxwing_base::types::Topic;
 use waxwing_pubsub::history::{Deletion, Since, position};
 use waxwing_router::{DeletionResult, HistoryPage};
 
@@ -35,7 +36,36 @@ impl Broker {
         let limits = auth.limits(&self.shared.limits);
         let topic = router.hasher().topic(auth.namespace(), topic, limits.topic)?;
         auth.may_subscribe(&topic, &admissions::NONE)?;
-        if router.kept(&topic, None).is_none() {
+        let page = self.history_page(&topic, since, limit).await?;
+        // The page may have messages from after a removal.
+        self.authenticator().remaining(auth)?.may_subscribe(&topic, &admissions::NONE)?;
+        Ok(page)
+    }
+
+    /// Like `read_history`, for the part of a live page. The client's rights do not matter, so the
+    /// caller checks that the backend has named the topic for this part.
+    pub async fn read_history_for_part(
+        &self,
+        auth: &AuthContext,
+        topic: &str,
+        since: &str,
+        limit: u32,
+    ) -> Result<HistoryPage, BrokerError> {
+        let topic =
+            self.shared.topic(auth.namespace(), topic, &auth.limits(&self.shared.limits))?;
+        let page = self.history_page(&topic, since, limit).await?;
+        self.recheck_auth(auth)?;
+        Ok(page)
+    }
+
+    async fn history_page(
+        &self,
+        topic: &Topic,
+        since: &str,
+        limit: u32,
+    ) -> Result<HistoryPage, BrokerError> {
+        let router = &self.shared.router;
+        if router.kept(topic, None).is_none() {
             return Err(BrokerError::NoHistory);
         }
         let since = match since {
@@ -48,10 +78,7 @@ impl Broker {
         let most = if limit == 0 { PAGE } else { limit.min(PAGE_MAX) };
         // A node that has just started does not know all logs.
         self.shared.until_members_known().await;
-        let page = router.read_history(topic.clone(), since, most).await;
-        // The page may have messages from after a removal.
-        self.authenticator().remaining(auth)?.may_subscribe(&topic, &admissions::NONE)?;
-        Ok(page)
+        Ok(router.read_history(topic.clone(), since, most).await)
     }
 
     /// Deletes messages on all nodes. Backends may delete what they may publish. Messages of a user

@@ -43,6 +43,7 @@ enum Action {
         topics: Option<u8>,
     },
     Fail(usize),
+    SkipRender(usize),
     Wait(u64),
 }
 
@@ -63,6 +64,7 @@ fn action() -> impl Strategy<Value = Action> {
         1 => (index.clone(), any::<bool>()).prop_map(|(at, is)| Action::Pause(at, is)),
         5 => index.clone().prop_map(Action::Publish),
         8 => answer,
+        2 => index.clone().prop_map(Action::SkipRender),
         2 => index.prop_map(Action::Fail),
         4 => (0..150_u64).prop_map(Action::Wait),
     ]
@@ -178,6 +180,13 @@ impl World {
                     self.schedule.event_done(id, None);
                 }
             },
+            Action::SkipRender(call) => {
+                let at = call.checked_rem(self.calls.len())?;
+                let Call::Event(id) = self.calls[at].1 else { return None };
+                self.calls.remove(at);
+                self.pages.get_mut(&id)?.has_call = false;
+                self.schedule.event_done_without_render(id);
+            }
             Action::Wait(ms) => {
                 self.now = self.now + Duration::from_millis(ms);
                 self.schedule.run_timers(self.now);

@@ -17,6 +17,7 @@ use waxwing_broker::AuthContext;
 use waxwing_handlers::HandlerError;
 use waxwing_webhook::Call;
 
+use super::pieces::RowNumber;
 use super::turns::Turn;
 use super::{Done, Site, with_sealer};
 use crate::answer::Rendered;
@@ -51,6 +52,8 @@ pub(super) struct AnsweredEvent {
     id: PartId,
     view: Arc<View>,
     waiting: WaitingEvent,
+    /// The last row before the call.
+    last_row: RowNumber,
     result: Result<Rendered, PartError>,
 }
 
@@ -66,7 +69,10 @@ impl Site {
     }
 
     pub(super) fn begin_event(&mut self, id: PartId, view: Arc<View>, queued: QueuedEvent) {
-        let QueuedEvent { waiting, arrived } = queued;
+        let (QueuedEvent { mut waiting, arrived }, last_row) = (queued, self.recent_rows.last);
+        // A part receives no render during an event, so frequent events must bring a due one.
+        waiting.event.may_skip_render =
+            waiting.event.name().is_some() && self.schedule.is_current(id);
         let call = self.call(&view, |it| it.event(&waiting.auth, &waiting.event));
         let turn = self.turns.of(&self.shared, &waiting.auth, &view);
         let left = (arrived + REPLY_WITHIN).since(self.shared.deps.clock.now());
@@ -74,16 +80,24 @@ impl Site {
             let answered = carry_out(&turn, id, &waiting, call, arrived + WAIT_MAX);
             let result =
                 timeout(left, answered).await.unwrap_or(Err(HandlerError::NoAnswer.into()));
-            Done::Event(Box::new(AnsweredEvent { id, view, waiting, result }))
+            Done::Event(Box::new(AnsweredEvent { id, view, waiting, last_row, result }))
         }));
     }
 
-    pub(super) fn finish_event(&mut self, answered: AnsweredEvent) {
-        let AnsweredEvent { id, view, waiting, result } = answered;
+    pub(super) async fn finish_event(&mut self, answered: AnsweredEvent) {
+        let AnsweredEvent { id, view, waiting, last_row, result } = answered;
+        let skips_render = result.as_ref().is_ok_and(|answer| answer.skips_render);
         match result.and_then(|answer| self.apply(id, &view, &waiting.auth, answer)) {
+            Ok((_, response)) if skips_render => {
+                self.reply(id, waiting, &response);
+                self.schedule.event_done_without_render(id);
+            }
             Ok((view, response)) => {
                 self.reply(id, waiting, &response);
                 self.schedule.event_done(id, Some(view));
+                if let Some(view) = self.schedule.view(id).cloned() {
+                    self.repeat_rows(&[id], &view, last_row).await;
+                }
             }
             Err(error) => {
                 let _ = waiting.done.send(Err(error));
@@ -111,24 +125,21 @@ impl Site {
         self.subscribe(auth, &view)?;
         let html = answer.html.take().map(|text| self.html(text, answer.title.take()));
         let part = self.parts.get_mut(&id).ok_or(PartError::Lost)?;
-        let diff =
-            html.as_ref().map(|html| html.diff(part.html.as_deref(), part.page.wants_deltas));
+        let diff = html
+            .as_ref()
+            .map(|html| html.diff(part.html.as_deref(), part.has_rows, part.page.wants_deltas));
         let diff = diff.unwrap_or_default();
         // Unchanged HTML stays shared with the other parts of the group.
         if !diff.is_empty() {
             part.html = html.filter(|html| html.is_kept());
+            part.has_rows = false;
         }
-        part.failure = None;
+        part.failure.take_if(|_| !answer.skips_render);
         Ok((view, part.page.event_response(diff, seal, &answer)))
     }
 
     fn reply(&mut self, id: PartId, waiting: WaitingEvent, response: &str) {
-        let (Some(part), Some(view)) = (self.parts.get(&id), self.schedule.view(id)) else {
-            return;
-        };
-        if !self.send(id, part.page.reply(&view.channel, waiting.reference.as_deref(), response)) {
-            self.pause(id);
-        }
+        self.send_reply(id, waiting.reference.as_deref(), response);
         let _ = waiting.done.send(Ok(()));
     }
 }

@@ -12,6 +12,7 @@ use waxwing_base::types::Time;
 use waxwing_handlers::HandlerError;
 use waxwing_pubsub::WebForm;
 
+use super::pieces::RowNumber;
 use super::{Done, OpenJoin, Site, share_turn};
 use crate::PartError;
 use crate::answer::Rendered;
@@ -29,6 +30,8 @@ const SLOW_REST_MAX: Duration = Duration::from_secs(1);
 pub(super) struct AnsweredRender {
     render: Render,
     began: Time,
+    /// The last row before the call.
+    last_row: RowNumber,
     result: Result<Rendered, PartError>,
 }
 
@@ -59,6 +62,7 @@ struct DiffKey {
     wants_deltas: bool,
     /// `None` if the node has not kept the HTML that the part shows.
     old: Option<HtmlId>,
+    has_rows: bool,
 }
 
 impl Site {
@@ -66,18 +70,18 @@ impl Site {
         let auth = self.parts.get(&render.part).map(|part| &part.auth);
         let turn = auth.map(|auth| self.turns.of(&self.shared, auth, &render.view));
         let call = self.call(&render.view, |subject| subject.render());
-        let began = self.shared.deps.clock.now();
+        let (began, last_row) = (self.shared.deps.clock.now(), self.recent_rows.last);
         self.running.push(Box::pin(async move {
             let result = match turn {
                 Some(turn) => turn.call(Caller::Group(render.group), call).await,
                 None => Err(HandlerError::Busy.into()),
             };
-            Done::Render(Box::new(AnsweredRender { render, began, result }))
+            Done::Render(Box::new(AnsweredRender { render, began, last_row, result }))
         }));
     }
 
     pub(super) async fn finish_render(&mut self, answered: AnsweredRender) {
-        let AnsweredRender { render, began, result } = answered;
+        let AnsweredRender { render, began, last_row, result } = answered;
         let (audience, now) = (self.schedule.audience(&render), self.shared.deps.clock.now());
         let checked = result.and_then(|answer| {
             let view = answer.topics.as_ref().map(|topics| render.view.with_topics(topics));
@@ -97,7 +101,7 @@ impl Site {
         let html = html.filter(|_| redirect.is_none()).map(|text| self.html(text, title));
         let (mut encoded, channel) = (Encoded::default(), &render.view.channel);
         let mut full = Vec::new();
-        for id in audience {
+        for &id in &audience {
             let frame = match (&html, &redirect) {
                 (Some(html), _) => self.show(id, channel, html, &mut encoded),
                 (None, to) => self.redirect(id, channel, to.as_deref().unwrap_or_default()),
@@ -114,6 +118,9 @@ impl Site {
         self.schedule.rendered(&render, view, now + rest);
         // The audience may have left.
         self.unsubscribe_unused(&topics.unwrap_or_default());
+        if let Some(view) = audience.iter().find_map(|id| self.schedule.view(*id)).cloned() {
+            self.repeat_rows(&audience, &view, last_row).await;
+        }
         full.into_iter().for_each(|id| self.pause(id));
     }
 
@@ -162,20 +169,21 @@ impl Site {
         let part = self.parts.get_mut(&id)?;
         let old = std::mem::replace(&mut part.html, html.is_kept().then(|| html.clone()));
         part.failure = None;
+        let has_rows = std::mem::take(&mut part.has_rows);
         let (page, form, wants_deltas) = (&part.page, part.page.form, part.page.wants_deltas);
         if let Some(join) = part.join.take() {
             let key = JoinKey { form, wants_deltas, join_ref: page.join_ref.clone(), join: *join };
             let reply = encoded.joins.entry(key).or_insert_with_key(|JoinKey { join, .. }| {
-                let first = || html.diff(None, wants_deltas).join(",");
+                let first = || html.diff(None, false, wants_deltas).join(",");
                 let diff = encoded.first.entry(wants_deltas).or_insert_with(first);
                 let response = join_response(diff, join.version.as_deref());
                 page.reply(channel, Some(&join.reference), &response)
             });
             return Some(reply.clone());
         }
-        let key = DiffKey { form, wants_deltas, old: old.as_ref().map(|old| old.id) };
+        let key = DiffKey { form, wants_deltas, old: old.as_ref().map(|old| old.id), has_rows };
         let frame = encoded.diffs.entry(key).or_insert_with(|| {
-            let diff = html.diff(old.as_deref(), wants_deltas);
+            let diff = html.diff(old.as_deref(), has_rows, wants_deltas);
             (!diff.is_empty()).then(|| page.broadcast(channel, "diff", &object(&diff)))
         });
         frame.clone()

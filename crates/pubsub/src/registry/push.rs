@@ -10,6 +10,7 @@ use waxwing_base::types::{Time, Topic};
 use super::matches::Matching;
 use super::{Delivery, Registry, SLICE};
 use crate::mailbox::PushOutcome;
+use crate::pieces::has_piece;
 use crate::subscribers::Subscribers;
 use crate::{Batch, Gap, Mailbox};
 
@@ -87,7 +88,7 @@ impl Registry {
             return Vec::new();
         }
         let mut matching: SmallVec<[Matching<'_>; 4]> = patterns.matching(batch.topic()).collect();
-        if matching.is_empty() {
+        if matching.is_empty() || has_piece(batch) {
             return Vec::new();
         }
         if batch.topic().is_text() {

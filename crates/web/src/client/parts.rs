@@ -20,7 +20,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use waxwing_base::types::Time;
 use waxwing_broker::{Attachment, AuthContext, BrokerError, RequestKind, check_sizes};
-use waxwing_live::{Claim, Join, Page, PageEvent, Part, PartEnd, PartError, failure_response};
+use waxwing_live::{
+    Claim, Join, Page, PageEvent, Part, PartEnd, PartError, Replay, failure_response,
+};
 
 use super::{Client, Done};
 use crate::identity::{Credential, Identity};
@@ -29,6 +31,9 @@ use crate::origin::OTHER_ORIGIN;
 use crate::phoenix::{ChannelName, ClientMessage, ClientPayload, Status, error, reply};
 use crate::presence::own_presence;
 use crate::refusal::Refusal;
+
+/// The request of a page for earlier output.
+const REPLAY: &str = "replay";
 
 #[derive(Debug, Default)]
 pub(super) struct Parts {
@@ -73,6 +78,7 @@ struct JoinPayload {
     seal: Option<String>,
     version: Option<String>,
     delta: Option<u8>,
+    pieces: Option<u8>,
 }
 
 /// An event that has its reply, or has failed.
@@ -107,6 +113,7 @@ impl Client {
                     self.answer(&message, Status::Error, &refusal_response(&error));
                 }
             }
+            (REPLAY, at) => self.replay(at, message),
             (_, at) => self.send_to_part(at, message),
         }
         self.start_parts();
@@ -218,10 +225,16 @@ impl Client {
         let (Some(session), Some(parts)) = (&self.session, &mut self.parts) else { return Ok(()) };
         let PartChannel { join, path, stage, .. } = &mut parts.channels[at];
         let Stage::Waiting(payload) = stage else { return Ok(()) };
-        let JoinPayload { seal, version, delta, .. } = std::mem::take(&mut **payload);
+        let JoinPayload { seal, version, delta, pieces, .. } = std::mem::take(&mut **payload);
         let (mailbox, join_ref) = (session.shared_mailbox(), join.join_ref.clone());
-        let page =
-            Page { mailbox, form, join_ref, path: path.clone(), wants_deltas: delta == Some(1) };
+        let page = Page {
+            mailbox,
+            form,
+            join_ref,
+            path: path.clone(),
+            wants_deltas: delta == Some(1),
+            wants_pieces: pieces == Some(1),
+        };
         let (reference, since) = (join.reference.clone(), join.since);
         let (part, ended) =
             self.shared.deps.live.join(Join { auth, claim, page, reference, since, seal, version });
@@ -308,9 +321,29 @@ impl Client {
                 }
                 PageEvent::address(query)
             }
-            _ => Err(PartError::InvalidEvent("live pages have no uploads and no components")),
+            _ => Err(PartError::InvalidEvent("live pages lack LiveView's uploads and components")),
         };
         let name = event.as_ref().ok().and_then(PageEvent::name).map(str::to_owned);
+        self.request_of_part(at, message, name, |part, auth, reference| {
+            Ok(part.send(auth.clone(), event?, reference))
+        });
+    }
+
+    fn replay(&mut self, at: Option<usize>, message: ClientMessage) {
+        let replay = Replay::parse(json_of(&message));
+        self.request_of_part(at, message, None, |part, _, reference| {
+            Ok(part.replay(replay?, reference))
+        });
+    }
+
+    /// Counts the message as an event. `send` passes it to the part, with its reference.
+    fn request_of_part<F: Future<Output = Result<(), PartError>> + Send + 'static>(
+        &mut self,
+        at: Option<usize>,
+        message: ClientMessage,
+        name: Option<String>,
+        send: impl FnOnce(&Part, &AuthContext, Option<Box<str>>) -> Result<F, PartError>,
+    ) {
         let message = ClientMessage { payload: ClientPayload::Json(Bytes::new()), ..message };
         let sent = self.take_event().map_err(|_| PartError::TooManyEvents).and_then(|()| {
             let at = at.filter(|_| self.session.is_some()).ok_or(PartError::Lost)?;
@@ -318,7 +351,7 @@ impl Client {
             let PartChannel { auth, stage: Stage::Open(part), .. } = &self.parts()[at] else {
                 return Err(PartError::Lost);
             };
-            Ok(part.send(auth.clone(), event?, message.reference.clone()))
+            send(part, auth, message.reference.clone())
         });
         match sent {
             Ok(result) => {
@@ -340,6 +373,18 @@ impl Client {
     }
 
     fn refuse_event(&mut self, message: &ClientMessage, name: Option<&str>, error: &PartError) {
+        if *message.event == *REPLAY {
+            // The user sees no error for it, and the script tries again after `busy`.
+            let may_retry = matches!(
+                error,
+                PartError::TooManyEvents
+                    | PartError::Lost
+                    | PartError::Broker(BrokerError::Draining)
+            );
+            let reason = if may_retry { "busy" } else { error.reason() };
+            let response = json!({ "reason": reason, "message": error.to_string() });
+            return self.answer(message, Status::Ok, &response);
+        }
         self.note_refusal(&noted(RequestKind::Publish, &message.topic, error));
         self.answer(message, Status::Ok, &failure_response(name, error));
     }

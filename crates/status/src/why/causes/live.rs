@@ -45,12 +45,15 @@ fn refused_join(facts: &Facts) -> Option<Cause> {
     Some(Cause::error("live_part", text, step))
 }
 
-/// An event of a part has changed nothing.
+/// An event of a part has changed nothing, or the node has dropped a piece.
 pub(super) fn event(facts: &Facts) -> Option<Cause> {
     let row = latest(facts, |row| row.request == "publish")?;
     let (why, step) = explain(facts, row);
     let (who, part, since) = (row.who.name(), quoted(&row.topic), ago(row.last_s));
-    let text = format!("An event of {who} in {part} failed {since}: {why}.");
+    let text = match &row.code[..] {
+        "invalid_piece" => format!("A piece for {who} in {part} was dropped {since}: {why}."),
+        _ => format!("An event of {who} in {part} failed {since}: {why}."),
+    };
     let is_asked = !facts.has_topic() || row.topic == facts.about.topic;
     Some(Cause::new("live_event", if is_asked { "warning" } else { INFO }, text, step))
 }
@@ -102,6 +105,7 @@ fn explain(facts: &Facts, row: &RefusedRow) -> (String, String) {
             Some(file) => format!("Add a rule with pattern = \"lv:*\" and join = \"live\" to {file}."),
             None => "Add the rule: waxwing namespace rule NAMESPACE 'lv:*' --join live --handler URL --handler-secret-file FILE".to_owned(),
         },
+        ("invalid_piece", _) => "Check who publishes to this topic, and with which secret.",
         ("other_user", _) => "Give all parts of a page the same user and namespace.",
         ("removed", _) => "Load the page again if the user may return.",
         ("state_too_large", _) => "Store less in the state, or raise limits.live_state.",
