@@ -131,6 +131,7 @@ async function upload(form: HTMLFormElement, signal: AbortSignal): Promise<boole
         references.set(file, { reference, until: Date.now() + REUSE_MS });
       }
       sent += file.size;
+      onProgress(0);
     }
   }
   return true;
