@@ -21,11 +21,15 @@ use crate::backend::Backend;
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 /// The requests that only a backend can send, with their bodies.
-const OF_BACKENDS: [(&str, &str); 6] = [
+const OF_BACKENDS: [(&str, &str); 10] = [
     ("POST /v1/publish", r#"[{"topic":"room","payload":"1","event":"hello"}]"#),
     ("POST /v1/remove", r#"{"user":"bob"}"#),
     ("POST /v1/queues/mail/jobs", r#"{"kind":"k"}"#),
     ("GET /v1/jobs/1", ""),
+    ("POST /v1/work", r#"{"count":1}"#),
+    ("POST /v1/jobs/1/progress", r#"{"progress":50}"#),
+    ("POST /v1/batches", r#"{"jobs":[{"queue":"mail","kind":"k"}]}"#),
+    ("GET /v1/batches/1", ""),
     ("POST /v1/topics/game:1/events?wait=false", r#"{"event":"move"}"#),
     ("DELETE /v1/topics/game:1/state", ""),
 ];
@@ -173,9 +177,17 @@ async fn limits_apply_to_the_address_behind_proxies() {
     let (publish, stream) = ("POST /v1/topics/a/publish", "accept: text/event-stream\r\n");
     for (line, headers, code) in [
         ("GET /v1/topics/a/presence", from(1) + stream, r#""code":"too_many_connections""#),
+        (
+            "POST /v1/work",
+            from(6).replace(&backend(), &bearer("wx_app-shop_wrong")),
+            "too_many_requests",
+        ),
         (publish, from(4), r#""code":"too_many_requests""#),
     ] {
         until(code, async || http::exchange(port, line, &headers, "").await.1.contains(code)).await;
+    }
+    for _ in 0..10 {
+        assert_eq!(http::exchange(port, "POST /v1/work", &from(4), "{}").await.0, 200);
     }
     for (size, expected) in [(1_024, 200), (1_025, 413)] {
         assert_eq!(http::exchange(port, publish, &from(5), &"x".repeat(size)).await.0, expected);

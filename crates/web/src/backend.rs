@@ -23,8 +23,9 @@ use super::{BackendApi, WebInner};
 #[derive(Debug, PartialEq, Eq)]
 enum Caller {
     Page,
-    /// Its key is not authenticated yet.
     Backend,
+    /// It reaches the paths of backends, so that it receives the HTTP port's error.
+    InvalidKey,
     /// A program without the header `Authorization`.
     Anonymous,
 }
@@ -37,23 +38,23 @@ impl Caller {
         }
         match headers.get(header::AUTHORIZATION).and_then(|value| bearer(value.as_bytes())) {
             None => Self::Anonymous,
-            Some(credential) if is_of_backend(shared, credential) => Self::Backend,
-            Some(_) => Self::Page,
+            Some(credential) => Self::with_credential(shared, credential),
         }
     }
-}
 
-/// An invalid key counts as a backend's, so that its client receives the HTTP port's error.
-fn is_of_backend(shared: &WebInner, credential: &[u8]) -> bool {
-    let (Some(_), Some(policy)) = (key::id_of(credential), shared.deps.authenticator.policy())
-    else {
-        return false;
-    };
-    policy.authenticate(credential, shared.deps.clock.unix_ms() / 1_000).ok().is_none_or(|grant| {
+    fn with_credential(shared: &WebInner, credential: &[u8]) -> Self {
+        let (Some(_), Some(policy)) = (key::id_of(credential), shared.deps.authenticator.policy())
+        else {
+            return Self::Page;
+        };
+        let Ok(grant) = policy.authenticate(credential, shared.deps.clock.unix_ms() / 1_000) else {
+            return Self::InvalidKey;
+        };
         let serves = grant.rules.allowed(Right::Serve).next().is_some();
-        matches!(grant.principal, Principal::Key(_))
-            && (serves || grant.rules.allows(Action::Admin))
-    })
+        let is_backend = matches!(grant.principal, Principal::Key(_))
+            && (serves || grant.rules.allows(Action::Admin));
+        if is_backend { Self::Backend } else { Self::Page }
+    }
 }
 
 fn is_backend_path(path: &str) -> bool {
@@ -68,7 +69,9 @@ pub(super) fn api_for<'a>(
 ) -> Option<&'a BackendApi> {
     let (path, caller) = (request.uri().path(), || Caller::of(shared, request.headers()));
     shared.deps.backend.as_ref().filter(|_| match route {
-        Some(Route::Topics(rest)) => rest == path && caller() == Caller::Backend,
+        Some(Route::Topics(rest)) => {
+            rest == path && matches!(caller(), Caller::Backend | Caller::InvalidKey)
+        }
         Some(_) => false,
         None => is_backend_path(path) && caller() != Caller::Page,
     })
@@ -101,7 +104,12 @@ pub(super) async fn respond(
     request: Request,
 ) -> Result<Response, Refusal> {
     let address = shared.address_of(peer, request.headers());
-    shared.take_request(address)?;
+    // A worker that can't extend its tickets loses its jobs. It often shares the backend's address.
+    if request.uri().path() != "/v1/work"
+        || Caller::of(shared, request.headers()) != Caller::Backend
+    {
+        shared.take_request(address)?;
+    }
     let permit = accepts_events(request.headers()).then(|| shared.take_connection(address));
     let permit = permit.transpose()?;
     let response = api(request, SocketAddr::new(address, peer.address.port())).await;
