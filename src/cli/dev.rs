@@ -15,7 +15,7 @@ mod database;
 mod keys;
 mod logs;
 pub(super) mod open;
-mod plan;
+pub(super) mod plan;
 mod postgres;
 mod probe;
 mod process;
@@ -122,7 +122,7 @@ pub(super) async fn run(args: &DevArgs) -> anyhow::Result<()> {
         plan.open(Host::detect().ipv4.unwrap_or(Ipv4Addr::LOCALHOST));
     }
     plan.handler.clone_from(&args.handler);
-    let mut app = app_file(args)?.map(|path| AppFile::open(&path)).transpose()?;
+    let mut app = app_file(args)?.map(|path| AppFile::open(&path, &plan)).transpose()?;
     plan.check_ports_free()?;
     let pages = TcpListener::bind(plan.pages()).await.context("listen on the port for pages")?;
     if let Some((first, last)) = plan.open_ports() {
@@ -286,7 +286,7 @@ fn show(
         development::claims(development::ISSUER, "developer", now_s + TOKEN_LASTS.as_secs());
     let claims = Claims { iat: Some(now_s), ..claims };
     let page_token = app.map_or_else(|| development::sign(&claims), |app| app.sign(&claims));
-    let assignment = app.and_then(|app| app.missing_assignment(cluster.plan()));
+    let assignment = app.and_then(|app| app.shown_assignment(cluster.plan()));
     let hints = table::Hints {
         program: &program(),
         page_token: &page_token,

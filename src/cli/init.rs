@@ -14,13 +14,14 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::Context as _;
-use waxwing_base::app::{AppVariable, VARIABLE, is_app_name};
+use waxwing_base::app::{VARIABLE, is_app_name};
 use waxwing_base::dotenv;
 use waxwing_config::apps::{dotenv_beside, read_apps, read_dotenv};
 use waxwing_rights::apps;
 use waxwing_rights::derive::ClusterSecret;
 
 use super::Globals;
+use super::dev::plan::Plan;
 use super::failure::Hinted;
 use super::output::print_notice;
 use files::{PRIVATE, PUBLIC, append, create, fill, ignore, new_secret};
@@ -71,7 +72,7 @@ fn write_development(args: &InitArgs, app_file: &Path, globals: &Globals) -> any
     } else {
         notice(&format!("kept {}", apps::FILE));
     }
-    let added = complete_env(app_file)?;
+    let added = complete_env(app_file, &Plan::standard()?)?;
     if added.is_empty() {
         notice("kept .env");
         return Ok(());
@@ -92,7 +93,7 @@ fn write_development(args: &InitArgs, app_file: &Path, globals: &Globals) -> any
 
 /// Adds the missing lines to the `.env` beside an application's file, and keeps `.env` out of git.
 /// Returns the names of the added variables.
-pub(super) fn complete_env(app_file: &Path) -> anyhow::Result<Vec<&'static str>> {
+pub(super) fn complete_env(app_file: &Path, plan: &Plan) -> anyhow::Result<Vec<&'static str>> {
     let apps = read_apps(app_file, None)?;
     let path = dotenv_beside(app_file);
     if path.is_dir() {
@@ -117,15 +118,7 @@ pub(super) fn complete_env(app_file: &Path) -> anyhow::Result<Vec<&'static str>>
         hint: format!("or delete its line and that of {VARIABLE}, and run: waxwing init"),
     })?;
     let app = apps.iter().next().context("the application's file has no app")?;
-    let on = |ports: [u16; 3]| ports.map(|port| format!("127.0.0.1:{port}")).to_vec();
-    let variable = AppVariable {
-        name: app.name.clone(),
-        grpc: on([7400, 7410, 7420]),
-        http: on([7402, 7412, 7422]),
-        pages: vec!["http://127.0.0.1:7404".to_owned()],
-        authorities: Vec::new(),
-        secret: cluster.app_secret(&app.name, app.number()),
-    };
+    let variable = plan.app_variable(app, &cluster);
 
     let url = uses_url.get().then(|| (APP_URL.0, APP_URL.1.to_owned()));
     let all = url.into_iter().chain([(dotenv::DEV_SECRET, secret), (VARIABLE, variable.expose())]);

@@ -16,6 +16,7 @@ use waxwing_base::app::is_app_name;
 use waxwing_base::dotenv;
 use waxwing_rights::apps;
 
+use super::dev::plan::Plan;
 use super::failure::Hinted;
 use super::init::files::{PRIVATE, PUBLIC, SCRIPT, create, new_secret};
 use super::init::{complete_env, name_from};
@@ -90,7 +91,7 @@ fn write(starter: &Starter, folder: &Path, name: &str, variables: &str) -> anyho
             create(&path, &text, if text.starts_with("#!") { SCRIPT } else { PUBLIC })?;
         }
         create(&folder.join(dotenv::FILE), variables, PRIVATE)?;
-        complete_env(&folder.join(apps::FILE)).map(drop)
+        complete_env(&folder.join(apps::FILE), &Plan::standard()?).map(drop)
     };
     fill().inspect_err(|_| {
         let _ = fs::remove_dir_all(folder);

@@ -82,6 +82,8 @@ async fn own_server_keeps_data_and_ends_with_dev() {
     let is_listening = || TcpStream::connect(("127.0.0.1", base_port + 5)).is_ok();
     fs::write(project.file("waxwing.app.toml"), APP).unwrap();
     let mut first = Dev::start(project.0.path(), base_port).await;
+    let env = fs::read_to_string(project.file(".env")).unwrap();
+    assert!(env.contains(&format!("http=127.0.0.1:{}", base_port + 2)), "{env}");
     let url_file = project.file(".waxwing/database-url");
     assert_eq!(fs::read_to_string(&url_file).unwrap().trim(), first.url);
     assert_eq!(url_file.metadata().unwrap().permissions().mode() & 0o777, 0o600);

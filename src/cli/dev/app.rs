@@ -53,12 +53,12 @@ enum Save {
 
 impl AppFile {
     /// Adds the secret to `.env` if it is missing, as after a clone of the application.
-    pub(super) fn open(path: &Path) -> anyhow::Result<Self> {
+    pub(super) fn open(path: &Path, plan: &Plan) -> anyhow::Result<Self> {
         read_apps(path, None)?;
         let env_path = dotenv_beside(path);
         let find = || variable(path, DEV_SECRET).map_err(anyhow::Error::msg);
         if find()?.is_none() {
-            let added = init::complete_env(path)?.join(", ");
+            let added = init::complete_env(path, plan)?.join(", ");
             if !added.is_empty() {
                 super::print_notice(format_args!("added {added} to {}", env_path.display()));
             }
@@ -155,8 +155,8 @@ impl AppFile {
                 "the demo is off, because {name} has its namespace {DEMO_NAMESPACE}"
             ));
         }
-        if let Some(assignment) = self.missing_assignment(plan) {
-            let env_path = dotenv_beside(&self.path);
+        if !self.is_stored(plan) {
+            let (env_path, assignment) = (dotenv_beside(&self.path), self.assignment(plan));
             messages.push(format!(
                 "{} has no {VARIABLE} that fits these nodes; programs that you start yourself need this one:\n{assignment}",
                 env_path.display(),
@@ -165,16 +165,28 @@ impl AppFile {
         messages
     }
 
-    /// The line that sets `WAXWING_APP` for these nodes, unless `.env` has it.
-    pub(super) fn missing_assignment(&self, plan: &Plan) -> Option<String> {
-        let stored = self.stored();
-        let fitting = self.app_variable(self.app(stored.as_ref()), plan);
-        (stored.as_ref() != Some(&fitting)).then(|| format!("{VARIABLE}={}", fitting.expose()))
+    /// The line that sets `WAXWING_APP` for these nodes.
+    fn assignment(&self, plan: &Plan) -> String {
+        format!("{VARIABLE}={}", self.fitting(plan).expose())
+    }
+
+    /// `None` if the nodes are the default ones, and `.env` has them. Scripts read this line.
+    pub(super) fn shown_assignment(&self, plan: &Plan) -> Option<String> {
+        let is_known = self.is_stored(plan) && Plan::standard().is_ok_and(|it| self.is_stored(&it));
+        (!is_known).then(|| self.assignment(plan))
+    }
+
+    fn is_stored(&self, plan: &Plan) -> bool {
+        self.stored() == Some(self.fitting(plan))
+    }
+
+    fn fitting(&self, plan: &Plan) -> AppVariable {
+        plan.app_variable(self.app(self.stored().as_ref()), &self.secret)
     }
 
     /// `WAXWING_APP` for these nodes.
     pub(super) fn backend_variable(&self, plan: &Plan) -> (&'static str, OsString) {
-        (VARIABLE, self.app_variable(self.app(self.stored().as_ref()), plan).expose().into())
+        (VARIABLE, self.fitting(plan).expose().into())
     }
 
     /// Signs these claims as the backend of the app would.
@@ -199,17 +211,6 @@ impl AppFile {
     fn app(&self, stored: Option<&AppVariable>) -> &App {
         let named = self.apps.iter().find(|app| stored.is_some_and(|it| it.name == app.name));
         named.or_else(|| self.apps.iter().next()).expect("a valid file has an app")
-    }
-
-    fn app_variable(&self, app: &App, plan: &Plan) -> AppVariable {
-        AppVariable {
-            name: app.name.clone(),
-            grpc: plan.nodes.iter().map(|node| node.grpc.to_string()).collect(),
-            http: plan.nodes.iter().map(|node| node.http.to_string()).collect(),
-            pages: vec![format!("http://{}", plan.nodes[0].web)],
-            authorities: Vec::new(),
-            secret: self.secret.app_secret(&app.name, app.number()),
-        }
     }
 }
 

@@ -4,14 +4,17 @@ use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 
 use anyhow::bail;
+use waxwing_base::app::AppVariable;
 use waxwing_base::types::NodeName;
 use waxwing_node::bind_reason;
+use waxwing_rights::apps::App;
+use waxwing_rights::derive::ClusterSecret;
 
 pub(super) const NODES_MAX: u16 = 16;
 const PORTS_PER_NODE: u16 = 10;
 
 #[derive(Debug, Clone)]
-pub(super) struct Plan {
+pub(in crate::cli) struct Plan {
     pub(super) nodes: Vec<PlannedNode>,
     /// The address that clients of other hosts receive. `None` if only this host has clients.
     open_at: Option<Ipv4Addr>,
@@ -56,6 +59,23 @@ impl Plan {
             })
             .collect::<anyhow::Result<_>>()?;
         Ok(Self { nodes, open_at: None, handler: None })
+    }
+
+    /// The nodes of `waxwing dev` without flags.
+    pub(in crate::cli) fn standard() -> anyhow::Result<Self> {
+        Self::new(super::NODES.into(), super::BASE_PORT)
+    }
+
+    /// `WAXWING_APP` for these nodes.
+    pub(in crate::cli) fn app_variable(&self, app: &App, secret: &ClusterSecret) -> AppVariable {
+        AppVariable {
+            name: app.name.clone(),
+            grpc: self.nodes.iter().map(|node| node.grpc.to_string()).collect(),
+            http: self.nodes.iter().map(|node| node.http.to_string()).collect(),
+            pages: vec![format!("http://{}", self.nodes[0].web)],
+            authorities: Vec::new(),
+            secret: secret.app_secret(&app.name, app.number()),
+        }
     }
 
     /// Lets clients of other hosts use all nodes. They receive `address` for this host.

@@ -28,7 +28,7 @@ pub(super) struct Hints<'a> {
     pub(super) dev_token: &'a str,
     /// Whether commands take the nodes and the key from `WAXWING_APP`.
     pub(super) has_app: bool,
-    /// Sets `WAXWING_APP`, if that of `.env` would lead the commands to other nodes.
+    /// Sets `WAXWING_APP`, if the nodes differ from the default ones or from those in `.env`.
     pub(super) assignment: Option<&'a str>,
 }
 

@@ -52,8 +52,8 @@ async fn fresh_clone_runs_with_keys() {
     let mut dev = Dev::start_in(folder.path(), &[]);
     dev.expect_line("WAXWING_DEV_SECRET").await;
     let rows = dev.rows().await;
+    let app = AppVariable::parse(&dev.printed("  export ").await).unwrap();
     let token = dev.printed("  token ").await;
-    let app = AppVariable::parse(&dev.expect_line("WAXWING_APP=").await).unwrap();
     assert_eq!(app.pages, [format!("http://{}", dev.at(4))]);
 
     let run = |args: &[&str], dir: &std::path::Path| {
