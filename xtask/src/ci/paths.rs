@@ -45,7 +45,7 @@ pub(super) const DEPLOYMENT: &str = "scripts/checks/deploy scripts/deploy/ scrip
 
 pub(super) const JOBS: &str = "scripts/checks/database_ scripts/checks/state_faults.py \
     scripts/checks/changes_policies.py scripts/checks/postgres.py crates/database/ crates/changes/ \
-    crates/handlers/ crates/webhook/ src/postgres.rs crates/http/src/workers.rs \
+    crates/handlers/ crates/webhook/ src/postgres.rs crates/http/src/jobs \
     clients/python/src/waxwing_client/worker.py clients/python/src/waxwing_client/jobs/ \
     clients/typescript/src/node/worker.ts clients/typescript/src/attempt.ts";
 
