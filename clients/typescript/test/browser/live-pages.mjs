@@ -204,6 +204,12 @@ class LivePage {
     await this.tab.clock.pauseAt(0);
   }
 
+  /** Returns to the tab after the device has slept for an hour, in which no timer has run. */
+  async wake() {
+    await this.tab.clock.setSystemTime((await this.tab.evaluate(() => Date.now())) + 3_600_000);
+    await this.show();
+  }
+
   /** Does what a browser does when the user returns to the tab. */
   show() {
     return this.tab.evaluate(() => {

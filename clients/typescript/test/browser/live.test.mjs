@@ -177,12 +177,14 @@ const WITH_EACH_BACKEND = {
     const accepted = () => sentEvents(page, 'access_token').filter(([, sent]) =>
       page.received.some(([, ref, , , { status }]) => ref === sent && status === 'ok'));
     await page.tab.clock.fastForward(35 * MINUTE);
+    await page.show();
+    await page.tab.clock.fastForward(2000);
     await page.countTo(1);
     assert.equal(page.renewals, 0);
     await page.tab.clock.fastForward(13 * MINUTE);
     await page.until('four tokens are accepted', () => accepted().length === 4);
     assert.equal(page.renewals, 1);
-    await page.show();
+    await page.wake();
     await page.tab.clock.fastForward(2000);
     await page.until('eight tokens are accepted', () => accepted().length === 8);
     await page.countTo(2);
@@ -438,7 +440,7 @@ const WITH_ONE_BACKEND = {
     await page.tab.route(`${site.url}/`, (route) =>
       isDown ? route.fulfill({ status: 502 }) : route.continue());
     await page.setCookies({ room: '' });
-    await page.show();
+    await page.wake();
     await page.reports(/no new tokens .* the status is 502/);
     await page.countTo(1);
     assertStayed(page);
@@ -450,6 +452,7 @@ const WITH_ONE_BACKEND = {
     await page.pause();
     await page.setCookies({ user: '' });
     const { renewals } = page;
+    await page.tab.clock.setFixedTime(Date.now() + 24 * 60 * MINUTE);
     await page.show();
     await page.tab.clock.fastForward(1);
     await page.until('the script has seen the redirect', () => page.renewals > renewals);
@@ -461,9 +464,9 @@ const WITH_ONE_BACKEND = {
   },
 
   async 'page reloads for another user'(context) {
-    const page = await site.open(context, { user: 'ann' });
+    const page = await site.open(context, { user: 'ann', prepare: (tab) => tab.clock.install() });
     await page.setCookies({ user: 'bob' });
-    await page.show();
+    await page.wake();
     await page.until('the page reloads', () => page.loads === 2);
     await page.isLive();
     const [first, second] = page.sockets.map((it) => new URL(it.url()).searchParams.get('tab'));

@@ -38,7 +38,7 @@ PAGES = {
         <button id="wave" phx-click="wave">{{ page.waves }}</button>""",
 }
 
-DEBUG, ROOT_URLCONF, SECRET_KEY = True, __name__, "for this test only"
+ALLOWED_HOSTS, ROOT_URLCONF, SECRET_KEY = ["127.0.0.1"], __name__, "for this test only"
 INSTALLED_APPS = ["waxwing_client.django"]
 TEMPLATES = [
     {
