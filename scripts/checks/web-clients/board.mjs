@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { until } from "../nodes.mjs";
 
+export const PASSWORD = "seven green kettles";
+
 export const shows = (page, selector, hasText) => page.locator(selector, { hasText }).waitFor();
 export const isLive = page => page.waitForFunction(() => {
   const parts = [...document.querySelectorAll("[data-phx-session]")];
@@ -20,7 +22,7 @@ async function submit(page, action) {
 export async function enter(page, url, user) {
   await page.goto(url);
   await page.fill("[name=username]", user);
-  await page.fill("[name=password]", "seven green kettles");
+  await page.fill("[name=password]", PASSWORD);
   await submit(page, () => page.press("[name=password]", "Enter"));
   await shows(page, "#logout");
 }

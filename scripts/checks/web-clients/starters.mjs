@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // Creates each starter with `waxwing new` outside the checkout, starts it with `./dev`, and uses it in
-// Chromium. Only the ports and one more page differ from what a user gets. Then it runs the
+// Chromium. Only the ports and two more pages differ from what a user gets. Then it runs the
 // starter's tests in a clone, and its linter.
 //
 //   scripts/checks/web-clients/starters.mjs WAXWING [django | express]
@@ -20,6 +20,7 @@ import { chromium } from "playwright-core";
 import { HOST, PORTS_PER_NODE, freePorts, until } from "../nodes.mjs";
 import { addCard, enter, expectEnd, isLive, meet, seesOnline, shows } from "./board.mjs";
 import { Tests } from "./check.mjs";
+import { ask, expectAnswer, openProfile, saveProfile, typeDuring } from "./profile.mjs";
 
 // The longest time from `waxwing new` to the board in two windows.
 const SECONDS_MAX = 60;
@@ -33,8 +34,8 @@ const LINTERS = {
 };
 const TEST_CLONE = `git init -q; git add -A; git -c user.name=ann -c user.email=ann@example.com commit -qm first
   git clone -q . "$PWD-clone"; "$PWD-clone/dev" test`;
-// The page /plain has a part without a namespace: a file, and the lines to add to it.
-const PLAIN_PAGE = {
+// A file, and the lines to add to it. /plain has a part without a namespace, and /pid shows a restart.
+const MORE_PAGES = {
   django: ["config/urls.py", `
 
 def plain(request):
@@ -44,12 +45,19 @@ def plain(request):
     return views.HttpResponse(engines["django"].from_string(text).render({}, request))
 
 
-urlpatterns += [path("plain", plain)]
+def pid(request):
+    import os
+
+    return views.HttpResponse(str(os.getpid()))
+
+
+urlpatterns += [path("plain", plain), path("pid", pid)]
 `],
   express: ["teams.js", `
 teams.get('/plain', requireLogin, async (req, res) => {
   res.send(page(req, 'Plain', await newCard(req.user.id, { team: 1 })));
 });
+teams.get('/pid', (req, res) => res.json(process.pid));
 `],
 };
 
@@ -76,7 +84,7 @@ for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => process.exit(1)
 
 // Starts a command in a process group of its own.
 function start([command, ...args], cwd) {
-  const child = spawn(command, args, { cwd, env, detached: true, stdio: ["ignore", "pipe", "pipe"] });
+  const child = spawn(command, args, { cwd, env, detached: true });
   const started = { child, output: "", hasEnded: false };
   for (const stream of [child.stdout, child.stderr]) stream.on("data", data => { started.output += data; });
   groups.add(child.pid);
@@ -90,9 +98,20 @@ function start([command, ...args], cwd) {
 
 async function run(command, cwd) {
   const started = start(command, cwd);
+  started.child.stdin.end();
   await started.closed;
   assert.equal(started.child.exitCode, 0, `${command.join(" ")}:\n${started.output}`);
   return started.output;
+}
+
+// Runs in a page. Its first WebSocket goes to this port, and later ones go to any node.
+function connectFirstTo(port) {
+  window.WebSocket = class extends WebSocket {
+    constructor(address, protocols) {
+      super(Object.assign(new URL(address), port && { port }), protocols);
+      port = undefined;
+    }
+  };
 }
 
 // Returns the folder of the project.
@@ -106,6 +125,8 @@ async function use(tests, browser, parent, kind) {
   const open = async () => {
     const context = await browser.newContext();
     context.on("weberror", error => errors.push(error.error()));
+    // The script names the reason of each failed event.
+    context.on("console", line => { if (line.text().startsWith("waxwing: ")) dev.output += `page: ${line.text()}\n`; });
     return context.newPage();
   };
   let [ann, bob] = [await open(), await open()];
@@ -134,7 +155,7 @@ async function use(tests, browser, parent, kind) {
     await run([resolve(program), "new", kind, name], parent);
     const variables = readFileSync(join(folder, ".env"), "utf8").replace("localhost:8000", `localhost:${port}`);
     writeFileSync(join(folder, ".env"), variables);
-    appendFileSync(join(folder, PLAIN_PAGE[kind][0]), PLAIN_PAGE[kind][1]);
+    appendFileSync(join(folder, MORE_PAGES[kind][0]), MORE_PAGES[kind][1]);
     await startDev();
     const started = (performance.now() - begin) / 1000;
 
@@ -172,6 +193,12 @@ async function use(tests, browser, parent, kind) {
     await shows(ann, "#report", "3 to do, 0 doing, 0 done");
   });
 
+  await step("an answer streams without a worker, until the user stops it", async () => {
+    await ask(ann);
+    await ann.click("#stop");
+    await expectAnswer(ann, { isComplete: false });
+  });
+
   await step("leaving the team ends the board in another window", async () => {
     await expectEnd(bob, board, "#leave-team");
     await seesOnline(ann, ["ann"]);
@@ -203,6 +230,34 @@ async function use(tests, browser, parent, kind) {
     for (const page of [ann, bob]) await shows(page, "#report", "1 to do, 0 doing, 0 done");
     assert.deepEqual(errors, []);
   }, 300);
+
+  await step("typed text and a worker's answer survive kill -9 of the node", async () => {
+    await ann.addInitScript(connectFirstTo, base + PORTS_PER_NODE + 4);
+    await ann.reload();
+    await isLive(ann);
+    await ask(ann);
+    await openProfile(ann);
+    await typeDuring(ann, async () => {
+      await Promise.all([ann.waitForEvent("websocket"), dev.child.stdin.write("kill 2\n")]);
+      await isLive(ann);
+    });
+    await expectAnswer(ann, { isComplete: true });
+    assert.doesNotMatch(await bob.content(), /You asked/);
+  }, 120);
+
+  await step("text, password and photo survive a restart of the backend", async () => {
+    const readPid = () => ann.request.get(`${url}/pid`).then(answer => answer.json()).catch(() => undefined);
+    const pid = await until("the server answers", readPid);
+    const about = await typeDuring(ann, () => {
+      // The server restarts when its code is saved.
+      const file = join(folder, MORE_PAGES[kind][0]);
+      writeFileSync(file, readFileSync(file));
+      return until("the server has restarted", async () => (await readPid() ?? pid) !== pid, 60);
+    });
+    await saveProfile(ann, about);
+    assert.deepEqual(errors, []);
+  }, 120);
+
   await step("Ctrl-C also ends the worker", stopDev);
   await step(`the board needs at most ${SECONDS_MAX} s`, () => assert.ok(seconds <= SECONDS_MAX));
   if (dev && tests.failed > failed) console.log(`${kind}: output of ./dev:\n${dev.output}`);
