@@ -422,10 +422,15 @@ const WITH_ONE_BACKEND = {
 
   async 'expired token is replaced, and the state stays'(context) {
     const prepare = (tab) => tab.clock.install();
-    const page = await site.open(context, { prepare, expires: '3' });
+    const page = await site.open(context, { prepare });
     await page.countTo(1);
     // As on a device that sleeps, no timer runs.
     await page.pause();
+    await page.setCookies({ expires: '3' });
+    await page.tab.clock.setFixedTime(Date.now() + 60 * MINUTE);
+    await page.show();
+    await page.tab.clock.fastForward(1);
+    await page.until('the parts send short tokens', () => sentEvents(page, 'access_token')[3]);
     await page.setCookies({ expires: '3600' });
     await page.isLive(false);
     await page.tab.clock.resume();
