@@ -3,7 +3,7 @@
 // Invariant: an answer never discards an edit that the user has made after its event.
 import { drafts, KEEP_EVENT, renderedOf, TOUCHED, type Draft } from './drafts.js';
 import { FIELDS, isBox, isLiveField, isSame, signatureOf, valueOf, write } from './fields.js';
-import { afterDiff, automatic, emit, ERROR_EVENT, on, onPhx, privateOf } from './page.js';
+import { afterDiff, automatic, emit, ERROR_EVENT, on, onPhx, onRecovery, privateOf } from './page.js';
 import type { Answer, Payload } from './page.js';
 import { report } from './report.js';
 
@@ -28,6 +28,7 @@ export function startForms(): void {
     if (!(target instanceof HTMLFormElement) || !payload) return;
     if (['change', 'submit'].includes(eventType)) describe(target, payload, eventType === 'submit');
   });
+  onRecovery((copy, payload) => Object.assign(payload, { used: usedIn(copy) }));
   on('push', (root, payload) => {
     sentDrafts.set(payload, draftsIn(root));
     if (payload.type !== 'form') return;
@@ -59,13 +60,18 @@ function describe(form: HTMLFormElement, payload: Payload, isSubmit: boolean): v
   if (keys.get(form)?.signature !== signature) keys.set(form, { signature, key: `${++lastKey}` });
   const own = [...drafts.values()].filter(({ field }) => field.form === form);
   for (const draft of own) privateOf(draft.field)[TOUCHED[0]] = draft.isSent = true;
-  const touched = [...form.elements].filter((it) => TOUCHED.some((mark) => privateOf(it)[mark]));
-  const used = [...new Set(touched.flatMap((it) => it.getAttribute('name') || []))];
-  Object.assign(payload, { form_key: keys.get(form)?.key, used: used.slice(0, USED_MAX) });
+  Object.assign(payload, { form_key: keys.get(form)?.key, used: usedIn(form) });
   sources.set(payload, { form, own, isSubmit });
 }
 
-function onAnswer(root: HTMLElement, payload: Payload, { diff, redirect }: Answer): void {
+/** The names of the fields that the user has touched. */
+function usedIn(form: HTMLFormElement): string[] {
+  const touched = [...form.elements].filter((it) => TOUCHED.some((mark) => privateOf(it)[mark]));
+  return [...new Set(touched.flatMap((it) => it.getAttribute('name') || []))].slice(0, USED_MAX);
+}
+
+function onAnswer(root: HTMLElement, payload: Payload, answer: Answer, hasNewState: boolean): void {
+  const { diff, redirect } = answer;
   // A change that a later one has replaced has no diff.
   if (!diff || redirect) return;
   const effects = diff.e ?? [];
@@ -74,7 +80,9 @@ function onAnswer(root: HTMLElement, payload: Payload, { diff, redirect }: Answe
   const sent = sentDrafts.get(payload) ?? [];
   const isAddress = payload.url !== undefined;
   const isByUser = payload.type === 'form' ? source : isAddress || !automatic.has(payload);
-  const bases = new Map(isByUser ? sent.map((draft) => [draft, draft.base]) : []);
+  // With the same state, a new value outside the event's form can be another user's change.
+  const replaceable = hasNewState ? sent : (source?.own ?? []);
+  const bases = new Map(isByUser ? replaceable.map((draft) => [draft, draft.base]) : []);
   afterDiff(diff, () => {
     // The patch can have replaced the form's element.
     const form = source?.own.find(isCurrent)?.field.form ?? source?.form;

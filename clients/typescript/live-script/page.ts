@@ -11,6 +11,7 @@ interface View {
   isConnected(): boolean;
   isJoinPending(): boolean;
   performPatch(patch: object, pruneComponents: boolean): void;
+  pushFormRecovery(copy: HTMLFormElement, ...rest: unknown[]): void;
   pushWithReply(lock: null, event: string, payload: object): Promise<{ resp?: object }>;
 }
 
@@ -43,7 +44,7 @@ interface Moments {
   added: (node: Node) => void;
   /** Listeners can change the payload and the answer. */
   push: (root: HTMLElement, payload: Payload) => void;
-  answer: (root: HTMLElement, payload: Payload, answer: Answer) => void;
+  answer: (root: HTMLElement, payload: Payload, answer: Answer, hasNewState: boolean) => void;
   /** Listeners can add fields. */
   submit: (form: HTMLFormElement, fields: URLSearchParams) => void;
   reset: (form: HTMLFormElement) => void;
@@ -118,6 +119,20 @@ const viewOf = (element: Element) => privateOf(rootOf(element) ?? element).view 
 export function isJoined(element: Element): boolean {
   const view = viewOf(element);
   return view !== undefined && view.isConnected() && !view.isJoinPending();
+}
+
+/** After a join, LiveView sends detached copies of the forms. Their events don't reach `window`. */
+export function onRecovery(listener: (copy: HTMLFormElement, payload: Payload) => void): void {
+  on('joined', (root) => {
+    const view = viewOf(root);
+    if (!view) return;
+    view.pushFormRecovery = (copy, ...rest) => {
+      copy.addEventListener('phx:push', (event) => {
+        listener(copy, (event as CustomEvent<{ payload: Payload }>).detail.payload);
+      });
+      (Object.getPrototypeOf(view) as View).pushFormRecovery.call(view, copy, ...rest);
+    };
+  });
 }
 
 /** Sends a frame that the user has not caused. */

@@ -182,8 +182,9 @@ export class Part implements TokenHolder {
       if (refusal) return { status, response: refusal[1] };
     }
     if (push?.payload().meta?._target && response.diff) this.onFormChanged(response.diff);
+    const { seal } = this;
     if (response.diff) this.complete(response.diff);
-    if (push && this.root) emit('answer', this.root, push.payload(), response);
+    if (push && this.root) emit('answer', this.root, push.payload(), response, seal !== this.seal);
     return reply;
   }
 

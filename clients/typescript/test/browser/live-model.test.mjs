@@ -97,7 +97,17 @@ const debounced = live('debounced', {
       <input name="a" value="first"><input name="b" phx-debounce="blur"></form>`,
 });
 
-const PARTS = { forms, editor, preview, debounced };
+/** Stands for a row that other users change. */
+let storedTitle = 'old';
+const record = live('record', {
+  state: { used: '' },
+  events: { check() {}, like() {}, recover: ({ state, used }) => void (state.used = used.join()) },
+  render: ({ state }) => html`<button id="like" phx-click="like">${storedTitle}</button>
+    <output>${state.used}</output><form id="record" phx-change="check" phx-auto-recover="recover">
+      <input name="title" value="${storedTitle}"><input type="checkbox" name="box" checked></form>`,
+});
+
+const PARTS = { forms, editor, preview, debounced, record };
 let server, cluster, browser, url;
 
 async function start() {
@@ -274,6 +284,25 @@ describe('drafts in live pages', { skip }, () => {
     assert.deepEqual(await read(), ['typed', 'AB', true]);
     await press(tab, '#next');
     assert.deepEqual(await read(), ['two', '', false]);
+  });
+
+  test("unrelated event keeps text despite another user's change", async (context) => {
+    const tab = await open(context, 'record');
+    await tab.fill('[name=title]', 'typed');
+    await press(tab, '#like');
+    storedTitle = 'new';
+    await press(tab, '#like');
+    assert.equal(await tab.textContent('#like'), 'new');
+    assert.equal(await tab.inputValue('[name=title]'), 'typed');
+  });
+
+  test('unchecked box stays touched after a reconnect', async (context) => {
+    const tab = await open(context, 'record');
+    await press(tab, '[name=box]');
+    const steps = stepsOf(tab);
+    await steps.disconnect();
+    await steps.connect();
+    await waitFor(tab, () => document.querySelector('output').value === 'box');
   });
 
   test('value that a script has written stays', async (context) => {
