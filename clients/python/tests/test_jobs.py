@@ -115,6 +115,16 @@ def test_atomic_request_rolls_back_only_failed_jobs(monkeypatch: pytest.MonkeyPa
         assert cursor.fetchall() == [(1,), (3,)]
 
 
+def test_non_atomic_job_has_no_transaction(monkeypatch: pytest.MonkeyPatch) -> None:
+    @job(queue="mail")
+    @transaction.non_atomic_requests
+    def stream() -> None:
+        assert not connection.in_atomic_block
+
+    monkeypatch.setitem(connection.settings_dict, "ATOMIC_REQUESTS", True)
+    assert send(call("stream", {})) == {"status": "done"}
+
+
 def test_each_job_of_a_list_commits_by_itself(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(connection.settings_dict, "ATOMIC_REQUESTS", True)
     with connection.cursor() as cursor:

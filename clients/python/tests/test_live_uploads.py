@@ -163,7 +163,7 @@ def test_bad_file_is_not_stored(tmp_path: Path, change: Any, status: int, reason
     )
 
 
-def test_forged_foreign_or_expired_reference_is_refused(caplog: pytest.LogCaptureFixture) -> None:
+def test_forged_foreign_or_expired_reference_is_refused() -> None:
     page, reference = LivePage(Expense, user="ann"), upload().json()["reference"]
     ticket = ticket_of(show('{% live "Expense" %}'))
     with ago(3601):
@@ -172,17 +172,24 @@ def test_forged_foreign_or_expired_reference_is_refused(caplog: pytest.LogCaptur
     others = [
         LivePage(Expense),
         LivePage(Expense, user="bob"),
-        LivePage(Expense, user="ann", namespace="t-1"),
         LivePage(Expense, user="ann", team=7),
         LivePage(Refund, user="ann"),
     ]
     reasons = {refusal(it, reference) for it in others}
-    assert "pass namespace to the tag" in caplog.text
     reasons |= {refusal(page, it) for it in ("", "x" + reference, old, ticket)}
     reasons |= {refusal(page, reference, field=it) for it in ("other", "unknown")}
     assert reasons | {refusal(page, reference, reference)} == {"bad_upload"}
     assert refusal(page, *[upload().json()["reference"] for _ in range(3)]) == "too_many_files"
     page.submit("save", {"_upload:receipt": reference})
+
+
+def test_reference_is_bound_to_a_named_namespace() -> None:
+    page = LivePage(Expense, user="ann", namespace="shop")
+    for other in ("default", "t-1"):
+        ticket = ticket_of(show(f'{{% live "Expense" namespace="{other}" %}}'))
+        assert refusal(page, upload(ticket).json()["reference"]) == "bad_upload"
+    page.submit("save", {"_upload:receipt": upload().json()["reference"]})
+    assert page.answer["response"]["files"]
 
 
 def test_reference_does_not_pass_with_a_name(ann: HttpRequest) -> None:

@@ -8,6 +8,7 @@ import json
 from base64 import b64decode
 from collections.abc import Callable, Iterator
 from queue import Queue
+from threading import Semaphore
 from typing import Any
 
 import pytest
@@ -161,6 +162,17 @@ def test_work_runs_here_only_without_a_database(node: Node) -> None:
         assert node.failures == ["no_database"]
     pieces = node.pieces()
     assert (len(node.jobs), text_of(pieces), pieces[0]["namespace"]) == (1, "Hello Cem", "acme")
+
+
+def test_threads_have_a_limit(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("waxwing_client.django.pieces._free_threads", free := Semaphore(1))
+    node.failures = ["no_database"]
+    start_work(greet, name="Ana")
+    assert text_of(node.pieces()) == "Hello Ana"
+    assert free.acquire(timeout=10)
+    node.failures = ["no_database"]
+    with pytest.raises(WaxwingError, match="already runs"):
+        start_work(greet, name="Ben")
 
 
 def test_capture_has_last_output_and_rows(node: Node) -> None:

@@ -1,5 +1,6 @@
 // Chooses the function for a handler call.
 import { Attempts } from '../attempt.js';
+import { inNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { matches } from '../glob.js';
 import { answerOf, toStorable, type JobAnswer, type JobCall, type RunJob, type RunningJob } from '../jobs.js';
@@ -91,7 +92,7 @@ export class Routes {
       throw new WaxwingError('no_route', `the topic '${call.topic}' has no route`, hint);
     }
     if (!route) return call.type === 'leave' ? {} : refuse('no_route', `the handler has no route for this ${call.type}`);
-    const answer = (await route.decide(call)) ?? {};
+    const answer = (await inNamespace(call.namespace, () => route.decide(call))) ?? {};
     // Nodes read no answer to a leave, and a short function such as `() => set.delete(user)` has one.
     if (call.type === 'leave') return {};
     if (typeof answer === 'object') return answer;
@@ -99,7 +100,8 @@ export class Routes {
   }
 
   private functionOf(call: JobCall): Run {
-    return this.jobs.find(({ fits }) => fits(call))?.run ?? refuseJob;
+    const run = this.jobs.find(({ fits }) => fits(call))?.run ?? refuseJob;
+    return (job) => inNamespace(call.namespace, () => run(job));
   }
 
   private add(type: Call['type'], pattern: string, event: string, decide: Decide): this {

@@ -1,5 +1,6 @@
 // Answers the calls for one part. The first HTML, the nodes and tests all use this code, so a
 // shared part renders without a user in each of them.
+import { inNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { refuse, type Effect } from '../http/calls.js';
 import { toJson, wellFormed } from '../input.js';
@@ -27,10 +28,12 @@ export async function answerCall(
   { uploads, csrfToken = CSRF_PLACEHOLDER }: { uploads?: () => Uploads; csrfToken?: string },
 ): Promise<LiveAnswer> {
   const form = toParams(call.form ?? '');
-  if (call.type !== 'live_event') return runAndRender(part, call, { form, files: {}, csrfToken });
+  const run = (files: Sent['files']) =>
+    inNamespace(call.namespace, () => runAndRender(part, call, { form, files, csrfToken }));
+  if (call.type !== 'live_event') return run({});
   const taken = await takeFiles(call, form, limitsOf(call.name, part.uploads), uploads);
   if ('refusal' in taken) return taken.refusal;
-  const answer = await runAndRender(part, call, { form, files: taken.files, csrfToken });
+  const answer = await run(taken.files);
   if (answer.status === 'error' || isKept(answer)) return answer;
   // The event has succeeded, so the user must not repeat it.
   const log = (error: unknown) => console.error("waxwing: can't delete an upload:", error);

@@ -2,6 +2,7 @@
 //
 // Invariant: the pieces of an output leave in order, and a repeated piece keeps its number.
 import { findApp, type App, type AppOptions } from '../app.js';
+import { callNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { readSecret } from '../http/calls.js';
 import { http, type Http, type TenantOptions } from '../http/http.js';
@@ -12,8 +13,9 @@ import { encode, type Json } from '../model.js';
 import { checkOptions } from '../options.js';
 import { runtime } from '../runtime.js';
 import { html, isHtml, type Html } from './html.js';
+import { toHex } from './uploads.js';
 
-/** With tenants, pass the `namespace` of the event or the job. */
+/** In Node.js, `namespace` defaults to that of the part, route or job. In a view, pass it. */
 export interface PieceOptions extends TenantOptions, AppOptions {}
 
 /** Appends to the elements with `data-waxwing-output`. No call waits for a node. */
@@ -47,6 +49,7 @@ const SPLIT_BYTES = 16 << 10;
 const HTML_BYTES_MAX = 100 << 10;
 const OUTPUT_BYTES_MAX = 512 << 10;
 const CALLS_MAX = 50_000;
+const LOCAL_JOBS_MAX = 100;
 /** Codes of errors that a repeat does not mend. */
 const FINAL = /^(invalid.*|bad_.*|forbidden|unauthenticated|other_namespace|.*_too_large)$/;
 
@@ -55,6 +58,7 @@ const captures = runtime.createStorage?.<Capture>();
 const clients = new WeakMap<App, Http>();
 let hasWarned = false;
 let localJobs = 0;
+let runningJobs = 0;
 
 /**
  * Streams output to the parts that have this topic, which begins with `lv:`. These parts render
@@ -208,6 +212,7 @@ export async function startWork(
   payload: Json = {},
   { app, ...options }: JobOptions & AppOptions = {},
 ): Promise<void> {
+  options.namespace ??= callNamespace();
   const place = { namespace: options.namespace ?? 'default', group: String(options.group ?? '') };
   if (captures?.getStore()) return void (await routes.testJob(queue, kind, payload, place));
   try {
@@ -219,9 +224,15 @@ export async function startWork(
       console.warn(`waxwing: ${text}, without retries or options; set database.url to get jobs`);
     }
     hasWarned = true;
+    if (runningJobs >= LOCAL_JOBS_MAX) {
+      const text = `this process already runs ${LOCAL_JOBS_MAX} jobs`;
+      throw new WaxwingError('busy', text, 'try again later, or set database.url to get a queue');
+    }
     const job = { ...place, id: `job_local_${++localJobs}`, time: Date.now(), queue, kind };
     const stored = JSON.parse(toStorable(payload)) as Json;
-    void routes.decide({ ...job, type: 'job', attempt: 1, payload: stored });
+    runningJobs += 1;
+    const ended = routes.decide({ ...job, type: 'job', attempt: 1, payload: stored });
+    void ended.finally(() => (runningJobs -= 1));
   }
 }
 
@@ -233,7 +244,7 @@ export async function capturePieces(run: () => unknown): Promise<CapturedPieces>
   return { text: (topic) => capture.texts.get(topic) ?? '', rows: capture.rows };
 }
 
-function senderTo(topic: string, { namespace, app }: PieceOptions = {}): Send {
+function senderTo(topic: string, { namespace = callNamespace(), app }: PieceOptions = {}): Send {
   if (typeof topic !== 'string' || !topic.startsWith('lv:')) {
     const text = `the topic '${brief(String(topic))}' does not begin with lv:`;
     throw new WaxwingError('invalid', text, "use one such as 'lv:answer:7', also in the part");
@@ -246,8 +257,7 @@ function senderTo(topic: string, { namespace, app }: PieceOptions = {}): Send {
     if (!value) return client.publish(topic, '', options);
     const mend = (_: string, it: unknown) => (typeof it === 'string' ? wellFormed(it) : it);
     const piece = JSON.stringify(value, mend);
-    const signature = runtime.hmacSha256(key, encode(`waxwing.piece\n${topic}\n${piece}`));
-    const mac = Array.from(signature, (byte) => byte.toString(16).padStart(2, '0')).join('');
+    const mac = toHex(runtime.hmacSha256(key, encode(`waxwing.piece\n${topic}\n${piece}`)));
     const event = 'list' in value ? 'waxwing:rows' : 'waxwing:output';
     return client.publish(topic, { piece, mac }, { ...options, event });
   };

@@ -6,7 +6,7 @@ import { WaxwingError } from '../errors.js';
 import { isEqual, refuse, type Answer } from '../http/calls.js';
 import { toJson } from '../input.js';
 import { encode, type Json } from '../model.js';
-import { checkOptions, optionsError, warnOnce } from '../options.js';
+import { checkOptions, optionsError } from '../options.js';
 import { runtime } from '../runtime.js';
 import type { LiveCall, LiveFile, UploadLimits, UploadStorage } from './model.js';
 
@@ -71,7 +71,8 @@ export async function cleanUploads(): Promise<number> {
 }
 
 const now = () => Math.floor(Date.now() / 1000);
-const toHex = (bytes: Uint8Array) => Array.from(bytes, (it) => it.toString(16).padStart(2, '0')).join('');
+export const toHex = (bytes: Uint8Array) =>
+  Array.from(bytes, (it) => it.toString(16).padStart(2, '0')).join('');
 export const newKey = (folder: string) => `${ROOT}${folder}/${now()}-${toHex(runtime.randomBytes(16))}`;
 /** Seconds, or NaN for a file that is no upload. */
 export const ageOf = (key: string) => now() - Number(KEY.exec(key)?.[1]);
@@ -112,7 +113,7 @@ export function sortKeys(value: Json): Json {
 }
 
 function ownerOf({ namespace, user, name, args = {} }: Owner): string {
-  const owner = toJson([String(namespace ?? 'default'), user ?? '', sortKeys(args as Json)]);
+  const owner = toJson([String(namespace ?? ''), user ?? '', sortKeys(args as Json)]);
   return toHex(runtime.hmacSha256(encode(name), encode(owner))).slice(0, 32);
 }
 
@@ -158,11 +159,8 @@ export async function takeFiles(
     const { secret, storage } = uploads();
     const file = readSigned(secret, 'file', reference);
     if (file?.field !== field || keys.includes(file.key)) return bad;
-    if (file.owner !== ownerOf(call)) {
-      if (file.owner !== ownerOf({ ...call, namespace: undefined })) return bad;
-      warnOnce(`uploads of the part '${call.name}' need its namespace; write part(user, args, { namespace })`);
-      return bad;
-    }
+    // The nodes choose the namespace of a token without one, so its ticket can't name it.
+    if (![call, { ...call, namespace: undefined }].map(ownerOf).includes(file.owner)) return bad;
     const { key, name, type, size } = file;
     const most = limits[field]!.max_files;
     if (files[field]!.push({ name, type, size, bytes: () => storage.get(key) }) > most) {

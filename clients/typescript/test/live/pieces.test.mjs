@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { text as readText } from 'node:stream/consumers';
 import { after, beforeEach, test } from 'node:test';
-import { capturePieces, html, output, putRow, removeRow, Routes, startWork } from 'waxwing-client';
+import { capturePieces, html, live, output, putRow, removeRow, Routes, startWork } from 'waxwing-client';
 import { until, VECTORS } from '../nodes.mjs';
 
 const TOPIC = 'lv:answer:7';
@@ -113,6 +113,32 @@ test('work runs here only without a database', async (context) => {
   await until('the work has ended', hasEnded);
   assert.deepEqual([sentText(), warn.mock.callCount()], ['Hello Cem', 1]);
   assert.ok(requests.every(({ headers }) => headers['waxwing-namespace'] === 'acme'));
+});
+
+test('rows, work and output inherit the tenant', async () => {
+  const jobs = new Routes().job('work', 'write', () => output(TOPIC, {}, () => {}));
+  async function start() {
+    await removeRow(TOPIC, 'cards', 'card-7');
+    await startWork(jobs, 'work', 'write');
+  }
+  const part = live('tenant', { events: { start }, render: () => '' });
+  await (await part.test('ann', {}, { namespace: 'acme' })).send('start');
+  await jobs.testJob('work', 'write', {}, { namespace: 'shop' });
+  await removeRow(TOPIC, 'cards', 'card-7');
+  const namespaces = requests.map(({ headers }) => headers['waxwing-namespace']);
+  assert.deepEqual(namespaces, ['acme', 'acme', 'shop', 'shop', undefined]);
+});
+
+test('work without a database has a limit', async () => {
+  const ends = [];
+  const jobs = new Routes().job('work', 'wait', () => new Promise((end) => ends.push(end)));
+  const start = () => startWork(jobs, 'work', 'wait');
+  failures = Array(102).fill('no_database');
+  for (let count = 0; count < 100; count++) await start();
+  await assert.rejects(start(), { code: 'busy' });
+  ends[0]();
+  await start();
+  for (const end of ends) end();
 });
 
 test('capture has the last output and rows', async () => {

@@ -41,7 +41,7 @@ async function ticketOf(user, options) {
   const [, json] = /data-waxwing-uploads="(.*?)"/.exec(await part(user, { x: 1, y: 2 }, options));
   return JSON.parse(json.replaceAll('&quot;', '"')).ticket;
 }
-const TICKET = await ticketOf('ann');
+const TICKET = await ticketOf('ann', { namespace: 'default' });
 
 /** Posts to the server at `url`, or else directly to the route. */
 async function post({ url, ticket = TICKET, type = 'image/png', body = PNG, size = body.length, ...more } = {}) {
@@ -119,7 +119,6 @@ test('interrupted upload leaves no file', { timeout: 20_000 }, async (t) => {
 });
 
 test('forged, foreign and expired references are refused', async (t) => {
-  const warnings = t.mock.method(console, 'warn', () => {}).mock;
   const [{ reference }, another, old] = [await post(), await post(), await postEarlier(t, HOUR_MS)];
   const others = [{ user: 'bob' }, { user: undefined }, { name: 'b' }, { args: { x: 2, y: 2 } }];
   others.push({ namespace: 'shop' }, { field: 'other' }, { field: '__proto__' });
@@ -129,9 +128,13 @@ test('forged, foreign and expired references are refused', async (t) => {
     [[reference, reference]],
   ];
   for (const row of rows) assert.equal((await submit(...row)).response.reason, 'bad_upload', JSON.stringify(row));
-  assert.match(warnings.calls[0].arguments[0], /need its namespace/);
   assert.equal((await submit([reference, another.reference])).response.reason, 'too_many_files');
   assert.deepEqual((await submit([reference])).response, SAVED);
+});
+
+test("upload works in an app's only namespace", async () => {
+  const { reference } = await post({ ticket: await ticketOf('ann') });
+  assert.deepEqual((await submit([reference], { namespace: 'shop' })).response, SAVED);
 });
 
 test('full folder refuses only its own guest', async () => {

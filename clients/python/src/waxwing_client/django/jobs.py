@@ -70,6 +70,7 @@ def job(*, queue: str = "default", kind: str | None = None) -> Callable[[Callabl
     """Decorate a function in the module `jobs` of an application, as `waxwing_client.jobs.job`.
 
     `manage.py waxwing_worker` runs it for a pull queue, and the view of `handler` for other queues.
+    With `ATOMIC_REQUESTS`, it is one transaction unless it has `@transaction.non_atomic_requests`.
     """
     return lambda function: Job(function, queue, kind or function.__name__)._register()
 
@@ -86,8 +87,11 @@ def answer_attempt(call: Attempt, request: HttpRequest | None) -> dict[str, Any]
     try:
         with ExitStack() as stack:
             stack.enter_context(publishing_to(call.namespace))
+            discover()
+            found = define.registry.get((call.queue, call.kind))
+            exempt = getattr(found and found.function, "_non_atomic_requests", ())
             for alias, database in connections.settings.items():
-                if database["ATOMIC_REQUESTS"]:
+                if database["ATOMIC_REQUESTS"] and alias not in exempt:
                     stack.enter_context(transaction.atomic(alias))
             return answer_of(_call(call), call.kind)
     except Exception as error:
@@ -97,7 +101,6 @@ def answer_attempt(call: Attempt, request: HttpRequest | None) -> dict[str, Any]
 
 
 def _call(call: Attempt) -> Any:
-    discover()
     if call.kind.startswith(TASK) and (call.queue, call.kind) not in define.registry:
         from .tasks import run_task
 

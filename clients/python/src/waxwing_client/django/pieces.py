@@ -13,9 +13,8 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from functools import cache
 from inspect import isawaitable
-from threading import Event, Thread
+from threading import Event, Semaphore, Thread
 from typing import Any, Literal
 
 from asgiref.sync import async_to_sync, sync_to_async
@@ -28,6 +27,7 @@ from .._sql import encode_json
 from ..errors import SettingError, WaxwingError
 from ..handlers import _secret_of_app
 from ..jobs import define
+from ._context import warn_once
 from ._sql import uses_sql
 from .client import client, setting
 from .jobs import Job
@@ -39,7 +39,9 @@ _SPLIT_BYTES, _HTML_BYTES_MAX = 16 << 10, 100 << 10
 _CALLS_MAX, _OUTPUT_BYTES_MAX = 50_000, 512 << 10
 #: Codes of errors that a repeat does not mend.
 _FINAL = re.compile("invalid.*|bad_.*|forbidden|unauthenticated|other_namespace|.*_too_large")
+_THREADS_MAX = 100
 
+_free_threads = Semaphore(_THREADS_MAX)
 _captured: ContextVar[CapturedPieces | None] = ContextVar("pieces", default=None)
 
 
@@ -66,6 +68,9 @@ class Output:
         self._sender = Thread(target=self._send_all, daemon=True)
 
     def __enter__(self) -> Output:
+        if not self._captured and transaction.get_connection().in_atomic_block:
+            hint = "with ATOMIC_REQUESTS, put @transaction.non_atomic_requests below @job()"
+            warn_once(f"an Output runs in a transaction, which hides and locks its saves; {hint}")
         self._sender.start()
         return self
 
@@ -217,14 +222,6 @@ def start_work(job: Job, /, **arguments: Any) -> None:
             if isawaitable(result := job(**arguments)):
                 async_to_sync(wait)(result)
 
-    def run_in_thread() -> None:
-        try:
-            run()
-        except Exception:
-            log.exception("the work %s failed", job.kind)
-        finally:
-            connections.close_all()
-
     def enqueue_by_http() -> None:
         plain = define.Job(job.function, job.queue, job.kind).options(**job._options)
         try:
@@ -232,8 +229,7 @@ def start_work(job: Job, /, **arguments: Any) -> None:
         except WaxwingError as error:
             if error.code != "no_database":
                 raise
-            _warn_of_threads()
-            Thread(target=run_in_thread, daemon=True).start()
+            _start_thread(run, job.kind)
 
     if _captured.get():
         run()
@@ -293,10 +289,22 @@ def _has_schema(using: str | None) -> bool:
         return bool(cursor.fetchone()[0])
 
 
-@cache
-def _warn_of_threads() -> None:
+def _start_thread(work: Callable[[], None], kind: str) -> None:
+    def run() -> None:
+        try:
+            work()
+        except Exception:
+            log.exception("the work %s failed", kind)
+        finally:
+            _free_threads.release()
+            connections.close_all()
+
     text = "the nodes have no database, so work runs at once in a thread"
-    log.warning("%s, without retries or options; set database.url to get jobs", text)
+    warn_once(f"{text}, without retries or options; set database.url to get jobs")
+    if not _free_threads.acquire(blocking=False):
+        hint = "try again later, or set database.url to get a queue"
+        raise WaxwingError(f"this process already runs {_THREADS_MAX} jobs", code="busy", hint=hint)
+    Thread(target=run, daemon=True).start()
 
 
 def _key() -> bytes:

@@ -1,6 +1,7 @@
 """Uploaded files between the upload and their event: limits, keys and signed references.
 
-An event receives only files that were uploaded for its namespace, user, part, args and field.
+An event receives only files that were uploaded for its user, part, args and field, and for its
+namespace if the view has named one.
 """
 
 from __future__ import annotations
@@ -22,7 +23,6 @@ from django.db import transaction
 
 from ..state import Refused
 from ._accounts import key_of
-from ._context import warn_once
 from .form import FormData
 from .publish import log
 
@@ -59,7 +59,7 @@ class Upload:
 
 def owner_of(call: Mapping[str, Any]) -> str:
     """Return the hash that ties a ticket or a reference to the user and the part of a call."""
-    user = [call.get("namespace") or "default", call.get("user"), key_of(call.get("info"))]
+    user = [call.get("namespace") or None, call.get("user"), key_of(call.get("info"))]
     text = json.dumps([*user, call["name"], call["args"]], sort_keys=True)
     return hashlib.sha256(text.encode()).hexdigest()[:32]
 
@@ -80,25 +80,19 @@ def read_form(
     form = FormData._of(texts, call.get("unused", ()), call.get("target"), call.get("used", ()))
     keys: list[str] = []
     for name in call["form"].keys() - texts.keys():
+        # The nodes choose the namespace of a token without one, so its ticket can't name it.
+        owners = owner_of(call), owner_of({**call, "namespace": None})
         field, references = name.removeprefix(FIELD_PREFIX), call["form"][name]
         if field in limits and len(references) > (most := limits[field].max_files):
             raise Refused("too_many_files", f"Too many files. Choose at most {most}.")
         for it in (unsign(text, REFERENCE_SALT) for text in references):
-            is_own = field in limits and it.get("field") == field and it["owner"] == owner_of(call)
+            is_own = field in limits and it.get("field") == field and it["owner"] in owners
             if not is_own or it["key"] in keys or not default_storage.exists(it["key"]):
-                _warn_of_namespace(call, it.get("owner"))
                 raise Refused("bad_upload", "The upload is not valid. Send the file again.")
             keys.append(it["key"])
             file = stack.enter_context(default_storage.open(it["key"]))
             form.files.appendlist(field, UploadedFile(file, it["name"], it["type"], it["size"]))
     return form, keys
-
-
-def _warn_of_namespace(call: Mapping[str, Any], owner: object) -> None:
-    """The nodes use an app's only namespace for a token without one, which a view can't know."""
-    if owner_of(call) != owner == owner_of({**call, "namespace": None}):
-        hint = 'pass namespace to the tag, or set WAXWING["NAMESPACE"]'
-        warn_once(f'{call["name"]} refuses an upload for the namespace "default"; {hint}')
 
 
 def delete_after_commit(keys: Sequence[str]) -> None:
