@@ -1,6 +1,7 @@
 // The job that streams the answer of a language model to its user's page.
 import timers from 'node:timers/promises';
 import { output } from 'waxwing-client';
+import { namespaceOf, waxwing } from './accounts.js';
 import { sql } from './db.js';
 
 const WORDS = 60;
@@ -34,4 +35,13 @@ export function writeAnswer({ payload: { id }, namespace, signal }) {
     }
     await sql`UPDATE answers SET text = ${text}, running = FALSE WHERE id = ${id} AND running`;
   });
+}
+
+/** With SQLite, answers run in the server, and no worker repeats them after a restart. */
+export async function endInterruptedAnswers() {
+  if (process.env.DATABASE_URL) return;
+  const ended = await sql`UPDATE answers SET running = FALSE WHERE running RETURNING id, team`;
+  for (const { id, team } of ended) {
+    await waxwing.publish(topicOf(id), {}, { namespace: namespaceOf({ id: team }) });
+  }
 }

@@ -4,8 +4,8 @@ import time
 from collections.abc import Iterator
 
 from django.conf import settings
-from django.db import transaction
-from waxwing_client.django import Output, current_job, job, publish_in_transaction
+from django.db import connection, transaction
+from waxwing_client.django import Output, current_job, job, publish, publish_in_transaction
 
 from .models import Answer, Card, Report, Stage, Team
 
@@ -52,6 +52,14 @@ def answer(id: int) -> None:
             if count % 5 == 0 and not running.update(text=text):
                 return  # The user has clicked "Stop".
         running.update(text=text, running=False)  # The part renders at the end of the block.
+
+
+def end_interrupted_answers() -> None:
+    """With SQLite, answers run in the server, and no worker repeats them after a restart."""
+    if connection.vendor == "sqlite":
+        for row in Answer.objects.filter(running=True):
+            Answer.objects.filter(id=row.pk).update(running=False)
+            publish(row.topic, namespace=row.team.namespace)
 
 
 def ask_model(question: str) -> Iterator[str]:

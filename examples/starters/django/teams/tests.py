@@ -13,7 +13,7 @@ from waxwing_client.django.testing import LivePage, capture_pieces
 from waxwing_client.testing import Fake
 
 from .forms import SignupForm
-from .jobs import report, welcome
+from .jobs import end_interrupted_answers, report, welcome
 from .models import Answer, Card, Profile, Report, Stage, Team
 
 
@@ -107,6 +107,16 @@ class TeamTests(TestCase):
         with patch("time.sleep", lambda _: page.send("stop")), capture_pieces() as pieces:
             page.submit("ask", {"question": "Why"})
         self.assertEqual(pieces.text(Answer.objects.get().topic), "You asked: Why. 1 2 3 4 5")
+
+    def test_restart_ends_answers_only_without_workers(self) -> None:
+        answer = Answer.objects.create(team=self.team, user=self.ann)
+        for vendor, is_running in (("postgresql", True), ("sqlite", False)):
+            database = patch("teams.jobs.connection", vendor=vendor)
+            with database, self.captureOnCommitCallbacks(execute=True):
+                end_interrupted_answers()
+            self.assertEqual(Answer.objects.get().running, is_running)
+        [message] = self.waxwing.messages_of(self.team.namespace)
+        self.assertEqual(message.topic, answer.topic)
 
     def test_board_shows_cards_and_people_as_text(self) -> None:
         self.form.submit("add", {"title": "<b>Seeds"})

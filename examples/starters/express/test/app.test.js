@@ -16,6 +16,7 @@ Object.assign(process.env, {
 });
 const { app } = await import('../app.js');
 const { waxwing } = await import('../accounts.js');
+const { endInterruptedAnswers } = await import('../answers.js');
 const { assistant } = await import('../assistant.js');
 const { board, newCard } = await import('../board.js');
 const { sql } = await import('../db.js');
@@ -155,6 +156,15 @@ test('answer streams to its user until a stop', async (t) => {
   assert.match(text, /<div id="answer"><\/div>/);
   pause.mockImplementation(() => page.send('stop'));
   assert.equal(await ask(), 'You asked: Why. 1 2 3 4 5');
+});
+
+test('restart ends a running answer', async () => {
+  const { user, args, visit, path } = await member('ida');
+  const [{ id }] = await sql`
+    INSERT INTO answers (team, owner, question) VALUES (${args.team}, ${user}, 'Why') RETURNING id`;
+  await endInterruptedAnswers();
+  assert.doesNotMatch((await visit(path)).text, /id="stop"/);
+  assert.equal(messages.calls.at(-1).arguments[0], `lv:answer:${id}`);
 });
 
 test('members move and delete only their cards', async () => {
