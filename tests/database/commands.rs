@@ -165,6 +165,10 @@ async fn filters_find_and_change_many_jobs() {
         ) kinds (namespace, queue, kind, status, error, due, count), generate_series(1, count) n",
     )
     .await;
+    for line in ["job errors", "job retry --kind cut"] {
+        assert!(folder.run(line, 0).1.contains("add --status scheduled"), "{line}");
+    }
+    assert!(!folder.run("job errors --status scheduled", 0).1.contains("add --status"));
     let errors = folder.json("job errors");
     assert_eq!(json!([errors[0]["count"], errors[1]["count"], errors[2]]), json!([2100, 4, null]));
     for (filter, count) in [

@@ -175,7 +175,9 @@ async fn errors(jobs: &JobFilter, database: &Database, globals: &Globals) -> any
     let head = ["JOBS", "QUEUE", "KIND", "NEWEST", "ERROR"];
     print_list(&errors, globals, "no errors", &head, |row| {
         (["count", "queue", "kind", "id", "error"].map(|name| row.cell(name)).to_vec(), Mark::Plain)
-    })
+    })?;
+    jobs.print_status_hint(globals);
+    Ok(())
 }
 
 fn list(jobs: &str, globals: &Globals) -> anyhow::Result<()> {

@@ -52,6 +52,14 @@ impl JobFilter {
         members.retain(|_, value| !value.is_null());
         Ok(members)
     }
+
+    /// For a command that selects only failed jobs by default.
+    pub(super) fn print_status_hint(&self, globals: &Globals) {
+        if self.status.is_none() && !globals.wants_json() {
+            let hint = "for jobs that wait for their next attempt, add --status scheduled";
+            print_notice(globals, hint);
+        }
+    }
 }
 
 #[derive(Debug, clap::Args)]
@@ -115,6 +123,9 @@ impl Selection {
             output::json(&json!({"count": count, "locked": locked}))?;
         } else {
             print_notice(globals, &summary(count));
+        }
+        if action == "retry" && count + locked == 0 && ids.is_empty() {
+            self.filter.print_status_hint(globals);
         }
         ensure!(locked == 0, "other transactions hold {locked} of the jobs; run the command again");
         ensure!(
