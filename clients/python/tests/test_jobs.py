@@ -29,7 +29,19 @@ from test_http_failures import node_error, response, server
 from test_recipes import blocks, django, run
 
 from waxwing_client import _transport
-from waxwing_client.django import current_job, enqueue_batch, job, publish_in_transaction, use
+from waxwing_client.django import (
+    Live,
+    add_to_batch,
+    batch_topic,
+    current_job,
+    enqueue_batch,
+    event,
+    job,
+    job_topic,
+    publish_in_transaction,
+    use,
+)
+from waxwing_client.django.testing import LivePage
 from waxwing_client.errors import WaxwingError
 from waxwing_client.http import Http
 from waxwing_client.testing import Fake
@@ -141,7 +153,7 @@ def test_each_job_of_a_list_commits_by_itself(monkeypatch: pytest.MonkeyPatch) -
 def test_other_database_sends_after_the_commit(fake: Fake) -> None:
     for user in (1, 2):
         with transaction.atomic():
-            assert remind.enqueue(user=user) is None
+            assert remind.enqueue(user=user) == user
             publish_in_transaction("a", f"user {user}")
             assert (fake.jobs, fake.messages) == ([], [])
             transaction.set_rollback(user == 1)
@@ -259,6 +271,39 @@ def test_batch_is_checked_and_sent_after_commit(fake: Fake) -> None:
         enqueue_batch([remind.prepare(user=it) for it in (1, 2)], namespace="acme")
         assert not fake.jobs
     assert fake.read_batch(1, namespace="acme")["total"] == 2
+
+
+def test_page_follows_its_batch(fake: Fake) -> None:
+    class Reminders(Live):
+        batch: int = 0
+
+        @event
+        def start(self) -> None:
+            self.batch = enqueue_batch([remind.prepare(user=1)]) or 0
+            add_to_batch(self.batch, [remind.prepare(user=2)])
+
+        def get_topics(self) -> list[str]:
+            return [batch_topic(self.batch)] if self.batch else []
+
+        def render(self) -> str:
+            return "{done} of {total}".format(**fake.read_batch(self.batch)) if self.batch else ""
+
+    with transaction.atomic():
+        page = LivePage(Reminders)
+        assert page.send("start") == "0 of 2"
+        assert (page.answer["topics"], len(fake.jobs)) == (["waxwing:batch:1"], 2)
+        fake.batches[0]["done"] = 1
+        assert page.render() == "1 of 2"
+        transaction.set_rollback(True)
+
+
+def test_missing_id_names_its_cause() -> None:
+    with use(http := Http("http://127.0.0.1:1")), transaction.atomic():
+        id: Any = remind.enqueue(user=1)
+        transaction.set_rollback(True)
+    for function in (batch_topic, job_topic, http.read_batch, http.read_job):
+        with pytest.raises(WaxwingError, match="without PostgreSQL"):
+            function(id)
 
 
 @task(priority=5, takes_context=True)

@@ -113,6 +113,20 @@ def refusal(page: LivePage, *references: str, field: str = "receipt") -> str:
     return refused.value.code
 
 
+def test_windows_labels_become_standard_types() -> None:
+    class Table(Expense, uploads={"receipt": Upload(types=["text/csv", "application/zip"])}): ...
+
+    def type_of(name: str, label: str) -> Any:
+        page = LivePage(Table)
+        page.submit("save", {"receipt": SimpleUploadedFile(name, b"a", f"application/{label}")})
+        return page.answer["response"]["files"][0][1]
+
+    assert type_of("a.CSV", "vnd.ms-excel") == "text/csv"
+    assert type_of("a.zip", "x-zip-compressed") == "application/zip"
+    with pytest.raises(Refused, match="type is not allowed"):
+        type_of("a.xls", "vnd.ms-excel")
+
+
 def test_event_receives_files_and_deletes_them(tmp_path: Path) -> None:
     page = LivePage(Expense, namespace="t-1", team=7)
     files = [SimpleUploadedFile("empty.txt", b""), SimpleUploadedFile("ж&.png", PNG, "image/png")]

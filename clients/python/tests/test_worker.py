@@ -21,6 +21,7 @@ from test_recipes import blocks, run
 
 from waxwing_client.errors import WaxwingError
 from waxwing_client.http import Http
+from waxwing_client.jobs import add_to_batch, enqueue_batch
 
 APP = """
 [[app]]
@@ -167,6 +168,29 @@ def test_suspect_runs_alone_longer_after_more_failures(
             assert project.http.read_job(other)["status"] == "ready"
             sql(f"DELETE FROM waxwing.jobs WHERE id = {suspect}")
         project.wait(other, "status", "done")
+
+
+def test_suspects_wait_once_for_a_long_job(project: Project) -> None:
+    code = "import jobs, waxwing_client.worker as w; w._ALONE_SECONDS = 1; w.Worker().run()"
+    sql = project.postgres.sql
+    with project.start("-c", code):
+        project.wait(project.http.enqueue("default", "wait"), "progress", "started")
+        ids = "SELECT waxwing.enqueue('default', 'quick', '{}'), true FROM generate_series(1, 8)"
+        sql(f"INSERT INTO waxwing.suspects {ids}")
+        done = "FROM waxwing.jobs WHERE status = 'done'"
+        wait_for(lambda: sql(f"SELECT count(*) {done}") == "8", "the suspects end")
+        assert float(sql(f"SELECT extract(epoch FROM max(due) - min(due)) {done}")) < 6
+
+
+def test_batch_grows_by_sql_and_http(project: Project) -> None:
+    jobs = [import_module("photos").resize.prepare(photo=1)]
+    url = f"postgresql+psycopg://postgres@127.0.0.1:{project.postgres.port}/postgres"
+    batch = enqueue_batch(jobs, using=project.http)
+    assert batch
+    add_to_batch(batch, jobs, using=project.http)
+    with create_engine(url, poolclass=NullPool).begin() as connection:
+        add_to_batch(batch, jobs, using=connection)
+    assert project.http.read_batch(batch)["total"] == 3
 
 
 def test_bad_jobs_fail_alone(project: Project) -> None:

@@ -5,6 +5,8 @@ import { report } from './report.js';
 
 type Openable = HTMLDialogElement | HTMLDetailsElement;
 const OPENABLE = 'dialog, details';
+/** In a form, these would be submit buttons. */
+const UNTYPED = 'button:not([type]):is([data-waxwing-open], [data-waxwing-close])';
 
 /** The last rendered `open`. It is unknown before the first join. */
 const rendered = new WeakMap<Element, boolean>();
@@ -26,8 +28,15 @@ export function startDialogs(): void {
   });
   on('patching', (container, atEnd) => atEnd(save(container)));
   onPhx<{ id: string }>('waxwing:close', ({ id }) => setOpenById(id, false));
-  addEventListener('click', ({ target }) => {
+  // Enter in a field clicks the first submit button, which must not be "Cancel".
+  addEventListener('keydown', ({ key }) => {
+    if (key !== 'Enter') return;
+    for (const button of document.querySelectorAll(UNTYPED)) button.setAttribute('type', 'button');
+  });
+  addEventListener('click', (event) => {
+    const { target } = event;
     if (!(target instanceof Element)) return;
+    if (target.closest<HTMLButtonElement>(UNTYPED)?.form) event.preventDefault();
     for (const action of ['close', 'open']) {
       const id = target.closest(`[data-waxwing-${action}]`)?.getAttribute(`data-waxwing-${action}`);
       if (typeof id === 'string') setOpenById(id, action === 'open');

@@ -39,7 +39,10 @@ export function startNotices(): void {
     remove(error);
     error = flash({ text: words + details, kind: 'error' });
   });
-  onPhx(FLASH, flash);
+  onPhx<Flash>(FLASH, (detail) => {
+    remove(error);
+    flash(detail);
+  });
   addEventListener('submit', ({ target }) => {
     const root = target instanceof Element && target.hasAttribute('phx-submit') && rootOf(target);
     if (root && [...away.keys()].some(({ id }) => id === root.id)) showOffline();

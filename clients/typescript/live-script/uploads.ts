@@ -1,6 +1,7 @@
 // Posts the files of a form to the backend before its submit, which then carries their references.
 //
 // Invariant: a submit has a reference for each chosen file of a declared field, or is not sent.
+import { standardType } from '../src/live/file-type.js';
 import { ERROR_EVENT, on, onPhx, rootOf, text } from './page.js';
 import { report, type Failure } from './report.js';
 
@@ -188,7 +189,8 @@ function check(form: HTMLFormElement, field: string, files: File[]): Failure {
   const allowed = types.flatMap((type) => (type === 'image/*' ? IMAGES : type.toLowerCase()));
   const fits = (type: string) =>
     [type, type.replace(/\/.*/, '/*')].some((it) => allowed.includes(it));
-  if (allowed.length === 0 || files.map(typeOf).every(fits)) return {};
+  const chosen = files.map((file) => standardType(typeOf(file), file.name, allowed));
+  if (allowed.length === 0 || chosen.every(fits)) return {};
   return { reason: 'bad_file_type', message: `Choose a file of the type ${allowed.join(', ')}.` };
 }
 

@@ -25,10 +25,24 @@ def seconds(after: float | timedelta) -> float:
 
 def job_number(id: int | str) -> str:
     """Return the id of a job without `job_`. It is safe in a path and in a pattern."""
+    _check_not_none(id)
     number = str(id).removeprefix("job_")
     if not number or number.strip("0123456789abcdef"):  # A direct call has a random id.
         raise SettingError("id", f"it is {id!r:.40}; pass the number that enqueue has returned")
     return number
+
+
+def batch_number(id: int) -> int:
+    """Return the id of a batch. It is safe in a path and in a pattern."""
+    _check_not_none(id)
+    return int(id)
+
+
+def _check_not_none(id: object) -> None:
+    if id is None:
+        text = "it is None, which enqueuing returns in a Django transaction without PostgreSQL"
+        hint = "enqueue outside the transaction, or check that the id is set"
+        raise SettingError("id", f"{text}; {hint}")
 
 
 def error_text(error: str) -> str:

@@ -14,7 +14,7 @@ import math
 import os
 import re
 from base64 import b64decode, b64encode
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import datetime, timedelta
 from types import TracebackType
@@ -26,7 +26,7 @@ from . import tokens
 from ._app import COPY, VARIABLE, find_app
 from ._connection import Address
 from ._faults import error_of_node
-from ._jobs import event_row, job_number, job_row
+from ._jobs import batch_number, event_row, job_number, job_row
 from ._json import dumps, utf8
 from ._options import (
     File,
@@ -257,6 +257,16 @@ class Http:
         row = {"jobs": list(jobs), "once": once, **({} if then is None else {"then": then})}
         return self._add_batch(row, namespace)
 
+    def add_to_batch(
+        self, id: int, jobs: Iterable[Mapping[str, Any]], *, namespace: str | None = None
+    ) -> None:
+        """Add up to 1,000 jobs to a batch that has not ended."""
+        path, body = f"/v1/batches/{batch_number(id)}/jobs", utf8(dumps({"jobs": list(jobs)}))
+        headers = _JSON | _tenant(namespace)
+        self._transport.request(
+            "POST", path, body, headers, repeatable=False, final="database_down"
+        )
+
     def read_job(self, id: int | str, *, namespace: str | None = None) -> dict[str, Any]:
         """Return a job with its `status`, `progress` and `error`, or raise the code `not_found`."""
         path = f"/v1/jobs/{job_number(id)}"
@@ -264,7 +274,7 @@ class Http:
 
     def read_batch(self, id: int, *, namespace: str | None = None) -> dict[str, Any]:
         """Return a batch with its `status`, `total`, `done`, `failed` and `cancelled`."""
-        path = f"/v1/batches/{int(id)}"
+        path = f"/v1/batches/{batch_number(id)}"
         return dict(self._transport.request("GET", path, None, _tenant(namespace)))
 
     def send_event(
@@ -307,6 +317,10 @@ class Http:
 
     def _add_batch(self, row: dict[str, Any], namespace: str | None) -> int:
         return int(self._store("batch", "/v1/batches", row, namespace)["id"])
+
+    def _defer(self, enqueue: Callable[[], int]) -> tuple[int | None, Callable[[], object]]:
+        """Return the id, if it is known before the commit, and the function for the commit."""
+        return None, enqueue
 
     def _report(self, id: str, progress: object, attempt: int, namespace: str) -> None:
         body = utf8(dumps({"progress": progress, "attempt": attempt}))

@@ -31,7 +31,7 @@ from .jobs.define import call_function, default_client, registry
 from .jobs.outcome import answer_of, error_answer, later
 
 _WAIT_SECONDS, _EXTEND_SECONDS, _PAUSE_SECONDS = 20, 2.0, 1.0
-#: How long the suspect of a crash waits for the other jobs, and how long it then runs alone.
+#: The suspect of a crash waits for jobs up to this age, and then runs alone for this time.
 _ALONE_SECONDS = 30.0
 #: After the grace period: the time for functions to return, and then for the last results.
 _RETURN_SECONDS, _STORE_SECONDS = 2.0, 3.0
@@ -49,6 +49,7 @@ class _Held:
     extended: float = field(default_factory=time.monotonic)
     answer: dict[str, Any] | None = None
     send_at: float = 0.0
+    started: float = -math.inf
 
 
 class Worker:
@@ -168,16 +169,25 @@ class Worker:
         with self._changed:
             self._held[job.row["ticket"]] = job
         if job.row.get("alone"):
-            self._wait_for(lambda: len(self._held) == 1, _ALONE_SECONDS)
+            self._wait_for_young_jobs()
         if self._is_stopping():
             job.answer = later(0).answer
             return
-        job.control.deadline = time.monotonic() + self._timeout
+        job.started = time.monotonic()
+        job.control.deadline = job.started + self._timeout
         self._ready.put(job)
         if job.row.get("alone"):
             # The time grows, so that a job which crashes late also ends up alone.
             growth = 4 ** min(max(job.row["attempt"] - 2, 0), 10)
             self._wait_for(lambda: job.answer, min(_ALONE_SECONDS * growth, TIMEOUT_MAX))
+
+    def _wait_for_young_jobs(self) -> None:
+        with self._changed:
+            while not self._is_stopping():
+                newest = max(it.started for it in self._held.values())
+                if (seconds := newest + _ALONE_SECONDS - time.monotonic()) <= 0:
+                    return
+                self._changed.wait(seconds)
 
     def _work(self) -> None:
         names = ("namespace", "queue", "kind", "group", "attempt", "payload")

@@ -3,6 +3,7 @@
 // Invariant: a request that is refused or interrupted leaves nothing in the storage.
 import { WaxwingError } from '../errors.js';
 import { encode } from '../model.js';
+import { standardType } from './file-type.js';
 import { ageOf, FILES_MAX, newKey, readSigned, REFERENCE_SECONDS, ROOT } from './uploads.js';
 import { signUpload, type Uploads } from './uploads.js';
 
@@ -55,7 +56,8 @@ export async function receiveUpload(
   const limits = ticket.fields[field]!;
   const size = Number(/^\d+$/.exec(header('content-length'))?.[0]);
   if (!(size <= limits.max_size)) return refusal('file_too_large');
-  const type = header('x-upload-type').replace(/;.*/, '').toLowerCase() || 'application/octet-stream';
+  const label = header('x-upload-type').replace(/;.*/, '').toLowerCase() || 'application/octet-stream';
+  const type = standardType(label, name, limits.types);
 
   // A storage may replace the error of the chunks with its own.
   let reason: Reason | undefined;

@@ -34,7 +34,7 @@ const ANSWER_SECONDS = 8;
 const TICK_MS = 100;
 const EXTEND_MS = 2000;
 const RETRY_MS = 1000;
-/** How long a suspect of a crash waits for the other jobs, and how long it then runs alone. */
+/** A suspect of a crash waits for jobs up to this age, and then runs alone for this time. */
 const SUSPECT_MS = 30_000;
 /** After the grace period: the time for functions to end, and then for nodes to store the results. */
 const [CLEAN_UP_MS, STORE_MS] = [2000, 5000];
@@ -50,7 +50,7 @@ export class Worker {
   private readonly abandoned: string[] = [];
   private readonly requests = new Set<AbortController>();
   private waiting?: AbortController;
-  private running = 0;
+  private readonly running = new Set<Held>();
   private requested = 0;
   private reports = 0;
   private failures = 0;
@@ -138,7 +138,8 @@ export class Worker {
     if (this.alone && !staysAlone(this.alone)) this.alone = undefined;
     const [suspect] = this.suspects;
     if (suspect) {
-      const isTime = this.running + this.requested === 0 || performance.now() - suspect.taken > SUSPECT_MS;
+      const isOld = ({ taken }: Held) => performance.now() - taken > SUSPECT_MS;
+      const isTime = (this.requested === 0 && [...this.running].every(isOld)) || isOld(suspect);
       if ((isTime && !this.alone) || this.graceEnd !== undefined) void this.start(this.suspects.shift()!);
     }
     while (this.reports < REPORTS_MAX && this.results.length + this.abandoned.length > 0) {
@@ -159,7 +160,7 @@ export class Worker {
 
   private room(): number {
     if (this.graceEnd !== undefined || this.alone || this.suspects.length > 0) return 0;
-    return Math.min(this.settings.concurrency - this.running - this.requested, LIST_MAX);
+    return Math.min(this.settings.concurrency - this.running.size - this.requested, LIST_MAX);
   }
 
   /** Sends one request. After a failure, it pauses, and returns its lists to the worker. */
@@ -239,9 +240,9 @@ export class Worker {
   private async start(held: Held): Promise<void> {
     if (this.graceEnd !== undefined || held.job.isStopped) return this.finish(held, HAND_BACK);
     if (held.row.alone) [this.alone, held.taken] = [held, performance.now()];
-    this.running += 1;
+    this.running.add(held);
     const answer = await this.routes.decide(held.job);
-    this.running -= 1;
+    this.running.delete(held);
     if (this.alone === held) this.alone = undefined;
     this.finish(held, held.job.isStopped ? HAND_BACK : answer);
   }

@@ -11,7 +11,7 @@ let waves = 0;
 const note = live('note', {
   state: { errors: [], saved: '' },
   topics: ['waves'],
-  uploads: { photo: { types: ['image/png'] } },
+  uploads: { photo: { types: ['image/png', 'text/csv'] } },
   events: {
     check({ state, form, used, keepForm }) {
       state.errors = wrongOf(form, used);
@@ -36,7 +36,8 @@ const note = live('note', {
         <input id="password" name="password" type="password">${error('password')}
         <input id="agree" name="agree" type="checkbox">${error('agree')}
         <input id="photo" name="photo" type="file"><progress data-waxwing-upload="photo"></progress>
-        <i id="preview">${form.get('text')?.slice(0, 5)}</i><button id="save">save</button>
+        <i id="preview">${form.get('text')?.slice(0, 5)}</i>
+        <button id="cancel" data-waxwing-close="dialog">cancel</button><button id="save">save</button>
       </form></dialog>`;
   },
 });
@@ -53,6 +54,7 @@ const actions = live('actions', {
       throw new Error('a <b>mistake</b>');
     },
     refuse: () => refuse('sold_out', 'no ticket is left'),
+    greet: ({ flash }) => flash('Hello'),
     leave({ flash, redirect }) {
       flash('<b>Saved</b>', 'success');
       redirect('/');
@@ -60,6 +62,7 @@ const actions = live('actions', {
   },
   render: ({ csrfToken }) => html`<button id="crash" phx-click="crash">crash</button>
     <button id="refuse" phx-click="refuse">refuse</button>
+    <button id="greet" phx-click="greet">greet</button>
     <button id="leave" phx-click="leave">leave</button>
     <form method="post" action="/pay"><input type="hidden" name="csrf" value="${csrfToken}">
       <button id="pay">pay</button></form>`,

@@ -202,6 +202,34 @@ const WITH_EACH_BACKEND = {
 };
 
 const WITH_EXPRESS = {
+  async 'closing button does not submit its form'(context) {
+    const page = await open(context, 'note');
+    await fillNote(page, 'draft', 'secret');
+    await page.tab.click('#cancel');
+    await fillNote(page, 'final', 'secret');
+    await page.tab.press('#password', 'Enter');
+    await page.shows('#saved', `text ${hashOf('final')}`);
+    assert.equal(page.sent.filter((it) => it[4].event === 'save').length, 1);
+  },
+
+  async 'CSV file from Windows is accepted'(context) {
+    const page = await open(context, 'note');
+    await fillNote(page, 'table', 'secret');
+    const file = { name: 'a.csv', mimeType: 'application/vnd.ms-excel', buffer: Buffer.from('a') };
+    await page.tab.setInputFiles('#photo', file);
+    await page.tab.click('#save');
+    await page.shows('#saved', `a.csv ${hashOf('a')}`);
+  },
+
+  async 'flash replaces the notice of a failure'(context) {
+    const page = await open(context, 'actions');
+    await page.tab.click('#refuse');
+    await page.tab.waitForSelector(NOTICE);
+    await page.tab.click('#greet');
+    await page.shows(`${NOTICE}[data-kind=info]`, 'Hello');
+    assert.equal(await count(page, NOTICE), 1);
+  },
+
   async 'lost connection shows a notice, unless turned off'(context) {
     const quiet = await open(context, 'actions', { prepare: configure({ notices: false }) });
     const page = await open(context, 'actions');

@@ -98,6 +98,8 @@ export class Site {
     test.after(() => context.close());
     const page = new LivePage(await context.newPage(), this.url);
     await page.setCookies({ user: this.name('user'), room: this.name('room'), ...cookies });
+    const script = process.env.LIVE_SCRIPT;
+    if (script) await context.route('**/live.js*', (route) => route.fulfill({ path: script }));
     await prepare?.(page.tab);
     await page.tab.goto(path);
     if (isLive) await page.isLive();

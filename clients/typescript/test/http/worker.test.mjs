@@ -151,6 +151,22 @@ test('long suspect frees its worker after a time', async (t) => {
   await until('the other job runs', () => started.includes('other'));
 });
 
+test('suspects do not wait for an old job', async (t) => {
+  await database.waxwing('queue set old --pull');
+  await waxwing.enqueue('old', 'long');
+  let started = 0;
+  start(t, 'old', async ({ kind, signal }) => {
+    started += 1;
+    if (kind === 'long') await once(signal, 'abort');
+  });
+  await until('the long job runs', () => started === 1);
+  const now = performance.now.bind(performance);
+  t.mock.method(performance, 'now', () => now() + 30_000);
+  const ids = "SELECT waxwing.enqueue('old', 'short', '{}'), true FROM generate_series(1, 5)";
+  await pool.query(`INSERT INTO waxwing.suspects ${ids}`);
+  await until('the suspects run', () => started === 6);
+});
+
 test('jobs commit with Drizzle and Knex', async (t) => {
   const builder = knex({ client: 'pg', connection: database.url });
   t.after(() => builder.destroy());

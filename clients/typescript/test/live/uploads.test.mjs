@@ -75,6 +75,18 @@ test('file stays until an event takes it', async (t) => {
   assert.equal((await submit([reference])).response.reason, 'bad_upload');
 });
 
+test('Windows labels become standard types', async () => {
+  const uploads = { photo: { types: ['text/csv', 'application/zip'] } };
+  const page = await live('table', { ...definition, uploads }).test('ann');
+  const typeOf = async (name, label) => {
+    const photo = new File(['a'], name, { type: `application/${label}` });
+    return (await page.submit('save', { photo })).response.photo[0].type;
+  };
+  assert.equal(await typeOf('a.CSV', 'vnd.ms-excel'), 'text/csv');
+  assert.equal(await typeOf('a.zip', 'x-zip-compressed'), 'application/zip');
+  await assert.rejects(typeOf('a.xls', 'vnd.ms-excel'), { code: 'bad_file_type' });
+});
+
 test('refused upload stores nothing', async (t) => {
   const url = await serve(t, uploadHandler());
   const { reference } = await post();

@@ -6,6 +6,7 @@ add `"waxwing_client.django"` to `INSTALLED_APPS`.
 
 from ..jobs import (
     JobStopped,
+    add_to_batch,
     batch_topic,
     current_job,
     done,
@@ -38,6 +39,7 @@ __all__ = [
     "Output",
     "Refused",
     "Upload",
+    "add_to_batch",
     "apublish",
     "batch_topic",
     "client",

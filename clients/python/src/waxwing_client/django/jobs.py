@@ -45,6 +45,7 @@ class Job(define.Job):
 
     If the database is not PostgreSQL, a node receives the job by HTTP after the commit. Then the
     id is None in a transaction, and a failed request raises its error after the commit.
+    A `Fake` returns an id with every database, and lists the job after the commit.
     """
 
     _mistake = ImproperlyConfigured
@@ -62,8 +63,9 @@ class Job(define.Job):
             return int(select(sql, values, namespace, using))
         if not transaction.get_connection(using).in_atomic_block:
             return send(client(), namespace)
-        transaction.on_commit(partial(send, client(), namespace), using)
-        return None
+        id, commit = client()._defer(partial(send, client(), namespace))
+        transaction.on_commit(commit, using)
+        return id
 
 
 def job(*, queue: str = "default", kind: str | None = None) -> Callable[[Callable[..., Any]], Job]:

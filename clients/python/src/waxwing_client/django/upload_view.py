@@ -36,6 +36,11 @@ _STATUS = {
     "bad_file_type": 415,
     "too_many_files": 429,
 }
+#: The standard type, by the label that Windows gives a file and the end of the file's name.
+_WINDOWS_TYPES = {
+    ("application/vnd.ms-excel", ".csv"): "text/csv",
+    ("application/x-zip-compressed", ".zip"): "application/zip",
+}
 _FIRST_BYTES = {
     "image/png": rb"\x89PNG\r\n\x1a\n",
     "image/jpeg": rb"\xff\xd8\xff",
@@ -98,7 +103,7 @@ def receive(request: HttpRequest) -> str:
         raise Refused("file_too_large", f"The file is too large. Choose one of at most {most}.")
     if sum(age <= LIFETIME for age in ages_in(ticket["folder"]).values()) >= WAITING_MAX:
         raise Refused("too_many_files", "You have uploaded too many files. Try again in an hour.")
-    kind = _check_type(request.headers.get("x-upload-type", ""), limits["types"])
+    kind = _check_type(request.headers.get("x-upload-type", ""), name, limits["types"])
     memory, folder = settings.FILE_UPLOAD_MAX_MEMORY_SIZE or 1, settings.FILE_UPLOAD_TEMP_DIR
     with SpooledTemporaryFile(memory, dir=folder) as file:
         _copy(request, file, size)
@@ -111,9 +116,11 @@ def receive(request: HttpRequest) -> str:
     return signing.dumps(reference | {"type": kind, "size": size}, salt=REFERENCE_SALT)
 
 
-def _check_type(header: str, allowed: Sequence[str]) -> str:
+def _check_type(header: str, name: str, allowed: Sequence[str]) -> str:
     found = re.fullmatch(r"([a-z]{1,20}/[a-z0-9._+-]{1,127}) *(;.*)?", header.lower())
     kind = found[1] if found else _BYTES
+    if kind not in allowed:
+        kind = _WINDOWS_TYPES.get((kind, name[-4:].lower()), kind)
     group = kind.partition("/")[0] + "/*"
     # Other images, such as SVG, can hold scripts.
     is_in_group = group in allowed and (group != "image/*" or kind in _FIRST_BYTES)

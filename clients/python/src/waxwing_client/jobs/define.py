@@ -13,7 +13,7 @@ from inspect import isawaitable, signature
 from typing import Any, ClassVar, TypeVar
 from uuid import uuid4
 
-from .._jobs import job_number, job_row
+from .._jobs import batch_number, job_number, job_row
 from .._options import check_tenant
 from .._sql import encode_json, select_in
 from ..handlers import Effect
@@ -25,6 +25,7 @@ _ENQUEUE = """SELECT waxwing.enqueue(%s::text, %s::text, %s::text::json, %s::tex
   greatest(%s::text::timestamptz, clock_timestamp() + %s::float8 * interval '1 s'),
   %s::integer, %s::text, %s::text, %s::text)"""
 _ENQUEUE_BATCH = "SELECT waxwing.enqueue_batch(%s::text::json, %s::text::json, %s::text, %s::text)"
+_ADD_TO_BATCH = "SELECT 0 FROM waxwing.add_to_batch(%s::bigint, %s::text::json, %s::text)"
 
 _Job = TypeVar("_Job", bound="Job")
 #: Enqueues with a client in a namespace, and returns the id.
@@ -194,6 +195,8 @@ def enqueue_batch(
 
     `then` starts once, when all have ended. Its parameter `batch` receives a dict with `id`,
     `total`, `done`, `failed` and `cancelled`. Over HTTP, a batch has up to 1,000 jobs.
+
+    The id is None only in a Django transaction on another database than PostgreSQL.
     """
     jobs, last = list(jobs), None
     every = [*jobs, then] if then else jobs
@@ -216,6 +219,26 @@ def enqueue_batch(
     return every[0].job._store(_ENQUEUE_BATCH, values, send, namespace, using)
 
 
+def add_to_batch(
+    id: int, jobs: Iterable[Prepared], *, namespace: str | None = None, using: Any = None
+) -> None:
+    """Add jobs of `Job.prepare` to a batch that has not ended, as `enqueue_batch` does.
+
+    In a job, which can run twice, give each added job the option `once`.
+    """
+    id, jobs = batch_number(id), list(jobs)
+    if not all(isinstance(it, Prepared) for it in jobs):
+        raise TypeError("a batch needs prepared jobs; write resize.prepare(photo=7)")
+    rows = [it.row() for it in jobs]
+
+    def send(http: Http, namespace: str | None) -> int:
+        http.add_to_batch(id, rows, namespace=namespace)
+        return id
+
+    if jobs:
+        jobs[0].job._store(_ADD_TO_BATCH, [id, encode_json(rows)], send, namespace, using)
+
+
 def job_topic(id: int | str) -> str:
     """Return the topic on which a page follows the status and the progress of a job."""
     return f"waxwing:job:{job_number(id)}"
@@ -223,7 +246,7 @@ def job_topic(id: int | str) -> str:
 
 def batch_topic(id: int) -> str:
     """Return the topic on which a page follows the counts of a batch."""
-    return f"waxwing:batch:{int(id)}"
+    return f"waxwing:batch:{batch_number(id)}"
 
 
 def call_function(call: Attempt, place: str) -> Any:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from copy import deepcopy
 from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, cast
 
-from .._jobs import event_row, job_number, seconds
+from .._jobs import batch_number, event_row, job_number, seconds
 from .._options import check_no_options, check_tenant
 from ..errors import WaxwingError
 from ..http import Confirm, Http
@@ -50,6 +50,9 @@ class Fake(Http):
         self.jobs: list[dict[str, Any]] = []
         #: The batches, with `jobs`, `then` and `namespace`. Their jobs are also in `jobs`.
         self.batches: list[dict[str, Any]] = []
+        # An id is a position in these lists, which also have the entries without a commit.
+        self._all_jobs: list[dict[str, Any]] = []
+        self._all_batches: list[dict[str, Any]] = []
         self._states = States(self)
 
     @property
@@ -153,25 +156,48 @@ class Fake(Http):
 
     def _add_job(self, queue: str, row: dict[str, Any], namespace: str | None) -> int:
         self.jobs.append({"queue": queue, "namespace": namespace or "default", **row})
-        return len(self.jobs)
+        self._all_jobs.append(self.jobs[-1])
+        return len(self._all_jobs)
 
     def _add_batch(self, row: dict[str, Any], namespace: str | None) -> int:
         for job in row["jobs"]:
             self._add_job(job["queue"], job, namespace)
         self.batches.append({"namespace": _name(namespace), "then": None, **row})
-        return len(self.batches)
+        self._all_batches.append(self.batches[-1])
+        return len(self._all_batches)
+
+    def add_to_batch(
+        self, id: int, jobs: Iterable[Mapping[str, Any]], *, namespace: str | None = None
+    ) -> None:
+        batch = _find(self._all_batches, batch_number(id), namespace)
+        for job in list(jobs):
+            self._add_job(job["queue"], dict(job), namespace)
+            batch["jobs"].append(job)
+
+    def _defer(self, enqueue: Callable[[], int]) -> tuple[int | None, Callable[[], object]]:
+        job_count, batch_count = len(self.jobs), len(self.batches)
+        id = enqueue()
+        jobs, batches = self.jobs[job_count:], self.batches[batch_count:]
+        del self.jobs[job_count:], self.batches[batch_count:]
+
+        def commit() -> None:
+            self.jobs += jobs
+            self.batches += batches
+
+        return id, commit
 
     def _report(self, id: str, progress: object, attempt: int, namespace: str) -> None:
-        _find(self.jobs, int(job_number(id)), namespace)["progress"] = progress
+        _find(self._all_jobs, int(job_number(id)), namespace)["progress"] = progress
 
     def read_job(self, id: int | str, *, namespace: str | None = None) -> dict[str, Any]:
         """Return an entry of `jobs`. It is `ready` until the test sets its `status`."""
         number = int(job_number(id))
         new = {"id": number, "status": "ready", "attempt": 0, "progress": None, "error": None}
-        return new | _find(self.jobs, number, namespace)
+        return new | _find(self._all_jobs, number, namespace)
 
     def read_batch(self, id: int, *, namespace: str | None = None) -> dict[str, Any]:
-        batch = _find(self.batches, id, namespace)
+        """Return an entry of `batches`. The test can set its `status` and its counts there."""
+        batch = _find(self._all_batches, batch_number(id), namespace)
         counts = {"total": len(batch["jobs"]), "done": 0, "failed": 0, "cancelled": 0}
         return {"id": id, "status": "running", **counts, **batch}
 
