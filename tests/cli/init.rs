@@ -354,8 +354,10 @@ fn backend_keeps_new_secret_after_the_swap() {
 fn faulty_app_file_does_not_reach_the_nodes() {
     let folder = Folder::deployed();
     let before = contents(&folder.path.join("waxwing-deploy"));
-    folder.write(APP_FILE, folder.read(APP_FILE).replace("pattern", "patern"));
-    folder.run("app prepare").expect_error(64, "waxwing.app.toml:9");
+    let faulty = folder.read(APP_FILE).replace("pattern", "patern");
+    let line = faulty.lines().position(|line| line.starts_with("patern")).unwrap() + 1;
+    folder.write(APP_FILE, faulty);
+    folder.run("app prepare").expect_error(64, &format!("waxwing.app.toml:{line}"));
     assert_eq!(contents(&folder.path.join("waxwing-deploy")), before);
 }
 

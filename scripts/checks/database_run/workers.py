@@ -16,7 +16,8 @@ from psycopg.types.json import Json
 from database_run.load import QUEUES, Connection
 from database_run.system import HERE, PATIENCE, System, read_lines
 
-PYTHON = "-m waxwing_client.worker database_run.worker_jobs --concurrency=3 --grace=0.1"
+JOBS = HERE / "database_run/worker_jobs.py"
+PYTHON = f"-m waxwing_client.worker database_run.{JOBS.stem} --concurrency=3 --grace=0.1"
 COMMANDS = {
     "python": [sys.executable, *PYTHON.split()],
     "nodejs": ["node", "database_run/worker.mjs"],

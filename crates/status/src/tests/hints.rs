@@ -33,9 +33,9 @@ const OF_MEMBERSHIP: [&ProblemCode; 6] = [
 ];
 
 /// The first words of hints.
-const VERBS: [&str; 13] = [
-    "add", "check", "compare", "correct", "give", "look", "raise", "renew", "run", "save", "start",
-    "upgrade", "wait",
+const VERBS: [&str; 14] = [
+    "add", "check", "compare", "correct", "give", "let", "look", "raise", "renew", "run", "save",
+    "start", "upgrade", "wait",
 ];
 
 /// Gives each node an address.
