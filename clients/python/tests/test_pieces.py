@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import hmac
 import json
+import threading
 from base64 import b64decode
 from collections.abc import Callable, Iterator
 from queue import Queue
-from threading import Semaphore
 from typing import Any
 
 import pytest
@@ -65,8 +65,13 @@ class Node(Fake):
 
 @pytest.fixture
 def node() -> Iterator[Node]:
+    earlier = set(threading.enumerate())
     with use(node := Node()):
         yield node
+        # Work that ended during the next test would free a place in its limit of threads.
+        for thread in set(threading.enumerate()) - earlier:
+            if thread.daemon:
+                thread.join(timeout=10)
 
 
 def text_of(pieces: list[dict[str, Any]]) -> str:
@@ -165,7 +170,7 @@ def test_work_runs_here_only_without_a_database(node: Node) -> None:
 
 
 def test_threads_have_a_limit(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("waxwing_client.django.pieces._free_threads", free := Semaphore(1))
+    monkeypatch.setattr("waxwing_client.django.pieces._free_threads", free := threading.Semaphore(1))
     node.failures = ["no_database"]
     start_work(greet, name="Ana")
     assert text_of(node.pieces()) == "Hello Ana"
