@@ -56,7 +56,14 @@ def python_breakages(released: Path) -> list[str]:
         for breakage in griffe.find_breaking_changes(old, new)
         if breakage.kind != griffe.BreakageKind.ATTRIBUTE_CHANGED_VALUE
         and not breakage.obj.path.startswith(INTERNAL)
+        and not is_kind_of_self(breakage)
     ]
+
+
+def is_kind_of_self(breakage: griffe.Breakage) -> bool:
+    """Python passes `self` by position, so `def call(self, /)` breaks no caller."""
+    is_kind = breakage.kind == griffe.BreakageKind.PARAMETER_CHANGED_KIND
+    return is_kind and breakage.old_value.name == "self"
 
 
 def typescript_breakages(released: Path) -> list[str]:
