@@ -170,7 +170,9 @@ def test_work_runs_here_only_without_a_database(node: Node) -> None:
 
 
 def test_threads_have_a_limit(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("waxwing_client.django.pieces._free_threads", free := threading.Semaphore(1))
+    monkeypatch.setattr(
+        "waxwing_client.django.pieces._free_threads", free := threading.Semaphore(1)
+    )
     node.failures = ["no_database"]
     start_work(greet, name="Ana")
     assert text_of(node.pieces()) == "Hello Ana"
