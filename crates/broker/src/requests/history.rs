@@ -115,6 +115,8 @@ impl Broker {
         };
         let user = Some(user).filter(|user| !user.is_empty()).map(Into::into);
         let deletion = Deletion { namespace: auth.namespace().clone(), topic, message, user };
+        // A node that knows no members yet would confirm a deletion that no other node has received.
+        self.shared.until_members_known().await;
         Ok(self.shared.router.delete_history(deletion).await)
     }
 }
