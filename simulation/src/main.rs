@@ -96,7 +96,6 @@ fn parse_bug(name: &str) -> Result<InjectedBug, String> {
 fn main() -> ExitCode {
     match Arguments::parse() {
         Arguments::Run { seed, log, history, bug } => {
-            determinism::seed(seed);
             waxwing_base::injected_bugs::simulate();
             let has_history = seed >= recovery::FIRST_SEED;
             let differs = || {
@@ -111,12 +110,12 @@ fn main() -> ExitCode {
                 default_hook(panic);
             }));
             if log {
-                tracing_subscriber::fmt()
-                    .with_env_filter("waxwing=debug")
-                    .with_writer(std::io::stderr)
-                    .without_time()
-                    .init();
+                // Another thread, because each new hash map changes the hash keys of its thread.
+                let logger = tracing_subscriber::fmt().with_writer(std::io::stderr).without_time();
+                let start = std::thread::spawn(|| logger.with_env_filter("waxwing=debug").init());
+                start.join().expect("the logger starts");
             }
+            determinism::seed(seed);
             let verdict = if seed >= rules::FIRST_SEED {
                 rules::run(seed)
             } else if has_history {
