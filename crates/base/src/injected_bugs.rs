@@ -50,10 +50,14 @@ pub enum InjectedBug {
     OpenWithoutRules,
     /// A draining voter loses its vote, although no other member can take it.
     VoteLostAtRestart,
+    /// Peers without a watcher never receive the changes of presences that were postponed.
+    PostponedForever,
+    /// Gossip stays quiet although a member is no longer heard.
+    GossipStaysQuiet,
 }
 
 impl InjectedBug {
-    pub const ALL: [Self; 20] = [
+    pub const ALL: [Self; 22] = [
         Self::DeliveryAfterGap,
         Self::GapCountOffByOne,
         Self::InterestByTopic,
@@ -74,6 +78,8 @@ impl InjectedBug {
         Self::CopyWithHole,
         Self::OpenWithoutRules,
         Self::VoteLostAtRestart,
+        Self::PostponedForever,
+        Self::GossipStaysQuiet,
     ];
 
     /// Name of the bug on a command line.
@@ -99,6 +105,8 @@ impl InjectedBug {
             Self::CopyWithHole => "copy-with-hole",
             Self::OpenWithoutRules => "open-without-rules",
             Self::VoteLostAtRestart => "vote-lost-at-restart",
+            Self::PostponedForever => "postponed-forever",
+            Self::GossipStaysQuiet => "gossip-stays-quiet",
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waxwing_base::injected_bugs;
-use waxwing_base::types::Incarnation;
+use waxwing_base::types::{Incarnation, Time};
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::Shutdown;
 use waxwing_runtime::supervise::backoff::Backoff;
@@ -15,7 +15,7 @@ use super::envelope::Control;
 use super::gossip::{Gossip, GossipTiming};
 use super::shared::{MembershipInner, TickOutcome};
 
-/// Every known member receives a datagram at this interval, even if it is down.
+/// Every known member receives a datagram at this interval, even if it is down or gossip is quiet.
 const LIVENESS_EVERY: Duration = Duration::from_secs(1);
 const SEEK_FIRST: Duration = Duration::from_millis(500);
 const SEEK_MOST: Duration = Duration::from_secs(5);
@@ -85,37 +85,42 @@ pub(super) async fn run(shared: Arc<MembershipInner>, shutdown: Shutdown) {
     shutdown.cancelled().await;
 }
 
-async fn drive(shared: &MembershipInner, gossip: &Gossip) -> RunEnd {
-    let (period, known) = {
-        let core = shared.core.lock();
-        let known: Vec<_> = core.view.addresses().map(|(_, address)| address).collect();
-        (core.view.timing().tick, known)
-    };
+async fn drive(shared: &Arc<MembershipInner>, gossip: &Gossip) -> RunEnd {
+    let known: Vec<_> = shared.core.lock().view.addresses().map(|(_, address)| address).collect();
     // A new run of chitchat knows no members.
     known.into_iter().for_each(|address| gossip.exchange_with(address));
-    let mut tick = shared.clock.ticks(period);
-    let mut last_liveness = None;
+    let woken = shared.clone();
+    let _listener = gossip.on_news(move || woken.wake_if_quiet()).await;
+    let (mut liveness_due, mut round_due) = (Time::ZERO, Time::ZERO);
+    let mut is_woken = true;
     loop {
-        let is_woken = tokio::select! {
-            _ = tick.tick() => false,
-            () = shared.wake.notified() => true,
-        };
         let now = shared.clock.now();
-        let is_liveness_due = last_liveness.is_none_or(|at| now.since(at) >= LIVENESS_EVERY);
-        if !is_woken && !is_liveness_due && shared.tick_alone(now) {
-            continue;
-        }
-        let (entries, saved) = gossip.exchange(&shared.own_record()).await;
-        match shared.merge(&entries, saved) {
-            TickOutcome::Continue => {}
-            TickOutcome::Left => return RunEnd::Left,
-            TickOutcome::Reincarnate(above) => return RunEnd::Reincarnate(above),
+        let is_liveness_due = now >= liveness_due;
+        if is_woken || is_liveness_due || !shared.tick_alone(now) {
+            let (entries, saved) = gossip.exchange(&shared.own_record()).await;
+            match shared.merge(&entries, saved) {
+                TickOutcome::Continue => {}
+                TickOutcome::Left => return RunEnd::Left,
+                TickOutcome::Reincarnate(above) => return RunEnd::Reincarnate(above),
+            }
         }
         if is_liveness_due {
-            last_liveness = Some(now);
+            liveness_due = shared.clock.next_multiple(LIVENESS_EVERY);
             send_to_all(shared, &Control::Liveness).await;
             shared.probe_seeds().await;
         }
+        let (is_quiet, period) = {
+            let view = &shared.core.lock().view;
+            (view.is_quiet(), view.tick_period())
+        };
+        if !is_quiet && now >= round_due {
+            round_due = shared.clock.next_multiple(shared.config.gossip_interval);
+            let random = || getrandom::u32().unwrap_or_default();
+            let partners = shared.core.lock().view.gossip_partners(random);
+            partners.into_iter().for_each(|address| gossip.exchange_with(address));
+        }
+        let wait = shared.clock.next_multiple(period).min(liveness_due).since(shared.clock.now());
+        is_woken = tokio::time::timeout(wait, shared.wake.notified()).await.is_ok();
     }
 }
 

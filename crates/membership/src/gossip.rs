@@ -1,4 +1,6 @@
 //! Runs chitchat over the sealed gossip socket. Each run belongs to one incarnation.
+//!
+//! chitchat's own timer gives the rounds of quiet gossip. `driver` adds those of fast gossip.
 
 use std::collections::HashSet;
 use std::net::SocketAddr;
@@ -9,7 +11,7 @@ use async_trait::async_trait;
 use chitchat::transport::{Socket, Transport};
 use chitchat::{
     ChitchatConfig, ChitchatHandle, ChitchatId, ChitchatMessage, Deserializable,
-    FailureDetectorConfig, NodeState, Serializable,
+    FailureDetectorConfig, ListenerHandle, NodeState, Serializable,
 };
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
@@ -18,7 +20,7 @@ use waxwing_base::types::{Incarnation, NodeName, Replica};
 use super::check::{self, Bounds};
 use super::envelope::Kind;
 use super::gossip_socket::GossipSocket;
-use super::record::NodeRecord;
+use super::record::{self, NodeRecord};
 use super::rejected::Rejected;
 use super::view::{GossipEntry, LocalNode};
 
@@ -32,6 +34,11 @@ const ROWS: usize = 4;
 const PHI: f64 = 8.0;
 const WINDOW: usize = 100;
 const MAX_INTERVAL: Duration = Duration::from_secs(5);
+/// Quiet gossip is this many times slower than fast gossip.
+const QUIET_FACTOR: u32 = 10;
+/// Quiet gossip has at least this many rounds in `forget_after`, because chitchat needs some rounds
+/// to notice a dead node and to drop its entry.
+const QUIET_ROUNDS_MIN: u32 = 50;
 
 type Received = (SocketAddr, ChitchatMessage);
 
@@ -139,6 +146,12 @@ pub(super) struct GossipTiming {
     pub(super) forget_after: Duration,
 }
 
+impl GossipTiming {
+    fn quiet_interval(self) -> Duration {
+        (self.interval * QUIET_FACTOR).min(self.forget_after / QUIET_ROUNDS_MIN).max(self.interval)
+    }
+}
+
 impl Gossip {
     pub(super) async fn start(
         gossip_socket: &Arc<GossipSocket>,
@@ -150,18 +163,19 @@ impl Gossip {
     ) -> anyhow::Result<Self> {
         let incarnation = me.replica.incarnation;
         let id = ChitchatId::new(me.replica.name.as_str(), incarnation.0, me.address);
+        let interval = timing.quiet_interval();
         let config = ChitchatConfig {
             chitchat_id: id,
             cluster_id: cluster.to_owned(),
-            gossip_interval: timing.interval,
+            gossip_interval: interval,
             listen_addr: me.address,
             // `driver::seek` resolves the seeds. chitchat would do so only once a minute.
             seed_nodes: Vec::new(),
             failure_detector_config: FailureDetectorConfig {
                 phi_threshold: PHI,
                 sampling_window_size: WINDOW,
-                max_interval: MAX_INTERVAL,
-                initial_interval: timing.interval * 2,
+                max_interval: MAX_INTERVAL.max(interval * 4),
+                initial_interval: interval * 2,
                 dead_node_grace_period: timing.forget_after,
             },
             marked_for_deletion_grace_period: timing.forget_after,
@@ -186,6 +200,18 @@ impl Gossip {
     pub(super) fn exchange_with(&self, address: SocketAddr) {
         // This fails only if chitchat has ended, which `ended` reports.
         let _ = self.handle.gossip(address);
+    }
+
+    /// Calls `notify` when a record has news, until the result is dropped.
+    pub(super) async fn on_news(
+        &self,
+        notify: impl Fn() + Send + Sync + 'static,
+    ) -> ListenerHandle {
+        self.handle.chitchat().lock().await.subscribe_event("", move |change| {
+            if change.key != record::LOAD {
+                notify();
+            }
+        })
     }
 
     /// Waits until chitchat's task has ended, and returns the reason.

@@ -158,6 +158,13 @@ impl MembershipHandle {
     pub fn evidence(&self, peer: &NodeName, incarnation: Incarnation, evidence: LinkEvidence) {
         let now = self.shared.clock.now();
         self.shared.core.lock().view.evidence(peer, incarnation, evidence, now);
+        self.shared.wake_if_quiet();
+    }
+
+    /// Whether all members are ready, linked and of a version with quiet gossip, and nothing has
+    /// changed for some seconds.
+    pub fn is_quiet(&self) -> bool {
+        self.shared.core.lock().view.is_quiet()
     }
 
     /// Whether the incarnation is dead, forgotten or replaced, and therefore cannot come back. A

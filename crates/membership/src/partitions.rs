@@ -108,6 +108,7 @@ mod tests {
                 control: None,
                 rules: None,
                 apps: None,
+                is_settled: false,
             };
             let node = LocalNode {
                 replica: Replica { name: name(letter), incarnation: Incarnation(1) },

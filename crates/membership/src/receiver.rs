@@ -75,6 +75,9 @@ async fn refuse(shared: &MembershipInner, sender: &Sender) {
     let refusal = {
         let mut core = shared.core.lock();
         core.view.opened(&replica, sender.address, now);
+        if core.view.is_quiet() && !core.view.has_member(&replica, sender.address) {
+            shared.wake.notify_one();
+        }
         let started = core.me.replica.incarnation.0 > 0 && !core.left;
         let refusal = core.view.refusal(&replica, sender.address, &core.me, now);
         refusal.filter(|_| {

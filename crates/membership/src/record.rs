@@ -18,11 +18,12 @@ const HTTP: &str = "http";
 const REDIS: &str = "redis";
 const VERSION: &str = "ver";
 const STATUS: &str = "status";
-const LOAD: &str = "load";
+pub(super) const LOAD: &str = "load";
 const CONTROL: &str = "control";
 const CONTROL_FORMAT: &str = "control_format";
 const RULES: &str = "rules";
 const APPS: &str = "apps";
+const SETTLED: &str = "settled";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct NodeRecord {
@@ -33,6 +34,8 @@ pub(super) struct NodeRecord {
     pub(super) control: Option<RaftMembership>,
     pub(super) rules: Option<u64>,
     pub(super) apps: Option<u64>,
+    /// The member needs no fast gossip. Always `false` for version 0.2.0 and older.
+    pub(super) is_settled: bool,
 }
 
 pub(super) fn is_valid(key: &str, value: &str) -> bool {
@@ -45,7 +48,12 @@ pub(super) fn is_valid(key: &str, value: &str) -> bool {
 }
 
 impl NodeRecord {
-    pub(super) fn to_keys(&self) -> [(&'static str, String); 11] {
+    /// Whether anything but the load differs from `earlier`.
+    pub(super) fn has_news_since(&self, earlier: &Self) -> bool {
+        self != earlier && *self != Self { load: self.load, ..earlier.clone() }
+    }
+
+    pub(super) fn to_keys(&self) -> [(&'static str, String); 12] {
         let control_format = self.control.map(|control| control.format.to_string());
         [
             (GRPC, self.addresses.grpc.clone()),
@@ -58,6 +66,7 @@ impl NodeRecord {
             (CONTROL_FORMAT, control_format.unwrap_or_default()),
             (RULES, self.rules.map(|rules| format!("{rules:016x}")).unwrap_or_default()),
             (APPS, self.apps.map(|apps| format!("{apps:016x}")).unwrap_or_default()),
+            (SETTLED, self.is_settled.to_string()),
             (STATUS, self.state.as_str().to_owned()),
         ]
     }
@@ -79,6 +88,7 @@ impl NodeRecord {
             control: get(CONTROL).and_then(|text| control(text, get(CONTROL_FORMAT))),
             rules: get(RULES).and_then(|text| u64::from_str_radix(text, 16).ok()),
             apps: get(APPS).and_then(|text| u64::from_str_radix(text, 16).ok()),
+            is_settled: get(SETTLED) == Some("true"),
         })
     }
 }
@@ -163,6 +173,7 @@ mod tests {
             }),
             rules: Some(0xa1),
             apps: Some(0xb2),
+            is_settled: true,
         }
     }
 
@@ -209,6 +220,7 @@ mod tests {
             ("control_format", "9", Some(of_format(9))),
             ("rules", "", Some(NodeRecord { rules: None, ..record() })),
             ("rules", "?", Some(NodeRecord { rules: None, ..record() })),
+            ("settled", "", Some(NodeRecord { is_settled: false, ..record() })),
             ("ver", "9.9.9", Some(NodeRecord { version: "9.9.9".to_owned(), ..record() })),
             ("colour", "red", Some(record())),
         ] {

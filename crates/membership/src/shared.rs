@@ -63,6 +63,8 @@ pub(super) struct Core {
     pub(super) seeds: Vec<String>,
     pub(super) load: Load,
     load_published: Option<Time>,
+    /// This node's record as chitchat has it.
+    announced: Option<NodeRecord>,
     pub(super) isolated: Option<String>,
     pub(super) problems: Vec<Problem>,
     refused: Option<(Refusal, Time)>,
@@ -148,6 +150,7 @@ impl MembershipInner {
             seeds,
             load: Load::default(),
             load_published: None,
+            announced: None,
             isolated: None,
             problems: Vec::new(),
             refused: None,
@@ -186,7 +189,29 @@ impl MembershipInner {
             core.me.record.load = coarse;
             core.load_published = Some(now);
         }
-        core.me.record.clone()
+        let record = core.me.record.clone();
+        if core.announced.replace(record.clone()).is_none_or(|it| record.has_news_since(&it)) {
+            core.view.note_news(now);
+        }
+        record
+    }
+
+    /// Wakes the driver, unless it ticks soon anyway.
+    pub(super) fn wake_if_quiet(&self) {
+        if self.core.lock().view.is_quiet() {
+            self.wake.notify_one();
+        }
+    }
+
+    /// Decides whether this node is settled, and whether gossip is quiet.
+    fn set_pace(&self, core: &mut Core, now: Time) {
+        let peers = self.gossip_socket.peers().lock();
+        let is_settled = core.me.record.state == MemberState::Ready
+            && core.view.is_settled(|address| Some(peers.history(address, now)?.ago));
+        if std::mem::replace(&mut core.me.record.is_settled, is_settled) != is_settled {
+            self.wake.notify_one();
+        }
+        core.view.set_pace(is_settled, now);
     }
 
     /// Merges the entries of chitchat into the view, and publishes the view if it has changed.
@@ -196,6 +221,7 @@ impl MembershipInner {
         let core = &mut *core;
         core.saved = Some(saved);
         let merged = core.view.tick(now, &core.me, entries);
+        self.set_pace(core, now);
         core.partitions.note(&merged.members, self.config.forget_after, now);
         self.gossip_socket.set_routes(core.view.all_addresses());
         let before = self.live_peers();

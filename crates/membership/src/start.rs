@@ -28,7 +28,7 @@ use super::{MembershipHandle, driver, own_address, receiver};
 const QUERY_WITHIN: Duration = Duration::from_secs(1);
 /// A holder of the name that has just died still counts as alive. A node that restarts at another
 /// address therefore queries several times.
-const QUERIES: usize = 4;
+const QUERIES: usize = 7;
 const QUERY_AGAIN: Duration = Duration::from_millis(500);
 
 /// The running membership of one node. Its tasks belong to the supervisor, and end with it.
@@ -106,6 +106,7 @@ async fn prepare(
             control: None,
             rules: None,
             apps: None,
+            is_settled: false,
         },
         since: now,
     };

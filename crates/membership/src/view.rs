@@ -5,8 +5,10 @@
 //! - A name stays with its holder while the holder is alive, unless a newer run starts at the
 //!   holder's address.
 //! - A node that was paused itself declares no member down.
+//! - Silence counts only while gossip is fast (`pace`).
 
 mod observation;
+mod pace;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -40,6 +42,9 @@ pub(super) struct View {
     last_tick: Time,
     awake: Awake,
     muted_until: Option<Time>,
+    /// When a member was last unsettled, or a record had news.
+    last_news: Time,
+    is_quiet: bool,
 }
 
 /// The incarnation that holds a name.
@@ -61,6 +66,8 @@ impl View {
             last_tick: now,
             awake: Awake::ZERO,
             muted_until: None,
+            last_news: now,
+            is_quiet: false,
         }
     }
 
@@ -69,6 +76,9 @@ impl View {
     }
 
     fn awake(&self, now: Time) -> Awake {
+        if self.is_quiet {
+            return self.awake;
+        }
         self.awake + now.since(self.last_tick).min(self.timing.tick * 2)
     }
 
@@ -189,7 +199,7 @@ impl View {
 
     fn wake_up(&mut self, now: Time) {
         let passed = now.since(self.last_tick);
-        if passed > self.timing.tick + LATE {
+        if passed > self.tick_period() + LATE {
             self.muted_until = Some(now + self.timing.detection);
         }
         self.awake = self.awake(now);
@@ -203,10 +213,10 @@ impl View {
             .for_each(|seen| seen.listed = false);
         for entry in entries {
             let awake = self.awake;
-            self.observation_mut(&entry.replica, entry.address, now).entry(entry, awake);
+            if self.observation_mut(&entry.replica, entry.address, now).entry(entry, awake) {
+                self.note_news(now);
+            }
         }
-        let all = self.observations.values_mut().flat_map(BTreeMap::values_mut);
-        all.filter(|seen| !seen.listed).for_each(Observation::unlisted);
     }
 
     fn newer_incarnation(&self, me: &LocalNode) -> Option<Incarnation> {
@@ -350,7 +360,7 @@ impl View {
 
     /// Drops observations that are neither current, nor known to chitchat, nor fresh.
     fn prune(&mut self) {
-        let (awake, keep_for) = (self.awake, self.timing.detection * 2);
+        let (awake, keep_for) = (self.awake, self.timing.recent);
         let shown = &self.holders;
         self.observations.retain(|name, of_name| {
             let holder = shown.get(name).map(|shown| &shown.key);
@@ -484,11 +494,16 @@ pub(crate) struct GossipEntry {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Timing {
-    /// How often `tick` is called.
+    /// How often `tick` is called while gossip is fast.
     pub(crate) tick: Duration,
-    /// A member is down after this long without a sign of life, if phi agrees. Phi alone would
-    /// declare a peer down that was not scheduled for half a second.
+    /// A member can lose its name after this long without a sign of life.
     pub(crate) silence: Duration,
+    /// A member is down after this long without a sign of life.
+    pub(crate) down_after: Duration,
+    /// An incarnation that is no member is ignored after this long without a sign of life.
+    pub(crate) recent: Duration,
+    /// Gossip stays fast for this long after a record has changed, so that all members receive it.
+    pub(crate) spread: Duration,
     /// Usual upper limit for the time to detect a failure.
     pub(crate) detection: Duration,
     /// A silent leaving member is removed after this time.
@@ -503,6 +518,9 @@ impl Timing {
             tick: (gossip_interval / 2)
                 .clamp(Duration::from_millis(10), Duration::from_millis(100)),
             silence,
+            down_after: silence * 4 / 3,
+            recent: silence * 5,
+            spread: gossip_interval * 10,
             detection: silence * 5 / 2,
             leaving: gossip_interval * 3,
             forget_after,

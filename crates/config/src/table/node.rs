@@ -97,7 +97,7 @@ pub(super) const KEYS: &[Key] = &[
         "cluster",
         "gossip_interval",
         "TIME",
-        "Time between gossip messages. A shorter one detects dead nodes sooner and costs more.",
+        "Time between gossip rounds while the cluster changes. A quiet cluster gossips up to ten times less often. A shorter one detects dead nodes sooner and costs more.",
         |c, v| v.duration(Duration::from_millis(20)..=Duration::from_secs(5)).map(|it| c.cluster.gossip_interval = it),
         |c| duration(c.cluster.gossip_interval),
     ),

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -26,9 +26,13 @@ use crate::model::command::format_of;
 use crate::model::{Batch, Command, GroupId};
 
 const HEARTBEAT_MS: u64 = 100;
+/// The heartbeat of a quiet group. A follower starts an election after the leader's lease (1 s) plus
+/// `ELECTION_MS`, so after at least 1.5 s.
+pub(crate) const QUIET_HEARTBEAT: Duration = Duration::from_millis(500);
 const ELECTION_MS: (u64, u64) = (500, 1_000);
 /// A leader has lost its quorum if no majority has answered for this long.
 const QUORUM_SILENCE_MS: u64 = 1_000;
+const QUIET_QUORUM_SILENCE_MS: u64 = 1_400;
 /// A follower has lost its leader after this silence. It is longer than an election.
 const LEADER_SILENCE_MS: u64 = 2_000;
 /// The slowest election after a leader has died, with a split vote.
@@ -68,6 +72,7 @@ pub(super) struct GroupInner {
     pub(super) clock: Clock,
     /// Time of the last message from the leader, in milliseconds plus one. 0 means never.
     pub(super) heard: AtomicU64,
+    is_quiet: AtomicBool,
     /// The current problem with the voters, and since when it exists.
     voters_problem: Mutex<Option<(VotersProblem, Time)>>,
     /// A snapshot that arrives in parts. There is only one at a time.
@@ -149,6 +154,7 @@ impl Group {
                     reader,
                     clock,
                     heard: AtomicU64::new(0),
+                    is_quiet: AtomicBool::new(false),
                     voters_problem: Mutex::default(),
                     incoming,
                 }),
@@ -177,6 +183,20 @@ impl Group {
         self.shared.raft.runtime_config().tick(is_ticking);
     }
 
+    /// Stops or continues the heartbeats of openraft's timer. While they are stopped, call
+    /// `send_quiet_heartbeat` at the interval `QUIET_HEARTBEAT`.
+    pub(crate) fn set_quiet(&self, is_quiet: bool) {
+        self.shared.is_quiet.store(is_quiet, Ordering::Relaxed);
+        self.shared.raft.runtime_config().heartbeat(!is_quiet);
+    }
+
+    pub(crate) async fn send_quiet_heartbeat(&self) {
+        if self.shared.is_quiet.load(Ordering::Relaxed) {
+            // This fails only if openraft has stopped, which `report` shows.
+            let _ = self.shared.raft.trigger().heartbeat().await;
+        }
+    }
+
     pub fn reader(&self) -> &StateReader {
         &self.shared.reader
     }
@@ -188,6 +208,8 @@ impl Group {
         let leader = metrics.current_leader;
         let leads = leader == Some(me);
         let last_ack_ms = metrics.millis_since_quorum_ack;
+        let is_quiet = self.shared.is_quiet.load(Ordering::Relaxed);
+        let silence_max = if is_quiet { QUIET_QUORUM_SILENCE_MS } else { QUORUM_SILENCE_MS };
         GroupReport {
             id: me,
             group: self.shared.network.group,
@@ -195,8 +217,7 @@ impl Group {
             leader: leader.and_then(|id| membership.get_node(&id).cloned()),
             leads,
             quorum: if leads {
-                last_ack_ms.is_some_and(|ms| ms <= QUORUM_SILENCE_MS)
-                    && self.shared.network.may_lead()
+                last_ack_ms.is_some_and(|ms| ms <= silence_max) && self.shared.network.may_lead()
             } else {
                 // A learner never starts an election, so it keeps reporting the last leader it
                 // heard from.

@@ -34,6 +34,10 @@ impl ClusterView {
         self.membership.watch()
     }
 
+    pub(super) fn is_quiet(&self) -> bool {
+        self.membership.is_quiet()
+    }
+
     /// All members. This node's own entry is the current one.
     pub(super) fn all_members(&self) -> Vec<Member> {
         let members = self.membership.members();

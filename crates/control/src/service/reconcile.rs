@@ -16,6 +16,7 @@ use super::super::raft::Group;
 use super::super::raft::bootstrap::{
     BootstrapConfig, Decision, GroupInfo, LiveMember, OwnGroup, WaitReason, decide,
 };
+use super::super::raft::group::QUIET_HEARTBEAT;
 use super::super::raft::group_config::has_all_members;
 use super::super::raft::leader_tasks::{LeaderTasks, Members as _};
 use super::super::raft::types::{RaftId, RaftMember};
@@ -48,6 +49,24 @@ struct ReconcileLoop {
 }
 
 pub(super) async fn run(shared: Arc<ControlInner>, shutdown: Shutdown) {
+    tokio::select! {
+        () = reconcile_until(shared.clone(), shutdown) => {}
+        () = send_quiet_heartbeats(&shared) => {}
+    }
+}
+
+/// Runs beside the rounds, because a round can take longer than followers wait.
+async fn send_quiet_heartbeats(shared: &ControlInner) {
+    let mut ticks = shared.clock.ticks(QUIET_HEARTBEAT);
+    loop {
+        ticks.tick().await;
+        if let Some(group) = shared.group() {
+            group.send_quiet_heartbeat().await;
+        }
+    }
+}
+
+async fn reconcile_until(shared: Arc<ControlInner>, shutdown: Shutdown) {
     let mut reconcile = ReconcileLoop {
         live: Vec::new(),
         settled: shared.clock.now(),
@@ -132,6 +151,8 @@ impl ReconcileLoop {
                 && own.leads
                 && self.live.len() == 1
                 && group.group_config().members.len() == 1;
+            let is_leading_others = own.leads && self.live.len() > 1;
+            group.set_quiet(self.is_idle && is_leading_others && shared.cluster_view.is_quiet());
         }
         if let Err(error) = self.act(decision, group.as_ref()).await {
             log::error!(

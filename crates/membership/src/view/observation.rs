@@ -14,7 +14,7 @@ use super::{GossipEntry, Timing};
 pub(super) const DEAD_EARLY: Duration = Duration::from_millis(800);
 const REFUSALS_APART: Duration = Duration::from_millis(200);
 
-/// Time that this node was running. Silence of others does not count while this node was paused.
+/// Time that this node was running with fast gossip. Only this time counts as silence of others.
 pub(super) type Awake = Duration;
 
 #[derive(Debug, Clone)]
@@ -22,8 +22,6 @@ pub(super) struct Observation {
     pub(super) record: Option<NodeRecord>,
     pub(super) since: Time,
     heartbeat: u64,
-    /// Whether phi considers the node alive.
-    live: bool,
     /// chitchat still has an entry.
     pub(super) listed: bool,
     first: Awake,
@@ -68,7 +66,6 @@ impl Observation {
             record: None,
             since: now,
             heartbeat: 0,
-            live: false,
             listed: false,
             first: awake,
             progress: None,
@@ -78,23 +75,18 @@ impl Observation {
     }
 
     /// Records an entry of chitchat. It takes two heartbeats until chitchat considers an entry
-    /// live, so that is a sign of life too.
-    pub(super) fn entry(&mut self, entry: &GossipEntry, awake: Awake) {
+    /// live, so that is a sign of life too. Returns whether the record has news.
+    pub(super) fn entry(&mut self, entry: &GossipEntry, awake: Awake) -> bool {
         let known = self.heartbeat > 0;
         if (known && entry.heartbeat > self.heartbeat) || (!known && entry.live) {
             self.progress = Some(awake);
         }
         self.heartbeat = self.heartbeat.max(entry.heartbeat);
-        self.live = entry.live;
         self.listed = true;
-        if entry.record.is_some() {
-            self.record.clone_from(&entry.record);
-        }
-    }
-
-    pub(super) fn unlisted(&mut self) {
-        self.listed = false;
-        self.live = false;
+        let Some(record) = entry.record.as_ref().filter(|_| entry.record != self.record) else {
+            return false;
+        };
+        self.record.replace(record.clone()).is_none_or(|earlier| record.has_news_since(&earlier))
     }
 
     /// Records a datagram that the node sent itself.
@@ -144,8 +136,8 @@ impl Observation {
         (last.since(first) >= REFUSALS_APART).then_some(Down::Refused)
     }
 
-    /// Detects a death before phi does. A draining member is excluded, because it closes its
-    /// listeners while it lives.
+    /// Detects a death sooner than silence alone does. A draining member is excluded, because it
+    /// closes its listeners while it lives.
     pub(super) fn early_death(&self, awake: Awake) -> Option<Down> {
         if self.silent(awake) < DEAD_EARLY || self.state() == Some(MemberState::Draining) {
             return None;
@@ -157,7 +149,7 @@ impl Observation {
         if let Some(early) = self.early_death(awake) {
             return Some(early);
         }
-        let silent = !self.live && self.silent(awake) >= timing.silence;
+        let silent = self.silent(awake) >= timing.down_after;
         silent.then_some(if self.has_been_heard() { Down::Silent } else { Down::NeverHeard })
     }
 

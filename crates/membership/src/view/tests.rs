@@ -30,6 +30,7 @@ fn record(state: MemberState) -> NodeRecord {
         control: None,
         rules: None,
         apps: None,
+        is_settled: false,
     }
 }
 
@@ -77,7 +78,7 @@ impl TestCluster {
         self.entries.get_mut(&(name.to_owned(), incarnation, port)).unwrap()
     }
 
-    /// Stops the heartbeats of a node. Phi considers it dead at once.
+    /// Stops the heartbeats of a node.
     fn dies(&mut self, name: &str, incarnation: u64, port: u16) -> &mut Self {
         self.entry(name, incarnation, port).live = false;
         self
@@ -105,6 +106,25 @@ impl TestCluster {
                 .for_each(|entry| entry.heartbeat += 1);
             self.tick();
         }
+        self
+    }
+
+    /// Like `pass`, and sets the pace after each tick. Live nodes also send datagrams.
+    fn pace(&mut self, ms: u64) -> &mut Self {
+        for _ in 0..ms / 100 {
+            self.pass(100);
+            let is_live =
+                |address| self.entries.values().any(|it| it.live && it.address == address);
+            let is_settled = self.view.is_settled(|it| is_live(it).then_some(Duration::ZERO));
+            self.view.set_pace(is_settled, Time::from_millis(self.now));
+        }
+        self
+    }
+
+    /// Adds a live node that announces that it is settled.
+    fn settled(&mut self, name: &str, port: u16) -> &mut Self {
+        let settled = NodeRecord { is_settled: true, ..record(MemberState::Ready) };
+        self.lives(name, 1, port).entry(name, 1, port).record = Some(settled);
         self
     }
 
@@ -144,7 +164,7 @@ impl TestCluster {
 fn silent_member_goes_down_and_comes_back() {
     let mut cluster = TestCluster::new();
     cluster.lives("b", 1, 2).pass(100).expect("b@1 ready");
-    cluster.dies("b", 1, 2).pass(1_100).expect("b@1 ready");
+    cluster.dies("b", 1, 2).pass(1_500).expect("b@1 ready");
     cluster.pass(200).expect("b@1 down");
     cluster.pass(10_000).expect("b@1 down");
     cluster.entry("b", 1, 2).live = true;
@@ -152,21 +172,42 @@ fn silent_member_goes_down_and_comes_back() {
 }
 
 #[test]
-fn member_goes_down_only_if_phi_agrees() {
+fn rising_heartbeats_keep_a_member_up() {
     let mut cluster = TestCluster::new();
     cluster.lives("b", 1, 2).pass(1_000);
-    // Phi gives the member up, but its heartbeats still rise: its host is overloaded.
+    // chitchat gives the member up, but its heartbeats still rise: its host is overloaded.
     for _ in 0..50 {
         cluster.entry("b", 1, 2).live = false;
         cluster.entry("b", 1, 2).heartbeat += 1;
         cluster.pass(100).expect("b@1 ready");
     }
-    // The member is silent, but phi has learned that it is slow.
-    for _ in 0..50 {
-        cluster.entry("b", 1, 2).live = true;
-        cluster.entry("b", 1, 2).heartbeat -= 1;
-        cluster.pass(100).expect("b@1 ready");
-    }
+}
+
+#[test]
+fn gossip_is_quiet_only_while_all_members_are_settled() {
+    let mut cluster = TestCluster::new();
+    assert!(!cluster.settled("b", 2).pace(1_900).view.is_quiet(), "the news still spread");
+    assert!(cluster.pace(300).view.is_quiet());
+    assert!(!cluster.lives("old", 1, 3).pace(60_000).view.is_quiet());
+    assert!(cluster.settled("old", 3).pace(2_200).view.is_quiet());
+}
+
+#[test]
+fn changed_load_is_no_news() {
+    let mut cluster = TestCluster::new();
+    cluster.settled("b", 2).pace(3_000);
+    cluster.entry("b", 1, 2).record.as_mut().unwrap().load.presences = 1_000;
+    assert!(cluster.pace(100).view.is_quiet());
+    cluster.entry("b", 1, 2).record.as_mut().unwrap().rules = Some(7);
+    assert!(!cluster.pace(100).view.is_quiet());
+}
+
+#[test]
+fn silent_member_ends_quiet_gossip_and_goes_down() {
+    let mut cluster = TestCluster::new();
+    assert!(cluster.settled("b", 2).pace(60_000).view.is_quiet());
+    assert!(!cluster.dies("b", 1, 2).pace(100).view.is_quiet());
+    cluster.pace(1_400).expect("b@1 ready").pace(300).expect("b@1 down");
 }
 
 #[test]
@@ -178,7 +219,7 @@ fn datagrams_are_signs_of_life() {
         let now = Time::from_millis(cluster.now);
         cluster.view.opened(&replica("b", 1), address(2), now);
     }
-    cluster.pass(1_300).expect("b@1 down");
+    cluster.pass(1_700).expect("b@1 down");
 }
 
 /// State of a member, evidence from links, time of silence, and whether the member is down.
@@ -216,7 +257,7 @@ fn early_death_needs_link_evidence() {
             false,
         ),
         ("draining", Draining, &[(0, Ended), (0, Refused), (300, Refused)], 1_000, false),
-        ("draining, but phi", Draining, &[(0, Ended), (0, Refused), (300, Refused)], 1_300, true),
+        ("draining and silent", Draining, &[(0, Ended), (0, Refused), (300, Refused)], 1_700, true),
     ] {
         let mut cluster = TestCluster::new();
         cluster.lives("b", 1, 2).pass(100).set_state("b", 1, 2, state).pass(100).dies("b", 1, 2);
@@ -243,7 +284,7 @@ fn early_death_needs_link_evidence() {
 fn paused_node_declares_no_member_down() {
     let mut cluster = TestCluster::new();
     cluster.lives("b", 1, 2).lives("c", 1, 3).pass(1_000);
-    // After the pause, chitchat's data is 10 s old, and phi gives up all members.
+    // After the pause, chitchat's data is 10 s old.
     cluster.dies("b", 1, 2).dies("c", 1, 3).sleep(10_000).expect("b@1 ready, c@1 ready");
     cluster.pass(2_000).expect("b@1 ready, c@1 ready");
     cluster.entry("b", 1, 2).live = true;
@@ -257,9 +298,9 @@ fn paused_node_declares_no_member_down() {
 fn slow_ticks_do_not_count_as_silence() {
     let mut cluster = TestCluster::new();
     cluster.lives("b", 1, 2).pass(1_000).dies("b", 1, 2);
-    // Six ticks that are 900 ms apart: this node is overloaded, and may not have read all
+    // Ticks that are 900 ms apart: this node is overloaded, and may not have read all
     // datagrams.
-    for _ in 0..5 {
+    for _ in 0..7 {
         cluster.sleep(900).expect("b@1 ready");
     }
     cluster.sleep(900).sleep(900).expect("b@1 down");
@@ -353,8 +394,8 @@ fn live_holder_keeps_its_name() {
     }
     // When the holder falls silent, the higher of the other incarnations gets the name. The lower
     // one must rise.
-    cluster.dies("b", 5, 2).pass(1_500).expect("b@9 ready");
-    cluster.dies("b", 9, 3).pass(1_500).expect("b@9 down");
+    cluster.dies("b", 5, 2).pass(1_700).expect("b@9 ready");
+    cluster.dies("b", 9, 3).pass(1_700).expect("b@9 down");
     let me = cluster.me.clone();
     let now = Time::from_millis(cluster.now);
     let refusal = cluster.view.refusal(&replica("b", 3), address(3), &me, now);
@@ -430,7 +471,7 @@ fn holder_query_returns_highest_incarnation() {
     };
     let holder = Some(Holder { address: address(2), silent_ms: 0 });
     assert_eq!(query(&cluster), (Incarnation(4), holder));
-    cluster.dies("b", 4, 2).pass(1_300);
+    cluster.dies("b", 4, 2).pass(1_700);
     assert_eq!(query(&cluster), (Incarnation(4), None));
     cluster.pass(70_000).entries.clear();
     cluster.pass(10_000);
