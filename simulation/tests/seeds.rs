@@ -120,4 +120,6 @@ seeds_that_find! {
     deletion_uncovers_value: 2_000_000,
     open_without_rules: 9_000_000,
     vote_lost_at_restart: 9_000_000,
+    postponed_forever: 10,
+    gossip_stays_quiet: 3,
 }

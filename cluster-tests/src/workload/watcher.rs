@@ -1,4 +1,4 @@
-//! Watchers: clients that follow the presences of all rooms, on changing nodes.
+//! Watchers: clients that follow the presences of rooms, on changing nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -56,7 +56,9 @@ impl Watcher {
         node: usize,
     ) -> Result<(), ClientError> {
         let mut marks = Marks::default();
-        for number in 0..ROOMS {
+        // Some nodes have no watcher of the other rooms, so they receive their changes later.
+        let rooms = if self.home.is_multiple_of(2) { ROOMS } else { 1 };
+        for number in 0..rooms {
             client.watch(&room(number)).await?;
         }
         loop {
@@ -73,7 +75,7 @@ impl Watcher {
                     match self.rng.below(4) {
                         0 => return Ok(()),
                         1 => {
-                            let room = room(self.rng.below(ROOMS));
+                            let room = room(self.rng.below(rooms));
                             client.unwatch(&room).await?;
                             client.watch(&room).await?;
                         }

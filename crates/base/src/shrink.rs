@@ -9,7 +9,8 @@ use std::hash::{BuildHasher, Hash};
 /// Collections with at most this much room keep it.
 const ROOM_MIN: usize = 16;
 
-fn is_sparse(len: usize, room: usize) -> bool {
+/// Whether a collection with this length and room should shrink.
+pub fn is_sparse(len: usize, room: usize) -> bool {
     room > ROOM_MIN && len < room / 8
 }
 

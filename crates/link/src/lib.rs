@@ -31,6 +31,7 @@ mod session;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod watch_interest;
 mod window;
 mod windows;
 mod writer;
@@ -48,6 +49,7 @@ pub use directory::PeerDirectory;
 pub use frame::{Refusal, RefusalCode};
 pub use links::{HistoryCaller, Links, LinksHandle};
 use links::{LinksInner, nonce};
+pub use watch_interest::{AnnouncedWatch, WatchInterest};
 use waxwing_base::types::{ClusterName, Incarnation, LinkEpoch, NodeName};
 use waxwing_config::Secret;
 use waxwing_config::limits::{HEADERS_CEILING, PAYLOAD_CEILING};
@@ -60,8 +62,9 @@ pub const FRAME_LEN_MAX: usize = 8 << 20;
 /// A frame has room for the largest message with its topic, names, ids and tags.
 const _: () = assert!(PAYLOAD_CEILING + HEADERS_CEILING + (512 << 10) < FRAME_LEN_MAX);
 
-/// Versions of the link protocol that this program supports.
-pub const VERSIONS: RangeInclusive<u32> = 1..=1;
+/// Versions of the link protocol that this program supports. From version 2 on, a node's interest
+/// includes the topics that it watches, and pings compare less of the presences.
+pub const VERSIONS: RangeInclusive<u32> = 1..=2;
 
 const SERVICE_NAME: &str = "waxwing.peer.v1.Link";
 const OPEN_PATH: &str = "/waxwing.peer.v1.Link/Open";
@@ -166,6 +169,8 @@ pub struct LinkInfo {
     pub incarnation: Incarnation,
     pub direction: Direction,
     pub epoch: LinkEpoch,
+    /// The highest of the `VERSIONS` that both nodes support.
+    pub version: u32,
     /// The same two incarnations had a link in this direction before.
     pub had_epoch: bool,
     pub resume_state: ResumeState,
@@ -264,6 +269,9 @@ pub trait LinkHandler: Send + Sync + 'static {
 pub trait StateSource: Send + Sync + 'static {
     /// Appends payloads, oldest first, until about `bytes_max`.
     fn take_state(&self, out: &mut Vec<Bytes>, bytes_max: usize);
+    /// The link writes control frames, so `take_state` can add postponed state without another
+    /// write.
+    fn include_postponed(&self) {}
     /// State bytes for the next ping.
     fn ping(&self) -> Bytes;
     /// Like `LinkSource::register`, for `take_state`.

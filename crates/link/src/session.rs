@@ -48,6 +48,8 @@ pub(super) struct Dial {
 pub(super) struct Session {
     credentials: Arc<Credentials>,
     phase: Phase,
+    /// The version of the protocol, from the challenge.
+    version: u32,
     received: Received,
 }
 
@@ -139,6 +141,7 @@ pub(super) struct Up {
     /// The peer's.
     pub incarnation: Incarnation,
     pub epoch: LinkEpoch,
+    pub version: u32,
     pub had_epoch: bool,
     /// Dialer: the acceptor's position. The acceptor sends its position later, after
     /// `Session::resume`.
@@ -168,13 +171,16 @@ impl Session {
             version_max: *credentials.versions.end(),
         };
         let phase = Phase::AwaitChallenge { dial, hello: hello.clone() };
-        (Self { credentials, phase, received: Received::default() }, Frame::Hello(hello))
+        (
+            Self { credentials, phase, version: 0, received: Received::default() },
+            Frame::Hello(hello),
+        )
     }
 
     /// Starts the acceptor's side, which waits for a hello.
     pub(super) fn accept(credentials: Arc<Credentials>, own: Incarnation, nonce: Nonce) -> Self {
         let phase = Phase::AwaitHello { own, nonce };
-        Self { credentials, phase, received: Received::default() }
+        Self { credentials, phase, version: 0, received: Received::default() }
     }
 
     pub(super) fn handle(&mut self, input: Input) -> Result<Output, Violation> {
@@ -252,6 +258,7 @@ impl Session {
             version,
         };
         challenge.proof = me.keys.prove(&Transcript::of_acceptor(&hello, &challenge));
+        self.version = version;
         self.phase = Phase::AwaitProof { hello, challenge: challenge.clone() };
         Output::Send(Frame::Challenge(challenge))
     }
@@ -298,6 +305,7 @@ impl Session {
             receiver: challenge.incarnation,
             attempt: dial.attempt,
         };
+        self.version = challenge.version;
         self.phase = Phase::AwaitAccepted { peer: dial.peer.clone(), epoch };
         Output::Send(Frame::Proof(proof))
     }
@@ -334,8 +342,8 @@ impl Session {
         match epoch_begun {
             Ok(had_epoch) => {
                 self.phase = Phase::Up(Role::Acceptor);
-                let incarnation = epoch.sender;
-                Output::Up(Up { peer, incarnation, epoch, had_epoch, accepted: None })
+                let (incarnation, version) = (epoch.sender, self.version);
+                Output::Up(Up { peer, incarnation, epoch, version, had_epoch, accepted: None })
             }
             Err(refusal) => {
                 Output::Refuse { refusal, is_proven: true, incarnation: Some(epoch.sender) }
@@ -354,8 +362,15 @@ impl Session {
         }
         self.phase = Phase::Up(Role::Dialer);
         let incarnation = epoch.receiver;
-        let had_epoch = accepted.had_epoch;
-        Ok(Output::Up(Up { peer, incarnation, epoch, had_epoch, accepted: Some(accepted) }))
+        let (version, had_epoch) = (self.version, accepted.had_epoch);
+        Ok(Output::Up(Up {
+            peer,
+            incarnation,
+            epoch,
+            version,
+            had_epoch,
+            accepted: Some(accepted),
+        }))
     }
 
     fn up_frame(&mut self, role: Role, frame: Frame) -> Result<Output, Violation> {

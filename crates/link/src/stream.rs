@@ -9,7 +9,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use http_body::Body;
-use tokio::time::MissedTickBehavior;
 use waxwing_base::types::Time;
 use waxwing_membership::LinkEvidence;
 use waxwing_runtime::log;
@@ -91,8 +90,9 @@ impl LinkReader {
         writer: Arc<WriterHandle>,
         reader_guard: Option<ReaderGuard>,
     ) -> (Self, Arc<dyn LinkSource>) {
-        let Up { peer, incarnation, epoch, had_epoch, accepted: _ } = up;
-        let link = LinkInfo { peer, incarnation, direction, epoch, had_epoch, resume_state };
+        let Up { peer, incarnation, epoch, version, had_epoch, accepted: _ } = up;
+        let link =
+            LinkInfo { peer, incarnation, direction, epoch, version, had_epoch, resume_state };
         let rtt = Rtt::default();
         log::info!(
             peer = %link.peer, %incarnation, attempt = epoch.attempt,
@@ -138,8 +138,7 @@ impl LinkReader {
     {
         let most = self.shared.config.limits.silence;
         let mut silence = Silence::new(most, self.shared.clock.now());
-        let mut check = tokio::time::interval(most / 6);
-        check.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut check = self.shared.clock.ticks(most / 6);
         let end = end.cancelled();
         tokio::pin!(end);
         let mut budget = YieldBudget::new(self.shared.clock);
@@ -221,7 +220,7 @@ impl LinkReader {
                 }
             }
             Output::Ping { sent_us, control, state } => {
-                self.writer.pong(sent_us);
+                self.writer.pong(sent_us, now);
                 handler.ping(&self.link, control).map_err(LinkError::Malformed)?;
                 self.shared.state.ping(&self.link, state).map_err(LinkError::Malformed)?;
             }

@@ -1,8 +1,12 @@
 //! Writes the frames of one link, by priority:
 //!
-//! 1. handshake, ping, pong, acknowledgement and control
+//! 1. handshake, ping, acknowledgement and control
 //! 2. state
 //! 3. content, as far as there is room
+//! 4. pong
+//!
+//! All links of a node ping at the same moment, and a pong waits for the next write. So an idle
+//! link writes once a second in each direction, and an idle node seldom wakes up.
 //!
 //! `WriterHandle` passes requests from the reader to the writer. It keeps the newest request of
 //! each kind, so its size is bounded. `WriterBody` is the HTTP body that HTTP/2 polls. It registers
@@ -18,8 +22,9 @@ use bytes::Bytes;
 use futures_util::task::AtomicWaker;
 use metrics::Counter;
 use parking_lot::Mutex;
-use tokio::time::{Interval, MissedTickBehavior, Sleep};
+use tokio::time::{Interval, Sleep};
 use tonic::Status;
+use waxwing_base::types::Time;
 use waxwing_proto::frames::FrameSource;
 use waxwing_runtime::supervise::Clock;
 
@@ -47,7 +52,9 @@ impl std::fmt::Debug for WriterHandle {
 
 struct State {
     handshake_frames: Vec<Frame>,
-    pong: Option<u64>,
+    /// The time in the peer's last ping, and when this ping arrived. Kept until it is answered.
+    pong: Option<(u64, Time)>,
+    has_ping: bool,
     acks: AckPacer,
     up: Option<WriterSources>,
     closed: bool,
@@ -76,6 +83,7 @@ impl WriterHandle {
             state: Mutex::new(State {
                 handshake_frames: Vec::new(),
                 pong: None,
+                has_ping: false,
                 acks: AckPacer::new(limits.ack_every, limits.ack_bytes),
                 up: None,
                 closed: false,
@@ -109,9 +117,16 @@ impl WriterHandle {
         self.waker.wake();
     }
 
-    pub(super) fn pong(&self, sent_us: u64) {
-        self.state.lock().pong = Some(sent_us);
-        self.waker.wake();
+    /// Answers a ping with the next write. The first answer goes at once, so that the peer can show
+    /// the round trip of a new link.
+    pub(super) fn pong(&self, sent_us: u64, now: Time) {
+        let mut state = self.state.lock();
+        state.pong = Some((sent_us, now));
+        let is_first = !std::mem::replace(&mut state.has_ping, true);
+        drop(state);
+        if is_first {
+            self.waker.wake();
+        }
     }
 
     /// Items below `upto` have been delivered.
@@ -153,6 +168,7 @@ pub(super) struct WriterBody {
     pieces: Pieces,
     up: Option<WriterSources>,
     ping: Option<Interval>,
+    has_answered_ping: bool,
     ack_timer: Option<Pin<Box<Sleep>>>,
     /// Control or state payloads, on their way from a source to `pieces`.
     control: Vec<Bytes>,
@@ -174,6 +190,7 @@ impl WriterBody {
             pieces: Pieces::default(),
             up: None,
             ping: None,
+            has_answered_ping: false,
             ack_timer: None,
             control: Vec::new(),
             content: Vec::new(),
@@ -183,12 +200,12 @@ impl WriterBody {
     /// Fills `pieces`. Returns whether the body has ended.
     fn gather(&mut self, cx: &mut Context<'_>) -> bool {
         self.writer.waker.register(cx.waker());
-        let (handshake_frames, pong, closed) = {
+        let (handshake_frames, has_pong, closed) = {
             let mut state = self.writer.state.lock();
             if state.up.is_some() != self.up.is_some() {
                 self.up = state.up.clone();
             }
-            (std::mem::take(&mut state.handshake_frames), state.pong.take(), state.closed)
+            (std::mem::take(&mut state.handshake_frames), state.pong.is_some(), state.closed)
         };
         for frame in handshake_frames {
             self.pieces.put_frame(frame);
@@ -197,11 +214,11 @@ impl WriterBody {
             up.source.register(cx);
             up.state.register(cx);
             self.put_ping(&up, cx);
-            if let Some(sent_us) = pong {
-                self.pieces.put_frame(Frame::Pong { sent_us });
-            }
             self.put_ack(cx);
             up.source.take_control(&mut self.control, self.limits.chunk_bytes);
+            if !self.control.is_empty() {
+                up.state.include_postponed();
+            }
             for payload in self.control.drain(..) {
                 self.pieces.put_control(&payload);
             }
@@ -214,6 +231,9 @@ impl WriterBody {
                 let pieces = &mut self.pieces;
                 window.write(*attempt, &*up.source, limits, now, &mut self.content, pieces);
             }
+            if has_pong && !(self.pieces.is_empty() && self.has_answered_ping) {
+                self.put_pong();
+            }
             self.up = Some(up);
         }
         self.pieces.cut();
@@ -221,11 +241,7 @@ impl WriterBody {
     }
 
     fn put_ping(&mut self, up: &WriterSources, cx: &mut Context<'_>) {
-        let ping = self.ping.get_or_insert_with(|| {
-            let mut every = tokio::time::interval(self.limits.ping_every);
-            every.set_missed_tick_behavior(MissedTickBehavior::Delay);
-            every
-        });
+        let ping = self.ping.get_or_insert_with(|| self.clock.ticks(self.limits.ping_every));
         let mut due = false;
         while ping.poll_tick(cx).is_ready() {
             due = true;
@@ -235,6 +251,14 @@ impl WriterBody {
             let (control, state) = (up.source.ping(), up.state.ping());
             self.pieces.put_frame(Frame::Ping { sent_us, control, state });
         }
+    }
+
+    /// Adds the time that the pong has waited, so that the peer still measures the round trip.
+    fn put_pong(&mut self) {
+        let Some((sent_us, arrived)) = self.writer.state.lock().pong.take() else { return };
+        let waited_us = self.clock.now().as_micros().saturating_sub(arrived.as_micros());
+        self.pieces.put_frame(Frame::Pong { sent_us: sent_us.saturating_add(waited_us) });
+        self.has_answered_ping = true;
     }
 
     fn put_ack(&mut self, cx: &mut Context<'_>) {

@@ -90,6 +90,7 @@ pub(super) async fn start(
             ..ReplicatorConfig::new(config.cluster.name.clone())
         },
         Arc::new(membership.clone()),
+        router.watch_interest(),
         &supervisor,
         clock,
     );

@@ -30,6 +30,7 @@ mod slab;
 mod sorted;
 mod timers;
 mod tracker;
+mod urgency;
 mod visible;
 mod waiting;
 
@@ -48,6 +49,7 @@ pub use requests::{
     HandoverEntry, NO_SESSION, Outcome, Owner, Track, TrackError, Tracked, Untrack, Untracked,
 };
 pub use tracker::{FullStateScan, ScanProgress, Tracker};
+pub use urgency::Urgency;
 pub use visible::{Count, Reference, Report, VisiblePresence};
 
 /// Number of shards. Links exchange this number, because all nodes must use the same one.

@@ -32,7 +32,7 @@ use super::timers::{Due, Timers};
 use super::waiting::PendingWithdrawals;
 use super::{
     Change, Claim, Count, Diff, Dot, InjectedBug, Reference, Removal, Report, UntrackRecord,
-    VisiblePresence,
+    Urgency, VisiblePresence,
 };
 use delta_requests::ReplicaLag;
 use full_state::{ApplyingFullState, IncomingFullState};
@@ -68,6 +68,8 @@ pub struct Tracker {
     lags: BTreeMap<(Replica, NodeName), ReplicaLag>,
     /// See `take_displaced`.
     displaced: BTreeSet<(SessionId, u64)>,
+    /// See `take_urgency`.
+    urgency: Urgency,
     shown: usize,
     keys: usize,
     version: u64,
@@ -100,6 +102,7 @@ impl Tracker {
             touched: Vec::new(),
             lags: BTreeMap::new(),
             displaced: BTreeSet::new(),
+            urgency: Urgency::default(),
             shown: 0,
             keys: 0,
             version: 0,
@@ -228,6 +231,15 @@ impl Tracker {
         self.touch(presence);
         let (me, counter) = (self.me, self.replicas[self.me].counter + 1);
         let old = self.claim_of(presence, me);
+        let keeps_owner = |old: SlotId| {
+            let old = &self.set.slots[old].claim;
+            (old.session(), old.epoch()) == (claim.session(), claim.epoch())
+        };
+        if old.map_or_else(|| has_chosen_id(&claim), |old| !keeps_owner(old))
+            || self.is_contested(presence)
+        {
+            self.urgency = Urgency::All;
+        }
         let slot = self.put(presence, claim, me, counter);
         if let Some(old) = old {
             let replaced = self.set.slots[old].counter;
@@ -246,10 +258,26 @@ impl Tracker {
         let (me, counter) = (self.me, self.replicas[self.me].counter + 1);
         let because = because.filter(|_| self.injected_bug != Some(InjectedBug::NoBecause));
         let untracked = self.untrack_record(slot).filter(|_| because.is_none());
-        let removal = Removal { counter: self.set.slots[slot].counter, because, untracked };
+        let Slot { presence, claim, counter: removed, .. } = &self.set.slots[slot];
+        if has_chosen_id(claim) || self.is_contested(*presence) {
+            self.urgency = Urgency::All;
+        } else if untracked.is_some() {
+            self.urgency = self.urgency.max(Urgency::WatchersAndCopy);
+        }
+        let removal = Removal { counter: *removed, because, untracked };
         self.log(me, (counter - 1, counter), &removal, now);
         self.take(slot);
         self.advance(me, counter);
+    }
+
+    /// Whether another replica has a claim of the presence.
+    fn is_contested(&self, presence: PresenceId) -> bool {
+        self.set.claims(presence).any(|(_, slot)| slot.replica != self.me)
+    }
+
+    /// The highest urgency of this node's operations since the last call.
+    pub fn take_urgency(&mut self) -> Urgency {
+        std::mem::take(&mut self.urgency)
     }
 
     /// Record for other nodes that the owner untracked this claim.
@@ -383,6 +411,11 @@ impl Tracker {
             self.timers.set(now + super::log::KEPT, Due::Housekeeping);
         }
     }
+}
+
+/// Whether the id is not the session's own. Another session can then take the presence over.
+fn has_chosen_id(claim: &Claim) -> bool {
+    claim.id() != claim.session().to_string()
 }
 
 /// Hash of a presence, for the untracked presences of sessions.

@@ -7,6 +7,7 @@
 mod local;
 mod peer;
 mod snapshot;
+mod table;
 
 use std::hash::Hasher as _;
 
@@ -16,6 +17,7 @@ use waxwing_base::types::Pattern;
 pub use local::LocalInterest;
 pub use peer::{InterestMismatch, PeerInterest};
 pub use snapshot::{Snapshot, SnapshotPart};
+pub use table::{InterestTable, TopicSearch};
 
 /// Topic or pattern in an interest. Topics are counted by hash. A hash collision can cause a
 /// message to be sent in vain, but never to be lost.

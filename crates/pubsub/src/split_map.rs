@@ -41,7 +41,7 @@ impl<K, V> Default for SplitMap<K, V> {
     }
 }
 
-fn part_of(key: &impl SplitKey) -> usize {
+pub(super) fn part_of(key: &impl SplitKey) -> usize {
     (key.split_hash() >> 58) as usize
 }
 

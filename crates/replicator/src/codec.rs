@@ -139,20 +139,6 @@ pub(super) fn decode(payload: Bytes, hasher: &TopicHasher) -> Result<Frame, Code
     })
 }
 
-/// Encodes the hash for the state bytes of a ping.
-pub(super) fn encode_hash(hash: u64) -> Bytes {
-    Bytes::copy_from_slice(&hash.to_be_bytes())
-}
-
-/// Returns `None` if the peer sent no hash.
-pub(super) fn decode_hash(payload: &Bytes) -> Result<Option<u64>, CodecError> {
-    if payload.is_empty() {
-        return Ok(None);
-    }
-    let bytes = payload.as_ref().try_into().map_err(|_| CodecError::Bad("hash"))?;
-    Ok(Some(u64::from_be_bytes(bytes)))
-}
-
 fn encode_versions(
     versions: Vec<(usize, VersionEntry)>,
     down: Vec<(Replica, Duration)>,

@@ -7,7 +7,7 @@ use super::codec;
 
 pub fn frame(bytes: &[u8]) -> Option<String> {
     let hasher = TopicHasher::new(&ClusterName::parse("fuzzed").expect("a valid name"));
-    let _ = codec::decode_hash(&Bytes::copy_from_slice(bytes));
+    let _ = crate::pings::Ping::decode(bytes);
     let frame = codec::decode(Bytes::copy_from_slice(bytes), &hasher).ok()?;
     Some(format!("{frame:?}"))
 }

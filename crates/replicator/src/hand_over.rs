@@ -10,6 +10,7 @@ use waxwing_base::types::{NodeName, SessionId, Time};
 use waxwing_membership::MemberState;
 use waxwing_presence::{HandoverEntry, SHARDS};
 
+use super::peer::ALL_SHARDS;
 use super::{Replicator, ReplicatorHandle};
 
 /// Pause after every peer was tried once.
@@ -103,6 +104,7 @@ impl ReplicatorHandle {
         let replicator = &self.0;
         let own: [u64; SHARDS] = std::array::from_fn(|shard| replicator.shards.own_counter(shard));
         let view = replicator.members();
+        replicator.send_all();
         let mut behind = 0;
         for peer_state in replicator.peers().iter() {
             let live = view.get(&peer_state.name).is_some_and(|member| member.state.is_live());
@@ -112,8 +114,7 @@ impl ReplicatorHandle {
             }
             behind += 1;
             state.versions_request_due = true;
-            drop(state);
-            peer_state.wake();
+            peer_state.wake(state);
         }
         behind
     }
@@ -150,8 +151,12 @@ impl Replicator {
         let (done, answer) = oneshot::channel();
         self.handovers.0.lock().insert(ticket, Handover { peer: peer.clone(), done });
         let peer_state = self.peer(peer);
-        peer_state.state.lock().start_handover(ticket, handed);
-        peer_state.wake();
+        {
+            let mut state = peer_state.state.lock();
+            state.start_handover(ticket, handed);
+            state.due = ALL_SHARDS;
+            peer_state.wake(state);
+        }
         let answered = tokio::time::timeout(within, answer).await;
         self.handovers.0.lock().remove(&ticket);
         matches!(answered, Ok(Ok(_)))

@@ -3,7 +3,9 @@
 //! - `shard` has sixteen trackers, each with its own lock. Every change goes through it, so
 //!   watchers and links miss none.
 //! - `peer` and `source` send this node's own operations from the log when a link can write.
-//! - `links` compares version vectors with the peers, and requests what is missing.
+//!   `sending` decides which peers need them at once.
+//! - `links` compares version vectors with the peers, and requests what is missing. `pings` decides
+//!   when that is necessary.
 //! - `watch` sends a watcher a snapshot at a tick, and then the net changes of each tick.
 //! - `members` and `run` follow the membership, and handle deadlines.
 //! - `ends` ends the presences of a session.
@@ -20,8 +22,10 @@ mod links;
 mod members;
 mod partial_transfers;
 mod peer;
+mod pings;
 mod records;
 mod run;
+mod sending;
 mod shard;
 mod source;
 #[cfg(test)]
@@ -31,13 +35,16 @@ mod update;
 mod watch;
 
 use std::collections::HashMap;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
-use waxwing_base::types::{ClusterName, Namespace, NodeName, SessionId, Time, Topic, TopicHasher};
-use waxwing_link::{PeerDirectory, StateHandler};
+use tokio::sync::Notify;
+use waxwing_base::types::{
+    ClusterName, Namespace, NodeName, Replica, SessionId, Time, Topic, TopicHasher,
+};
+use waxwing_link::{PeerDirectory, StateHandler, WatchInterest};
 use waxwing_membership::SharedMembers;
 use waxwing_presence::{
     Count, Diff, Owner, SHARDS, Track, TrackError, Tracked, Tracker, Untrack, Untracked, shard_of,
@@ -51,6 +58,8 @@ use self::partial_transfers::PartialTransfers;
 use self::peer::{Log, PeerState};
 use self::shard::Shards;
 use self::watch::Watches;
+
+pub use waxwing_link::AnnouncedWatch;
 
 pub use self::hand_over::HandoverResult;
 pub use self::joining::MissingState;
@@ -97,11 +106,17 @@ pub struct Replicator {
     config: ReplicatorConfig,
     hasher: TopicHasher,
     directory: Arc<dyn PeerDirectory>,
+    watch_interest: Arc<dyn WatchInterest>,
     clock: Clock,
     shards: Shards,
     watches: Watches,
     peers: RwLock<Arc<[Arc<PeerState>]>>,
+    /// Notified when a peer has to wait for an operation.
+    has_postponed: Notify,
+    is_draining: AtomicBool,
     statuses: Mutex<ReplicaStatuses>,
+    /// See `note_unlinked`.
+    unlinked: RwLock<Arc<[Replica]>>,
     /// Logs that were requested, with the peer and the time. Two peers do not get the same request.
     deltas_in_flight: Mutex<HashMap<Log, DeltaInFlight>>,
     partial_transfers: Mutex<PartialTransfers>,
@@ -130,10 +145,11 @@ impl Replicator {
     pub fn start(
         config: ReplicatorConfig,
         directory: Arc<dyn PeerDirectory>,
+        watch_interest: Arc<dyn WatchInterest>,
         supervisor: &Supervisor,
         clock: Clock,
     ) -> ReplicatorHandle {
-        let replicator = Self::new(config, directory, clock);
+        let replicator = Self::new(config, directory, watch_interest, clock);
         replicator.begin_to_join();
         let shutdown = supervisor.shutdown().clone();
         let runs = replicator.clone();
@@ -141,18 +157,27 @@ impl Replicator {
         ReplicatorHandle(replicator)
     }
 
-    fn new(config: ReplicatorConfig, directory: Arc<dyn PeerDirectory>, clock: Clock) -> Arc<Self> {
+    fn new(
+        config: ReplicatorConfig,
+        directory: Arc<dyn PeerDirectory>,
+        watch_interest: Arc<dyn WatchInterest>,
+        clock: Clock,
+    ) -> Arc<Self> {
         let me = directory.me().replica();
         Arc::new_cyclic(|this| Self {
             this: this.clone(),
             hasher: TopicHasher::new(&config.cluster),
             config,
             directory,
+            watch_interest,
             clock,
             shards: Shards::new(&me),
             watches: Watches::new(),
             peers: RwLock::default(),
+            has_postponed: Notify::new(),
+            is_draining: AtomicBool::new(false),
             statuses: Mutex::default(),
+            unlinked: RwLock::default(),
             deltas_in_flight: Mutex::default(),
             partial_transfers: Mutex::default(),
             handovers: PendingHandovers::default(),
@@ -182,37 +207,34 @@ impl Replicator {
     /// Returns the state of a peer, and creates it if necessary. The limit for members bounds the
     /// number of peers too.
     fn peer(&self, name: &NodeName) -> Arc<PeerState> {
+        let find = |peers: &[Arc<PeerState>]| peers.iter().find(|it| it.name == *name).cloned();
+        if let Some(peer) = find(&self.peers.read()) {
+            return peer;
+        }
         let mut peers = self.peers.write();
-        if let Some(peer) = peers.iter().find(|peer| peer.name == *name) {
-            return peer.clone();
+        if let Some(peer) = find(&peers) {
+            return peer;
         }
         let peer = Arc::new(PeerState::new(name));
         *peers = peers.iter().cloned().chain([peer.clone()]).collect();
         peer
     }
 
-    /// Wakes all links, because there is something to send.
-    fn wake_peers(&self) {
-        for peer in self.peers().iter() {
-            peer.wake();
-        }
-    }
-
-    /// Changes one shard, and wakes the links if this node has new operations.
+    /// Changes one shard, and sends this node's new operations.
     fn change<R>(&self, shard: usize, act: impl FnOnce(&mut Tracker, &mut Diff, Time) -> R) -> R {
         let now = self.now();
-        let (result, has_operations) =
+        let (result, operations) =
             self.shards.change(shard, now, |tracker, diff| act(tracker, diff, now));
-        if has_operations {
-            self.wake_peers();
-        }
+        self.send(shard, operations);
         result
     }
 
     fn change_all(&self, mut act: impl FnMut(&mut Tracker, &mut Diff, Time)) {
         let now = self.now();
-        if self.shards.change_all(now, |tracker, diff| act(tracker, diff, now)) {
-            self.wake_peers();
+        for shard in 0..SHARDS {
+            let ((), operations) =
+                self.shards.change(shard, now, |tracker, diff| act(tracker, diff, now));
+            self.send(shard, operations);
         }
     }
 
@@ -228,20 +250,14 @@ impl Replicator {
             of_shards[shard_of(&track.topic)].push(at);
         }
         let mut results: Vec<Option<R>> = tracks.iter().map(|_| None).collect();
-        let mut any_operations = false;
         for (shard, all) in of_shards.iter().enumerate() {
             for some in all.chunks(BATCH) {
-                let now = self.now();
-                let ((), has_operations) = self.shards.change(shard, now, |tracker, diff| {
+                self.change(shard, |tracker, diff, now| {
                     for at in some {
                         results[*at] = Some(act(tracker, &tracks[*at], diff, now));
                     }
                 });
-                any_operations |= has_operations;
             }
-        }
-        if any_operations {
-            self.wake_peers();
         }
         let results: Vec<R> = results.into_iter().flatten().collect();
         assert_eq!(results.len(), tracks.len(), "each request is in one shard");
@@ -290,7 +306,26 @@ impl ReplicatorHandle {
     /// The session is attached to another node. Presences that are not taken over there within its
     /// linger are removed.
     pub fn moved(&self, session: SessionId, epoch: u64) {
-        self.0.change_all(|tracker, _, now| tracker.moved(session, epoch, now));
+        let mut was_here = false;
+        self.0.change_all(|tracker, _, now| {
+            was_here |= tracker.knows_session(session);
+            tracker.moved(session, epoch, now);
+        });
+        if was_here {
+            // The other node needs the last tracks and untracks, to adopt the right presences.
+            self.0.send_all();
+        }
+    }
+
+    /// The peer that had the session last, as far as its presences show. `None` if they show none,
+    /// or this node.
+    pub fn last_peer(&self, session: SessionId) -> Option<NodeName> {
+        let of_shard = |shard| {
+            let guard = self.0.shards.lock(shard);
+            guard.tracker.last_attachment(session).map(|(epoch, node)| (epoch, node.clone()))
+        };
+        let (_, node) = (0..SHARDS).filter_map(of_shard).max()?;
+        Some(node).filter(|node| *node != self.0.shards.me().name)
     }
 
     /// The highest epoch of the session in the presences that this node knows. 0 if there are none.
@@ -361,7 +396,9 @@ impl ReplicatorHandle {
     /// The first update comes at the topic's next tick. The tick comes at once if the topic was
     /// quiet.
     pub fn watch(&self, topic: &Topic, how: Watching, watcher: Arc<dyn Watcher>) -> WatchId {
-        self.0.watches.watch(&self.0.shards, topic, how, watcher)
+        let id = self.0.watches.watch(&self.0.shards, topic, how, watcher);
+        self.0.watches.announce(topic, || self.0.watch_interest.announce_watch(topic));
+        id
     }
 
     /// Ends a watch. Nothing is pushed after this returns.

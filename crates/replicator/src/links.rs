@@ -14,11 +14,10 @@ use waxwing_runtime::metrics::names;
 
 use super::codec::{self, CodecError, Frame};
 use super::peer::{Log, PeerInner, PeerState};
+use super::pings::Ping;
 use super::source::Source;
 use super::{DeltaInFlight, Replicator};
 
-/// Minimum time between two version vectors to one peer.
-const VERSIONS_EVERY: Duration = Duration::from_millis(600);
 /// A requested delta is not requested again in this time, from any peer.
 pub(super) const REQUEST_AGAIN: Duration = Duration::from_secs(2);
 /// Limit for the requests that wait for one peer.
@@ -36,6 +35,7 @@ impl StateHandler for Replicator {
             self.handovers.gone(&link.peer);
             self.drop_transfer(&link.peer);
         }
+        self.note_unlinked();
         let link = (link.direction, link.epoch);
         Arc::new(Source { replicator: self.me(), peer, link })
     }
@@ -49,6 +49,7 @@ impl StateHandler for Replicator {
         if !peer.state.lock().is_up() {
             self.deltas_in_flight.lock().retain(|_, delta| delta.peer != link.peer);
         }
+        self.note_unlinked();
     }
 
     fn state(&self, link: &LinkInfo, payload: Bytes) -> Result<Pace, String> {
@@ -73,8 +74,9 @@ impl StateHandler for Replicator {
                 }
             }
             Frame::VersionsRequest => {
-                peer.state.lock().versions_due = true;
-                peer.wake();
+                let mut state = peer.state.lock();
+                state.versions_due = true;
+                peer.wake(state);
             }
             Frame::Delta { shard, delta } => self.merge(&peer, shard, delta),
             Frame::DeltaRequest { shard, request } => self.on_delta_request(&peer, shard, request),
@@ -83,8 +85,9 @@ impl StateHandler for Replicator {
                 self.handovers.answered(ticket, &link.peer, entries);
             }
             Frame::Mark { ticket } => {
-                peer.state.lock().applied_due = Some(ticket);
-                peer.wake();
+                let mut state = peer.state.lock();
+                state.applied_due = Some(ticket);
+                peer.wake(state);
             }
             Frame::Applied { ticket } => {
                 let mark = peer.state.lock().mark.take_if(|(sent, _)| *sent == ticket);
@@ -98,20 +101,7 @@ impl StateHandler for Replicator {
     }
 
     fn ping(&self, link: &LinkInfo, payload: Bytes) -> Result<(), String> {
-        let Some(theirs) = codec::decode_hash(&payload).map_err(|error| error.to_string())? else {
-            return Ok(());
-        };
-        if theirs == self.version_vector_hash() {
-            return Ok(());
-        }
-        let peer = self.peer(&link.peer);
-        let mut state = peer.state.lock();
-        let now = self.now();
-        if state.versions_sent.is_none_or(|at| now.since(at) >= VERSIONS_EVERY) {
-            state.versions_due = true;
-            drop(state);
-            peer.wake();
-        }
+        self.on_ping(link, Ping::decode(&payload).map_err(|error| error.to_string())?);
         Ok(())
     }
 }
@@ -152,8 +142,7 @@ impl Replicator {
                 }
             }
         }
-        drop(state);
-        peer.wake();
+        peer.wake(state);
     }
 
     fn request_delta(
@@ -194,14 +183,9 @@ impl Replicator {
                 if let MergeError::Gap { have, .. } = error {
                     let request =
                         DeltaRequest { replica: log.0.clone(), from: have, is_full: false };
-                    self.request_delta(
-                        &peer.name,
-                        &mut peer.state.lock(),
-                        log,
-                        request,
-                        self.now(),
-                    );
-                    peer.wake();
+                    let mut state = peer.state.lock();
+                    self.request_delta(&peer.name, &mut state, log, request, self.now());
+                    peer.wake(state);
                 }
             }
         }
@@ -272,8 +256,9 @@ impl Replicator {
             return;
         }
         let log = (request.replica.clone(), shard);
-        peer.state.lock().answer(log, request, &self.shards.me());
-        peer.wake();
+        let mut state = peer.state.lock();
+        state.answer(log, request, &self.shards.me());
+        peer.wake(state);
     }
 
     /// Adopts the entries of a departing node, which belong to this node from here on.
@@ -294,9 +279,8 @@ impl Replicator {
         let total = state.count_adopted(ticket, count);
         if last {
             state.adopted_due = Some((ticket, total));
-            drop(state);
+            peer.wake(state);
             log::info!(peer = %peer.name, entries = total, "adopted the presences of a departing node");
-            peer.wake();
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use waxwing_base::types::{NodeName, Replica, Time};
@@ -124,9 +125,16 @@ impl Replicator {
         {
             self.shards.reincarnate(&me, now);
             for peer_state in self.peers().iter() {
-                peer_state.state.lock().start_over();
+                let mut state = peer_state.state.lock();
+                state.start_over();
+                peer_state.wake(state);
             }
-            self.wake_peers();
+        }
+        let is_draining = view
+            .me()
+            .is_some_and(|me| matches!(me.state, MemberState::Draining | MemberState::Leaving));
+        if self.is_draining.swap(is_draining, Ordering::AcqRel) != is_draining {
+            self.send_all();
         }
         self.take(statuses.changes(&view, now));
         drop(statuses);
@@ -141,6 +149,9 @@ impl Replicator {
     }
 
     fn take(&self, changes: Vec<StatusChange>) {
+        if changes.is_empty() {
+            return;
+        }
         for change in changes {
             self.change_all(|tracker, diff, now| match &change {
                 StatusChange::Up(replica) => {
@@ -158,6 +169,7 @@ impl Replicator {
                 self.request_versions(&replica.name);
             }
         }
+        self.note_unlinked();
     }
 
     /// Requests the version vector of a member that is up again, because its presences are shown
@@ -170,8 +182,7 @@ impl Replicator {
         let mut state = peer_state.state.lock();
         if state.is_up() {
             state.versions_request_due = true;
-            drop(state);
-            peer_state.wake();
+            peer_state.wake(state);
         }
     }
 

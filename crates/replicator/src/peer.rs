@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::task::AtomicWaker;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use waxwing_base::types::{LinkEpoch, NodeName, Replica, Time};
 use waxwing_link::{Direction, LinkInfo};
 use waxwing_presence::{Answer, DeltaRequest, HandoverEntry, SHARDS, VersionEntry};
@@ -24,8 +24,13 @@ use super::transfer::{Transfer, TransferStep};
 const INTERVAL_ENTRIES_MAX: usize = 500;
 const VERSIONS_A_FRAME: usize = 4_096;
 const HANDOVER_ENTRIES_MAX: usize = 500;
-const MARK_EVERY: Duration = Duration::from_millis(100);
+const MARK_EVERY: Duration = Duration::from_secs(5);
 const COMPARE_EVERY: Duration = Duration::from_millis(300);
+
+/// A set of shards, with one bit for each.
+pub(super) type ShardSet = u16;
+pub(super) const ALL_SHARDS: ShardSet = ShardSet::MAX;
+const _: () = assert!(SHARDS == ShardSet::BITS as usize);
 
 /// The log of one replica in one shard.
 pub(super) type Log = (Replica, usize);
@@ -43,6 +48,10 @@ pub(super) struct PeerInner {
     /// The links that are up: to the peer, and from the peer.
     out: Option<LinkEpoch>,
     inward: Option<LinkEpoch>,
+    /// The version of the link protocol, from the last link that came up.
+    pub(super) version: u32,
+    /// The shards whose operations the link sends when it can write. The others wait (`sending`).
+    pub(super) due: ShardSet,
     /// Up to which operation this node has sent its own log of each shard. `None` until the peer
     /// reports its position.
     cursors: [Option<u64>; SHARDS],
@@ -51,6 +60,7 @@ pub(super) struct PeerInner {
     pub(super) versions_due: bool,
     pub(super) versions_request_due: bool,
     pub(super) versions_sent: Option<Time>,
+    pub(super) versions_requested: Option<Time>,
     /// Requests to send to the peer.
     pub(super) requests: BTreeMap<Log, DeltaRequest>,
     /// When the peer's version vector was last compared with this node's. `comparing` is set until
@@ -106,10 +116,13 @@ impl PeerState {
         self.waker(direction).register(waker);
     }
 
-    /// Wakes both links, because there is something to send.
-    pub(super) fn wake(&self) {
-        self.out.wake();
-        self.inward.wake();
+    /// Unlocks the state, and wakes the link that carries it, because there is something to send.
+    pub(super) fn wake(&self, state: MutexGuard<'_, PeerInner>) {
+        let active = state.active();
+        drop(state);
+        if let Some((direction, _)) = active {
+            self.waker(direction).wake();
+        }
     }
 
     /// Records a new link. Returns `false` if state continues over the link that carried it before.
@@ -129,12 +142,14 @@ impl PeerState {
         }
         let before = state.active();
         *state.link_mut(link.direction) = to;
+        if to.is_some() {
+            state.version = link.version;
+        }
         let restarts = state.active() != before;
         if restarts {
             state.start_over();
         }
-        drop(state);
-        self.wake();
+        self.wake(state);
         restarts
     }
 }
@@ -149,7 +164,7 @@ impl PeerInner {
 
     /// State uses one link only, so that it arrives in order. This is the link that this node
     /// dialed, else the other one.
-    fn active(&self) -> Option<(Direction, LinkEpoch)> {
+    pub(super) fn active(&self) -> Option<(Direction, LinkEpoch)> {
         let out = self.out.map(|epoch| (Direction::Out, epoch));
         out.or(self.inward.map(|epoch| (Direction::In, epoch)))
     }
@@ -158,14 +173,34 @@ impl PeerInner {
         self.active().is_some()
     }
 
+    /// Whether this node learns which topics the peer watches. Interest arrives only over the link
+    /// that this node dialed.
+    pub(super) fn announces_watches(&self) -> bool {
+        self.version >= 2 && self.out.is_some()
+    }
+
+    /// Whether this node has sent its log of a shard up to this counter, including a full state.
+    pub(super) fn has_sent(&self, shard: usize, counter: u64) -> bool {
+        self.cursors[shard] == Some(counter)
+            && self.transfer.as_ref().is_none_or(|transfer| transfer.log.1 != shard)
+    }
+
+    /// The shards in which this node has sent all its operations.
+    pub(super) fn sent_shards(&self, shards: &Shards) -> ShardSet {
+        let sent = (0..SHARDS).filter(|shard| self.has_sent(*shard, shards.own_counter(*shard)));
+        sent.fold(0, |set, shard| set | 1 << shard)
+    }
+
     /// Frames in flight may be lost or outdated, so both ends report their positions again.
     pub(super) fn start_over(&mut self) {
-        let (out, inward, marks) = (self.out, self.inward, self.marks);
+        let Self { out, inward, version, marks, .. } = *self;
         let up = self.is_up();
         *self = Self {
             out,
             inward,
+            version,
             marks,
+            due: ALL_SHARDS,
             versions_due: up,
             versions_request_due: up,
             ..Self::default()
@@ -205,6 +240,7 @@ impl PeerInner {
         if log.0 == *me && !request.is_full {
             let cursor = &mut self.cursors[log.1];
             *cursor = Some(cursor.map_or(request.from, |cursor| cursor.min(request.from)));
+            self.due |= 1 << log.1;
         } else {
             self.answers.insert(log, request);
         }
@@ -258,13 +294,19 @@ impl PeerInner {
         self.put_answers(shards, now, &mut put)
     }
 
-    /// Appends this node's own operations, shard by shard.
+    /// Appends this node's own operations in the shards that are due.
     fn put_own(&mut self, shards: &Shards, now: Time, put: &mut FrameBuffer<'_>) {
+        if self.due == 0 {
+            return;
+        }
         let me = shards.me();
         let first = self.next_shard;
         let mut oldest: Option<Time> = None;
         for step in 0..SHARDS {
             let shard = (first + step) % SHARDS;
+            if self.due & (1 << shard) == 0 {
+                continue;
+            }
             while let Some(cursor) = self.cursors[shard]
                 && cursor < shards.own_counter(shard)
                 && !self.is_answering(&me, shard)
@@ -287,6 +329,7 @@ impl PeerInner {
                 put.bytes(sent.bytes);
             }
         }
+        self.due &= !self.sent_shards(shards);
         self.put_mark(oldest, now, put);
     }
 

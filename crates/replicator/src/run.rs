@@ -15,6 +15,13 @@ const CHECK_EVERY: Duration = Duration::from_millis(100);
 
 impl Replicator {
     pub(super) async fn run(self: Arc<Self>, shutdown: Shutdown) {
+        tokio::select! {
+            () = self.follow_changes(shutdown) => {}
+            () = self.send_postponed() => {}
+        }
+    }
+
+    async fn follow_changes(&self, shutdown: Shutdown) {
         let mut members = self.directory.watch();
         self.follow_members();
         let mut ticker = Ticker::new(self.config.diff_interval);
@@ -44,6 +51,7 @@ impl Replicator {
                 check = checks.tick(has_deadlines, &self.shards.new_deadline) => {
                     if check == Tick::Round {
                         self.expire_statuses();
+                        self.note_unlinked();
                         self.expire_requests();
                         self.expire_partial_transfers();
                     }

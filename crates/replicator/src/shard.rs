@@ -12,7 +12,7 @@ use bytes::Bytes;
 use metrics::Counter;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use waxwing_base::types::{Namespace, NodeName, Replica, Time, Topic};
-use waxwing_presence::{Change, Count, Diff, Report, SHARDS, Tracker, shard_of};
+use waxwing_presence::{Change, Count, Diff, Report, SHARDS, Tracker, Urgency, shard_of};
 use waxwing_runtime::metrics::names;
 
 use super::records::RecordChanges;
@@ -76,6 +76,14 @@ struct Counters {
     updates: Counter,
 }
 
+/// New operations of this node in one shard.
+#[derive(Debug)]
+pub(super) struct Operations {
+    pub(super) urgency: Urgency,
+    /// The visible changes. Their topics decide which peers need the operations at once.
+    pub(super) diff: Diff,
+}
+
 /// A watched topic at one tick.
 #[derive(Debug)]
 pub(super) struct TopicTick {
@@ -127,14 +135,14 @@ impl Shards {
         self.own[shard].load(Ordering::Acquire)
     }
 
-    /// Changes a shard. There is no other way to change one. The flag is `true` if this node has
-    /// new operations for the links.
+    /// Changes a shard. There is no other way to change one. Also returns this node's new
+    /// operations, for the links.
     pub(super) fn change<R>(
         &self,
         shard: usize,
         now: Time,
         act: impl FnOnce(&mut Tracker, &mut Diff) -> R,
-    ) -> (R, bool) {
+    ) -> (R, Option<Operations>) {
         let mut diff = Diff::new();
         let mut guard = self.shards[shard].lock();
         let had_deadline = guard.tracker.next_deadline().is_some();
@@ -147,30 +155,19 @@ impl Shards {
         if has_operations {
             guard.mark(own, now);
         }
+        let mut urgency = guard.tracker.take_urgency();
         let has_news = guard.note(&diff);
-        if let Some(records) = self.records.get() {
-            records.note(&diff);
+        let has_records = self.records.get().is_some_and(|records| records.note(&diff));
+        // Without a change here, the topic is unknown. Other nodes may still see a change.
+        if has_records || diff.is_empty() {
+            urgency = Urgency::All;
         }
         drop(guard);
         self.count(&diff);
         if has_news {
             self.changed.notify_one();
         }
-        (result, has_operations)
-    }
-
-    /// Changes all shards, one after another. Returns `true` if this node has new operations for
-    /// the links.
-    pub(super) fn change_all(
-        &self,
-        now: Time,
-        mut act: impl FnMut(&mut Tracker, &mut Diff),
-    ) -> bool {
-        let mut has_operations = false;
-        for shard in 0..SHARDS {
-            has_operations |= self.change(shard, now, &mut act).1;
-        }
-        has_operations
+        (result, has_operations.then_some(Operations { urgency, diff }))
     }
 
     /// This node becomes a new replica, so its counters restart.

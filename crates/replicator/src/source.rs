@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::task::Context;
 
 use bytes::Bytes;
+use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_base::types::LinkEpoch;
 use waxwing_link::{Direction, StateSource};
-use waxwing_presence::SHARDS;
 
-use super::peer::PeerState;
-use super::{Replicator, codec};
+use super::Replicator;
+use super::peer::{ALL_SHARDS, PeerState};
+use super::pings::Ping;
 
 /// The source of one link during one epoch.
 pub(super) struct Source {
@@ -21,28 +22,32 @@ pub(super) struct Source {
 impl StateSource for Source {
     fn take_state(&self, out: &mut Vec<Bytes>, bytes_max: usize) {
         let replicator = &self.replicator;
-        let now = replicator.now();
-        let again = self.peer.state.lock().fill(self.link, &replicator.shards, now, bytes_max, out);
-        if again {
-            self.peer.wake();
+        let mut state = self.peer.state.lock();
+        if state.fill(self.link, &replicator.shards, replicator.now(), bytes_max, out) {
+            self.peer.wake(state);
+        }
+    }
+
+    fn include_postponed(&self) {
+        let mut state = self.peer.state.lock();
+        if state.active() == Some(self.link) && !injected_bugs::is(InjectedBug::PostponedForever) {
+            state.due = ALL_SHARDS;
         }
     }
 
     fn ping(&self) -> Bytes {
-        codec::encode_hash(self.replicator.version_vector_hash())
+        let state = self.peer.state.lock();
+        let ping = if state.version < 2 {
+            Ping::AllVersions(self.replicator.version_vector_hash())
+        } else if state.active() == Some(self.link) {
+            self.replicator.partial_ping(&state)
+        } else {
+            Ping::Empty
+        };
+        ping.encode()
     }
 
     fn register(&self, cx: &mut Context<'_>) {
         self.peer.register(self.link.0, cx.waker());
-    }
-}
-
-impl Replicator {
-    /// Hash of all shards' version vectors. Two nodes with the same state have the same hash.
-    pub(super) fn version_vector_hash(&self) -> u64 {
-        (0..SHARDS).fold(0, |all, shard| {
-            let hash = self.shards.lock(shard).tracker.version_vector_hash();
-            all ^ hash.rotate_left(u32::try_from(shard * 4).unwrap_or(0))
-        })
     }
 }

@@ -3,4 +3,5 @@
 mod frames;
 mod nodes;
 mod records;
+mod sending;
 mod watching;

@@ -16,8 +16,8 @@ pub const ENTRIES_MAX: usize = 1_000;
 /// allowed.
 pub const UPDATE_BYTES_MAX: usize = 256 << 10;
 
-/// Number of encodings for web clients. It is that of the forms in `pubsub::web`.
-pub const WEB_FORMS: usize = 6;
+/// Number of encodings for web clients. Each form in `pubsub::web` has two.
+pub const WEB_FORMS: usize = 12;
 
 /// One step of a watched topic. It is built once, and all watchers share it.
 pub struct Update {

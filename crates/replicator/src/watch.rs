@@ -11,13 +11,14 @@ mod ticker;
 mod topic_watchers;
 
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
 pub(super) use self::ticker::Ticker;
 use waxwing_base::types::Topic;
+use waxwing_link::AnnouncedWatch;
 use waxwing_presence::{SHARDS, shard_of};
 
 use self::topic_watchers::{Next, TopicWatchers};
@@ -45,6 +46,7 @@ pub(super) struct Watches {
 pub(super) struct Watched {
     pub(super) topic: Topic,
     topic_watchers: Mutex<TopicWatchers>,
+    announced: OnceLock<AnnouncedWatch>,
 }
 
 impl Watches {
@@ -99,7 +101,11 @@ impl Watches {
                 .entry(topic.clone())
                 .or_insert_with(|| {
                     let topic_watchers = Mutex::new(TopicWatchers::default());
-                    Arc::new(Watched { topic: topic.clone(), topic_watchers })
+                    Arc::new(Watched {
+                        topic: topic.clone(),
+                        topic_watchers,
+                        announced: OnceLock::new(),
+                    })
                 })
                 .clone();
             let mut topic_watchers = watched.topic_watchers.lock();
@@ -118,6 +124,14 @@ impl Watches {
             }
             self.count.fetch_add(1, Ordering::Relaxed);
             return WatchId { topic: topic.clone(), number };
+        }
+    }
+
+    /// Calls `announce` if the topic is watched and not announced. Keeps its result until the last
+    /// watch ends.
+    pub(super) fn announce(&self, topic: &Topic, announce: impl FnOnce() -> AnnouncedWatch) {
+        if let Some(watched) = self.find(topic) {
+            watched.announced.get_or_init(announce);
         }
     }
 

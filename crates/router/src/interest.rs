@@ -2,6 +2,7 @@
 //! publishers and subscribers need the same locks.
 
 use std::ops::Range;
+use std::sync::atomic::Ordering;
 
 use waxwing_pubsub::interest::{Change, InterestMismatch, LocalInterest, PeerInterest};
 use waxwing_runtime::log;
@@ -73,12 +74,10 @@ impl Router {
         }
     }
 
-    /// Wakes the links that send this node's interest to the peers.
-    pub(super) fn announce(&self) {
-        for peer in self.peers().iter() {
-            if let Some(up) = &peer.state.lock().inward {
-                up.source.announce();
-            }
+    /// Makes the links send this node's interest up to `version`.
+    pub(super) fn announce(&self, version: u64) {
+        if self.announced.fetch_max(version, Ordering::AcqRel) < version {
+            self.wake_links_soon();
         }
     }
 
@@ -93,15 +92,12 @@ impl Router {
     pub(super) async fn announce_counts(&self) {
         let mut left = self.interest.lock().stale_counts();
         while left > 0 {
-            let has_changed = {
+            let version = {
                 let mut interest = self.interest.lock();
-                let before = interest.version();
                 interest.announce_counts(COUNTS_AT_ONCE);
-                interest.version() != before
+                interest.version()
             };
-            if has_changed {
-                self.announce();
-            }
+            self.announce(version);
             left = left.saturating_sub(COUNTS_AT_ONCE);
             tokio::task::yield_now().await;
         }

@@ -15,6 +15,7 @@ mod link_credit;
 mod links;
 mod mailboxes;
 mod names;
+mod pacer;
 mod peer;
 mod pending_requests;
 mod publish;
@@ -24,8 +25,9 @@ mod source;
 mod subscribe;
 mod unkept;
 mod watch;
+mod watched_topics;
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -37,7 +39,7 @@ use waxwing_link::LinkHandler;
 use waxwing_membership::MembershipHandle;
 use waxwing_pubsub::gap::GapCounts;
 use waxwing_pubsub::history::Stamp;
-use waxwing_pubsub::interest::LocalInterest;
+use waxwing_pubsub::interest::{InterestTable, LocalInterest};
 use waxwing_pubsub::{Mailbox, Origin, Registry};
 use waxwing_runtime::supervise::{Clock, Supervisor, Task};
 
@@ -95,8 +97,9 @@ pub struct RouterHandle(Arc<Router>);
 ///
 /// Lock order: a subscriber's subscriptions, then a topic's stripe, then the locks of
 /// `pubsub::history`, then the list of peers, then a peer's `state`, then its `send_queue` or
-/// `interest`, then this node's `interest`. A mailbox's lock is always the innermost. So a
-/// function that holds a lock of a peer, or the list of peers, must not lock a stripe.
+/// `interest`, then this node's `interest` or `peer_topics`. A mailbox's lock is always the
+/// innermost. So a function that holds a lock of a peer, or the list of peers, must not lock a
+/// stripe.
 pub struct Router {
     this: Weak<Router>,
     config: RouterConfig,
@@ -109,7 +112,13 @@ pub struct Router {
     /// of one process always belong together.
     origin: Arc<Origin>,
     interest: Arc<Mutex<LocalInterest>>,
+    /// The version of `interest` that the links were last woken for.
+    announced: AtomicU64,
+    pacer: pacer::Pacer,
     peers: RwLock<Arc<[Arc<PeerState>]>>,
+    peer_numbers: AtomicU32,
+    /// The topics in the interest of all peers.
+    peer_topics: Arc<InterestTable>,
     /// Mailboxes of attachments.
     mailboxes: RwLock<Mailboxes>,
     mailbox_ids: AtomicU64,
@@ -166,7 +175,11 @@ impl Router {
             registry: Registry::new(origin.start()),
             origin,
             interest: Arc::default(),
+            announced: AtomicU64::new(0),
+            pacer: pacer::Pacer::default(),
             peers: RwLock::new(Arc::default()),
+            peer_numbers: AtomicU32::new(0),
+            peer_topics: Arc::default(),
             mailboxes: RwLock::default(),
             mailbox_ids: AtomicU64::new(1),
             progress: Notify::new(),
@@ -226,7 +239,9 @@ impl Router {
         if let Some(peer) = peers.iter().find(|peer| peer.name == *name) {
             return peer.clone();
         }
-        let peer = Arc::new(PeerState::new(name, &self.forwarded));
+        let number = self.peer_numbers.fetch_add(1, Ordering::Relaxed);
+        let peer =
+            Arc::new(PeerState::new(name, number, self.peer_topics.clone(), &self.forwarded));
         *peers = peers.iter().cloned().chain([peer.clone()]).collect();
         peer
     }

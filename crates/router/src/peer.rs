@@ -11,7 +11,7 @@ use parking_lot::{Mutex, RwLock};
 use waxwing_base::types::{Incarnation, NodeName, Pattern, Time, Topic};
 use waxwing_link::LinkInfo;
 use waxwing_pubsub::history::Start;
-use waxwing_pubsub::interest::PeerInterest;
+use waxwing_pubsub::interest::{InterestTable, PeerInterest};
 use waxwing_pubsub::mailbox::Closed;
 use waxwing_pubsub::{Gap, GapReason, Mailbox};
 use waxwing_runtime::metrics::names;
@@ -32,6 +32,8 @@ pub(super) struct PeerState {
     pub(super) name: NodeName,
     /// The peer's name, as batches carry it.
     pub(super) origin: Arc<str>,
+    /// Identifies the peer in the `InterestTable`.
+    pub(super) number: u32,
     pub(super) interest: RwLock<PeerInterest>,
     /// Queue of messages for the peer, whether a link to it is up or not. `None` while the peer's
     /// interest is unknown.
@@ -188,11 +190,17 @@ impl PeerState {
         self.is_down.store(!is_live, Ordering::Relaxed);
     }
 
-    pub(super) fn new(name: &NodeName, forwarded: &Arc<AtomicU64>) -> Self {
+    pub(super) fn new(
+        name: &NodeName,
+        number: u32,
+        table: Arc<InterestTable>,
+        forwarded: &Arc<AtomicU64>,
+    ) -> Self {
         Self {
             name: name.clone(),
             origin: name.as_str().into(),
-            interest: RwLock::default(),
+            number,
+            interest: RwLock::new(PeerInterest::new(table, number)),
             send_queue: RwLock::default(),
             linked: AtomicBool::new(false),
             is_down: AtomicBool::new(false),
@@ -214,7 +222,7 @@ impl PeerState {
             state.dropped += send_queue.report().dropped;
             send_queue.close(Closed::Reason("the queue for the peer was dropped".to_owned()));
         }
-        *self.interest.write() = PeerInterest::default();
+        self.interest.write().clear();
     }
 
     /// Opens the send queue once the peer's interest is known. Matching messages are queued from

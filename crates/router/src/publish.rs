@@ -230,8 +230,14 @@ impl Router {
     fn all_interested_peers(&self, topic: &Topic) -> InterestedPeers {
         let mut interested_peers = SmallVec::new();
         let mut send_queues = SmallVec::new();
-        for peer in self.peers.read().iter() {
-            let announced = peer.interest.read().subscriptions(topic);
+        let peers = self.peers.read();
+        if peers.is_empty() {
+            return (interested_peers, send_queues);
+        }
+        let found = self.peer_topics.find(topic.interest_hash());
+        for peer in peers.iter().filter(|peer| found.may_match(peer.number)) {
+            // The lock also puts the publish after the barrier of the interest that it has found.
+            let announced = peer.interest.read().subscriptions_in(&found, topic);
             if announced == 0 {
                 continue;
             }

@@ -97,13 +97,19 @@ impl Source {
 
     /// Queues a control frame. Returns `false` if the link is too far behind.
     pub(super) fn send(&self, control: &Control) -> bool {
+        let is_taken = self.queue(codec::control(control));
+        self.state.lock().wake();
+        is_taken
+    }
+
+    /// Like `send`, for an encoded frame. The caller wakes the link.
+    pub(super) fn queue(&self, frame: Bytes) -> bool {
         let mut state = self.state.lock();
-        let taken = state.waiting.len() < WAITING_MAX;
-        if taken {
-            state.waiting.push_back(codec::control(control));
+        let is_taken = state.waiting.len() < WAITING_MAX;
+        if is_taken {
+            state.waiting.push_back(frame);
         }
-        state.wake();
-        taken
+        is_taken
     }
 
     pub(super) fn send_applied(&self, version: u64) {
@@ -117,9 +123,13 @@ impl Source {
         self.state.lock().retired = true;
     }
 
-    /// Wakes the link, because the interest has changed.
-    pub(super) fn announce(&self) {
-        self.state.lock().wake();
+    /// Wakes the link if control frames wait, or if it has not sent this version of the interest.
+    pub(super) fn wake_if_behind(&self, version: u64) {
+        let mut state = self.state.lock();
+        let is_announced = state.announced.is_ok_and(|announced| announced >= version);
+        if !state.waiting.is_empty() || (self.interest.is_some() && !is_announced) {
+            state.wake();
+        }
     }
 
     /// The version of this node's interest after which the link needs the changes. `None` if it

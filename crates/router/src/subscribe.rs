@@ -165,7 +165,6 @@ impl Router {
         let topics = topics.iter().map(|topic| Subject::Topic(topic.interest_hash()));
         let patterns = patterns.iter().map(|pattern| Subject::Pattern(pattern.clone()));
         let mut interest = self.interest.lock();
-        let before = interest.version();
         for subject in topics.chain(patterns) {
             match count_update {
                 CountUpdate::Later => interest.remove(subject),
@@ -175,9 +174,7 @@ impl Router {
         let version = interest.version();
         self.note_stale_counts(&interest);
         drop(interest);
-        if version != before {
-            self.announce();
-        }
+        self.announce(version);
         version
     }
 
@@ -263,10 +260,9 @@ impl RouterHandle {
         // In the order of `topics`. They need no gap if a member confirms late.
         let mut joined = inactive.joins.iter().peekable();
         let mut interest = self.0.interest.lock();
-        let mut announce = false;
         for (topic, is_new) in topics {
             if is_new {
-                announce |= interest.add(Subject::Topic(topic.interest_hash()));
+                interest.add(Subject::Topic(topic.interest_hash()));
             }
             let since = interest.topic_since(&topic);
             inactive.version = inactive.version.max(since);
@@ -275,17 +271,16 @@ impl RouterHandle {
         }
         for (pattern, is_new) in patterns {
             if is_new {
-                announce |= interest.add(Subject::Pattern(pattern.clone()));
+                interest.add(Subject::Pattern(pattern.clone()));
             }
             let since = interest.pattern_since(&pattern);
             inactive.version = inactive.version.max(since);
             inactive.patterns.extend(is_new.then_some((pattern, since)));
         }
         self.0.note_stale_counts(&interest);
+        let version = interest.version();
         drop(interest);
-        if announce {
-            self.0.announce();
-        }
+        self.0.announce(version);
         inactive
     }
 

@@ -19,6 +19,13 @@ const LEAVING_MAX: Duration = Duration::from_secs(3);
 
 impl Router {
     pub(super) async fn watch(self: Arc<Self>, shutdown: Shutdown) {
+        tokio::select! {
+            () = self.follow_members_and_ticks(shutdown) => {}
+            () = self.pace_links() => {}
+        }
+    }
+
+    async fn follow_members_and_ticks(&self, shutdown: Shutdown) {
         let mut members = self.membership.watch();
         let mut ticks = LazyTicks::new(self.clock, COUNTS_EVERY);
         // A statement of its own, so that the borrow ends before `members_changed` reads the

@@ -287,7 +287,7 @@ pub const TABLE: &[Metric] = {
             n::PRESENCE_PROPAGATION,
             Histogram,
             &[],
-            "Seconds from a presence change on this node until a peer acknowledged it. Sampled.",
+            "Seconds from a presence change on this node until a peer acknowledged it. Sampled. A change for a peer without a watcher waits up to 200 ms.",
         ),
         row(
             n::PRESENCE_REPAIRS,

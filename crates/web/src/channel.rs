@@ -146,6 +146,8 @@ pub(super) struct JoinOptions {
     pub(super) replay: Option<Since>,
     /// The reply has the node's time and its limit for frames, which our own client requests.
     pub(super) wants_node_facts: bool,
+    /// Changes of presences leave out what the client already has.
+    pub(super) wants_short_diffs: bool,
     /// The `postgres_changes` of a Supabase client.
     pub(super) changes: Option<Bindings>,
 }

@@ -8,7 +8,8 @@
 //! - A changed entry is in `joins` with its new reference, and in `leaves` with the old one.
 //! - A list in several parts is one `presence_state`, and then a `presence_diff` with joins for each
 //!   further part.
-//! - Metadata keeps its bytes, in `joins` and in `leaves`.
+//! - Metadata keeps its bytes, in `joins` and in `leaves`. A short diff has no `phx_ref_prev`, and
+//!   no metadata in `leaves`.
 //! - Each message is encoded once for all clients that use the same form.
 
 mod own;
@@ -28,7 +29,7 @@ use super::channel::wire_name;
 
 pub(super) use own::{is_own_key, own_presence};
 
-const _: () = assert!(WEB_FORMS == WebForm::COUNT, "each form has a place in an update");
+const _: () = assert!(WEB_FORMS == 2 * WebForm::COUNT, "each form has a long and a short encoding");
 
 /// Keys that older clients mistake for members of every JavaScript object. They would show a wrong
 /// list or none, so these keys are left out.
@@ -51,11 +52,13 @@ const REFUSED_KEYS: [&str; 13] = [
 /// Clients for JavaScript copy the list recursively, and fail on some thousand levels of JSON.
 const DEPTH_MAX: usize = 500;
 
-pub(super) fn encode(update: &Update, form: WebForm) -> Bytes {
-    update.web(form.index(), |update| message(update, form)).clone()
+pub(super) fn encode(update: &Update, form: WebForm, is_short: bool) -> Bytes {
+    let is_short = is_short && matches!(update.kind, UpdateKind::Diff { .. });
+    let place = 2 * form.index() + usize::from(is_short);
+    update.web(place, |update| message(update, form, is_short)).clone()
 }
 
-fn message(update: &Update, form: WebForm) -> Bytes {
+fn message(update: &Update, form: WebForm, is_short: bool) -> Bytes {
     let (event, payload) = match &update.kind {
         UpdateKind::Snapshot { entries, first: true, .. } => {
             ("presence_state", by_key(entries.iter().map(listed)))
@@ -64,10 +67,15 @@ fn message(update: &Update, form: WebForm) -> Bytes {
             ("presence_diff", diff(&by_key(entries.iter().map(listed)), "{}"))
         }
         UpdateKind::Diff { joins, updates, leaves } => {
-            let changed = updates.iter().map(|(after, before)| entry(&after.shown, Some(before)));
+            let changed = updates
+                .iter()
+                .map(|(after, before)| entry(&after.shown, Some(before).filter(|_| !is_short)));
             let joins = by_key(joins.iter().map(listed).chain(changed));
-            let replaced = updates.iter().map(|(_, before)| entry(before, None));
-            ("presence_diff", diff(&joins, &by_key(leaves.iter().map(listed).chain(replaced))))
+            let replaced = updates.iter().map(|(_, before)| before);
+            let left = leaves.iter().map(|one| &one.shown).chain(replaced);
+            let left =
+                left.map(|shown| if is_short { reference(shown) } else { entry(shown, None) });
+            ("presence_diff", diff(&joins, &by_key(left)))
         }
         UpdateKind::Count => {
             let (keys, presences) = (update.count.keys, update.count.presences);
@@ -96,6 +104,10 @@ fn by_key<'a>(entries: impl Iterator<Item = (&'a str, String)>) -> String {
 
 fn listed(listed: &Listed) -> (&str, String) {
     entry(&listed.shown, None)
+}
+
+fn reference(shown: &VisiblePresence) -> (&str, String) {
+    (shown.key(), format!(r#"{{"phx_ref":"{}"}}"#, shown.reference()))
 }
 
 /// The key, and the metadata with the references. Metadata that is not an object becomes the member

@@ -160,7 +160,11 @@ impl EventEncoder for WebEncoder {
     }
 
     fn presence(&self, update: &Update) -> Option<Bytes> {
-        Some(presence::encode(update, self.0))
+        Some(presence::encode(update, self.0, false))
+    }
+
+    fn short_presence(&self, update: &Update) -> Option<Bytes> {
+        Some(presence::encode(update, self.0, true))
     }
 
     fn list_max(&self, limits: &Limits) -> Option<usize> {

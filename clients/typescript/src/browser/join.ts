@@ -49,7 +49,7 @@ export class JoinRequest<Sent extends Wishes = Wishes> {
     const presence = fits(wishes.presence, bytesMax - (this.token?.length ?? 0)) ? wishes.presence : undefined;
     this.sent = { ...wishes, presence };
     // With `waxwing`, the reply has the time and the limit of the node.
-    return { access_token: this.token, since, presence, watch, self, waxwing: true };
+    return { access_token: this.token, since, presence, watch, self, short_diffs: true, waxwing: true };
   }
 }
 

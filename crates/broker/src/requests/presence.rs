@@ -12,7 +12,7 @@ use waxwing_base::types::{Namespace, Topic};
 use waxwing_config::Limits;
 use waxwing_presence::{Outcome, Owner, Track, TrackError, Tracked, Untrack};
 use waxwing_pubsub::mailbox::Mailbox;
-use waxwing_replicator::{Update, Watcher, Watching};
+use waxwing_replicator::{AnnouncedWatch, Update, Watcher, Watching};
 
 use crate::auth::admissions::Admissions;
 use crate::error::BadKey;
@@ -60,10 +60,19 @@ pub type TrackResult = Result<String, BrokerError>;
 pub struct PendingWatch {
     topic: Topic,
     counts_only: bool,
+    has_short_diffs: bool,
     /// The client already watches the topic in this way.
     is_old: bool,
     /// Set for a new watch.
     permit: Option<WatchPermit>,
+}
+
+impl PendingWatch {
+    /// With `true`, changes leave out what the client already has.
+    #[must_use]
+    pub fn with_short_diffs(self, has_short_diffs: bool) -> Self {
+        Self { has_short_diffs, ..self }
+    }
 }
 
 impl Attachment {
@@ -182,6 +191,15 @@ impl Attachment {
         })
     }
 
+    /// Adds a watch to this node's interest, so that one frame announces it with the next subscribe.
+    /// Keep the result until `begin_watch`.
+    pub fn expect_watch(&self, topic: &str) -> Option<AnnouncedWatch> {
+        let auth = &self.info.auth;
+        let topic = self.shared.topic(auth.namespace(), topic, &self.shared.limits.get()).ok()?;
+        auth.may_watch(&topic, self.state.admissions()).ok()?;
+        Some(self.shared.router.expect_watch(&topic))
+    }
+
     fn validate_watch(&self, topic: &str, counts_only: bool) -> Result<PendingWatch, BrokerError> {
         let (auth, limits) = (&self.info.auth, self.shared.limits.get());
         let topic = self.shared.topic(auth.namespace(), topic, &limits)?;
@@ -194,12 +212,12 @@ impl Attachment {
         let is_old = old.is_some_and(|watch| watch.counts_only == counts_only);
         let usage = auth.usage().filter(|_| old.is_none());
         let permit = usage.map(|usage| usage.acquire_watch()).transpose()?;
-        Ok(PendingWatch { topic, counts_only, is_old, permit })
+        Ok(PendingWatch { topic, counts_only, has_short_diffs: false, is_old, permit })
     }
 
     /// Starts a watch. A snapshot comes at the next tick, and then the changes.
     pub fn begin_watch(&self, pending: PendingWatch) {
-        let PendingWatch { topic, counts_only, is_old, mut permit } = pending;
+        let PendingWatch { topic, counts_only, has_short_diffs, is_old, mut permit } = pending;
         if is_old {
             return;
         }
@@ -218,7 +236,7 @@ impl Attachment {
             permit = old.permit.or(permit);
         }
         let (mailbox, encoder) = (self.state.mailbox.clone(), self.state.encoder);
-        let watcher = Arc::new(MailboxWatcher { mailbox, encoder });
+        let watcher = Arc::new(MailboxWatcher { mailbox, encoder, has_short_diffs });
         let list_max = encoder.list_max(&self.shared.limits.get());
         let id = replicator.watch(&topic, Watching { counts_only, list_max }, watcher);
         watches.insert(topic, Watch { id, counts_only, permit });
@@ -376,6 +394,7 @@ pub(crate) fn check_key(key: &str, id: &str, limits: &Limits) -> Result<(), BadK
 struct MailboxWatcher {
     mailbox: Arc<Mailbox>,
     encoder: &'static dyn EventEncoder,
+    has_short_diffs: bool,
 }
 
 impl Watcher for MailboxWatcher {
@@ -383,7 +402,12 @@ impl Watcher for MailboxWatcher {
         if !self.mailbox.has_room() {
             return false;
         }
-        if let Some(event) = self.encoder.presence(update) {
+        let event = if self.has_short_diffs {
+            self.encoder.short_presence(update)
+        } else {
+            self.encoder.presence(update)
+        };
+        if let Some(event) = event {
             self.mailbox.push_event(event);
         }
         true

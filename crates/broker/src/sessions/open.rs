@@ -145,7 +145,8 @@ impl Broker {
                     break (epoch, resumed, overlapping);
                 }
                 Some(Next::QueryPeers(moved)) => {
-                    let known = shared.router.session_moved(moved, true).await;
+                    let last = shared.replicator.last_peer(session);
+                    let known = shared.router.session_resumed(moved, last.as_ref()).await;
                     outputs = shared.answered(session, attachment.id(), known);
                 }
                 // Another attachment took the session over meanwhile.

@@ -36,6 +36,10 @@ pub trait EventEncoder: Sync {
     fn presence(&self, _update: &Update) -> Option<Bytes> {
         None
     }
+    /// Like `presence`, without what the client already has.
+    fn short_presence(&self, update: &Update) -> Option<Bytes> {
+        self.presence(update)
+    }
     /// The longest list of presences that a client receives. In a topic with more, it receives
     /// counts.
     fn list_max(&self, _limits: &Limits) -> Option<usize> {

@@ -399,7 +399,7 @@ async fn both_ends_report_a_refusal() {
     .await;
     assert!(problems.iter().all(|problem| problem.contains("presence.linger")), "{problems:?}");
     assert!(!problems[1].contains(unproven), "{problems:?}");
-    let problems = refused(|a| a.config.versions = 2..=2).await;
+    let problems = refused(|a| a.config.versions = 9..=9).await;
     assert!(problems.iter().all(|problem| problem.contains("version")), "{problems:?}");
 }
 

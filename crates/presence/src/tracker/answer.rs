@@ -72,17 +72,11 @@ impl Tracker {
         left.filter_map(|(_, known)| Some((known.replica.clone(), down_for(known, now)?))).collect()
     }
 
-    /// One hash of the version vector, for pings.
+    /// One hash of the complete version vector.
     pub fn version_vector_hash(&self) -> u64 {
         let mut hash = SipHasher13::new_with_keys(0, 0);
         for (_, known) in self.replicas.iter() {
-            // A replica that can't return and has no claims needs no comparison.
-            let matters = match known.status {
-                ReplicaStatus::Up | ReplicaStatus::Down { .. } => known.counter > 0,
-                ReplicaStatus::Gone { .. } => !known.dots.is_empty(),
-                ReplicaStatus::Forgotten => false,
-            };
-            if matters {
+            if needs_comparison(known) {
                 hash.write(known.replica.name.as_str().as_bytes());
                 hash.write_u64(known.replica.incarnation.0);
                 hash.write_u64(known.counter);
@@ -90,6 +84,22 @@ impl Tracker {
             }
         }
         hash.finish()
+    }
+
+    /// The counter and the digest of one entry of the version vector. `None` if the replica is
+    /// unknown, or is not up and has left nothing to compare.
+    pub fn version_of(&self, replica: &Replica) -> Option<(u64, u64)> {
+        let (_, known) = self.served(replica)?;
+        let matters = known.status == ReplicaStatus::Up || needs_comparison(known);
+        matters.then_some((known.counter, known.digest))
+    }
+
+    /// Replicas other than this node that are not up, or for which `is_linked` returns `false`.
+    pub fn unlinked(&self, is_linked: impl Fn(&Replica) -> bool) -> impl Iterator<Item = &Replica> {
+        let unlinked = self.replicas.iter().filter(move |(id, known)| {
+            *id != self.me && !(known.status == ReplicaStatus::Up && is_linked(&known.replica))
+        });
+        unlinked.map(|(_, known)| &known.replica)
     }
 
     /// Counter of this node's last operation.
@@ -252,6 +262,16 @@ impl Tracker {
             Some(Removal { counter: entry.counter, because: Some(because), untracked: None })
         };
         adds.iter().filter_map(waits).collect()
+    }
+}
+
+/// A replica without operations needs no comparison. Nor does one that can't return and has no
+/// claims.
+fn needs_comparison(known: &ReplicaState) -> bool {
+    match known.status {
+        ReplicaStatus::Up | ReplicaStatus::Down { .. } => known.counter > 0,
+        ReplicaStatus::Gone { .. } => !known.dots.is_empty(),
+        ReplicaStatus::Forgotten => false,
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use waxwing_base::types::{SessionId, Time};
+use waxwing_base::types::{NodeName, SessionId, Time};
 
 use super::super::claim::check_name;
 use super::super::claim_state::ClaimEvent;
@@ -337,6 +337,14 @@ impl Tracker {
         claimed.max(known).unwrap_or(0)
     }
 
+    /// The highest epoch in the session's claims, and the node of such a claim.
+    pub fn last_attachment(&self, session: SessionId) -> Option<(u64, &NodeName)> {
+        let claims = self.set.owned_by(session);
+        claims
+            .map(|(_, slot)| (slot.claim.epoch(), &self.replicas[slot.replica].replica.name))
+            .max()
+    }
+
     /// Epoch for the requests of a writer that has no attachments. The writer keeps its claims on
     /// this node. It takes over its claims on other nodes, and those nodes don't take them back.
     pub fn local_epoch(&self, session: SessionId) -> u64 {
@@ -351,6 +359,11 @@ impl Tracker {
             }
             _ => last.saturating_add(1),
         }
+    }
+
+    /// Whether the session was attached to this node a short time ago, or has claims here.
+    pub fn knows_session(&self, session: SessionId) -> bool {
+        self.sessions.get(session).is_some()
     }
 
     /// Number of presences in this shard that the session has on this node.

@@ -65,6 +65,11 @@ impl LocalInterest {
         own.into_iter().chain(by_pattern).min().unwrap_or(self.version)
     }
 
+    /// Version that announced the topic with this hash.
+    pub fn hash_since(&self, hash: u64) -> u64 {
+        self.topics.get(&hash).map_or(self.version, |count| count.since)
+    }
+
     /// Version from which peers send all messages that match the pattern. Some messages may come
     /// earlier because of other subscriptions.
     pub fn pattern_since(&self, pattern: &Pattern) -> u64 {

@@ -1,16 +1,17 @@
 //! Interest of a peer, as received from it.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_base::types::{Namespace, Topic};
 
+use super::table::{CopyId, InterestTable, TopicSearch};
 use super::{Change, Subject, digest_of};
 use crate::pattern::PatternMap;
-use crate::split_map::SplitMap;
 
 /// Interest of a peer.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct PeerInterest {
     pub(super) current: InterestState,
     staged: Option<InterestState>,
@@ -18,9 +19,13 @@ pub struct PeerInterest {
     pub(super) complete: bool,
 }
 
-#[derive(Debug, Default)]
+/// One copy of the interest. Its topics are in the table until it is dropped.
+#[derive(Debug)]
 pub(super) struct InterestState {
-    pub(super) topics: SplitMap<u64, u32>,
+    table: Arc<InterestTable>,
+    copy: CopyId,
+    topic_count: usize,
+    pattern_count: usize,
     pub(super) patterns: PatternMap<u32>,
     pub(super) version: u64,
     pub(super) digest: u64,
@@ -38,23 +43,80 @@ pub enum InterestMismatch {
 }
 
 impl InterestState {
+    fn new(table: Arc<InterestTable>, copy: CopyId, version: u64) -> Self {
+        let patterns = PatternMap::default();
+        Self { table, copy, topic_count: 0, pattern_count: 0, patterns, version, digest: 0 }
+    }
+
+    /// An empty copy that can replace this one.
+    pub(super) fn next(&self, version: u64) -> Self {
+        Self::new(self.table.clone(), self.copy ^ 1, version)
+    }
+
+    pub(super) fn topic(&self, hash: u64) -> u32 {
+        self.table.get(self.copy, hash)
+    }
+
     pub(super) fn apply(&mut self, change: &Change) {
+        let after = change.subscriptions;
         let before = match &change.subject {
-            Subject::Topic(topic) => match change.subscriptions {
-                0 => self.topics.remove(topic),
-                count => self.topics.insert(*topic, count),
-            },
-            Subject::Pattern(pattern) => match change.subscriptions {
-                0 => self.patterns.remove(pattern),
-                count => self.patterns.insert(pattern, count),
-            },
+            Subject::Topic(topic) => self.table.set(self.copy, *topic, after),
+            Subject::Pattern(pattern) if after == 0 => self.patterns.remove(pattern).unwrap_or(0),
+            Subject::Pattern(pattern) => self.patterns.insert(pattern, after).unwrap_or(0),
         };
-        self.digest ^= digest_of(&change.subject, before.unwrap_or(0))
-            ^ digest_of(&change.subject, change.subscriptions);
+        match (&change.subject, before > 0, after > 0) {
+            (Subject::Topic(_), false, true) => self.topic_count += 1,
+            (Subject::Topic(_), true, false) => self.topic_count -= 1,
+            (Subject::Pattern(_), false, true) => {
+                self.pattern_count += 1;
+                self.table.patterns.fetch_add(1, Ordering::Release);
+            }
+            (Subject::Pattern(_), true, false) => {
+                self.pattern_count -= 1;
+                self.table.patterns.fetch_sub(1, Ordering::Release);
+            }
+            (_, false, false) | (_, true, true) => {}
+        }
+        self.digest ^= digest_of(&change.subject, before) ^ digest_of(&change.subject, after);
+    }
+
+    fn by_pattern(&self, topic: &Topic) -> u64 {
+        if self.pattern_count == 0 {
+            return 0;
+        }
+        self.patterns.matching(topic).map(|(_, &count)| u64::from(count)).sum()
+    }
+}
+
+impl Drop for InterestState {
+    fn drop(&mut self) {
+        if self.topic_count > 0 {
+            self.table.remove_copy(self.copy);
+        }
+        self.table.patterns.fetch_sub(self.pattern_count, Ordering::Release);
+    }
+}
+
+#[cfg(test)]
+impl Default for PeerInterest {
+    fn default() -> Self {
+        Self::new(Arc::default(), 0)
     }
 }
 
 impl PeerInterest {
+    /// The interest of the peer with this number, which no other peer in the table has.
+    pub fn new(table: Arc<InterestTable>, peer: u32) -> Self {
+        Self { current: InterestState::new(table, peer * 2, 0), staged: None, complete: false }
+    }
+
+    /// Forgets the interest, until the next snapshot.
+    pub fn clear(&mut self) {
+        self.staged = None;
+        self.current = self.current.next(0);
+        self.complete = false;
+    }
+
     /// Version of the known interest, or `None` before the first snapshot.
     pub fn version(&self) -> Option<u64> {
         self.complete.then_some(self.current.version)
@@ -62,18 +124,23 @@ impl PeerInterest {
 
     /// Number of the peer's subscriptions that match the topic.
     pub fn subscriptions(&self, topic: &Topic) -> u64 {
-        let exact = self.current.topics.get(&topic.interest_hash()).copied().unwrap_or(0);
-        let by_pattern: u64 = if self.current.patterns.is_empty() {
-            0
-        } else {
-            self.current.patterns.matching(topic).map(|(_, &count)| u64::from(count)).sum()
+        self.exact(topic) + self.current.by_pattern(topic)
+    }
+
+    /// Like `subscriptions`, with the result of a search for the topic.
+    pub fn subscriptions_in(&self, found: &TopicSearch, topic: &Topic) -> u64 {
+        let exact = match found.of_copy(self.current.copy) {
+            Some(subscriptions) => subscriptions.into(),
+            // Since the search, a snapshot may have replaced the copy, or the topic a pattern.
+            None if found.may_match(self.current.copy / 2) => self.exact(topic),
+            None => 0,
         };
-        u64::from(exact) + by_pattern
+        exact + self.current.by_pattern(topic)
     }
 
     /// Number of the peer's subscriptions to the topic itself.
     pub fn exact(&self, topic: &Topic) -> u64 {
-        self.current.topics.get(&topic.interest_hash()).copied().unwrap_or(0).into()
+        self.current.topic(topic.interest_hash()).into()
     }
 
     /// Patterns of the namespace that the peer has subscriptions for, in order. Returns at most
@@ -97,7 +164,9 @@ impl PeerInterest {
         changes: &[Change],
     ) -> Result<bool, InterestMismatch> {
         if first {
-            self.staged = Some(InterestState { version, ..InterestState::default() });
+            // An incomplete snapshot must leave the table before its id is used again.
+            self.staged = None;
+            self.staged = Some(self.current.next(version));
         }
         let staged = self
             .staged

@@ -7,7 +7,6 @@ use proptest::prelude::{Just, Strategy, prop, prop_oneof, proptest};
 use proptest::strategy::ValueTree;
 use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestRng, TestRunner};
 
-use super::peer::InterestState;
 use super::{Change, LocalInterest, PeerInterest, Snapshot, SnapshotPart, Subject};
 
 /// Number of changes in one frame.
@@ -148,7 +147,7 @@ impl Simulation {
                 if bug == Bug::SnapshotByChunks =>
             {
                 if first {
-                    self.peer.current = InterestState { version, ..InterestState::default() };
+                    self.peer.current = self.peer.current.next(version);
                     self.peer.complete = true;
                 }
                 changes.iter().for_each(|change| self.peer.current.apply(change));
@@ -172,7 +171,7 @@ impl Simulation {
     /// A publish must reach every confirmed topic.
     fn check(&self) -> Result<(), String> {
         for topic in &self.confirmed {
-            if self.peer.current.topics.get(&hash(*topic)).is_none() {
+            if self.peer.current.topic(hash(*topic)) == 0 {
                 return Err(format!("topic {topic} is confirmed, but the peer does not send it"));
             }
         }

@@ -78,7 +78,7 @@ proptest! {
         prop_assert_eq!(peer.check(local.version(), local.digest()), Ok(()));
         for (n, count) in model {
             let known = match subject(n) {
-                Subject::Topic(topic) => peer.current.topics.get(&topic).copied(),
+                Subject::Topic(topic) => Some(peer.current.topic(topic)),
                 Subject::Pattern(pattern) => peer.current.patterns.get(&pattern).copied(),
             };
             prop_assert_eq!(known.unwrap_or(0), count);
@@ -274,4 +274,41 @@ fn snapshot_reads_later_changes_in_steps() {
         }
     }
     assert_eq!(peer.version(), Some(5));
+}
+
+#[test]
+fn topic_that_replaces_a_pattern_during_a_publish_is_found() {
+    let hasher = TopicHasher::new(&ClusterName::parse("test").unwrap());
+    let topic = hasher.topic(&Namespace::default(), "p8", 100).unwrap();
+    let table = std::sync::Arc::new(InterestTable::default());
+    let (mut local, mut peer) = (LocalInterest::default(), PeerInterest::new(table.clone(), 0));
+    local.add(subject(8));
+    link_up(&local, &mut peer);
+    let found = table.find(topic.interest_hash());
+    local.add(Subject::Topic(topic.interest_hash()));
+    local.remove(subject(8));
+    peer.changes(1, &local.changes_since(1, 2).unwrap()).unwrap();
+    assert_eq!(peer.subscriptions_in(&found, &topic), 1);
+}
+
+#[test]
+fn one_search_finds_each_peer_while_snapshots_replace_its_interest() {
+    let hasher = TopicHasher::new(&ClusterName::parse("test").unwrap());
+    let room = hasher.topic(&Namespace::default(), "room", 100).unwrap();
+    let table = std::sync::Arc::new(InterestTable::default());
+    let mut local = LocalInterest::default();
+    local.add(Subject::Topic(room.interest_hash()));
+    let mut peers = [0, 1, 2].map(|number| PeerInterest::new(table.clone(), number));
+    link_up(&local, &mut peers[0]);
+    link_up(&local, &mut peers[2]);
+    let found = table.find(room.interest_hash());
+    assert_eq!([0, 1, 2].map(|number| found.may_match(number)), [true, false, true]);
+
+    link_up(&local, &mut peers[0]);
+    assert_eq!(peers.each_ref().map(|peer| peer.subscriptions_in(&found, &room)), [1, 0, 1]);
+
+    peers[0].clear();
+    link_up(&LocalInterest::default(), &mut peers[2]);
+    let found = table.find(room.interest_hash());
+    assert_eq!([0, 1, 2].map(|number| found.may_match(number)), [false; 3]);
 }

@@ -15,9 +15,10 @@ use waxwing_runtime::supervise::Clock;
 
 use super::nodes::{TestCluster, hasher, owner, replica, session, topic};
 use crate::codec::{self, CodecError, Frame};
+use crate::pings::Ping;
 use crate::{META_LEN_MAX, Query};
 
-fn track(topic: &Topic, key: &str) -> Track {
+pub(super) fn track(topic: &Topic, key: &str) -> Track {
     Track { topic: topic.clone(), key: key.into(), id: None, meta: "m".into(), revision: 1 }
 }
 
@@ -186,7 +187,7 @@ fn invalid_frames_are_rejected() {
     assert_eq!(codec::decode(Bytes::new(), &hasher()), Err(CodecError::Bad("kind")));
     let garbage = codec::decode(Bytes::from_static(b"\xff\xff\xff"), &hasher());
     assert!(matches!(garbage, Err(CodecError::Protobuf(_))), "{garbage:?}");
-    assert_eq!(codec::decode_hash(&Bytes::from_static(b"123")), Err(CodecError::Bad("hash")));
+    assert_eq!(Ping::decode(b"123"), Err(CodecError::Bad("hash")));
 }
 
 #[test]

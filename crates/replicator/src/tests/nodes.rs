@@ -1,15 +1,19 @@
 //! Replicators that are linked by function calls, for tests without sockets and time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use waxwing_base::types::{
     ClusterName, Incarnation, LinkEpoch, Namespace, NodeName, Replica, SessionId, Time, Topic,
     TopicHasher,
 };
-use waxwing_link::{Direction, LinkInfo, PeerDirectory, ResumeState, StateHandler, StateSource};
+use waxwing_link::{
+    AnnouncedWatch, Direction, LinkInfo, PeerDirectory, ResumeState, StateHandler, StateSource,
+    WatchInterest,
+};
 use waxwing_membership::{
     Addresses, LinkEvidence, Load, Member, MemberState, Members, SharedMembers,
 };
@@ -68,6 +72,20 @@ impl PeerDirectory for TestDirectory {
     fn evidence(&self, _: &NodeName, _: Incarnation, _: LinkEvidence) {}
 }
 
+/// The peers that watch all topics.
+#[derive(Default)]
+pub(super) struct TestWatches(pub(super) Mutex<BTreeSet<NodeName>>);
+
+impl WatchInterest for TestWatches {
+    fn announce_watch(&self, _: &Topic) -> AnnouncedWatch {
+        Box::new(())
+    }
+
+    fn watching_peers(&self, _: &Topic) -> Vec<NodeName> {
+        self.0.lock().iter().cloned().collect()
+    }
+}
+
 pub(super) struct Node {
     pub(super) replicator: Arc<Replicator>,
     pub(super) handle: ReplicatorHandle,
@@ -80,12 +98,21 @@ pub(super) struct TestCluster {
     pub(super) nodes: BTreeMap<String, Node>,
     members: BTreeMap<String, (u64, MemberState)>,
     attempts: u64,
+    pub(super) watches: Arc<TestWatches>,
+    /// The version of the protocol for new links.
+    pub(super) version: u32,
 }
 
 impl TestCluster {
     pub(super) fn new(names: &[&str]) -> Self {
         let members = names.iter().map(|name| ((*name).to_owned(), (1, MemberState::Ready)));
-        let mut cluster = Self { nodes: BTreeMap::new(), members: members.collect(), attempts: 0 };
+        let mut cluster = Self {
+            nodes: BTreeMap::new(),
+            members: members.collect(),
+            attempts: 0,
+            watches: Arc::default(),
+            version: 2,
+        };
         for name in names {
             cluster.start(name);
         }
@@ -99,7 +126,8 @@ impl TestCluster {
             view: watch::Sender::new(self.view(called)),
         });
         let config = ReplicatorConfig::new(cluster());
-        let replicator = Replicator::new(config, directory.clone(), Clock::new());
+        let replicator =
+            Replicator::new(config, directory.clone(), self.watches.clone(), Clock::new());
         let handle = ReplicatorHandle(replicator.clone());
         let node = Node { replicator, handle, directory, sources: BTreeMap::new() };
         self.nodes.insert(called.to_owned(), node);
@@ -160,6 +188,7 @@ impl TestCluster {
                 incarnation: incarnation(peer),
                 direction,
                 epoch,
+                version: self.version,
                 had_epoch: false,
                 resume_state: ResumeState::Unknown,
             };
@@ -178,8 +207,16 @@ impl TestCluster {
         }
     }
 
-    /// Takes the frames that `from` has for `to`.
+    /// Takes the frames that `from` has for `to`, including postponed ones.
     pub(super) fn take(&self, from: &str, to: &str) -> Vec<Bytes> {
+        if let Some((_, source)) = self.nodes[from].sources.get(to) {
+            source.include_postponed();
+        }
+        self.take_due(from, to)
+    }
+
+    /// Takes the frames that `from` sends to `to` at once.
+    pub(super) fn take_due(&self, from: &str, to: &str) -> Vec<Bytes> {
         let mut frames = Vec::new();
         if let Some((_, source)) = self.nodes[from].sources.get(to) {
             source.take_state(&mut frames, 64 << 10);

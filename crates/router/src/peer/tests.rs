@@ -34,7 +34,7 @@ fn gap_for_earlier_messages_is_first_content() {
         (PendingGap::IfPublished, true, 1),
         (PendingGap::Gap, false, 1),
     ] {
-        let peer = PeerState::new(&name, &Arc::default());
+        let peer = PeerState::new(&name, 0, Arc::default(), &Arc::default());
         let send_queue = Arc::new(Mailbox::send_queue(1, 1 << 20));
         let mut state =
             PeerInner { pending_gap, send_queue: Some(send_queue.clone()), ..PeerInner::default() };

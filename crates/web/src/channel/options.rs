@@ -4,6 +4,7 @@
 //! | --- | --- | --- |
 //! | `self` | `broadcast.self` | the client receives its own events |
 //! | `watch`: `list`, `count`, `none` | `presence.enabled` | presence messages; default: `list` |
+//! | `short_diffs` | | changes of presences leave out what the client already has |
 //! | `presence` | | metadata of a presence that begins with the join |
 //! | `key` | `presence.key` | key of this presence, if the client may choose it |
 //! | `since` | `broadcast.since` | where to continue: a position, time, age or number of messages |
@@ -65,6 +66,7 @@ fn phoenix(members: &Members<'_>) -> JoinOptions {
         since: since(members),
         replay: None,
         wants_node_facts: members.get("waxwing").unwrap_or(false),
+        wants_short_diffs: members.get("short_diffs").unwrap_or(false),
         changes: None,
     }
 }
@@ -93,6 +95,7 @@ fn supabase(config: &Members<'_>) -> Result<JoinOptions, Refusal> {
         since: since(&broadcast),
         replay: replay(&broadcast)?,
         wants_node_facts: false,
+        wants_short_diffs: false,
         changes,
     })
 }
@@ -130,7 +133,7 @@ mod tests {
             assert_eq!(parse(Dialect::Phoenix, payload), nothing, "{payload}");
         }
         let payload = r#"{"access_token":"t","self":true,"watch":"count","presence":{"n": 1},
-            "key":"ann","since":"5m","waxwing":true}"#;
+            "key":"ann","since":"5m","waxwing":true,"short_diffs":true}"#;
         let expected = JoinOptions {
             token: Credential::new(b"t"),
             echo: true,
@@ -141,6 +144,7 @@ mod tests {
             since: Some("5m".into()),
             replay: None,
             wants_node_facts: true,
+            wants_short_diffs: true,
             changes: None,
         };
         assert_eq!(parse(Dialect::Phoenix, payload), expected);

@@ -16,6 +16,7 @@ use waxwing_base::types::Time;
 use waxwing_broker::{Attachment, AuthContext, PendingSubscribe, PendingWatch, RequestKind};
 use waxwing_changes::Bindings;
 use waxwing_handlers::Accepted;
+use waxwing_replicator::AnnouncedWatch;
 use waxwing_router::{Confirmed, TopicStart};
 
 use super::handlers::with_own_members;
@@ -52,6 +53,7 @@ pub(super) struct Subscribed {
     pub(super) join: JoinStep,
     pending: PendingSubscribe,
     confirmed: Confirmed,
+    expected_watch: Option<AnnouncedWatch>,
     /// Present if a handler has accepted the client.
     pub(super) accepted: Option<Box<Accepted>>,
 }
@@ -220,17 +222,20 @@ impl Client {
             self.unsubscribe(&join.topic);
         }
         let session = self.session.as_ref().ok_or_else(busy)?;
+        let will_watch = join.options.watch != Watching::Nothing;
+        let expected_watch = will_watch.then(|| session.expect_watch(&join.topic)).flatten();
         let confirmed = session.confirmed(begin_subscribe(session, join, has_handler)?);
         let (session_number, join) = (self.session_number, join.clone());
         self.work().subscribing.push(join.topic.clone());
         Ok(async move {
             let (pending, confirmed) = confirmed.await;
-            Subscribed { session_number, join, pending, confirmed, accepted: None }
+            Subscribed { session_number, join, pending, confirmed, expected_watch, accepted: None }
         })
     }
 
     pub(super) fn subscribed(&mut self, subscribed: Subscribed) {
-        let Subscribed { session_number, join, pending, confirmed, accepted } = subscribed;
+        let Subscribed { session_number, join, pending, confirmed, expected_watch, accepted } =
+            subscribed;
         if session_number != self.session_number {
             // The session has ended with all its subscriptions.
             return;
@@ -278,6 +283,7 @@ impl Client {
         if let Some(watch) = watch {
             session.begin_watch(watch);
         }
+        drop(expected_watch);
         self.begin_changes(&join);
         if let Some(accepted) = accepted {
             self.begin_stay(&join.topic, *accepted);
@@ -317,7 +323,7 @@ impl Client {
         if let (Err(refusal), _) | (_, Err(refusal)) = (&tracked, &watch) {
             response["presence"] = json!(refusal);
         }
-        watch.ok().flatten()
+        watch.ok().flatten().map(|watch| watch.with_short_diffs(options.wants_short_diffs))
     }
 
     pub(super) fn refuse(&mut self, join: &JoinStep, since: Time, refusal: &Refusal) {

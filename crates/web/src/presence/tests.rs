@@ -77,13 +77,14 @@ fn topic() -> Topic {
 struct Room {
     tracker: Tracker,
     before: Vec<VisiblePresence>,
+    is_short: bool,
 }
 
 impl Room {
     fn new() -> Self {
         let name = NodeName::parse("a").unwrap();
         let tracker = Tracker::new(Replica { name, incarnation: Incarnation(1) });
-        Self { tracker, before: Vec::new() }
+        Self { tracker, before: Vec::new(), is_short: false }
     }
 
     fn track(&mut self, key: &str, id: &str, meta: String) {
@@ -101,7 +102,7 @@ impl Room {
 
     fn message(&self, kind: UpdateKind) -> Value {
         let update = Update::new(topic(), kind, "1".into(), self.tracker.count(&topic()));
-        let element = encode(&update, WebForm::Poll);
+        let element = encode(&update, WebForm::Poll, self.is_short);
         let text: String = serde_json::from_slice(element.strip_suffix(b",").unwrap()).unwrap();
         serde_json::from_str(&text).unwrap()
     }
@@ -166,6 +167,7 @@ fn phoenix_client_shows_tracked_presences() {
     let (mut room, mut client) = (Room::new(), Client::default());
     room.list().iter().for_each(|part| client.receive(part));
     for step in 0..2_000 {
+        room.is_short = step >= 1_000;
         for _ in 0..=random(3) {
             let key = ["ann", "bob", "cleo"][random(3) as usize];
             let id = ["phone", "laptop"][random(2) as usize];
@@ -183,6 +185,21 @@ fn phoenix_client_shows_tracked_presences() {
         }
         assert_eq!(client.entries(), room.entries(), "step {step}");
     }
+}
+
+#[test]
+fn short_diff_has_only_the_reference_of_old_metadata() {
+    let mut room = Room { is_short: true, ..Room::new() };
+    room.track("ann", "1", r#"{"seat":"n"}"#.to_owned());
+    room.changes();
+    room.track("ann", "1", r#"{"seat":"s"}"#.to_owned());
+    let [old, new] =
+        [&room.before, &room.tracker.snapshot(&topic())].map(|all| all[0].reference().to_string());
+    let expected = json!({
+        "joins": { "ann": { "metas": [{ "phx_ref": new, "seat": "s" }] } },
+        "leaves": { "ann": { "metas": [{ "phx_ref": old }] } },
+    });
+    assert_eq!(room.changes()[4], expected);
 }
 
 #[test]

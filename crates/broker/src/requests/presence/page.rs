@@ -95,12 +95,14 @@ impl Attachment {
 }
 
 impl BrokerInner {
-    /// Probes all nodes until the page of this session has answered, or has had the time for it.
+    /// Probes the nodes until the page of this session has answered, or has had the time for it.
     async fn find_page(&self, session: SessionId) -> PageState {
         let (began, mut pause) = (self.clock.now(), PROBE_PAUSE);
         let mut probe = PageProbe { session, pings: true };
+        let last = self.replicator.last_peer(session);
         loop {
-            let state = self.router.probe_page(probe).await.max(self.probe_page(probe));
+            let of_peers = self.router.probe_page(probe, last.as_ref()).await;
+            let state = of_peers.max(self.probe_page(probe));
             if state != PageState::Silent || self.clock.now().since(began) >= PING_TIME_MAX {
                 return state;
             }

@@ -1,0 +1,95 @@
+//! Decides when each peer receives this node's operations.
+//!
+//! Invariants:
+//!
+//! - A peer receives an operation at once if it watches the topic, or if the operation is urgent.
+//! - Every other peer receives it within `POSTPONED_MAX`, together with all others of that time.
+//! - A link that writes control frames adds what was postponed. So a peer that begins to watch
+//!   receives all operations in the write that confirms its interest.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use waxwing_base::injected_bugs::{self, InjectedBug};
+use waxwing_base::types::NodeName;
+use waxwing_presence::Urgency;
+use waxwing_runtime::supervise::LazyTicks;
+
+use super::Replicator;
+use super::peer::{ALL_SHARDS, PeerState, ShardSet};
+use super::shard::Operations;
+
+const POSTPONED_MAX: Duration = Duration::from_millis(200);
+
+impl Replicator {
+    /// Wakes the links to the peers that need these operations of a shard at once.
+    pub(super) fn send(&self, shard: usize, operations: Option<Operations>) {
+        let Some(Operations { mut urgency, diff }) = operations else { return };
+        let peers = self.peers();
+        if peers.is_empty() {
+            return;
+        }
+        if self.is_draining.load(Ordering::Acquire) {
+            urgency = Urgency::All;
+        }
+        let mut watching: Vec<NodeName> = Vec::new();
+        if urgency != Urgency::All {
+            for run in diff.0.chunk_by(|one, other| one.topic == other.topic) {
+                watching.append(&mut self.watch_interest.watching_peers(&run[0].topic));
+                watching.sort_unstable();
+                watching.dedup();
+            }
+        }
+        let mut needs_copy = urgency == Urgency::WatchersAndCopy;
+        let mut is_postponed = false;
+        // Watching peers come first, so that one of them can be the copy.
+        for is_watching in [true, false] {
+            let group =
+                |peer: &&Arc<PeerState>| watching.binary_search(&peer.name).is_ok() == is_watching;
+            for peer in peers.iter().filter(group) {
+                let mut state = peer.state.lock();
+                if !state.is_up() {
+                    continue;
+                }
+                if is_watching
+                    || needs_copy
+                    || urgency == Urgency::All
+                    || !state.announces_watches()
+                {
+                    needs_copy = false;
+                    state.due |= 1 << shard;
+                    peer.wake(state);
+                } else {
+                    is_postponed = true;
+                }
+            }
+        }
+        if is_postponed {
+            self.has_postponed.notify_one();
+        }
+    }
+
+    /// Sends each peer all operations that it lacks.
+    pub(super) fn send_all(&self) {
+        for peer in self.peers().iter() {
+            let mut state = peer.state.lock();
+            let unsent: ShardSet = ALL_SHARDS & !state.sent_shards(&self.shards);
+            if unsent != 0 {
+                state.due |= unsent;
+                peer.wake(state);
+            }
+        }
+    }
+
+    /// Sends the postponed operations. Never returns.
+    pub(super) async fn send_postponed(&self) {
+        let mut ticks = LazyTicks::new(self.clock, POSTPONED_MAX);
+        loop {
+            ticks.tick(false, &self.has_postponed).await;
+            if !injected_bugs::is(InjectedBug::PostponedForever) {
+                self.send_all();
+            }
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! Puts the topics whose presences this node watches into its interest. Peers then send it their
+//! changes of these topics at once.
+//!
+//! A watch is announced as a topic with another hash, so it attracts no messages.
+
+use std::sync::{Arc, Weak};
+
+use waxwing_base::types::{NodeName, Topic};
+use waxwing_link::{AnnouncedWatch, WatchInterest};
+use waxwing_pubsub::interest::Subject;
+
+use super::{Router, RouterHandle};
+
+/// Part of the link protocol. The exclusive or with it turns a topic's hash into that of its watch.
+const WATCH: u64 = 0x7761_7463_6800_0000;
+
+#[derive(Debug)]
+struct Watch {
+    router: Weak<Router>,
+    hash: u64,
+}
+
+impl Drop for Watch {
+    /// Wakes no link, because a peer that still knows the watch only sends its changes sooner.
+    fn drop(&mut self) {
+        if let Some(router) = self.router.upgrade() {
+            let mut interest = router.interest.lock();
+            interest.remove(Subject::Topic(self.hash));
+            router.note_stale_counts(&interest);
+        }
+    }
+}
+
+impl Router {
+    /// Also returns the version of the interest that has the watch.
+    fn add_watch(&self, topic: &Topic) -> (AnnouncedWatch, u64) {
+        let hash = topic.interest_hash() ^ WATCH;
+        let mut interest = self.interest.lock();
+        interest.add(Subject::Topic(hash));
+        self.note_stale_counts(&interest);
+        (Box::new(Watch { router: self.this.clone(), hash }), interest.hash_since(hash))
+    }
+}
+
+impl WatchInterest for Router {
+    fn announce_watch(&self, topic: &Topic) -> AnnouncedWatch {
+        let (watch, version) = self.add_watch(topic);
+        self.announce(version);
+        watch
+    }
+
+    fn watching_peers(&self, topic: &Topic) -> Vec<NodeName> {
+        let found = self.peer_topics.find(topic.interest_hash() ^ WATCH);
+        let peers = self.peers.read();
+        let watching = peers.iter().filter(|peer| found.has_peer(peer.number));
+        watching.map(|peer| peer.name.clone()).collect()
+    }
+}
+
+impl RouterHandle {
+    pub fn watch_interest(&self) -> Arc<dyn WatchInterest> {
+        self.0.clone()
+    }
+
+    /// Adds a watch to the interest, so that one frame announces it with the next subscribe.
+    pub fn expect_watch(&self, topic: &Topic) -> AnnouncedWatch {
+        self.0.add_watch(topic).0
+    }
+}
