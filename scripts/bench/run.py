@@ -27,6 +27,8 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "checks"))
 from measurements import (
     abuse,
     changes,
+    churn,
+    cluster_size,
     compare,
     cost,
     growth,
@@ -51,6 +53,10 @@ def some_of(parts: Collection[str]) -> Callable[[str], list[str]]:
         return text.split(",")
 
     return parse
+
+
+def integers(text: str) -> list[int]:
+    return [int(number) for number in text.split(",")]
 
 
 def command_line() -> argparse.ArgumentParser:
@@ -98,6 +104,10 @@ def command_line() -> argparse.ArgumentParser:
         pages=2_000,
     )
     add("scale", scale.measure, sockets=100_000, nodes=8)
+    add("nodes", cluster_size.measure, rate=400, seconds=5.0, settle=30.0).add_argument(
+        "--sizes", type=integers, default="4,8,16,32", help=shown
+    )
+    add("churn", churn.measure, nodes=48, pages=10_000, seconds=30.0, kills=8)
     add("live", live.measure, viewers=5_000, seconds=5.0, rounds=9)
     sizes = {"jobs": 30_000, "samples": 30, "backlog": 1_000_000, "groups": 1}
     sizes |= {"transaction": 0, "feed": 200}

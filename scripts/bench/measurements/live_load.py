@@ -105,32 +105,17 @@ def apply(html: bytes, frame: bytes) -> bytes:
     return bytes(text[old:])
 
 
-class Page:
-    """A WebSocket with one channel. It keeps frames until `html` is called, which takes longer."""
+class WebSocket:
+    """The frames of a connection after its handshake. It answers pings, and collects texts."""
 
-    def __init__(self, node: Node, path: str, topic: str, join: dict[str, Any]):
-        host, port = web(node).split(":")
-        self.socket = socket.create_connection((host, int(port)), timeout=PATIENCE_S)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.socket.sendall(HANDSHAKE.format(path).encode())
-        if not (reply := self.socket.recv(4096)).startswith(b"HTTP/1.1 101"):
-            raise Failed(f"node {node.name} refuses a page: {reply!r}")
-        self.socket.settimeout(None)
-        self.topic, self.input, self.shown, self.number = topic, b"", b"", 0
+    def __init__(self, connection: socket.socket):
+        self.socket, self.input = connection, b""
         self.frames: list[bytes] = []
-        self.push("phx_join", join)
 
     def send(self, kind: int, data: bytes) -> None:
         size = bytes([0x80 | len(data)]) if len(data) < 126 else b"\xfe" + len(data).to_bytes(2)
         # A mask of zeros leaves the data as it is.
         self.socket.sendall(bytes([kind]) + size + bytes(4) + data)
-
-    def push(self, event: str, payload: dict[str, Any]) -> None:
-        self.send(TEXT, json.dumps(["1", "1", self.topic, event, payload]).encode())
-
-    def add(self, by: int) -> None:
-        self.number += by
-        self.push("event", {"type": "hook", "event": "add", "value": {"by": by}})
 
     def read(self) -> None:
         data = self.input + self.socket.recv(65_536)
@@ -149,6 +134,28 @@ class Page:
                 raise Failed(f"a page has received the frame {data[:end]!r}")
             data = data[end:]
         self.input = data
+
+
+class Page(WebSocket):
+    """A WebSocket with one channel. It keeps frames until `html` is called, which takes longer."""
+
+    def __init__(self, node: Node, path: str, topic: str, join: dict[str, Any]):
+        host, port = web(node).split(":")
+        super().__init__(socket.create_connection((host, int(port)), timeout=PATIENCE_S))
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.socket.sendall(HANDSHAKE.format(path).encode())
+        if not (reply := self.socket.recv(4096)).startswith(b"HTTP/1.1 101"):
+            raise Failed(f"node {node.name} refuses a page: {reply!r}")
+        self.socket.settimeout(None)
+        self.topic, self.shown, self.number = topic, b"", 0
+        self.push("phx_join", join)
+
+    def push(self, event: str, payload: dict[str, Any]) -> None:
+        self.send(TEXT, json.dumps(["1", "1", self.topic, event, payload]).encode())
+
+    def add(self, by: int) -> None:
+        self.number += by
+        self.push("event", {"type": "hook", "event": "add", "value": {"by": by}})
 
     def html(self) -> bytes:
         while self.frames:

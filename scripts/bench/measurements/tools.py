@@ -39,6 +39,12 @@ def memory(pids: Iterable[int], field: str = "RssAnon") -> int:
     return sum(1024 * int(kb) for text in texts for kb in re.findall(rf"{field}:\s+(\d+)", text))
 
 
+def metric(node: Node, name: str, label: str) -> float:
+    """The sum of a metric's series that have a label, such as `state="down"`."""
+    values = re.findall(rf"^{name}{{.*{label}.*}} (\S+)$", node.get("/metrics"), re.MULTILINE)
+    return sum(map(float, values))
+
+
 def pids_of(nodes: Iterable[Node]) -> list[int]:
     return [node.pid for node in nodes]
 
