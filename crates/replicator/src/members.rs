@@ -181,7 +181,7 @@ impl Replicator {
         };
         let mut state = peer_state.state.lock();
         if state.is_up() {
-            state.versions_request_due = true;
+            state.request_comparison();
             peer_state.wake(state);
         }
     }

@@ -235,6 +235,12 @@ impl PeerInner {
         compares
     }
 
+    /// Requests the peer's version vector, and compares it however recent the last comparison is.
+    pub(super) fn request_comparison(&mut self) {
+        self.versions_request_due = true;
+        self.compared = None;
+    }
+
     /// Stores a request of the peer. A request for this node's own log only moves the cursor back.
     pub(super) fn answer(&mut self, log: Log, request: DeltaRequest, me: &Replica) {
         if log.0 == *me && !request.is_full {

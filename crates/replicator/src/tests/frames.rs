@@ -8,7 +8,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use waxwing_base::types::{Replica, Time, Topic};
 use waxwing_membership::MemberState;
 use waxwing_presence::{
-    Claim, Delta, DeltaEntry, DeltaRequest, Dot, Fields, HandoverEntry, Kind, Removal,
+    Claim, Delta, DeltaEntry, DeltaRequest, Dot, Fields, HandoverEntry, Kind, Owner, Removal,
     RequestStamp, Track, UntrackRecord, VersionEntry, shard_of,
 };
 use waxwing_runtime::supervise::Clock;
@@ -275,6 +275,23 @@ fn survivor_passes_on_a_dead_nodes_presences() {
     assert!(cluster.agree());
     let report = cluster.handle("c").report();
     assert_eq!((report.presences, report.orphaned), (160, 160));
+}
+
+#[test]
+fn member_that_is_linked_before_it_is_up_shows_its_presences_at_once() {
+    let (mut cluster, room) = (TestCluster::new(&["a", "b"]), topic("room"));
+    cluster.link("a", "b");
+    let without_linger = Owner { linger: Duration::ZERO, ..owner(1) };
+    cluster.handle("a").track_all(&without_linger, &[track(&room, "ann")]);
+    cluster.settle(|_, _| false);
+    cluster.cut("a", "b");
+    cluster.set("a", 1, MemberState::Down);
+    cluster.link("a", "b");
+    cluster.settle(|_, _| false);
+    assert_eq!(cluster.handle("b").count(&room).presences, 0);
+    cluster.set("a", 1, MemberState::Ready);
+    cluster.settle(|_, _| false);
+    assert_eq!(cluster.handle("b").count(&room).presences, 1);
 }
 
 #[test]
