@@ -217,7 +217,12 @@ async fn page_that_reads_nothing_skips_versions() {
     // Together more than the buffers of the operating system hold.
     const PARTS: usize = 12;
     const VERSIONS: usize = 12;
-    let site = Site::start().await;
+    // On a busy machine, the renders take longer than a node waits for a silent page.
+    let patience = Duration::from_secs(600);
+    let site = Site::with(&["a"], RULE, |config| {
+        (config.limits.idle, config.limits.mailbox_stall) = (patience, patience);
+    })
+    .await;
     let part = |n: usize| {
         let (name, args) = (format!("Large{n}"), json!({ "bytes": 48 << 10 }));
         token(

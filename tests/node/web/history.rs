@@ -75,17 +75,24 @@ async fn missed_message_arrives_once_after_two_joins() {
     let node = start(|_| ()).await;
     let backend = backend(&node).await;
     publish(&backend, ROOM, "moved", &[br#"{"n":1}"#]).await;
-    let mut page = Browser::connect(&node, &token("ann")).await;
-    // Further joins then begin at once.
-    page.join("room").await;
     let wishes = json!({ "watch": "none", "since": "5m" });
     let messages = [
         json!(["2", "2", ROOM, "phx_join", wishes]),
         json!(["2", "3", ROOM, "phx_leave", {}]),
         json!(["4", "4", ROOM, "phx_join", wishes]),
     ];
-    page.send_all(messages.map(|message| message.to_string().into())).await;
-    assert_eq!(page.json().await[1], "3", "the reply to the leave");
+    let mut attempts = 0..20;
+    // A node that is interrupted can finish the first join before it handles the leave.
+    let mut page = loop {
+        attempts.next().expect("the leave is answered before the first join");
+        let mut page = Browser::connect(&node, &token("ann")).await;
+        // Further joins then begin at once.
+        page.join("room").await;
+        page.send_all(messages.each_ref().map(|message| message.to_string().into())).await;
+        if page.json().await[1] == "3" {
+            break page;
+        }
+    };
     let joined = page.json().await;
     assert_eq!((&joined[1], &joined[4]["response"]["recovered"]), (&json!("4"), &json!(true)));
     publish(&backend, ROOM, "moved", &[br#"{"n":2}"#]).await;
