@@ -176,6 +176,26 @@ def test_result_of_leave_route_is_ignored() -> None:
     assert not visits
 
 
+@pytest.mark.parametrize(
+    ("type", "user"),
+    [("occupied", None), ("vacated", None), ("member_added", "ann"), ("member_removed", "ann")],
+)
+def test_occupancy_is_confirmed_unless_its_route_fails(type: str, user: str | None) -> None:
+    def ask(topic: str) -> tuple[int, bytes]:
+        row = {"id": "1", "type": type, "time": 5, "namespace": "shop", "topic": topic, "epoch": 7}
+        body = json.dumps(row | ({"user": user} if user else {})).encode()
+        return respond(routes, SECRET, sign(body), body)
+
+    routes, calls = Routes(), dict[str, Call]()
+    getattr(routes, type)("chat:*")(lambda call: calls.setdefault(call.topic, call))
+    getattr(routes, type)("fails")(lambda call: calls[call.topic])
+    assert ask("chat:1") == ask("other") == (200, b"{}")
+    seen = [(it.type, it.topic, it.client, it.epoch, it.user) for it in calls.values()]
+    assert seen == [(type, "chat:1", "", 7, user)]
+    with pytest.raises(KeyError, match="fails"):
+        ask("fails")
+
+
 def test_mistakes_in_routes_accept_no_join() -> None:
     routes: Any = Routes()
     with pytest.raises(TypeError, match="room:"):

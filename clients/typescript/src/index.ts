@@ -8,7 +8,7 @@ export { batchTopic, jobTopic } from './batches.js';
 export type { Batch, BatchOptions, NewJob } from './batches.js';
 export { WaxwingError } from './errors.js';
 export { refuse } from './http/calls.js';
-export type { Answer, Call, Decide, Effect } from './http/calls.js';
+export type { Answer, Call, Decide, Effect, MemberCall, OccupancyCall } from './http/calls.js';
 export { expressHandler, handler } from './http/handler.js';
 export type { HandlerArguments } from './http/handler.js';
 export { http } from './http/http.js';

@@ -36,14 +36,28 @@ Effect = dict[str, Any]
 
 #: Older requests are refused, because they may be recorded copies.
 _AGE_SECONDS_MAX = 300.0
+_OCCUPANCY = ("occupied", "vacated", "member_added", "member_removed")
 _UNREADABLE = f"the payload has more than {DEPTH_MAX} levels, or a number with too many digits"
 
 
 @dataclass(frozen=True)
 class Call:
-    """What a page does: it joins a topic, sends an event, or has left. Jobs and timers, too."""
+    """What a page does: it joins a topic, sends an event, or has left. Jobs and timers, too.
 
-    type: Literal["join", "event", "leave", "job", "timer"]
+    Topics in the app's `occupancy` also cause the calls from `occupied` to `member_removed`.
+    """
+
+    type: Literal[
+        "join",
+        "event",
+        "leave",
+        "job",
+        "timer",
+        "occupied",
+        "vacated",
+        "member_added",
+        "member_removed",
+    ]
     #: Stays the same when a node repeats the call.
     id: str
     topic: str
@@ -53,9 +67,9 @@ class Call:
     client: str
     #: When the node created the call, in milliseconds since 1970.
     time: int
-    #: Rises with each join of this client.
+    #: Rises with each join of this client. In occupancy, an end has the epoch of its beginning.
     epoch: int | None = None
-    #: The user that the token names.
+    #: The user that the token names, or the presence key of an added or removed member.
     user: str | None = None
     info: Any = None
     event: str = ""
@@ -111,6 +125,22 @@ class Routes:
         """Decorate the function for pages that have left these topics."""
         return self._route("leave", pattern, "*")
 
+    def occupied(self, pattern: str) -> Callable[[_Decide], _Decide]:
+        """Decorate the function for topics that get their first subscriber or presence."""
+        return self._route("occupied", pattern, "*")
+
+    def vacated(self, pattern: str) -> Callable[[_Decide], _Decide]:
+        """Decorate the function for topics that have lost their last subscriber or presence."""
+        return self._route("vacated", pattern, "*")
+
+    def member_added(self, pattern: str) -> Callable[[_Decide], _Decide]:
+        """Decorate the function for users who get their first presence in a topic."""
+        return self._route("member_added", pattern, "*")
+
+    def member_removed(self, pattern: str) -> Callable[[_Decide], _Decide]:
+        """Decorate the function for users who have lost their last presence in a topic."""
+        return self._route("member_removed", pattern, "*")
+
     def state(self, topic: _Topic) -> _Topic:
         """Pass all calls for the pattern of a `StateTopic` to this class: `routes.state(Meter)`."""
         if not topic._pattern:
@@ -124,7 +154,7 @@ class Routes:
         for type, pattern, event, function in self._routes:
             if type == call.type and event in ("*", call.event) and matches(pattern, call.topic):
                 return _checked(call, function(call))
-        if call.type == "leave":
+        if call.type == "leave" or call.type in _OCCUPANCY:
             return None
         if call.type == "job":
             hint = 'use @job and a worker, or answer calls of the type job with {"status": "done"}'
@@ -154,6 +184,8 @@ def _checked(call: Call, answer: object) -> object:
 
     if isawaitable(answer):
         return later(answer)
+    if call.type in _OCCUPANCY:
+        return None
     # Only a topic with state reads the answer to a leave. JSON may not hold other results.
     if call.type == "leave" and (call.version is None or not isinstance(answer, Mapping)):
         return None
@@ -222,7 +254,7 @@ def respond(
     """Answer a request with `Routes` or a function. Return the status and the JSON body.
 
     If `function` raises an error, let your framework answer with the status 500. The node then
-    repeats a leave, and a page tries again.
+    repeats a leave or an occupancy call, and a page tries again.
     """
     try:
         request = read(secret, headers, body)
@@ -300,6 +332,8 @@ def _call(row: dict[str, Any]) -> Call:
         values |= {name: row[name] for name in ("queue", "kind", "group", "attempt")}
         values |= {name: row.get(name) for name in ("timeout", "concurrency")}
         values |= {"topic": "", "client": ""}
+    elif row.get("type") in _OCCUPANCY:
+        values["client"] = ""
     elif "version" in row:
         of_state = ("state", "version", "attempt", "due")
         values |= {name: row[name] for name in of_state if name in row}

@@ -30,6 +30,20 @@ export interface Call {
   returns?: boolean;
 }
 
+/** A topic in the app's `occupancy` has its first subscriber or presence, or has lost the last one. */
+export interface OccupancyCall extends Pick<Call, 'id' | 'topic' | 'namespace' | 'time'> {
+  type: 'occupied' | 'vacated';
+  /** Rises with each beginning. An end has the epoch of its beginning. */
+  epoch: number;
+}
+
+/** A user has a first presence in a topic of the app's `occupancy`, or has lost the last one. */
+export interface MemberCall extends Omit<OccupancyCall, 'type'> {
+  type: 'member_added' | 'member_removed';
+  /** The presence key. */
+  user: string;
+}
+
 export type Effect =
   /** Sends an event to all clients of the topic, or of another one. */
   | { type: 'publish'; event: string; payload: Json; topic?: string }

@@ -5,9 +5,13 @@ import { WaxwingError } from '../errors.js';
 import { matches } from '../glob.js';
 import { answerOf, toStorable, type JobAnswer, type JobCall, type RunJob, type RunningJob } from '../jobs.js';
 import type { Json } from '../model.js';
-import { refuse, type Answer, type Call, type Decide } from './calls.js';
+import { refuse, type Answer, type Call, type Decide, type MemberCall, type OccupancyCall } from './calls.js';
 
 type Run = RunJob<unknown, RunningJob>;
+type TopicCall = Call | OccupancyCall | MemberCall;
+
+/** Nodes read no answer to these calls. */
+const NOTIFICATIONS = ['leave', 'occupied', 'vacated', 'member_added', 'member_removed'];
 
 /**
  * Passes each call to the first function whose type, pattern and event match. A function returns an
@@ -16,7 +20,7 @@ type Run = RunJob<unknown, RunningJob>;
  *     const routes = new Routes().join('room:*', ({ user }) => (user ? {} : refuse('login')));
  */
 export class Routes {
-  private readonly routes: { type: Call['type']; pattern: string; event: string; decide: Decide }[] = [];
+  private readonly routes: { type: string; pattern: string; event: string; decide: (call: never) => unknown }[] = [];
   private readonly jobs: { queue: string; fits: (call: JobCall) => boolean; run: Run }[] = [];
   private readonly attempts = new Attempts();
 
@@ -33,6 +37,26 @@ export class Routes {
   /** Adds the function for pages that have left these topics. */
   leave(pattern: string, decide: Decide): this {
     return this.add('leave', pattern, '*', decide);
+  }
+
+  /** Adds the function for topics that get their first subscriber or presence. */
+  occupied(pattern: string, run: (call: OccupancyCall) => unknown): this {
+    return this.add('occupied', pattern, '*', run);
+  }
+
+  /** Adds the function for topics that have lost their last subscriber or presence. */
+  vacated(pattern: string, run: (call: OccupancyCall) => unknown): this {
+    return this.add('vacated', pattern, '*', run);
+  }
+
+  /** Adds the function for users who get their first presence in a topic. */
+  memberAdded(pattern: string, run: (call: MemberCall) => unknown): this {
+    return this.add('member_added', pattern, '*', run);
+  }
+
+  /** Adds the function for users who have lost their last presence in a topic. */
+  memberRemoved(pattern: string, run: (call: MemberCall) => unknown): this {
+    return this.add('member_removed', pattern, '*', run);
   }
 
   /** Adds the function for the jobs of this kind in this queue. Both may be patterns. */
@@ -78,23 +102,24 @@ export class Routes {
   /** Runs a job, and returns its answer. */
   decide(call: JobCall): Promise<JobAnswer>;
   /** Returns the answer to a call. */
-  decide(call: Call): Promise<Answer>;
+  decide(call: Call | OccupancyCall | MemberCall): Promise<Answer>;
   /** @internal */
-  async decide(call: Call | JobCall): Promise<Answer | JobAnswer> {
+  async decide(call: TopicCall | JobCall): Promise<Answer | JobAnswer> {
     if (call.type === 'job') return this.attempts.run(call, this.functionOf(call));
     const route = this.routes.find(
       ({ type, pattern, event }) =>
-        type === call.type && (event === '*' || event === call.event) && matches(pattern, call.topic),
+        type === call.type && (event === '*' || event === (call as Call).event) && matches(pattern, call.topic),
     );
     // A refusal would end an event or a timer for which no page waits.
-    if (!route && 'version' in call && !call.client) {
+    if (!route && 'version' in call && !(call as Call).client) {
       const hint = 'define it with stateful(), and pass the result to liveHandler';
       throw new WaxwingError('no_route', `the topic '${call.topic}' has no route`, hint);
     }
-    if (!route) return call.type === 'leave' ? {} : refuse('no_route', `the handler has no route for this ${call.type}`);
-    const answer = (await inNamespace(call.namespace, () => route.decide(call))) ?? {};
-    // Nodes read no answer to a leave, and a short function such as `() => set.delete(user)` has one.
-    if (call.type === 'leave') return {};
+    const isNotification = NOTIFICATIONS.includes(call.type);
+    if (!route) return isNotification ? {} : refuse('no_route', `the handler has no route for this ${call.type}`);
+    const answer = (await inNamespace(call.namespace, () => route.decide(call as never))) ?? {};
+    // A short function such as `() => set.delete(user)` has a result that is no answer.
+    if (isNotification) return {};
     if (typeof answer === 'object') return answer;
     throw new WaxwingError('invalid', `a route returns a ${typeof answer}`, 'return {} or refuse(...)');
   }
@@ -104,9 +129,10 @@ export class Routes {
     return (job) => inNamespace(call.namespace, () => run(job));
   }
 
-  private add(type: Call['type'], pattern: string, event: string, decide: Decide): this {
+  private add(type: TopicCall['type'], pattern: string, event: string, decide: (call: never) => unknown): this {
     if (![pattern, event].every((it) => it && typeof it === 'string') || typeof decide !== 'function') {
-      const example = `routes.${type}('room:*', ${type === 'event' ? "'chat', " : ''}(call) => ...)`;
+      const method = type.replace(/_(.)/, (_, letter: string) => letter.toUpperCase());
+      const example = `routes.${method}('room:*', ${type === 'event' ? "'chat', " : ''}(call) => ...)`;
       throw new WaxwingError('invalid', 'an argument of a route is missing', `write ${example}`);
     }
     this.routes.push({ type, pattern, event, decide });

@@ -4,7 +4,7 @@ import { createHmac, generateKeyPairSync, verify } from 'node:crypto';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import express from 'express';
-import { expressHandler, handler, literal, refuse, token } from 'waxwing-client';
+import { expressHandler, handler, literal, refuse, Routes, token } from 'waxwing-client';
 
 const parse = (part) => JSON.parse(Buffer.from(part, 'base64url'));
 
@@ -145,6 +145,25 @@ test('failed call of a list is refused alone', async (t) => {
   assert.equal(logged.mock.callCount(), 2);
   await assert.rejects(send([throws]), TypeError);
   await assert.rejects(send([good, { type: 'leave' }]), TypeError);
+});
+
+test('occupancy is confirmed unless its route fails', async () => {
+  for (const [method, type, member] of [
+    ['occupied', 'occupied'],
+    ['vacated', 'vacated'],
+    ['memberAdded', 'member_added', { user: 'ann' }],
+    ['memberRemoved', 'member_removed', { user: 'ann' }],
+  ]) {
+    const [routes, seen] = [new Routes(), []];
+    routes[method]('room:*', (call) => seen.push(call));
+    routes[method]('fails', () => Promise.reject(new RangeError()));
+    const call = (topic) => ({ id: '1', type, time: 5, namespace: 'shop', topic, epoch: 7, ...member });
+    const send = (topic) => handler(SECRET, routes)(new Request('http://127.0.0.1/waxwing', signed(call(topic))));
+    for (const topic of ['room:1', 'other']) assert.deepEqual(await (await send(topic)).json(), {});
+    assert.deepEqual(seen, [call('room:1')]);
+    await assert.rejects(send('fails'), RangeError);
+    assert.throws(() => routes[method](() => {}), new RegExp(`routes.${method}`));
+  }
 });
 
 test('Express handler answers signed calls only', async (t) => {
