@@ -694,3 +694,16 @@ async fn database_remove_leaves_tables_writable() {
     assert_eq!(shop.column(rest).await, [""; 0]);
     ann.expect_end("database_down").await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn replication_is_ready_after_the_join() {
+    let (app, _shop) = start().await;
+    let mut page = Page::of(&app, "ann").await.browser;
+    let config =
+        json!({ "broadcast": { "replication_ready": true }, "postgres_changes": all_of("todos") });
+    page.send(json!(["1", "1", "realtime:room", "phx_join", { "config": config }]).to_string())
+        .await;
+    assert_eq!(page.json().await[4]["status"], "ok");
+    let event = page.json().await;
+    assert_eq!([&event[4]["extension"], &event[4]["status"]], ["system", "ok"]);
+}

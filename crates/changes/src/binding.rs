@@ -70,10 +70,15 @@ impl Bindings {
         (1..).zip(self.0.iter())
     }
 
-    /// Whether a filter has `like` or `ilike`, whose time the client can choose.
+    /// Whether a filter has a pattern, whose time the client can choose.
     pub(crate) fn have_patterns(&self) -> bool {
         let mut conditions = self.0.iter().flat_map(|binding| &binding.conditions);
-        conditions.any(|it| matches!(it.operator, Operator::Like | Operator::Ilike))
+        conditions.any(|it| {
+            matches!(
+                it.operator,
+                Operator::Like | Operator::Ilike | Operator::Match | Operator::Imatch
+            )
+        })
     }
 
     /// The argument of `waxwing.changes_tables`.

@@ -6,7 +6,10 @@ use serde::{Deserialize, Serialize};
 
 const FILTER_LEN_MAX: usize = 1 << 10;
 const VALUES_MAX: usize = 100;
-const OPERATORS: &str = "eq, neq, lt, lte, gt, gte, in, is, isdistinct, like or ilike";
+const OPERATORS: &str =
+    "eq, neq, lt, lte, gt, gte, in, is, isdistinct, like, ilike, match or imatch";
+/// The length of a regular expression times its counted repetitions.
+const REGEX_SIZE_MAX: usize = 4_096;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -22,6 +25,8 @@ pub(crate) enum Operator {
     IsDistinct,
     Like,
     Ilike,
+    Match,
+    Imatch,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -73,6 +78,7 @@ fn condition(text: &str) -> Result<(Condition, &str), String> {
         Operator::Like | Operator::Ilike if escapes % 2 == 1 => {
             return Err("has a pattern that ends with a single \\".to_owned());
         }
+        Operator::Match | Operator::Imatch => check_regex(first)?,
         _ => {}
     }
     let rest = match rest.trim_start() {
@@ -81,6 +87,33 @@ fn condition(text: &str) -> Result<(Condition, &str), String> {
     };
     let column = column.trim().to_owned();
     Ok((Condition { column, negated: negated.is_some(), operator, values }, rest))
+}
+
+/// Refuses the regular expressions that PostgreSQL expands to a large automaton, or runs by
+/// backtracking. The time limit of a check bounds all others.
+fn check_regex(regex: &str) -> Result<(), &'static str> {
+    let (mut of_groups, mut of_atoms, mut characters) = (1_usize, 1, regex.char_indices());
+    while let Some((at, character)) = characters.next() {
+        let (before, rest) = regex.split_at(at);
+        let is_reference =
+            character == '\\' && characters.next().is_some_and(|(_, next)| next.is_ascii_digit());
+        let is_extension = rest.starts_with("(?") && !rest.starts_with("(?:");
+        if is_reference || is_extension || regex.starts_with("***") {
+            return Err("has a back reference, a lookaround or an option; use a plain expression");
+        }
+        if let Some((bounds, _)) = rest.strip_prefix('{').and_then(|it| it.split_once('}')) {
+            let count = bounds.split(',').filter_map(|it| it.parse().ok()).fold(1, usize::max);
+            if before.ends_with(')') {
+                of_groups = of_groups.saturating_mul(count);
+            } else {
+                of_atoms = of_atoms.max(count);
+            }
+        }
+    }
+    if regex.len().saturating_mul(of_groups).saturating_mul(of_atoms) > REGEX_SIZE_MAX {
+        return Err("repeats too much; replace a large {m,n} by + or *");
+    }
+    Ok(())
 }
 
 /// Older clients don't quote. So a comma ends a value only if a condition follows.
@@ -142,7 +175,12 @@ mod tests {
             ("a=eq.'; DROP TABLE t", r#"a Eq [Some("'; DROP TABLE t")]"#),
             ("a=eq.", r#"a Eq [Some("")]"#),
             ("a", "needs the form"),
-            ("a=match.x", "has the operator"),
+            ("a=fts.x", "has the operator"),
+            ("a=imatch.^(?:x|y){2,8}$", r#"a Imatch [Some("^(?:x|y){2,8}$")]"#),
+            (r"a=match.\(?\\1", r#"a Match [Some("\\(?\\\\1")]"#),
+            (r"a=match.(x*)\1", "back reference"),
+            ("a=match.(?x)(x) {255}", "an option"),
+            ("a=match.((x{9}){9}){9}", "repeats too much"),
             ("a=is.1", "needs null"),
             ("a=in.(1", "needs a list"),
             (r#"a=eq."x"#, "no closing quote"),

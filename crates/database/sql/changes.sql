@@ -132,7 +132,8 @@ END $$;
 CREATE OR REPLACE FUNCTION waxwing._filter_sql(conditions json) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
   signs jsonb := '{"eq": "=", "neq": "<>", "lt": "<", "lte": "<=", "gt": ">", "gte": ">=",
-    "isdistinct": "IS DISTINCT FROM", "like": "LIKE", "ilike": "ILIKE"}';
+    "isdistinct": "IS DISTINCT FROM", "like": "LIKE", "ilike": "ILIKE",
+    "match": "~", "imatch": "~*"}';
   tests jsonb := '{"null": "IS NULL", "true": "IS TRUE", "false": "IS FALSE",
     "unknown": "IS UNKNOWN"}';
   condition json;

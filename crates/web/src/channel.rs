@@ -148,6 +148,8 @@ pub(super) struct JoinOptions {
     pub(super) wants_node_facts: bool,
     /// Changes of presences leave out what the client already has.
     pub(super) wants_short_diffs: bool,
+    /// A Supabase client waits for an event before it writes to the database.
+    pub(super) awaits_replication: bool,
     /// The `postgres_changes` of a Supabase client.
     pub(super) changes: Option<Bindings>,
 }

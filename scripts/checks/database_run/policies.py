@@ -40,6 +40,7 @@ COLUMN_NAMES = ["Mixed Case", "select", "größe", 'a"b', "it's", "%s", "claims"
 TABLE_NAMES = ["todos", "Order Items", 'a"b', "members", "user", "r", "größe", "100%I", "a.b"]
 SIGNS = {"eq": "=", "neq": "<>", "lt": "<", "lte": "<=", "gt": ">", "gte": ">="}
 SIGNS |= {"isdistinct": "IS DISTINCT FROM", "like": "LIKE", "ilike": "ILIKE"}
+SIGNS |= {"match": "~", "imatch": "~*"}
 CONDITIONS = [
     "owner = auth.uid()",
     "owner = (SELECT auth.uid())",
@@ -230,7 +231,9 @@ def new_condition(dice: Random, table: Table, column: str) -> tuple[list[str], s
 
     kind, values = table.types[column], table.values(column)
     operators = ["eq", "eq", "eq", "neq", "lt", "lte", "gt", "gte", "isdistinct", "in", "is"]
-    operator = dice.choice(operators + ["like", "ilike"] * (6 if kind == "text" else 0))
+    patterns = dict.fromkeys(["like", "ilike"], ["%a%", "%A%", "_", "__%", "%\\%", "%,%"])
+    patterns |= dict.fromkeys(["match", "imatch"], ["a", "^A", "^.{1,3}$", "\\d|,", "'"])
+    operator = dice.choice(operators + [*patterns] * (6 if kind == "text" else 0))
     # PostgreSQL compares no composite value with a text.
     if operator == "is" or kind == "pair":
         operator = "is"
@@ -241,9 +244,7 @@ def new_condition(dice: Random, table: Table, column: str) -> tuple[list[str], s
         text = f"({','.join(map(quoted, chosen))})"
         sql = f"IN ({', '.join(map(literal, chosen))})"
     else:
-        value = dice.choice(
-            ["%a%", "%A%", "_", "__%", "%\\%", "%,%"] if "like" in operator else values
-        )
+        value = dice.choice(patterns.get(operator, values))
         text, sql = quoted(value), f"{SIGNS[operator]} {literal(value)}"
     if dice.random() < 0.25:
         return ["not", operator], f"{column}=not.{operator}.{text}", f"NOT ({name(column)} {sql})"

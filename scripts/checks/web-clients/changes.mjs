@@ -181,7 +181,7 @@ async function refusals(app, client) {
     [todos("colour=eq.red"), "invalid_filter", "colour"],
     [todos("secret=like.x%"), "invalid_filter", "secret"],
     [todos("id=eq.seven"), "invalid_filter", "seven"],
-    [todos("list=match.^a"), "invalid_changes", "match"],
+    [todos("list=match.((a{99}){99}){99}"), "invalid_changes", "repeats too much"],
     [todos(undefined, { table: "unwatched" }), "not_watched", "waxwing.watch"],
   ];
   await Promise.all(cases.map(async ([binding, ...words]) => {

@@ -9,6 +9,7 @@
 //! | `key` | `presence.key` | key of this presence, if the client may choose it |
 //! | `since` | `broadcast.since` | where to continue: a position, time, age or number of messages |
 //! | | `broadcast.replay` | the newest messages since a time |
+//! | | `broadcast.replication_ready` | an event `system` follows the reply |
 //! | | `postgres_changes` | changed rows of tables |
 //! | `waxwing` | | the reply has facts about the node |
 //!
@@ -67,6 +68,7 @@ fn phoenix(members: &Members<'_>) -> JoinOptions {
         replay: None,
         wants_node_facts: members.get("waxwing").unwrap_or(false),
         wants_short_diffs: members.get("short_diffs").unwrap_or(false),
+        awaits_replication: false,
         changes: None,
     }
 }
@@ -96,6 +98,7 @@ fn supabase(config: &Members<'_>) -> Result<JoinOptions, Refusal> {
         replay: replay(&broadcast)?,
         wants_node_facts: false,
         wants_short_diffs: false,
+        awaits_replication: broadcast.get("replication_ready").unwrap_or(false),
         changes,
     })
 }
@@ -145,6 +148,7 @@ mod tests {
             replay: None,
             wants_node_facts: true,
             wants_short_diffs: true,
+            awaits_replication: false,
             changes: None,
         };
         assert_eq!(parse(Dialect::Phoenix, payload), expected);

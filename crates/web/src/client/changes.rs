@@ -111,9 +111,17 @@ impl Client {
 
     /// Call this directly after the reply to a join.
     pub(super) fn begin_changes(&mut self, join: &JoinStep) {
+        if join.options.awaits_replication {
+            // The outbox keeps each committed message, so a subscriber needs to wait for nothing.
+            let (status, message) = match self.shared.deps.changes {
+                Some(_) => ("ok", "Replication connection established"),
+                None => ("error", "replication needs a database; set database.url on the nodes"),
+            };
+            self.send_system(&join.topic, "system", status, message);
+        }
         let changes = self.changes.get_mut(&join.topic).filter(|it| it.join == join.id);
         let Some(opened) = changes.and_then(|changes| changes.opened.take()) else { return };
-        self.send_subscribed(&join.topic);
+        self.send_system(&join.topic, "postgres_changes", "ok", "Subscribed to PostgreSQL");
         let Some(session) = &self.session else { return };
         let (mailbox, form) = (session.shared_mailbox(), self.form());
         let recipient = Recipient { mailbox, form, topic: wire_name(form, &join.topic) };
@@ -172,11 +180,11 @@ impl Client {
         Viewer::new(claims.and_then(|claims| String::from_utf8(claims).ok()).as_deref())
     }
 
-    fn send_subscribed(&mut self, topic: &str) {
+    fn send_system(&mut self, topic: &str, extension: &str, status: &str, message: &str) {
         let payload = json!({
-            "extension": "postgres_changes",
-            "status": "ok",
-            "message": "Subscribed to PostgreSQL",
+            "extension": extension,
+            "status": status,
+            "message": message,
             "channel": topic,
         });
         let (form, join_ref) = (self.form(), self.channels.join_ref(topic));

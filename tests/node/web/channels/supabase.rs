@@ -214,3 +214,15 @@ async fn rule_lets_clients_choose_presence_keys() {
     page.send(json!(["1", "1", "room:3", "phx_join", { "presence": {} }]).to_string()).await;
     while !page.json().await[4].to_string().contains(r#""alice":{"metas""#) {}
 }
+
+#[tokio::test]
+async fn replication_without_database_reports_an_error() {
+    let cluster = Cluster::of([config("a")]).await;
+    let mut page = Browser::connect(&cluster.node("a"), &token("ann")).await;
+    let config =
+        json!({ "broadcast": { "replication_ready": true }, "presence": { "enabled": false } });
+    send(&mut page, ["1", "1"], "phx_join", json!({ "config": config })).await;
+    assert_eq!(page.json().await[4]["status"], "ok");
+    let event = page.json().await;
+    assert_eq!([&event[3], &event[4]["status"]], ["system", "error"]);
+}
