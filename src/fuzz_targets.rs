@@ -32,6 +32,9 @@ pub const ALL: &[(&str, Parser)] = &[
     ("live-delta", waxwing_live::fuzz::delta),
     ("live-event", waxwing_live::fuzz::event),
     ("live-seal", waxwing_live::fuzz::seal),
+    ("pusher-message", waxwing_pusher::fuzz::message),
+    ("pusher-request", waxwing_pusher::fuzz::request),
+    ("cable-command", waxwing_cable::fuzz::command),
 ];
 
 /// Returns the parser with this name, for fuzzing. Panics if there is none.

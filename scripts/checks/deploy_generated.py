@@ -152,7 +152,7 @@ def kubernetes(project: Project) -> list[Container]:
         name = volume["secret"]["secretName"] if "secret" in volume else volume["configMap"]["name"]
         for file in objects[name]["files"]:
             paths[f"{mounts[volume['name']]}/{Path(file).name}"] = str(project.files / file)
-    shared = variables(project, *objects[container["envFrom"][0]["configMapRef"]["name"]]["envs"])
+    shared = variables(project, *objects[container["envFrom"][0]["secretRef"]["name"]]["envs"])
     containers = []
     for index, address in enumerate(HOSTS.values()):
         name = f"waxwing-{index}"

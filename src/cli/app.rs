@@ -2,6 +2,7 @@
 //! here connects to a node.
 
 pub(super) mod deployment;
+mod frameworks;
 
 use std::path::PathBuf;
 
@@ -20,6 +21,7 @@ use super::failure::Hinted;
 use super::output::{Object, json, line, print_notice};
 use super::{Globals, Usage};
 use deployment::{Deployment, Record};
+use frameworks::Framework;
 
 #[derive(Debug, clap::Args)]
 pub struct AppArgs {
@@ -41,6 +43,9 @@ enum AppCommand {
         /// Print only the certificates of the authority (PEM).
         #[arg(long)]
         ca: bool,
+        /// Print the variables for this framework's .env. --namespace selects a tenant.
+        #[arg(long = "for", value_name = "FRAMEWORK", conflicts_with = "ca")]
+        framework: Option<Framework>,
     },
     /// Check the files of a deployment, and copy them to its folder `applied`. apply.sh runs this.
     Prepare {
@@ -82,7 +87,7 @@ pub(super) fn run(args: &AppArgs, globals: &Globals) -> anyhow::Result<()> {
             }
             Ok(line(&format!("{VARIABLE}={value}"))?)
         }
-        AppCommand::Show { source, from_env, ca } => {
+        AppCommand::Show { source, from_env, ca, framework } => {
             let has_source =
                 source.deployment()?.is_some() || globals.cluster_secret_file.is_some();
             let app = if has_source && !from_env {
@@ -94,7 +99,11 @@ pub(super) fn run(args: &AppArgs, globals: &Globals) -> anyhow::Result<()> {
                 }
                 app
             };
-            if *ca { print_authorities(&app) } else { show(&app, globals) }
+            match framework {
+                Some(framework) => frameworks::show(&app, *framework, globals),
+                None if *ca => print_authorities(&app),
+                None => show(&app, globals),
+            }
         }
     }
 }
@@ -230,6 +239,7 @@ fn show(app: &AppVariable, globals: &Globals) -> anyhow::Result<()> {
         let ca = if app.is_public() { Some("public".to_owned()) } else { pem };
         return json(&object.with("ca", &ca));
     }
+    print_notice(globals, "for the lines of a .env, add --for laravel or --for rails");
     // A table would break long values at the edge of the terminal.
     let row = |name: &str, value: &str| line(&format!("{name:<16}{value}"));
     row("app", &app.name)?;

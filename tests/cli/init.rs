@@ -232,6 +232,35 @@ fn variables_of_production_are_required_and_plain() {
 }
 
 #[test]
+fn existing_secret_stays_out_of_committed_files() {
+    let (folder, line) = (Folder::named("shop"), "OLD=a-secret-of-twenty-two");
+    folder.write("waxwing.app.toml", "[[app]]\nname = 'shop'\npusher = { secret = '${OLD}' }\n");
+    folder.run(COMPOSE).expect_error(0, "Set OLD in waxwing-deploy/secrets.env");
+    folder.ok(&format!("{COMPOSE} --set {line}"));
+    folder.ok("app prepare");
+    for name in ["waxwing-deploy/secrets.env", "waxwing-deploy/applied/variables.env"] {
+        assert!(folder.read(name).contains(line) && folder.mode(name) == 0o600, "{name}");
+    }
+    assert!(folder.read("waxwing-deploy/.gitignore").contains("secrets.env"));
+    folder.write(VARIABLES, line);
+    folder.run("app prepare").expect_error(1, "variables.env has the secret OLD");
+}
+
+#[test]
+fn frameworks_receive_the_public_address() {
+    let folder = Folder::named("shop");
+    folder.ok("init --for platform --domain a.example --set APP_URL=https://example.com");
+    for (flags, expected) in [
+        ("laravel", "\nPUSHER_HOST=a.example\nPUSHER_PORT=443\nPUSHER_SCHEME=https\n"),
+        ("laravel -n tenant-7", "\nPUSHER_APP_KEY=shop.tenant-7\n"),
+        ("rails", "\nWAXWING_CABLE_URL=wss://a.example/cable/shop\n"),
+    ] {
+        let lines = folder.ok(&format!("app show --for {flags}")).stdout;
+        assert!(lines.contains(expected), "{lines}");
+    }
+}
+
+#[test]
 fn unused_variable_is_named_without_its_value() {
     let folder = Folder::deployed();
     assert_eq!(folder.ok("app prepare").stderr, "");

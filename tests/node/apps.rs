@@ -1,7 +1,10 @@
 //! Tests of a node with an application's file: tenants, the keys of apps, and saved changes.
 
 mod namespaces;
+mod occupancy;
 mod origins;
+mod pusher;
+mod turbo;
 
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
@@ -35,9 +38,10 @@ namespaces = [\"blog\"]
 ";
 
 struct AppNode {
-    _process: Process,
+    process: Process,
     dir: TempDir,
     grpc: SocketAddr,
+    peer: SocketAddr,
     http: SocketAddr,
     web: SocketAddr,
     redis: SocketAddr,
@@ -53,21 +57,25 @@ fn key(app: &str, number: u64) -> String {
 
 impl AppNode {
     async fn start(file: &[u8]) -> Self {
+        Self::start_with(file, &["--name=a"]).await
+    }
+
+    async fn start_with(file: &[u8], flags: &[&str]) -> Self {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("waxwing.app.toml"), file).unwrap();
         let [grpc, peer, http, web, redis] = [(); 5].map(|()| reserve_tcp());
-        let mut command = cli::waxwing(&["start", "--name", "a", "--app-file", "waxwing.app.toml"]);
+        let mut command = cli::waxwing(&["start", "--app-file", "waxwing.app.toml"]);
         for (port, address) in
             [("grpc", grpc), ("peer", peer), ("http", http), ("web", web), ("redis", redis)]
         {
             command.arg(format!("--listen-{port}={address}"));
         }
-        command.current_dir(&dir).env("WAXWING_CLUSTER_SECRET", SECRET);
+        command.args(flags).current_dir(&dir).env("WAXWING_CLUSTER_SECRET", SECRET);
         command.env("SHOP_URL", "https://shop.example.com");
-        let _process = Process::run(command, &dir.path().join("node.log")).unwrap();
+        let process = Process::run(command, &dir.path().join("node.log")).unwrap();
         let is_ready = async || get(http, "/readyz").await.is_ok_and(|it| it.status == 200);
         until("the node is ready", is_ready).await;
-        Self { _process, dir, grpc, http, web, redis }
+        Self { process, dir, grpc, peer, http, web, redis }
     }
 
     fn file(&self) -> PathBuf {

@@ -80,7 +80,8 @@ impl AppSecret {
         format!("whsec_{}", STANDARD.encode(self.handler_key()))
     }
 
-    fn derive(&self, label: &str) -> [u8; 32] {
+    /// The value for one use. A label never changes, because backends store the result.
+    pub fn derive(&self, label: &str) -> [u8; 32] {
         expand(&hkdf::Prk::new_less_safe(hkdf::HKDF_SHA256, &self.0), label)
     }
 }

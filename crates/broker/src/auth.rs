@@ -13,6 +13,7 @@ pub(crate) mod http_writers;
 pub(crate) mod removed;
 pub(crate) mod renewal;
 pub(crate) mod revocation;
+mod signed;
 pub(crate) mod topic_rules;
 
 use std::fmt;

@@ -46,7 +46,7 @@ pub use lease_sessions::LeaseSessionGuard;
 pub use lease_sessions::reports::report;
 pub use removal::{RemoveError, RemoveFailure, RemoveRequest};
 pub use requests::changes::TopicChanges;
-pub use requests::client_events::ClientEvent;
+pub use requests::client_events::{ClientEvent, EventOptions};
 pub use requests::history::HistoryDeletion;
 pub use requests::internal::InternalSubscription;
 pub use requests::name_steps::NameSteps;
@@ -70,7 +70,7 @@ use waxwing_config::limits::LimitsHandle;
 use waxwing_membership::MembershipHandle;
 use waxwing_pubsub::Messages;
 use waxwing_replicator::ReplicatorHandle;
-use waxwing_router::{Confirm, DeliveryScope, Publish, Published, RouterHandle};
+use waxwing_router::{Confirm, DeliveryScope, EnqueuedPublish, Publish, Published, RouterHandle};
 use waxwing_runtime::supervise::{Clock, Supervisor, Task};
 
 /// The node's sessions and its authenticator. Cheap to clone.
@@ -210,6 +210,23 @@ impl Broker {
         // A node that starts receives the topic rules while this waits.
         publish.history = router.kept_messages(&publish.topic, &publish.messages, auth.subject());
         Ok(router.publish(publish, self.shared.clock.now()).await?)
+    }
+
+    /// Publishes for a backend to all subscribers but one session. The cluster confirms the result.
+    pub async fn publish_except(
+        &self,
+        auth: &AuthContext,
+        topic: &str,
+        messages: Messages,
+        exclude: Option<SessionId>,
+    ) -> Result<EnqueuedPublish, BrokerError> {
+        let checked = self.checked(auth, topic, messages, DeliveryScope::Cluster, Confirm::Cluster);
+        let publish = checked
+            .inspect_err(|error| self.shared.refuse(auth, RequestKind::Publish, topic, error))?;
+        self.until_ready().await;
+        let router = &self.shared.router;
+        let history = router.kept_messages(&publish.topic, &publish.messages, None);
+        Ok(router.enqueue(Publish { exclude, history, ..publish }, self.shared.clock.now()).await?)
     }
 
     fn checked(

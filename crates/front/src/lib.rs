@@ -6,3 +6,4 @@ pub mod headers;
 pub mod history;
 pub mod json;
 pub mod request;
+pub mod signed;

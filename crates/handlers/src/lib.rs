@@ -92,6 +92,15 @@ pub struct HandlersReport {
     pub leaves_waiting: u64,
 }
 
+impl HandlersReport {
+    /// Adds the handlers that another feature has called.
+    #[must_use]
+    pub fn with(mut self, others: impl Iterator<Item = HandlerReport>) -> Self {
+        self.handlers.extend(others);
+        self
+    }
+}
+
 /// The answer to a join that the handler has accepted.
 #[derive(Debug)]
 pub struct Accepted {

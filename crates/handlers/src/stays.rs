@@ -44,7 +44,7 @@ use waxwing_broker::{Authenticator, Broker};
 use waxwing_config::limits::LimitsHandle;
 use waxwing_membership::MembershipHandle;
 use waxwing_presence::{Owner, Track, shard_of};
-use waxwing_replicator::{Query, Records, ReplicatorHandle};
+use waxwing_replicator::{Query, RECORDS, Records, ReplicatorHandle};
 use waxwing_router::RouterHandle;
 use waxwing_runtime::supervise::Clock;
 use waxwing_webhook::Backends;
@@ -55,9 +55,6 @@ use super::{Handlers, StateStore};
 use record::{Location, Record};
 pub use stop::LastLeaves;
 use table::{Knowledge, Table};
-
-/// The namespace of the records. No key and no token can use it.
-pub(super) const RECORDS: &str = "_handlers";
 
 /// After the linger, a client has this time to join its topics again.
 const JOIN_TIME: Duration = Duration::from_secs(1);

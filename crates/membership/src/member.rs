@@ -117,6 +117,13 @@ pub struct Members {
 }
 
 impl Members {
+    /// Whether this node has lost most of the others.
+    pub fn is_cut_off(&self) -> bool {
+        let live = self.iter().filter(|member| member.state.is_live()).count();
+        let lost = self.iter().filter(|member| member.state == MemberState::Down).count();
+        lost > live
+    }
+
     pub fn get(&self, name: &NodeName) -> Option<&Member> {
         self.by_name.get(name)
     }

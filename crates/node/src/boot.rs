@@ -22,6 +22,7 @@ use waxwing_http::{HttpDeps, HttpFront, PublicRoutes, TopicRoutes};
 use waxwing_link::{LinkConfig, LinkLimits, Links};
 use waxwing_live::{LiveDeps, LivePages};
 use waxwing_membership::{Addresses, IncarnationStore, Membership, MembershipConfig};
+use waxwing_occupancy::{Occupancy, OccupancyDeps};
 use waxwing_replicator::{Replicator, ReplicatorConfig, SHARDS_SETTING};
 use waxwing_resp::{RespDeps, RespFront};
 use waxwing_router::{Router, RouterConfig};
@@ -30,7 +31,7 @@ use waxwing_runtime::supervise::{SharedCommands, Shutdown, Supervisor, Task};
 use waxwing_runtime::tls::{Tls, WebTls};
 use waxwing_status::{NodeInputs, Probe, ProbeDeps, StatusDeps, StatusHandle};
 use waxwing_web::{BackendApi, WebDeps, WebFront};
-use waxwing_webhook::HttpTransport;
+use waxwing_webhook::{BackendDeps, HttpTransport};
 
 use super::access::{self, AccessUpdater};
 use super::commands::Commands;
@@ -176,6 +177,18 @@ pub(super) async fn start(
         supervisor: supervisor.clone(),
         clock,
     });
+    let occupancy = Occupancy::start(OccupancyDeps {
+        authenticator: web_authenticator.clone(),
+        router: router.clone(),
+        replicator: replicator.clone(),
+        membership: membership.clone(),
+        backend: BackendDeps {
+            transport: transport(),
+            limits: limits.clone(),
+            supervisor: supervisor.clone(),
+            clock,
+        },
+    });
     let status = StatusHandle::new(StatusDeps {
         node: NodeInputs::of(&config),
         membership: membership.clone(),
@@ -185,6 +198,7 @@ pub(super) async fn start(
         broker: broker.clone(),
         handlers: handlers.clone(),
         live: live.clone(),
+        occupancy: occupancy.clone(),
         dispatcher: dispatcher.clone(),
         limits: limits.clone(),
         supervisor: supervisor.clone(),
@@ -210,6 +224,7 @@ pub(super) async fn start(
         broker: broker.clone(),
         handlers,
         live,
+        occupancy,
         dispatcher,
         control: control.handle(),
         access: Arc::new(access),

@@ -38,6 +38,7 @@ use waxwing_handlers::Handlers;
 use waxwing_link::LinksHandle;
 use waxwing_live::LivePages;
 use waxwing_membership::{Addresses, MembershipHandle};
+use waxwing_occupancy::Occupancy;
 use waxwing_replicator::ReplicatorHandle;
 use waxwing_router::RouterHandle;
 use waxwing_runtime::log;
@@ -109,6 +110,7 @@ struct Parts {
     broker: Broker,
     handlers: Handlers,
     live: LivePages,
+    occupancy: Option<Occupancy>,
     /// `None` without a database.
     dispatcher: Option<waxwing_database::Dispatcher>,
     control: ControlHandle,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waxwing_membership::Load;
+use waxwing_occupancy::Occupancy;
 
 use super::Parts;
 
@@ -15,7 +16,8 @@ pub(super) async fn report(parts: Arc<Parts>) {
     loop {
         let sessions = parts.broker.session_counts().attached;
         let all = parts.replicator.own_presences();
-        let presences = all.saturating_sub(parts.handlers.records());
+        let of_occupancy = parts.occupancy.as_ref().map_or(0, Occupancy::records);
+        let presences = all.saturating_sub(parts.handlers.records() + of_occupancy);
         parts.membership.set_load(Load { sessions, presences });
         tokio::select! {
             () = tokio::time::sleep(INTERVAL) => {}

@@ -273,7 +273,7 @@ impl Batch {
 
     /// The position of a subscriber after each of the messages. A client that loses its connection
     /// within the batch then gets the others, and no message twice. Empty without history.
-    pub(super) fn positions(&self) -> impl Iterator<Item = Position> {
+    pub fn positions(&self) -> impl Iterator<Item = Position> {
         let kept = self.start().zip(self.position());
         (self.head.first..).map_while(move |number| {
             let (start, position) = kept?;
@@ -411,8 +411,13 @@ impl Batch {
         self.web.get_or_init(Box::default).with_details(form, self)
     }
 
+    /// A form that the caller encodes, once for all clients that use it.
+    pub fn custom_form(&self, id: web::FormId, encode: impl Fn() -> Bytes) -> Cow<'_, Bytes> {
+        self.web.get_or_init(Box::default).custom.get(id, encode)
+    }
+
     /// Calls `visit` for each message. The event is empty if the message has none.
-    pub(super) fn visit_messages(&self, visit: web::Visit<'_>) {
+    pub fn visit_messages(&self, visit: web::Visit<'_>) {
         match &self.source {
             Source::Local(messages, _) | Source::Payloads(messages) => {
                 for (payload, fields) in messages.iter() {

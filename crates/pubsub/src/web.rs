@@ -4,11 +4,12 @@
 //! A connection uses one form from its first join on. `Batch::web` encodes each form once for all
 //! connections, with the head of the WebSocket frame. So a writer copies and encodes nothing.
 //! `forms` has the forms of batches, `details` those with ids and senders, and `payload` tells JSON
-//! from bytes.
+//! from bytes. `custom` keeps the forms of other protocols.
 //!
 //! Invariant: the bytes of a form don't depend on the client. Whatever differs between clients,
 //! such as a `join_ref`, is null in a batch, and set only in a `WebMessage` for one client.
 
+mod custom;
 mod details;
 mod forms;
 mod payload;
@@ -16,7 +17,9 @@ mod payload;
 use bytes::Bytes;
 use smallvec::{SmallVec, smallvec};
 
-pub(super) use forms::{Visit, WebForms, event_of, sender_of_grpc, visit_grpc};
+pub use custom::FormId;
+pub use forms::{Visit, payload_text, put_event};
+pub(super) use forms::{WebForms, event_of, sender_of_grpc, visit_grpc};
 pub use payload::{AS_BYTES, AS_MEMBERS, DATABASE_MEMBER, PAYLOAD_HEADER, header_for_bytes};
 
 /// What the topics of Supabase clients begin with.
@@ -103,6 +106,13 @@ pub enum WebFrame {
 pub fn put_frame(out: &mut Vec<u8>, frame: WebFrame, payload: &[u8]) {
     out.extend_from_slice(&frame_head(frame, payload.len()));
     out.extend_from_slice(payload);
+}
+
+/// A complete close frame. `reason` has 123 bytes at most.
+pub fn close_frame(code: u16, reason: &str) -> Bytes {
+    let mut frame = Vec::new();
+    put_frame(&mut frame, WebFrame::Close, &[&code.to_be_bytes()[..], reason.as_bytes()].concat());
+    frame.into()
 }
 
 fn frame_head(frame: WebFrame, len: usize) -> SmallVec<[u8; 10]> {

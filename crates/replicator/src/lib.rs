@@ -63,7 +63,8 @@ pub use waxwing_link::AnnouncedWatch;
 
 pub use self::hand_over::HandoverResult;
 pub use self::joining::MissingState;
-pub use self::records::{RecordChange, Records};
+pub use self::records::{RECORDS, RecordChange, Records};
+pub use self::shard::PresenceObserver;
 pub use self::update::{
     ENTRIES_MAX, Listed, Orphans, Page, PageToken, PresenceReport, Query, UPDATE_BYTES_MAX, Update,
     UpdateKind, WEB_FORMS, WatchId, Watcher, Watching,
@@ -399,6 +400,11 @@ impl ReplicatorHandle {
         let id = self.0.watches.watch(&self.0.shards, topic, how, watcher);
         self.0.watches.announce(topic, || self.0.watch_interest.announce_watch(topic));
         id
+    }
+
+    /// Passes all later changes to the observer. Only the first call has an effect.
+    pub fn observe(&self, observer: Arc<dyn PresenceObserver>) {
+        let _ = self.0.shards.observer.set(observer);
     }
 
     /// Ends a watch. Nothing is pushed after this returns.

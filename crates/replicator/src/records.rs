@@ -16,6 +16,9 @@ use waxwing_presence::{Change, Diff, SHARDS, VisiblePresence};
 
 use super::ReplicatorHandle;
 
+/// The namespace of the records. No key and no token can use it.
+pub const RECORDS: &str = "_handlers";
+
 /// The last change of one record. `before` is the state that `after` has replaced.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordChange {

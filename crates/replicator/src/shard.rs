@@ -24,6 +24,12 @@ use super::watch::scan::{SnapshotChunk, SnapshotScan};
 /// waited that a link sends.
 const MARKS_MAX: usize = 256;
 
+/// Receives the visible changes of all topics. The replicator calls it with the lock of a shard
+/// held, so it must not block and must not call the replicator.
+pub trait PresenceObserver: std::fmt::Debug + Send + Sync {
+    fn changed(&self, changes: &[Change]);
+}
+
 #[derive(Debug)]
 pub(super) struct Shards {
     shards: [Mutex<Shard>; SHARDS],
@@ -39,6 +45,7 @@ pub(super) struct Shards {
     pub(super) new_deadline: tokio::sync::Notify,
     /// Empty until `ReplicatorHandle::records` is called.
     pub(super) records: OnceLock<Arc<RecordChanges>>,
+    pub(super) observer: OnceLock<Arc<dyn PresenceObserver>>,
 }
 
 #[derive(Debug)]
@@ -119,6 +126,7 @@ impl Shards {
             changed: tokio::sync::Notify::new(),
             new_deadline: tokio::sync::Notify::new(),
             records: OnceLock::new(),
+            observer: OnceLock::new(),
         }
     }
 
@@ -157,6 +165,9 @@ impl Shards {
         }
         let mut urgency = guard.tracker.take_urgency();
         let has_news = guard.note(&diff);
+        if let Some(observer) = self.observer.get() {
+            observer.changed(&diff.0);
+        }
         let has_records = self.records.get().is_some_and(|records| records.note(&diff));
         // Without a change here, the topic is unknown. Other nodes may still see a change.
         if has_records || diff.is_empty() {

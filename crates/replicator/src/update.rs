@@ -32,6 +32,7 @@ pub struct Update {
     event: OnceLock<Bytes>,
     text: OnceLock<Bytes>,
     web: [OnceLock<Bytes>; WEB_FORMS],
+    pusher: OnceLock<Bytes>,
 }
 
 #[derive(Debug)]
@@ -59,8 +60,8 @@ pub struct Listed {
 
 impl Update {
     pub fn new(topic: Topic, kind: UpdateKind, version: Arc<str>, count: Count) -> Self {
-        let (frame, event, text, web) = Default::default();
-        Self { topic, kind, version, count, frame, event, text, web }
+        let (frame, event, text, web, pusher) = Default::default();
+        Self { topic, kind, version, count, frame, event, text, web, pusher }
     }
 
     /// The frame for a session. The first call encodes it.
@@ -81,6 +82,11 @@ impl Update {
     /// The messages for web clients that use this form. The first call encodes them.
     pub fn web(&self, form: usize, encode: impl FnOnce(&Self) -> Bytes) -> &Bytes {
         self.web[form].get_or_init(|| encode(self))
+    }
+
+    /// The frames for Pusher's clients. The first call encodes them.
+    pub fn pusher(&self, encode: impl FnOnce(&Self) -> Bytes) -> &Bytes {
+        self.pusher.get_or_init(|| encode(self))
     }
 
     /// Number of entries in the update.

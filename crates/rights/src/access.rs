@@ -18,6 +18,7 @@ use super::jwks::PublishedKeys;
 use super::key::{self, KeyHash};
 use super::quota::{Quota, Quotas};
 use super::rules::Rules;
+use super::signatures::SigningApp;
 use super::token::{ReadFile, TOKEN_LEN_MAX};
 pub use claimed::Claimed;
 use derived::DerivedKey;
@@ -45,6 +46,7 @@ struct FilePolicy {
     origins: Vec<AllowedOrigin>,
     own_origins: Vec<AllowedOrigin>,
     apps_digest: Option<u64>,
+    signing_apps: Vec<Arc<SigningApp>>,
     quotas: Quotas,
     issuers: Issuers,
     typos: Vec<String>,
@@ -113,7 +115,7 @@ impl Grant {
     }
 
     /// What a key grants. `by` is the digest of its entry.
-    fn of_key(
+    pub(crate) fn of_key(
         id: &str,
         namespace: Namespace,
         rules: Rules,
@@ -367,6 +369,9 @@ impl AccessPolicy {
 
     /// Whether the entry that gave this grant still exists unchanged.
     pub fn still_grants(&self, grant: &Grant) -> bool {
+        if self.file.signing_apps.iter().any(|app| app.still_grants(grant)) {
+            return true;
+        }
         match &grant.principal {
             Principal::Key(id) => match (self.file.keys.get(id), self.file.derived.get(id)) {
                 (Some(entry), _) => *entry.grant == *grant,

@@ -4,6 +4,7 @@
 //! Invariant: a namespace belongs to one app at most.
 
 mod jobs;
+mod protocols;
 mod variables;
 
 use std::collections::BTreeSet;
@@ -29,6 +30,9 @@ use super::topic_rules::{JoinRule, RawTopicRule, TopicRules};
 use super::typos::{self, Typo};
 pub use jobs::{CronEntry, Queue, parse_job_rate};
 use jobs::{RawCron, RawQueue};
+pub use protocols::CACHE_PREFIXES;
+pub(crate) use protocols::ProtocolSettings;
+use protocols::{RawPusher, RawTurbo, cache_rules};
 pub use variables::Variables;
 
 /// The usual name of the file.
@@ -71,6 +75,10 @@ pub struct App {
     pub token_lifetime: Duration,
     pub queues: Vec<Queue>,
     pub crons: Vec<CronEntry>,
+    /// Patterns of the topics whose occupancy and members the handler receives.
+    pub occupancy: Vec<String>,
+    pub(crate) pusher: Option<ProtocolSettings>,
+    pub(crate) turbo: Option<ProtocolSettings>,
     /// The quota of each namespace. `with_apps` adds the secrets of its handlers.
     pub(super) quota: Quota,
 }
@@ -110,6 +118,10 @@ struct RawApp {
     queue: Vec<RawQueue>,
     #[serde(default)]
     cron: Vec<RawCron>,
+    #[serde(default)]
+    occupancy: Vec<Spanned<String>>,
+    pusher: Option<RawPusher>,
+    turbo: Option<RawTurbo>,
 }
 
 impl App {
@@ -131,7 +143,8 @@ impl App {
 
     /// Number of its rules.
     pub fn rules(&self) -> usize {
-        self.quota.rules.as_ref().map_or(0, |rules| rules.raw().len())
+        let of_caches = self.pusher.as_ref().map_or(0, |_| CACHE_PREFIXES.len());
+        self.quota.rules.as_ref().map_or(0, |rules| rules.raw().len() - of_caches)
     }
 }
 
@@ -197,7 +210,10 @@ impl Reader<'_> {
         let pushed_jobs = (raw.pushed_jobs.as_ref())
             .and_then(|it| self.check(it, pushed_jobs(*it.get_ref(), url.is_some())));
         let mut app = App {
-            name: raw.name.into_inner(),
+            name: raw.name.get_ref().clone(),
+            occupancy: self.occupancy(&raw.occupancy, url.is_some()),
+            pusher: raw.pusher.map(|it| self.pusher(&it)),
+            turbo: raw.turbo.map(|it| self.turbo(&it)),
             namespaces: namespaces.into_inner(),
             default_namespace: None,
             handler,
@@ -210,6 +226,7 @@ impl Reader<'_> {
             crons: Vec::new(),
             quota,
         };
+        self.check(&raw.name, self.check_pusher_keys(&app));
         let named = app.namespaces.iter().find_map(|name| Namespace::parse(name).ok());
         app.default_namespace =
             Some(named.unwrap_or_default()).filter(|namespace| app.has(namespace.as_str()));
@@ -287,9 +304,11 @@ impl Reader<'_> {
         let variables = self.variables;
         let each = (raw.rule.iter())
             .filter_map(|it| self.check(it, rule(it.get_ref().clone(), url, variables)));
-        let rules: Vec<_> = each.collect();
+        let rules: Vec<_> = each.chain(raw.pusher.iter().flat_map(|_| cache_rules())).collect();
         let all = TopicRules::new(rules).map_err(|what| format!("the app {what}"));
-        self.check(raw.rule.last()?, all).map(Arc::new)
+        let at =
+            raw.rule.last().map(Spanned::span).or(raw.pusher.as_ref().map(|_| raw.name.span()));
+        self.check(&Spanned::new(at?, ()), all).map(Arc::new)
     }
 }
 

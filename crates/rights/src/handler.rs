@@ -15,6 +15,7 @@ use base64::engine::general_purpose::STANDARD;
 use ring::hmac;
 use serde::{Deserialize, Serialize};
 
+use super::signatures;
 use super::topic_rules::check_events;
 
 /// The settings in the access file, on the command line and in the cluster, before validation. A
@@ -53,6 +54,8 @@ pub struct Handler {
     events: Option<Vec<String>>,
     calls: usize,
     timeout: Duration,
+    /// The key and the secret, if the address receives Pusher's webhooks.
+    pusher: Option<(String, String)>,
 }
 
 const URL_LEN_MAX: usize = 2_048;
@@ -107,14 +110,40 @@ impl Handler {
             keys,
             events: raw.events.clone(),
             calls: calls as usize,
+            pusher: None,
             timeout: timeout.ok_or("timeout must be 1s to 8s, because browsers wait 10 s")?,
         })
     }
 
     /// The handler at an app's valid address, with the default settings.
     pub(super) fn of_app(url: &str, keys: &[[u8; 32]]) -> Self {
-        Self { url: url.into(), keys: Vec::new(), events: None, calls: 1, timeout: TIMEOUT }
-            .signed_with(keys)
+        Self {
+            url: url.into(),
+            keys: Vec::new(),
+            events: None,
+            calls: 1,
+            timeout: TIMEOUT,
+            pusher: None,
+        }
+        .signed_with(keys)
+    }
+
+    pub(super) fn of_pusher(url: &str, key: String, secret: String) -> Self {
+        Self { pusher: Some((key, secret)), ..Self::of_app(url, &[]) }
+    }
+
+    /// The headers by which the application checks a request.
+    pub fn signature_headers(&self, id: &str, at_s: u64, body: &[u8]) -> [(&str, String); 2] {
+        match &self.pusher {
+            None => [
+                ("webhook-timestamp", at_s.to_string()),
+                ("webhook-signature", self.sign(id, at_s, body)),
+            ],
+            Some((key, secret)) => [
+                ("x-pusher-key", key.clone()),
+                ("x-pusher-signature", signatures::sign(secret, body)),
+            ],
+        }
     }
 
     /// The same handler, whose calls these keys sign.

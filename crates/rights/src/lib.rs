@@ -21,6 +21,7 @@ pub mod rates;
 pub mod raw;
 pub mod refused;
 pub mod rules;
+pub mod signatures;
 mod signing;
 mod template;
 pub mod token;

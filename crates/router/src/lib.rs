@@ -49,12 +49,13 @@ use self::pending_requests::PendingRequests;
 
 pub use self::busy_topics::BusyTopic;
 pub use self::history::{DeletionResult, HistoryPage, HistoryReport, Join, TopicStart};
+pub use self::names::NAMES_BYTES_MAX;
 pub use self::publish::{
     Confirm, DeliveryScope, EnqueuedPublish, MemberTrace, Publish, PublishError, Published,
 };
 pub use self::reports::{RouterReport, SlowMailbox, TopicReport};
 pub use self::sessions::{PageProbe, PageState};
-pub use self::subscribe::{Confirmed, InactiveSubscriptions};
+pub use self::subscribe::{Confirmed, InactiveSubscriptions, SubscriptionObserver};
 
 /// Longest time that a publisher waits for receivers that are over half full and still drain.
 pub const PACE_MAX: Duration = Duration::from_millis(5);
@@ -136,6 +137,7 @@ pub struct Router {
     name_queries: names::NameQueries,
     supervisor: Supervisor,
     directory: OnceLock<Arc<dyn SessionDirectory>>,
+    observer: OnceLock<Arc<dyn SubscriptionObserver>>,
     has_published: AtomicBool,
     published: AtomicU64,
     forwarded: Arc<AtomicU64>,
@@ -193,6 +195,7 @@ impl Router {
             name_queries: names::NameQueries::default(),
             supervisor: supervisor.clone(),
             directory: OnceLock::new(),
+            observer: OnceLock::new(),
             has_published: AtomicBool::new(false),
             published: AtomicU64::new(0),
             forwarded: Arc::default(),

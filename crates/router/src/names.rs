@@ -25,7 +25,7 @@ const NAMES_WAIT: Duration = Duration::from_millis(500);
 /// Time limit for the local search. A member sends the names that it has found by then.
 const LOOK_WAIT: Duration = Duration::from_millis(300);
 /// Approximate limit for the names that one member sends, in bytes.
-const NAMES_BYTES_MAX: usize = 256 << 10;
+pub const NAMES_BYTES_MAX: usize = 256 << 10;
 /// Limit for concurrent requests of one peer. Further requests get no answer, so they take as long
 /// as those to a slow member.
 const NAME_QUERIES_MAX: usize = 32;

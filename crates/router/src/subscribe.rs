@@ -42,6 +42,12 @@ impl InactiveSubscriptions {
     }
 }
 
+/// Receives the topics whose subscriptions on this node have begun or ended. The caller may hold
+/// locks, so the observer must not block and must not call the router.
+pub trait SubscriptionObserver: Send + Sync {
+    fn changed(&self, topics: &[Topic], have_begun: bool);
+}
+
 /// When peers learn that a topic has fewer subscriptions, but still some.
 #[derive(Debug, Clone, Copy)]
 enum CountUpdate {
@@ -148,6 +154,12 @@ impl Router {
         }
     }
 
+    fn note_change(&self, topics: &[Topic], have_begun: bool) {
+        if let Some(observer) = self.observer.get() {
+            observer.changed(topics, have_begun);
+        }
+    }
+
     /// Ends the subscriptions. Returns the version of this node's interest without them.
     fn end_subscriptions(
         &self,
@@ -162,6 +174,7 @@ impl Router {
         for pattern in patterns {
             self.registry.unsubscribe_pattern(mailbox, pattern);
         }
+        self.note_change(topics, false);
         let topics = topics.iter().map(|topic| Subject::Topic(topic.interest_hash()));
         let patterns = patterns.iter().map(|pattern| Subject::Pattern(pattern.clone()));
         let mut interest = self.interest.lock();
@@ -199,6 +212,26 @@ impl Router {
 }
 
 impl RouterHandle {
+    /// Passes all later changes to the observer. Only the first call has an effect.
+    pub fn observe(&self, observer: Arc<dyn SubscriptionObserver>) {
+        let _ = self.0.observer.set(observer);
+    }
+
+    /// Number of subscriptions to the topic itself on this node.
+    pub fn local_subscriptions(&self, topic: &Topic) -> u64 {
+        self.0.registry.subscribers(topic)
+    }
+
+    /// The topic of each subscription on this node. Visits all of them.
+    pub fn subscribed_topics(&self) -> Vec<Topic> {
+        let mailboxes: Vec<_> = self.0.mailboxes.read().iter().cloned().collect();
+        let mut topics = Vec::new();
+        for mailbox in mailboxes {
+            topics.extend(mailbox.subscriptions.lock().topics.iter().cloned());
+        }
+        topics
+    }
+
     pub fn open_mailbox(&self, session: SessionId, copies: Copies) -> Arc<Mailbox> {
         let (id, limit) = (self.0.next_mailbox(), self.0.limits.get().mailbox);
         let mailbox = Arc::new(Mailbox::with_copies(id, session, limit, copies));
@@ -301,6 +334,7 @@ impl RouterHandle {
         answer: Bytes,
     ) {
         let unanswered = self.remember_missing(mailbox, inactive, confirmed);
+        self.0.note_change(unanswered.topics(), true);
         mailbox.answer(answer, &unanswered);
     }
 
@@ -314,6 +348,8 @@ impl RouterHandle {
         answer: Bytes,
     ) -> Unanswered {
         let unanswered = self.remember_missing(mailbox, inactive, confirmed);
+        // Without an answer, the caller ends the subscriptions.
+        self.0.note_change(unanswered.topics(), !answer.is_empty());
         mailbox.push_event(answer);
         unanswered
     }

@@ -64,6 +64,7 @@ use waxwing_handlers::Handlers;
 use waxwing_link::LinksHandle;
 use waxwing_live::LivePages;
 use waxwing_membership::MembershipHandle;
+use waxwing_occupancy::Occupancy;
 use waxwing_replicator::ReplicatorHandle;
 use waxwing_router::RouterHandle;
 use waxwing_runtime::supervise::descriptors::Descriptors;
@@ -84,6 +85,8 @@ pub struct StatusDeps {
     pub broker: Broker,
     pub handlers: Handlers,
     pub live: LivePages,
+    /// `None` without an application's file.
+    pub occupancy: Option<Occupancy>,
     /// `None` without a database.
     pub dispatcher: Option<waxwing_database::Dispatcher>,
     pub limits: LimitsHandle,
@@ -278,7 +281,10 @@ impl StatusHandle {
             auth: deps.broker.authenticator().report(),
             reload_faults: self.shared.reload_faults.lock().clone(),
             sessions: deps.broker.session_counts(),
-            handlers: deps.handlers.report(),
+            handlers: deps
+                .handlers
+                .report()
+                .with(deps.occupancy.iter().flat_map(Occupancy::report)),
             live: deps.live.report(),
             database: deps.dispatcher.as_ref().map(DatabaseInputs::of),
             limits: deps.limits.get(),

@@ -72,8 +72,11 @@ pub(super) fn api_for<'a>(
         Some(Route::Topics(rest)) => {
             rest == path && matches!(caller(), Caller::Backend | Caller::InvalidKey)
         }
+        // A queue or a topic of a backend can have the name `app` or `cable`.
+        None | Some(Route::Pusher(_) | Route::Cable(_)) => {
+            is_backend_path(path) && caller() != Caller::Page
+        }
         Some(_) => false,
-        None => is_backend_path(path) && caller() != Caller::Page,
     })
 }
 

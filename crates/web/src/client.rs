@@ -322,6 +322,10 @@ impl Client {
         has_place && self.output.len() < OUTPUT_MAX
     }
 
+    pub(super) const fn is_known(&self) -> bool {
+        matches!(self.identity, Identity::Known(_))
+    }
+
     /// Whether the client has ever sent an event to a topic.
     pub(super) const fn has_published(&self) -> bool {
         self.has_published

@@ -41,6 +41,7 @@ use super::entry::encode_all;
 use super::limits::AddressPermit;
 use super::listener::Peer;
 use super::refusal::Refusal;
+use super::signed::STREAM_PARAMETER;
 use super::{FRONT, WebInner};
 use positions::Positions;
 pub(super) use reader::Reader;
@@ -66,6 +67,8 @@ const ERROR_BYTES_MAX: usize = 16 << 10;
 struct Subscription {
     receiver: EventReceiver,
     positions: Positions,
+    /// Whether the topics are signed streams of Turbo.
+    is_turbo: bool,
     _attachment: Attachment,
     _permit: AddressPermit,
 }
@@ -138,7 +141,14 @@ async fn open(shared: &WebInner, peer: &Peer, parts: &Parts) -> Result<Subscript
         return Err(Refusal::new(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", message));
     }
     let limits = shared.deps.limits.get();
-    let topics = topics_of(parts.uri.query().unwrap_or_default());
+    let query = parts.uri.query().unwrap_or_default();
+    let (topics, streams) = (values_of(query, "topic"), values_of(query, STREAM_PARAMETER));
+    let is_turbo = !streams.is_empty();
+    if is_turbo && !topics.is_empty() {
+        let message = "a stream has topics or signed stream names; open one stream for each kind";
+        return Err(Refusal::for_good("mixed_topics", message));
+    }
+    let topics = if is_turbo { streams } else { topics };
     if topics.is_empty() {
         let message = "the request names no topic; add ?topic=";
         return Err(Refusal::new(StatusCode::BAD_REQUEST, "no_topic", message));
@@ -148,7 +158,11 @@ async fn open(shared: &WebInner, peer: &Peer, parts: &Parts) -> Result<Subscript
         let refusal = Refusal::limit("web_channels", "too_many_channels", message);
         return Err(Refusal { status: StatusCode::BAD_REQUEST, ..refusal });
     }
-    let auth = shared.authenticate_request(parts)?;
+    let (auth, topics) = if is_turbo {
+        shared.verify_streams(parts, &topics)?
+    } else {
+        (shared.authenticate_request(parts)?, topics)
+    };
     let (address, label) = label_of(shared, peer, &parts.headers);
     let permit = shared.take_connection_of(&auth, address, &label)?;
     let connect_request = ConnectRequest {
@@ -166,7 +180,7 @@ async fn open(shared: &WebInner, peer: &Peer, parts: &Parts) -> Result<Subscript
     let attachment = shared.deps.broker.open_with(connect_request, &StreamEncoder, copies).await?;
     let positions = subscribe(&attachment, topics, parts).await?;
     let receiver = attachment.receiver();
-    Ok(Subscription { receiver, positions, _attachment: attachment, _permit: permit })
+    Ok(Subscription { receiver, positions, is_turbo, _attachment: attachment, _permit: permit })
 }
 
 /// Subscribes to the topics. The missed messages follow the client's positions.
@@ -199,11 +213,11 @@ async fn subscribe(
     Ok(positions)
 }
 
-/// The topics in a query, each once.
-fn topics_of(query: &str) -> Vec<String> {
+/// The values of a parameter, each once.
+fn values_of(query: &str, parameter: &str) -> Vec<String> {
     let mut topics = Vec::new();
     for (name, topic) in form_urlencoded::parse(query.as_bytes()) {
-        if name == "topic" && !topics.iter().any(|known| *known == topic) {
+        if name == parameter && !topics.iter().any(|known| *known == topic) {
             topics.push(topic.into_owned());
         }
     }
@@ -215,14 +229,19 @@ impl Subscription {
     async fn next(&mut self) -> Result<Bytes, DisconnectReason> {
         loop {
             let mut entries = Vec::new();
-            let Self { receiver, positions, .. } = &mut *self;
+            let Self { receiver, positions, is_turbo, .. } = &mut *self;
             poll_fn(|cx| {
                 receiver.poll_entries(cx, WRITE_BYTES_MAX, &mut |entry| entries.push(entry))
             })
             .await?;
             for entry in &mut entries {
                 if let MailboxEntry::Batch(batch) = entry {
-                    *entry = MailboxEntry::event(positions.events(batch));
+                    let events = if *is_turbo {
+                        waxwing_cable::events(batch).into_owned()
+                    } else {
+                        batch.web(WebForm::Events).clone()
+                    };
+                    *entry = MailboxEntry::event(positions.with_all_positions(batch, events));
                 }
             }
             let events = encode_all(entries, WebForm::Events, || positions.topics());
@@ -295,14 +314,15 @@ mod tests {
     use axum::http::StatusCode;
     use waxwing_broker::DisconnectReason;
 
-    use super::{Reader, answer, is_stream, last_event, refusal_of, topics_of};
+    use super::{Reader, answer, is_stream, last_event, refusal_of, values_of};
     use crate::refusal::Refusal;
 
     #[test]
     fn query_names_each_topic_once() {
-        let topics = topics_of("topic=room%3A1&access_token=k&topic=a+b&topic=room:1&topics=c");
+        let topics =
+            values_of("topic=room%3A1&access_token=k&topic=a+b&topic=room:1&topics=c", "topic");
         assert_eq!(topics, ["room:1", "a b"]);
-        assert!(topics_of("").is_empty());
+        assert!(values_of("", "topic").is_empty());
     }
 
     #[test]

@@ -124,7 +124,7 @@ impl WebInner {
     pub(super) fn authenticate_request(&self, parts: &Parts) -> Result<AuthContext, Refusal> {
         let credential = Credential::of_request(&parts.headers, parts.uri.query());
         let auth = self.authenticate(credential.as_ref(), self.named_namespace(parts)?)?;
-        self.check_app_origin(origin_of(&parts.headers), &auth)?;
+        self.check_app_origin(origin_of(&parts.headers), auth.namespace())?;
         Ok(auth)
     }
 
@@ -154,7 +154,9 @@ impl WebInner {
         }
         let credential = credential.map(|credential| &*credential.0);
         match self.deps.authenticator.identify(FRONT, credential, named) {
-            Ok(auth) if self.check_app_origin(origin, &auth).is_err() => Ok(Identity::Unknown),
+            Ok(auth) if self.check_app_origin(origin, auth.namespace()).is_err() => {
+                Ok(Identity::Unknown)
+            }
             Ok(auth) => Ok(Identity::Known(auth)),
             Err(BrokerError::Auth(AuthError::Expired)) => Ok(Identity::Expired),
             Err(BrokerError::Auth(_) | BrokerError::OtherNamespace) => Ok(Identity::Unknown),

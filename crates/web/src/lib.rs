@@ -7,6 +7,7 @@
 //!   connects the channels of a client with the broker.
 //! - `websocket` serves most clients, and `poll` and `events` those without WebSocket. `topics` and
 //!   `broadcast` answer single requests, and `client_file` serves our own client.
+//! - `signed` serves the clients of Pusher and Turbo.
 //! - `pubsub::web` encodes each message once for all clients that use the same form.
 //!
 //! Invariants:
@@ -39,9 +40,11 @@ mod refusal;
 mod respond;
 mod route;
 mod session;
+mod signed;
 mod topics;
 mod websocket;
 
+use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,6 +52,7 @@ use std::time::Duration;
 use axum::extract::Request;
 use axum::response::Response;
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use waxwing_broker::{AuthContext, Authenticator, Broker};
@@ -138,6 +142,8 @@ struct WebInner {
     origin_log: LogLimit,
     limit_log: LogLimit,
     handler_log: LogLimit,
+    /// By the code of the refusal.
+    signed_logs: Mutex<HashMap<&'static str, LogLimit>>,
 }
 
 impl WebFront {
@@ -153,6 +159,7 @@ impl WebFront {
             origin_log: LogLimit::new(LOG_PAUSE),
             limit_log: LogLimit::new(LOG_PAUSE),
             handler_log: LogLimit::new(LOG_PAUSE),
+            signed_logs: Mutex::default(),
             deps,
         };
         Self { shared: Arc::new(shared) }

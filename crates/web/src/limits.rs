@@ -20,6 +20,8 @@ use super::refusal::Refusal;
 
 /// Size limit of a message, or of a request with several, from a client without a valid token.
 pub(super) const UNKNOWN_BYTES_MAX: usize = 64 << 10;
+/// Size limit of the payloads in one batch. A full mailbox drops complete batches.
+pub(super) const BATCH_BYTES_MAX: usize = 16 << 10;
 /// An address may have this many sockets for each lasting connection. So refused clients, and
 /// clients that send single requests, do not block others.
 const SOCKETS_PER_CONNECTION: usize = 2;

@@ -16,7 +16,7 @@ use std::net::IpAddr;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
-use waxwing_broker::AuthContext;
+use waxwing_base::types::Namespace;
 use waxwing_config::web::{AllowedOrigin, host_and_port, is_loopback_host, is_loopback_origin};
 use waxwing_runtime::log;
 
@@ -68,12 +68,11 @@ impl WebInner {
     pub(super) fn check_app_origin(
         &self,
         origin: Option<&str>,
-        auth: &AuthContext,
+        namespace: &Namespace,
     ) -> Result<(), Refusal> {
         let Some(origin) = origin.filter(|_| self.is_protected()) else { return Ok(()) };
         let Some(policy) = self.deps.authenticator.policy() else { return Ok(()) };
         let is_in = |list: &[AllowedOrigin]| list.iter().any(|allowed| allowed.includes(origin));
-        let namespace = auth.namespace();
         let own = policy.app_of(namespace.as_str()).and_then(|app| app.own_origins.as_deref());
         let is_shared = || {
             let shared = self.origins();

@@ -11,7 +11,7 @@ mod reply;
 use bytes::Bytes;
 use waxwing_pubsub::WebForm;
 
-pub(super) use decode::{DecodeError, decode_binary, decode_text};
+pub(super) use decode::{decode_binary, decode_text};
 pub(super) use reply::{ChannelName, Status, close, error, error_with, gap, put_ok, reply};
 
 /// The topic of heartbeats. No channel has this name.

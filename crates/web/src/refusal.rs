@@ -65,6 +65,11 @@ impl Refusal {
         Self::new(StatusCode::TOO_MANY_REQUESTS, code, message)
     }
 
+    pub(super) fn too_many_events() -> Self {
+        let message = "this connection sends too many events; send fewer";
+        Self::limit("web_events", "too_many_events", message)
+    }
+
     /// This refusal as operators see it.
     pub(super) fn of_request<'a>(
         &'a self,

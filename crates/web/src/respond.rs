@@ -15,6 +15,7 @@ use super::events::Reader;
 use super::listener::Peer;
 use super::refusal::Refusal;
 use super::route::Route;
+use super::signed::{self, pusher_api};
 use super::{WebInner, backend, broadcast, demo, events, origin, poll, topics, websocket};
 
 /// Longest path and query of a request.
@@ -38,6 +39,9 @@ pub(super) async fn respond(
                 Err(refusal) => Err(refusal),
             }
             .unwrap_or_else(Refusal::into_response)
+        }
+        _ if pusher_api::is_for(&request, route.is_some()) => {
+            Box::pin(pusher_api::respond(shared, peer, request)).await
         }
         _ => match backend::api_for(shared, route, &request) {
             Some(api) => {
@@ -63,7 +67,7 @@ async fn respond_to_page(shared: &Arc<WebInner>, peer: &Arc<Peer>, request: Requ
     let (uri, headers) = (request.uri().clone(), request.headers());
     let route = Route::of(uri.path());
     let is_app =
-        || route == Some(Route::WebSocket) && origin::is_of_app(headers, peer.is_encrypted);
+        || route.is_some_and(Route::is_websocket) && origin::is_of_app(headers, peer.is_encrypted);
     if shared.check_origin(headers, is_app).is_err() {
         Refusal::delay().await;
         // Browsers and Phoenix expect an empty body.
@@ -134,7 +138,11 @@ async fn serve(
         Route::BroadcastTo { topic, event } => {
             broadcast::respond(shared, request, Target::One { topic, event }).await
         }
-        Route::WebSocket => websocket::upgrade(shared, peer, request).await,
+        Route::WebSocket => Ok(websocket::upgrade_phoenix(shared, peer, request).await),
+        Route::Pusher(key) => {
+            Ok(Box::pin(signed::upgrade_pusher(shared, peer, request, key)).await)
+        }
+        Route::Cable(key) => Ok(Box::pin(signed::upgrade_cable(shared, peer, request, key)).await),
         Route::Demo(file) => demo::respond(shared, file, request.headers(), uri.query()),
     }
 }

@@ -11,6 +11,10 @@ use super::client_file::ClientFile;
 pub(super) enum Route<'a> {
     /// Phoenix and Supabase clients over WebSocket.
     WebSocket,
+    /// The WebSocket of Pusher's clients, with the app's key.
+    Pusher(&'a str),
+    /// The WebSocket of Action Cable's clients, with the app's name.
+    Cable(&'a str),
     /// Phoenix clients without WebSocket.
     LongPoll,
     /// Server-Sent Events for the topics in the query.
@@ -77,11 +81,20 @@ impl<'a> Route<'a> {
         if let Some(file) = path.strip_prefix("/demo/") {
             return Some(Self::Demo(file));
         }
-        match path.rsplit('/').next() {
-            Some("websocket") => Some(Self::WebSocket),
-            Some("longpoll") => Some(Self::LongPoll),
+        let mut segments = path.rsplit('/');
+        match (segments.next()?, segments.next()) {
+            ("websocket", _) => Some(Self::WebSocket),
+            ("longpoll", _) => Some(Self::LongPoll),
+            (key, Some("app")) => Some(Self::Pusher(key)),
+            (key, Some("cable")) => Some(Self::Cable(key)),
+            // The refusal explains that the app's name is missing.
+            ("cable", _) => Some(Self::Cable("")),
             _ => None,
         }
+    }
+
+    pub(super) const fn is_websocket(self) -> bool {
+        matches!(self, Self::WebSocket | Self::Pusher(_) | Self::Cable(_))
     }
 }
 
@@ -111,6 +124,9 @@ mod tests {
             ("/live/v1/waxwing.js", Some(Route::ClientFile(ClientFile::Client))),
             ("/app/v1/live.js", Some(Route::ClientFile(ClientFile::Live))),
             ("/app/v1/renew.js", Some(Route::ClientFile(ClientFile::Renew))),
+            ("/live/app/shop", Some(Route::Pusher("shop"))),
+            ("/app/websocket", Some(Route::WebSocket)),
+            ("/cable/shop.t-1", Some(Route::Cable("shop.t-1"))),
             ("/healthz", Some(Route::Healthz)),
             ("/", Some(Route::Demo(""))),
             ("/status", None),

@@ -55,6 +55,12 @@ pub(super) struct ClientLabel {
     pub(super) address: Arc<str>,
 }
 
+pub(super) fn random_token() -> ResumeToken {
+    let mut token = [0; 16];
+    getrandom::fill(&mut token).expect("the operating system provides random numbers");
+    ResumeToken::new(token)
+}
+
 impl Tab {
     /// The session of a secret. Without a secret, or with one that is too short, it is a new one.
     pub(super) fn of(secret: Option<&str>) -> Self {
@@ -70,9 +76,7 @@ impl Tab {
     /// copies the secret when it duplicates a tab, and the two tabs would disconnect each other
     /// forever.
     pub(super) fn random() -> Self {
-        let mut token = [0; 16];
-        getrandom::fill(&mut token).expect("the operating system provides random numbers");
-        Self { token: ResumeToken::new(token), is_new: true }
+        Self { token: random_token(), is_new: true }
     }
 
     /// The session of the next page that has the same secret.

@@ -1,7 +1,8 @@
-//! WebSockets of Phoenix and Supabase clients.
+//! WebSockets of all protocols.
 //!
 //! - `upgrade` checks the HTTP request, and turns its connection into a WebSocket.
-//! - `connection` is the task of a WebSocket. It reads messages and passes them to the `Client`.
+//! - `connection` is the task of a WebSocket. It reads messages and passes them to its client.
+//! - `protocol` defines such a client.
 //! - `output` writes answers and messages.
 //!
 //! Invariants:
@@ -13,9 +14,11 @@
 
 mod connection;
 mod output;
+mod protocol;
 mod upgrade;
 
-pub(super) use upgrade::upgrade;
+pub(super) use protocol::{LastFrames, PING_INTERVAL, SocketClient};
+pub(super) use upgrade::{upgrade, upgrade_phoenix};
 
 /// Codes with which the node closes a WebSocket.
 mod code {

@@ -135,12 +135,12 @@ fn retry_after(headers: &HeaderMap, now_s: u64) -> Option<Duration> {
 
 fn encode(uri: &Uri, request: &Request) -> http::Result<http::Request<Bytes>> {
     let Request { handler, id, at_s, body, .. } = request;
-    http_client::request(Method::POST, uri)
+    let signature = handler.signature_headers(id, *at_s, body).into_iter();
+    signature
+        .fold(http_client::request(Method::POST, uri), |it, (name, value)| it.header(name, value))
         .header(header::CONTENT_TYPE, "application/json")
         .header(header::USER_AGENT, USER_AGENT)
         .header("webhook-id", &**id)
-        .header("webhook-timestamp", *at_s)
-        .header("webhook-signature", handler.sign(id, *at_s, body))
         .body(body.clone())
 }
 

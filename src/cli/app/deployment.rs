@@ -28,6 +28,8 @@ pub(crate) const FOLDER: &str = "waxwing-deploy";
 pub(crate) const RECORD: &str = "addresses.toml";
 pub(crate) const SECRET: &str = "cluster.secret";
 pub(crate) const VARIABLES: &str = "variables.env";
+/// The variables that hold an application's own secrets for Pusher and Turbo.
+pub(crate) const SECRETS: &str = "secrets.env";
 pub(crate) const DATABASE: &str = "database.url";
 /// The variables that only the backend receives. They can be secrets.
 pub(crate) const BACKEND: &str = "backend.env";
@@ -145,11 +147,34 @@ impl Deployment {
         Ok(Some(url))
     }
 
+    /// The file that must have this variable of the application's file, and the file's mode.
+    pub(crate) fn file_of_variable(&self, name: &str) -> (PathBuf, u32) {
+        if self.secret_variables().contains(name) {
+            (self.file(SECRETS), 0o600)
+        } else {
+            (self.file(VARIABLES), 0o644)
+        }
+    }
+
+    fn secret_variables(&self) -> BTreeSet<String> {
+        let apps = read_apps(&self.app_file(), None);
+        let apps = apps.iter().flat_map(Apps::iter);
+        apps.flat_map(|app| app.secret_variables()).map(str::to_owned).collect()
+    }
+
     pub(crate) fn expand(&self) -> anyhow::Result<Expanded> {
         let text = read_dotenv(&self.file(VARIABLES)).map_err(anyhow::Error::msg)?;
+        let secrets = read_dotenv(&self.file(SECRETS)).map_err(anyhow::Error::msg)?;
+        let secret_names = self.secret_variables();
+        if let Some(name) = secret_names.iter().find(|name| dotenv::get(&text, name).is_some()) {
+            let what = format!("{} has the secret {name}", self.file(VARIABLES).display());
+            let hint = format!("move its line to {SECRETS} beside it, and list that in .gitignore");
+            return Err(Hinted { what, hint }.into());
+        }
         let requested = RefCell::new(BTreeMap::new());
         let get = |name: &str| {
-            let value = dotenv::get(&text, name).unwrap_or_default().trim().to_owned();
+            let text = if secret_names.contains(name) { &secrets } else { &text };
+            let value = dotenv::get(text, name).unwrap_or_default().trim().to_owned();
             requested.borrow_mut().insert(name.to_owned(), value.clone());
             Some(value)
         };
@@ -183,18 +208,18 @@ impl Deployment {
         for warning in warnings.iter().filter(|_| apps.is_ok() || !missing.is_empty()) {
             print_notice(globals, &format!("warning: {warning}"));
         }
-        let variables_file = self.file(VARIABLES);
-        let variables_file = variables_file.display();
+        let file_of = |name: &str| self.file_of_variable(name).0.display().to_string();
         if let Some(first) = missing.first() {
-            let what = format!("{variables_file} has no value for {}", missing.join(", "));
-            let hint =
-                format!("{} needs it; add a line such as {first}=https://example.com", apps::FILE);
+            let names = missing.iter().filter(|name| file_of(name) == file_of(first));
+            let names = Vec::from_iter(names.map(String::as_str)).join(", ");
+            let what = format!("{} has no value for {names}", file_of(first));
+            let hint = format!("{} needs it; add a line such as {first}=VALUE", apps::FILE);
             return Err(Hinted { what, hint }.into());
         }
         let mut variables = String::new();
         for (name, value) in values {
             check_value(&value)
-                .map_err(|what| anyhow::anyhow!("{variables_file}: {name} {what}"))?;
+                .map_err(|what| anyhow::anyhow!("{}: {name} {what}", file_of(&name)))?;
             variables += &format!("{name}={value}\n");
         }
         let apps = apps?;
@@ -270,7 +295,7 @@ impl Deployment {
         let ca: BTreeSet<_> =
             super::authorities(secrets)?.iter().map(DerivedAuthority::pem).collect();
         files.extend([
-            (VARIABLES, variables.into_bytes(), 0o644),
+            (VARIABLES, variables.into_bytes(), 0o600),
             ("proxy/Caddyfile", read(self.file("Caddyfile"))?, 0o644),
             ("proxy/waxwing-ca.pem", String::from_iter(ca).into_bytes(), 0o644),
         ]);

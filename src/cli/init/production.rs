@@ -42,7 +42,16 @@ pub(super) fn write(args: &ProductionArgs, plan: &Plan, globals: &Globals) -> an
         check_own_database(&deployment, url)?;
     }
     fs::create_dir_all(&deployment.0).with_context(|| format!("create {folder}"))?;
-    for name in [SECRET, deployment::APPLIED, "data", dotenv::FILE, DATABASE, BACKEND, "*.old"] {
+    for name in [
+        SECRET,
+        deployment::APPLIED,
+        "data",
+        dotenv::FILE,
+        DATABASE,
+        BACKEND,
+        deployment::SECRETS,
+        "*.old",
+    ] {
         ignore(&deployment.file(".gitignore"), name)?;
     }
     // `COPY . .` would put the cluster secret into the application's image.
@@ -236,16 +245,16 @@ fn complete_variables(
     given: &[(String, String)],
     globals: &Globals,
 ) -> anyhow::Result<Vec<String>> {
-    let path = deployment.file(VARIABLES);
-    let read = || read_dotenv(&path).map_err(anyhow::Error::msg);
+    let read = |path: &Path| read_dotenv(path).map_err(anyhow::Error::msg);
     let (name, expanded) = (super::APP_URL.0, deployment.expand()?);
     let needs_url = plan.platform == Platform::Host
         && expanded.requested.contains(name)
         && given.iter().all(|(other, _)| other != name);
     let url = needs_url.then(|| (name.to_owned(), format!("https://{}", plan.domain)));
     for (name, value) in given.iter().chain(&url) {
-        match dotenv::get(&read()?, name) {
-            None | Some("") => append(&path, &format!("{name}={value}\n"), PUBLIC)?,
+        let (path, mode) = deployment.file_of_variable(name);
+        match dotenv::get(&read(&path)?, name) {
+            None | Some("") => append(&path, &format!("{name}={value}\n"), mode)?,
             Some(old) if old == value => {}
             Some(_) => {
                 let text = format!("warning: {} keeps another {name}; edit it", path.display());
@@ -255,8 +264,9 @@ fn complete_variables(
     }
     let mut steps = Vec::new();
     for name in deployment.expand()?.missing {
-        if dotenv::get(&read()?, &name).is_none() {
-            append(&path, &format!("{name}=\n"), PUBLIC)?;
+        let (path, mode) = deployment.file_of_variable(&name);
+        if dotenv::get(&read(&path)?, &name).is_none() {
+            append(&path, &format!("{name}=\n"), mode)?;
         }
         steps.push(format!("Set {name} in {}. The nodes need its value.", path.display()));
     }

@@ -6,7 +6,7 @@ use cluster_tests::caller::{Action, Caller};
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::TestNode;
 use cluster_tests::sse::EventSource;
-use waxwing_broker::{BrokerError, ClientEvent, TrackRequest, Verb};
+use waxwing_broker::{BrokerError, ClientEvent, EventOptions, TrackRequest, Verb};
 use waxwing_proto::v1;
 use waxwing_rights::development::HANDLER_SECRET;
 
@@ -178,7 +178,14 @@ async fn event_of_handler_never_reaches_its_topic() {
     for (event, expected) in [("typing", None), ("vote", Some(BrokerError::HandlerOnly))] {
         let sent = ClientEvent { topic: "room:1", event, payload: b"1", header: None };
         assert_eq!(
-            client.send_event(sent, &[], false, node.clock().now()).err(),
+            client
+                .send_event(
+                    sent,
+                    &[],
+                    EventOptions { echo: false, sender: None, may_be_kept: true },
+                    node.clock().now()
+                )
+                .err(),
             expected,
             "{event}"
         );

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //!
-//! - The client stays the same: its namespace, and its subject once it has one.
+//! - A renewal keeps the client's namespace, and its subject once it has one.
 //! - A client keeps nothing that its new rights don't allow.
 
 use std::sync::Arc;
@@ -25,6 +25,15 @@ impl Attachment {
         }
         self.state.check_not_superseded()?;
         check_same_client(&self.info.auth, &auth)?;
+        self.change_user(auth)
+    }
+
+    /// Like `renew_auth`, but the subject may change. Pusher's pages sign in at any time.
+    pub fn change_user(&mut self, auth: AuthContext) -> Result<(), BrokerError> {
+        self.state.check_not_superseded()?;
+        if auth.namespace != self.info.auth.namespace {
+            return Err(BrokerError::OtherNamespace);
+        }
         self.check_includes_use(&auth)?;
         let (shared, old) = (&self.shared, &self.info);
         let ends = auth.expires_at(shared.clock);

@@ -32,6 +32,17 @@ pub struct ClientEvent<'a> {
     pub header: Option<&'a str>,
 }
 
+/// How a connected client sends an event.
+#[derive(Debug, Clone, Copy)]
+pub struct EventOptions<'a> {
+    /// Whether the client receives the event too, if it has subscribed to the topic.
+    pub echo: bool,
+    /// Replaces the client's user as the sender.
+    pub sender: Option<&'a str>,
+    /// Whether the topic's history may keep the event.
+    pub may_be_kept: bool,
+}
+
 impl ClientEvent<'_> {
     fn messages(&self, later: &[&[u8]]) -> Messages {
         let header = self.header.map(|value| (PAYLOAD_HEADER, value));
@@ -42,13 +53,12 @@ impl ClientEvent<'_> {
 
 impl Attachment {
     /// Sends an event of this client, and then the same event with each of the `later` payloads.
-    /// All of them are sent or refused. With `echo`, the client receives them too, if it has
-    /// subscribed to the topic. They are in the mailboxes of this node when the future ends.
+    /// All of them are sent or refused. They are in the mailboxes of this node when the future ends.
     pub fn send_event(
         &self,
         event: ClientEvent<'_>,
         later: &[&[u8]],
-        echo: bool,
+        EventOptions { echo, sender, may_be_kept }: EventOptions<'_>,
         now: Time,
     ) -> Result<
         impl Future<Output = Result<EnqueuedPublish, PublishError>> + Send + use<>,
@@ -61,12 +71,13 @@ impl Attachment {
         let mut publish = checked.inspect_err(|error| {
             self.refuse(RequestKind::Publish, event.topic.as_bytes(), error);
         })?;
-        publish.messages.set_sender(Some(auth.subject().unwrap_or(GUEST)));
+        publish.messages.set_sender(Some(sender.or(auth.subject()).unwrap_or(GUEST)));
         let (router, info) = (self.shared.router.clone(), self.info.clone());
         Ok(async move {
             // A node that starts receives the topic rules before the caller polls this.
-            publish.history =
-                router.kept_messages(&publish.topic, &publish.messages, info.auth.subject());
+            publish.history = router
+                .kept_messages(&publish.topic, &publish.messages, info.auth.subject())
+                .filter(|_| may_be_kept);
             router.enqueue(publish, now).await
         })
     }

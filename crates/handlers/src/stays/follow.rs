@@ -90,14 +90,7 @@ fn wait(members: &Members, hash: impl Fn(&str) -> u64) -> Option<Duration> {
     let ready = members.iter().filter(|member| member.state == MemberState::Ready);
     let better = ready.filter(|member| rank(member) < me).count();
     let time = CANDIDATE_TIME * u32::try_from(better).ok()?;
-    Some(if is_cut_off(members) { time + CUT_OFF_TIME } else { time })
-}
-
-/// Whether this node has lost most of the others.
-pub(super) fn is_cut_off(members: &Members) -> bool {
-    let live = members.iter().filter(|member| member.state.is_live()).count();
-    let lost = members.iter().filter(|member| member.state == MemberState::Down).count();
-    lost > live
+    Some(if members.is_cut_off() { time + CUT_OFF_TIME } else { time })
 }
 
 #[cfg(test)]

@@ -11,7 +11,6 @@ use std::time::Duration;
 use waxwing_membership::MemberState;
 
 use super::Stays;
-use super::follow::is_cut_off;
 use super::record::{Record, StayState};
 use crate::Handlers;
 
@@ -64,7 +63,7 @@ impl Stays {
     fn inherit_all(&self) -> usize {
         let deps = &self.0.deps;
         let members = deps.membership.members();
-        if is_cut_off(&members) {
+        if members.is_cut_off() {
             return 0;
         }
         let mut of_others = 0;
@@ -86,7 +85,7 @@ impl Stays {
 
     /// Makes each `leave` due. Returns the number of stays that this ends.
     fn end_all(&self) -> usize {
-        let with_orphans = !is_cut_off(&self.0.deps.membership.members());
+        let with_orphans = !self.0.deps.membership.members().is_cut_off();
         self.change(|table| {
             let ended = table.end_all(with_orphans, self.0.deps.clock.now());
             for channel in &ended {

@@ -35,6 +35,10 @@ impl Unanswered {
         Self { topics, patterns }
     }
 
+    pub fn topics(&self) -> &[Topic] {
+        &self.topics
+    }
+
     pub fn join(&mut self, later: Self) {
         self.topics.extend(later.topics);
         self.patterns.extend(later.patterns);

@@ -15,6 +15,7 @@ use smallvec::SmallVec;
 use waxwing_base::grpc::PREFIX_LEN;
 use waxwing_base::protobuf::Fields;
 
+use super::custom::CustomForms;
 use super::payload::{AS_BYTES, AS_MEMBERS, DATABASE_MEMBER, PayloadKind, header_of};
 use super::{
     BINARY_NAME_LEN_MAX, DEFAULT_EVENT, MARK_EVENT, WebForm, WebFrame, WebMessage, details,
@@ -32,6 +33,7 @@ pub(crate) struct WebForms {
     kinds: OnceLock<SmallVec<[PayloadKind; 4]>>,
     /// `Phoenix` and `Poll` with details.
     detailed: OnceLock<Box<[OnceLock<Bytes>; 2]>>,
+    pub(crate) custom: CustomForms,
 }
 
 impl WebForms {
@@ -277,6 +279,11 @@ pub(super) fn json(payload: &[u8]) -> Cow<'_, str> {
     std::str::from_utf8(payload).map_or_else(|_| String::from_utf8_lossy(payload), Cow::Borrowed)
 }
 
+/// The payload as text. Other bytes become `{"binary":"BASE64"}`.
+pub fn payload_text(payload: &[u8]) -> Cow<'_, str> {
+    std::str::from_utf8(payload).map_or_else(|_| base64_object(payload), Cow::Borrowed)
+}
+
 /// `{"binary":"BASE64"}`, for bytes where a client accepts no binary frame.
 fn base64_object(bytes: &[u8]) -> Cow<'static, str> {
     let mut out = Vec::new();
@@ -300,7 +307,7 @@ fn put_id(out: &mut Vec<u8>, position: &Position) {
 
 /// Appends a Server-Sent Event with the lines of the payload. A payload that is not text is sent in
 /// base64. Browsers use the event `message` if there is none.
-fn put_event(out: &mut Vec<u8>, event: &str, payload: &[u8], position: Option<&Position>) {
+pub fn put_event(out: &mut Vec<u8>, event: &str, payload: &[u8], position: Option<&Position>) {
     if let Some(position) = position {
         put_id(out, position);
     }
@@ -340,7 +347,7 @@ pub(crate) fn event_of(fields: &[u8]) -> &str {
 }
 
 /// Receives the event, the payload and the encoded fields of a message.
-pub(crate) type Visit<'a> = &'a mut dyn FnMut(&str, &[u8], &[u8]);
+pub type Visit<'a> = &'a mut dyn FnMut(&str, &[u8], &[u8]);
 
 /// The sender in the gRPC form of a batch.
 pub(crate) fn sender_of_grpc(grpc: &[u8]) -> Option<&str> {

@@ -13,6 +13,7 @@ use super::{AccessPolicy, AuthError, Grant};
 use crate::apps::{App, Apps};
 use crate::derive::{ADMIN_ID, ClusterSecret};
 use crate::key::{self, KeyHash};
+use crate::signatures::{SignatureScheme, SigningApp, Verifier};
 use crate::{Handler, Quota, Right, Rules};
 
 /// The key of an app, or the admin key. Each request chooses its namespace.
@@ -81,6 +82,7 @@ impl AccessPolicy {
             let key = DerivedKey { hashes, app: Some(app.clone()), default, handler };
             file.derived.insert(key_id(&app.name).into(), key);
             file.issuers.add_app(app, &own)?;
+            file.signing_apps.extend(SigningApp::all(app, &own));
             let rules = app.quota.rules.as_ref().map(|rules| Arc::new(rules.signed_with(&keys)));
             file.quotas.add_app(app, Quota { rules, ..app.quota.clone() })?;
             file.origins.extend(app.origins.iter().cloned());
@@ -113,6 +115,22 @@ impl AccessPolicy {
     pub fn app_handler(&self, namespace: &str) -> Option<Arc<Handler>> {
         let id = key_id(&self.app_of(namespace)?.name);
         self.file.derived.get(id.as_str())?.handler.clone()
+    }
+
+    /// Checks the signatures of Pusher's or Turbo's clients. `None` if no app has this public key.
+    pub fn verifier(&self, scheme: SignatureScheme, key: &str) -> Option<Verifier> {
+        self.file.signing_apps.iter().find_map(|app| app.verifier(scheme, key))
+    }
+
+    /// The receiver of Pusher's webhooks for this namespace.
+    pub fn pusher_webhook(&self, namespace: &Namespace) -> Option<Handler> {
+        self.file.signing_apps.iter().find_map(|app| app.webhook(namespace))
+    }
+
+    /// Whether any app receives reports of occupied topics.
+    pub fn reports_occupancy(&self) -> bool {
+        let mut apps = self.file.derived.values().filter_map(|key| key.app.as_ref());
+        apps.any(|app| !app.occupancy.is_empty() || app.has_pusher_webhook())
     }
 
     /// The longest time for which the app of this namespace may issue a token.

@@ -24,7 +24,7 @@ pub(super) fn expand(text: &str, variables: Variables<'_>) -> Result<String, Str
         let value = [value.trim(), default].into_iter().find(|it| !it.is_empty());
         let value = value.ok_or_else(|| {
             format!(
-                "the variable {name} is not set; set it for the nodes, or in .env for waxwing dev, such as {name}=https://example.com"
+                "the variable {name} is not set; set it for the nodes, or in .env for waxwing dev, such as {name}=VALUE"
             )
         })?;
         // Addresses are often copied with a slash at their end.

@@ -63,6 +63,8 @@ pub enum Task {
     LivePages,
     /// Sends handlers a `leave` for each client that has left.
     HandlerLeaves,
+    /// Reports occupied topics and their members to applications.
+    Occupancy,
     /// Collects the state of all nodes while an operator looks at it.
     Overview,
     /// Records when messages of a topic arrive, for an operator who follows the topic.
@@ -146,6 +148,7 @@ impl Task {
             | Self::ControlRemovals
             | Self::IssuerKeys
             | Self::HandlerLeaves
+            | Self::Occupancy
             | Self::Database(_)
             | Self::Probe
             | Self::SessionReaper
@@ -215,6 +218,7 @@ impl Task {
             Self::TableChanges => "table-changes",
             Self::Database(_) => "database",
             Self::HandlerLeaves => "handler-leaves",
+            Self::Occupancy => "occupancy",
             Self::Overview => "overview",
             Self::TopicFollower => "topic-follower",
             Self::FrontGrpc => "front-grpc",

@@ -176,7 +176,7 @@ impl Client {
             BrokerError::Auth(why) if why.is_removal() => BrokerError::Removed,
             other => other,
         })?;
-        let allowed = self.shared.check_app_origin(self.origin.as_deref(), &auth);
+        let allowed = self.shared.check_app_origin(self.origin.as_deref(), auth.namespace());
         allowed.map_err(|_| PartError::Token(OTHER_ORIGIN))?;
         let fits = |other: &PartChannel| {
             let users = other.auth.subject().zip(auth.subject());

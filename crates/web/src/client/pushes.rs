@@ -10,8 +10,8 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use smallvec::SmallVec;
 use waxwing_broker::{
-    Attachment, AuthContext, BrokerError, ClientEvent, RequestKind, TrackRequest, TrackResult,
-    UntrackRequest, Verb,
+    Attachment, AuthContext, BrokerError, ClientEvent, EventOptions, RequestKind, TrackRequest,
+    TrackResult, UntrackRequest, Verb,
 };
 use waxwing_pubsub::Mailbox;
 use waxwing_pubsub::web::is_reserved;
@@ -21,14 +21,12 @@ use waxwing_router::{PublishError, pace};
 use super::{Client, Done, Work};
 use crate::channel::{PublishStep, ReplyTo, TrackStep, reserved_event};
 use crate::identity::{Credential, Identity};
+use crate::limits::BATCH_BYTES_MAX;
 use crate::presence::own_presence;
 use crate::refusal::Refusal;
 
 const ONE_USER: &str = "the other channels of this connection belong to another user or namespace: \
                         leave them first, or open a connection for each user";
-
-/// Size limit of the payloads in one batch. A full mailbox drops complete batches.
-const BATCH_BYTES_MAX: usize = 16 << 10;
 
 /// The result of a publish, with a slow receiver if there is one.
 pub(super) type Published = Result<Option<Arc<Mailbox>>, PublishError>;
@@ -115,7 +113,8 @@ impl Client {
         let later: Vec<&[u8]> = events[1..].iter().map(|event| &*event.payload).collect();
         let now = self.shared.deps.clock.now();
         let event = ClientEvent { topic, event, payload, header: header.as_deref() };
-        let enqueued = session.send_event(event, &later, *echo, now)?;
+        let options = EventOptions { echo: *echo, sender: None, may_be_kept: true };
+        let enqueued = session.send_event(event, &later, options, now)?;
         let published = enqueued.map_ok(|mut enqueued| enqueued.take_slow());
         let broker = &self.shared.deps.broker;
         if broker.is_ready() {
@@ -224,8 +223,7 @@ impl Client {
         if self.rates.take_event(&limits, now) {
             return Ok(());
         }
-        let message = "this connection sends too many events; send fewer";
-        Err(Refusal::limit("web_events", "too_many_events", message))
+        Err(Refusal::too_many_events())
     }
 
     /// Continues with another token. If it is invalid, the old one stays.

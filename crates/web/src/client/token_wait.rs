@@ -108,7 +108,7 @@ impl Client {
                 refusal
             }
         })?;
-        self.shared.check_app_origin(self.origin.as_deref(), &auth)?;
+        self.shared.check_app_origin(self.origin.as_deref(), auth.namespace())?;
         Ok(auth)
     }
 }

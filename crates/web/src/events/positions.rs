@@ -10,8 +10,8 @@
 use axum::http::HeaderMap;
 use bytes::Bytes;
 use waxwing_base::types::Topic;
+use waxwing_pubsub::Batch;
 use waxwing_pubsub::history::{Loss, Position};
-use waxwing_pubsub::{Batch, WebForm};
 use waxwing_router::TopicStart;
 
 use crate::identity::parameter;
@@ -71,14 +71,13 @@ impl Positions {
         format!("id: {}\n", if id.len() <= ID_LEN_MAX { id.as_str() } else { TOO_LONG })
     }
 
-    /// The events of a batch. All streams of a single topic share them.
-    pub(super) fn events(&mut self, batch: &Batch) -> Bytes {
-        let events = batch.web(WebForm::Events);
+    /// Completes the ids in the events of a batch. All streams of a single topic share the bytes.
+    pub(super) fn with_all_positions(&mut self, batch: &Batch, events: Bytes) -> Bytes {
         if self.0.len() == 1 || batch.position().is_none() {
-            return events.clone();
+            return events;
         }
         let at = self.0.iter().position(|(topic, _)| Some(&**topic) == batch.topic().as_str());
-        let Some(at) = at else { return events.clone() };
+        let Some(at) = at else { return events };
         let mut own = Vec::with_capacity(2 * events.len());
         for line in events.split_inclusive(|byte| *byte == b'\n') {
             match line.strip_prefix(ID) {
@@ -175,12 +174,15 @@ mod tests {
         };
         let kept = batch("b").with_history(origin.start()).part(9..10, Some(position(9)));
         let (a, b) = (position(4), position(9));
+        let events = |all: &mut Positions, batch: &Batch| {
+            all.with_all_positions(batch, batch.web(waxwing_pubsub::WebForm::Events).clone())
+        };
         let mut several = positions(&["a", "b", "c"]);
         assert_eq!(several.line(), format!("id: {a},,\n"));
-        assert_eq!(several.events(&batch("c")), "data: id: x\n\n");
-        assert_eq!(several.events(&kept), format!("id: {a},{b},\ndata: id: x\n\n"));
+        assert_eq!(events(&mut several, &batch("c")), "data: id: x\n\n");
+        assert_eq!(events(&mut several, &kept), format!("id: {a},{b},\ndata: id: x\n\n"));
         assert_eq!(several.line(), format!("id: {a},{b},\n"));
-        assert_eq!(positions(&["b"]).events(&kept), format!("id: {b}\ndata: id: x\n\n"));
+        assert_eq!(events(&mut positions(&["b"]), &kept), format!("id: {b}\ndata: id: x\n\n"));
         assert_eq!(positions(&["b"]).line(), "", "events without history have no id");
     }
 

@@ -8,38 +8,29 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::task::coop::unconstrained;
 use tokio::time::Sleep;
 use waxwing_base::types::Time;
 use waxwing_broker::EventReceiver;
-use waxwing_pubsub::web::{WebFrame, put_frame};
+use waxwing_pubsub::web::close_frame;
 use waxwing_runtime::tls::client_socket::Io;
 use waxwing_runtime::tls::input::{Input, Read};
 
-use super::code;
-use super::output::{ClientSocket, Stop};
+use super::output::{CLOSE_TIME_MAX, ClientSocket, Stop};
+use super::{LastFrames, SocketClient, code};
 use crate::WebInner;
-use crate::client::{Client, ClientStart, Ended};
 use crate::frames::{FrameError, Frames, Received};
-use crate::identity::Identity;
 use crate::limits::{AddressPermit, UNKNOWN_BYTES_MAX};
 use crate::listener::Peer;
-use crate::phoenix::{DecodeError, decode_binary, decode_text};
-use crate::session::PING;
 
-/// The node pings each client so often, because load balancers close quiet connections.
-const PING_INTERVAL: Duration = Duration::from_secs(25);
 /// A client from which nothing arrives for this long is gone.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
-/// Time that a client has to read the last messages when its connection ends.
-const CLOSE_TIME_MAX: Duration = Duration::from_secs(1);
 
-pub(super) struct Connection {
+pub(super) struct Connection<C> {
     shared: Arc<WebInner>,
-    client: Client,
+    client: C,
     socket: ClientSocket,
     /// Present while the client has a session.
     receiver: Option<EventReceiver>,
@@ -65,20 +56,17 @@ pub(super) struct Connection {
     _held: (Arc<Peer>, AddressPermit),
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 enum End {
     /// The client is gone.
     Lost,
     /// The client has closed the connection, and gets an answer.
     Closed,
-    /// The node closes the connection with this code.
-    Close(u16),
-    /// The node closes the connection, and names what is wrong with the client's frame.
-    BadFrame(FrameError),
-    BadMessage(DecodeError),
+    /// The node closes the connection.
+    Close(LastFrames),
 }
 
-impl Connection {
+impl<C: SocketClient> Connection<C> {
     /// `held` counts the connection against limits. `unread` has the bytes that were read with the
     /// HTTP request.
     pub(super) fn new(
@@ -86,7 +74,7 @@ impl Connection {
         held: (Arc<Peer>, AddressPermit),
         io: Io,
         unread: &[u8],
-        start: ClientStart,
+        client: C,
     ) -> Self {
         let now = shared.deps.clock.now();
         Self {
@@ -96,14 +84,14 @@ impl Connection {
             frames: Frames::default(),
             input: Input::with_unread(unread.to_vec()),
             has_messages: !unread.is_empty(),
-            is_known: matches!(start.identity, Identity::Known(_)),
+            is_known: client.is_known(),
             pause: None,
             heard: now,
-            next_ping: Box::pin(tokio::time::sleep(PING_INTERVAL)),
+            next_ping: Box::pin(tokio::time::sleep(C::PING_INTERVAL)),
             ping_due: now,
             input_waker: None,
             _held: held,
-            client: Client::new(shared.clone(), start),
+            client,
             shared,
         }
     }
@@ -112,7 +100,7 @@ impl Connection {
     /// around a task reserves space for its own copy of the arguments.
     pub(super) async fn run(mut self: Box<Self>) {
         poll_fn(|cx| {
-            self.ping_in(PING_INTERVAL, cx);
+            self.ping_in(C::PING_INTERVAL, cx);
             Poll::Ready(())
         })
         .await;
@@ -126,14 +114,14 @@ impl Connection {
         if let Poll::Ready(end) = self.poll_end(cx) {
             return Poll::Ready(Err(end));
         }
-        self.poll_client(cx);
+        self.poll_client(cx)?;
         let mut has_read = false;
         if self.poll_input(cx)?.is_ready() {
             let is_blocked = !self.socket.output.is_empty();
             let receiver = self.receiver.as_ref().filter(|_| !is_blocked);
             let has_waiting = receiver.is_none_or(EventReceiver::note_awake);
             if self.has_messages { self.handle() } else { self.read() }?;
-            self.poll_client(cx);
+            self.poll_client(cx)?;
             if !has_waiting && waxwing_scheduler::has_woken_few() {
                 // Other clients receive an event sooner if they are written to before its sender.
                 cx.waker().wake_by_ref();
@@ -159,10 +147,7 @@ impl Connection {
                 self.receiver = None;
                 // The next turn writes the client's answers to this.
                 cx.waker().wake_by_ref();
-                match self.client.ended(&reason) {
-                    Ended::Close(code) => Err(End::Close(code)),
-                    Ended::ChannelsLost => Ok(()),
-                }
+                self.client.ended(&reason).map_err(End::Close)
             }
         }
     }
@@ -175,10 +160,10 @@ impl Connection {
                 // The node itself reads nothing.
                 self.heard = now;
             }
-            let Some(wait) = next_ping(now.since(self.heard)) else {
-                return Poll::Ready(End::Close(code::PROTOCOL));
+            let Some(wait) = next_ping(now.since(self.heard), C::PING_INTERVAL) else {
+                return Poll::Ready(End::Close(LastFrames(close_frame(code::PROTOCOL, ""))));
             };
-            self.socket.output.push(PING);
+            self.socket.output.push(self.client.ping(now.since(self.heard)));
             self.ping_in(wait, cx);
         }
         if self.receiver.is_some() {
@@ -188,7 +173,7 @@ impl Connection {
             let shared = self.shared.clone();
             Box::pin(async move { shared.deps.broker.departure().await })
         });
-        departure.as_mut().poll(cx).map(|()| End::Close(code::RESTART))
+        departure.as_mut().poll(cx).map(|()| End::Close(C::drained()))
     }
 
     fn ping_in(&mut self, wait: Duration, cx: &mut Context<'_>) {
@@ -201,9 +186,9 @@ impl Connection {
     }
 
     /// Lets the client continue, and takes its answers and its new session.
-    fn poll_client(&mut self, cx: &mut Context<'_>) {
+    fn poll_client(&mut self, cx: &mut Context<'_>) -> Result<(), End> {
         loop {
-            let mut has_progress = self.client.poll_progress(cx).is_ready();
+            let mut has_progress = self.client.poll_progress(cx).map_err(End::Close)?.is_ready();
             while let Some(answer) = self.client.take_output() {
                 self.socket.output.push(answer);
                 has_progress = true;
@@ -216,7 +201,7 @@ impl Connection {
                 has_progress = true;
             }
             if !has_progress {
-                return;
+                return Ok(());
             }
         }
     }
@@ -274,14 +259,14 @@ impl Connection {
         self.has_messages = true;
         while self.client.may_receive() {
             let next = self.frames.next(self.input.unread(), message_max);
-            let Some((len, received)) = next.map_err(End::BadFrame)? else {
+            let Some((len, received)) = next.map_err(bad_frame)? else {
                 self.has_messages = false;
                 break;
             };
             self.input.consume(len);
-            let message = match received {
-                Some(Received::Text(text)) => decode_text(&text),
-                Some(Received::Binary(frame)) => decode_binary(&frame),
+            let (message, is_text) = match received {
+                Some(Received::Text(text)) => (text, true),
+                Some(Received::Binary(frame)) => (frame, false),
                 Some(Received::Close) => return Err(End::Closed),
                 Some(Received::Ping) => {
                     self.client.note_pong();
@@ -289,7 +274,7 @@ impl Connection {
                 }
                 None => continue,
             };
-            self.client.receive(message.map_err(End::BadMessage)?);
+            self.client.receive(&message, is_text).map_err(End::Close)?;
             if !self.input.unread().is_empty() && waxwing_scheduler::is_turn_over() {
                 break;
             }
@@ -306,60 +291,48 @@ impl Connection {
         let _ = tokio::time::timeout(CLOSE_TIME_MAX, published).await;
         let last = match end {
             End::Lost => return,
-            End::Closed => self.frames.take_answers(),
-            End::Close(code) => Some(close_frame(code, "")),
-            End::BadFrame(error) => Some(close_frame(code_of(error), &error.to_string())),
-            End::BadMessage(error) => Some(close_frame(code::UNKNOWN_MESSAGE, &error.to_string())),
+            End::Closed => LastFrames(self.frames.take_answers().unwrap_or_default()),
+            End::Close(last) => last,
         };
-        let Self { client, receiver, mut socket, _held, .. } = *self;
-        socket.output.push(last.unwrap_or_default());
+        let Self { client, receiver, socket, _held, .. } = *self;
         drop((client, receiver));
-        let close = async {
-            let _ = poll_fn(|cx| socket.poll_flush(cx, &mut 0)).await;
-            socket.io.close_gracefully().await;
-        };
-        // A client that does not read its last messages loses them.
-        let _ = tokio::time::timeout(CLOSE_TIME_MAX, close).await;
+        socket.close(last).await;
     }
 }
 
 /// The time until the next ping, if nothing has arrived for `silence`. `None` if the client is
 /// gone.
-fn next_ping(silence: Duration) -> Option<Duration> {
+fn next_ping(silence: Duration, interval: Duration) -> Option<Duration> {
     let left = SILENCE_MAX.saturating_sub(silence);
-    (!left.is_zero()).then(|| left.min(PING_INTERVAL))
+    (!left.is_zero()).then(|| left.min(interval))
 }
 
-const fn code_of(error: FrameError) -> u16 {
-    match error {
+/// Names what is wrong with the client's frame.
+fn bad_frame(error: FrameError) -> End {
+    let code = match error {
         FrameError::TooLarge(_) => code::TOO_LARGE,
         FrameError::Protocol => code::PROTOCOL,
         FrameError::NotUtf8 => code::NOT_UTF8,
-    }
-}
-
-/// `reason` has 123 bytes at most.
-fn close_frame(code: u16, reason: &str) -> Bytes {
-    let mut frame = Vec::new();
-    put_frame(&mut frame, WebFrame::Close, &[&code.to_be_bytes()[..], reason.as_bytes()].concat());
-    frame.into()
+    };
+    End::Close(LastFrames(close_frame(code, &error.to_string())))
 }
 
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
-    use super::{PING_INTERVAL, SILENCE_MAX, next_ping};
+    use super::{SILENCE_MAX, next_ping};
+    use crate::websocket::PING_INTERVAL;
 
     #[test]
     fn silent_client_is_pinged_for_a_minute() {
         let (mut silence, mut pings) = (PING_INTERVAL, 0);
-        while let Some(wait) = next_ping(silence) {
+        while let Some(wait) = next_ping(silence, PING_INTERVAL) {
             silence += wait;
             pings += 1;
         }
         assert_eq!((silence, pings), (SILENCE_MAX, 2));
         // A client that answers is pinged in the same interval.
-        assert_eq!(next_ping(Duration::from_millis(1)), Some(PING_INTERVAL));
+        assert_eq!(next_ping(Duration::from_millis(1), PING_INTERVAL), Some(PING_INTERVAL));
     }
 }

@@ -1,7 +1,9 @@
 //! Writes the answers and messages that wait for a client's socket.
 
+use std::future::poll_fn;
 use std::io;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use bytes::Bytes;
 use smallvec::SmallVec;
@@ -10,12 +12,13 @@ use waxwing_pubsub::mailbox::MailboxEntry;
 use waxwing_runtime::tls::client_socket::Io;
 use waxwing_runtime::tls::output::Output;
 
-use crate::client::Client;
-use crate::entry::with_runs;
+use super::{LastFrames, SocketClient};
 use crate::frames::Frames;
 
 /// After writing this much, a task yields to other connections.
 const WRITE_BYTES_MAX: usize = 256 << 10;
+/// Time that a client has to read the last messages when its connection ends.
+pub(super) const CLOSE_TIME_MAX: Duration = Duration::from_secs(1);
 /// See `ClientSocket::has_only_replies`.
 const REPLY_WRITES_MIN: u8 = 8;
 
@@ -52,7 +55,7 @@ impl ClientSocket {
         cx: &mut Context<'_>,
         mut session: Option<&mut EventReceiver>,
         frames: &mut Frames,
-        client: &Client,
+        client: &impl SocketClient,
     ) -> Poll<Stop> {
         let mut written = 0;
         loop {
@@ -86,18 +89,23 @@ impl ClientSocket {
             let has_messages = entries.iter().any(|entry| matches!(entry, MailboxEntry::Batch(_)));
             self.reply_writes = if has_messages { 0 } else { self.reply_writes.saturating_add(1) };
             // Encode outside the mailbox's lock. The first client encodes a message for all.
-            let joined = || client.topics();
             let send = |runs: &[&Bytes]| self.output.send(&self.io, runs);
-            written += with_runs(&mut entries, client.message_form(), joined, send);
+            written += client.encode(&mut entries, send);
         }
     }
 
+    /// Writes the last frames, and closes the socket. A client that does not read them loses them.
+    pub(super) async fn close(mut self, LastFrames(frames): LastFrames) {
+        self.output.push(frames);
+        let close = async {
+            let _ = poll_fn(|cx| self.poll_flush(cx, &mut 0)).await;
+            self.io.close_gracefully().await;
+        };
+        let _ = tokio::time::timeout(CLOSE_TIME_MAX, close).await;
+    }
+
     /// Writes the output, and the TLS records that wait for the socket. Adds to `written`.
-    pub(super) fn poll_flush(
-        &mut self,
-        cx: &mut Context<'_>,
-        written: &mut usize,
-    ) -> Poll<io::Result<()>> {
+    fn poll_flush(&mut self, cx: &mut Context<'_>, written: &mut usize) -> Poll<io::Result<()>> {
         loop {
             let is_last = self.output.is_empty();
             let done =

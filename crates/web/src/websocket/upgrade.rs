@@ -16,10 +16,12 @@ use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use waxwing_runtime::supervise::Task;
 
 use super::connection::Connection;
+use super::output::ClientSocket;
+use super::{LastFrames, SocketClient};
 use crate::WebInner;
 use crate::admission::admit;
 use crate::channel::Channels;
-use crate::client::ClientStart;
+use crate::client::Client;
 use crate::http_io::HttpIo;
 use crate::identity::{SUB_PROTOCOL, parameter, protocols};
 use crate::limits::AddressPermit;
@@ -34,20 +36,32 @@ const OTHER_VERSION: Refusal =
 /// What the protocol adds to a client's key before it is hashed.
 const KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
-/// Answers the request, and serves the WebSocket in a task of its own.
-pub(crate) async fn upgrade(
+pub(crate) async fn upgrade_phoenix(
+    shared: &Arc<WebInner>,
+    peer: &Arc<Peer>,
+    request: Request,
+) -> Response {
+    let admit = |parts: &Parts| {
+        let (start, permit) = admit(shared, peer, parts, channels(parts)?)?;
+        Ok((Ok(Client::new(shared.clone(), start)), permit))
+    };
+    upgrade(shared, peer, request, Some(SUB_PROTOCOL), admit).await
+}
+
+/// Answers the request, and serves the WebSocket in a task of its own. `admit` can refuse the
+/// request, or the client after the upgrade.
+pub(crate) async fn upgrade<C: SocketClient>(
     shared: &Arc<WebInner>,
     peer: &Arc<Peer>,
     mut request: Request,
-) -> Result<Response, Refusal> {
+    sub_protocol: Option<&'static str>,
+    admit: impl FnOnce(&Parts) -> Result<(Result<C, LastFrames>, AddressPermit), Refusal>,
+) -> Response {
     let upgrade = hyper::upgrade::on(&mut request);
     let (parts, _) = request.into_parts();
     // A load balancer can remove the headers. Its clients try again at once, too.
-    let admitted = accept_header(&parts).and_then(|accept| {
-        let (start, permit) = admit(shared, peer, &parts, channels(&parts)?)?;
-        Ok((accept, start, permit))
-    });
-    let (accept, start, permit) = match admitted {
+    let admitted = accept_header(&parts).and_then(|accept| Ok((accept, admit(&parts)?)));
+    let (accept, (client, permit)) = match admitted {
         Ok(admitted) => admitted,
         Err(refusal) => {
             Refusal::delay().await;
@@ -57,7 +71,7 @@ pub(crate) async fn upgrade(
                 let version = HeaderValue::from_static(WEBSOCKET_VERSION);
                 response.headers_mut().insert(header::SEC_WEBSOCKET_VERSION, version);
             }
-            return Ok(response);
+            return response;
         }
     };
     let mut response = StatusCode::SWITCHING_PROTOCOLS.into_response();
@@ -65,13 +79,13 @@ pub(crate) async fn upgrade(
     headers.insert(header::CONNECTION, HeaderValue::from_static("upgrade"));
     headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
     headers.insert(header::SEC_WEBSOCKET_ACCEPT, accept);
-    if protocols(&parts.headers).any(|protocol| protocol == SUB_PROTOCOL) {
-        let protocol = HeaderValue::from_static(SUB_PROTOCOL);
+    if let Some(own) = sub_protocol.filter(|own| protocols(&parts.headers).any(|it| it == *own)) {
+        let protocol = HeaderValue::from_static(own);
         headers.insert(header::SEC_WEBSOCKET_PROTOCOL, protocol);
     }
-    let connection = open(shared.clone(), peer.clone(), upgrade, start, permit);
+    let connection = open(shared.clone(), peer.clone(), upgrade, client, permit);
     shared.deps.supervisor.spawn_for_client(Task::WebClient(peer.address), Box::pin(connection));
-    Ok(response)
+    response
 }
 
 /// Checks that the request is one for a WebSocket. Returns the value of `Sec-WebSocket-Accept`.
@@ -113,18 +127,22 @@ fn channels(parts: &Parts) -> Result<Channels, Refusal> {
 
 /// Waits until the response is written, and serves the WebSocket. The connection gets a new task,
 /// because this one has room for the upgrade.
-async fn open(
+async fn open<C: SocketClient>(
     shared: Arc<WebInner>,
     peer: Arc<Peer>,
     upgrade: OnUpgrade,
-    start: ClientStart,
+    client: Result<C, LastFrames>,
     permit: AddressPermit,
 ) {
     // An error means that the connection was lost before the response.
     let Ok(upgraded) = upgrade.await else { return };
     let Ok(parts) = upgraded.downcast::<HttpIo>() else { return };
+    let client = match client {
+        Ok(client) => client,
+        Err(last) => return ClientSocket::new(parts.io.io).close(last).await,
+    };
     let (supervisor, task) = (shared.deps.supervisor.clone(), Task::WebClient(peer.address));
-    let connection = Connection::new(shared, (peer, permit), parts.io.io, &parts.read_buf, start);
+    let connection = Connection::new(shared, (peer, permit), parts.io.io, &parts.read_buf, client);
     supervisor.spawn_for_client(task, Box::new(connection).run());
 }
 

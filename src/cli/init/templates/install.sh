@@ -70,7 +70,7 @@ files)
     [ ! -e $url ] || put waxwing 600 $url $etc/database.url
     put waxwing 644 applied/nodes/waxwing.app.toml $etc/waxwing.app.toml
     put waxwing 644 "$host.toml" $etc/waxwing.toml
-    put waxwing 644 variables.env $etc/variables.env
+    put waxwing 600 variables.env $etc/variables.env
     put root 644 waxwing.service /etc/systemd/system/waxwing.service
     systemctl daemon-reload
     if ! systemctl is-active --quiet waxwing; then

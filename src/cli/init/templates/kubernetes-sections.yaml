@@ -2,7 +2,7 @@
 # begin image
           image: "{{image}}"
           imagePullPolicy: {{policy}} # Never: only an image that the host has
-          envFrom: [{ configMapRef: { name: waxwing-variables } }]
+          envFrom: [{ secretRef: { name: waxwing-variables } }]
 # end
 # begin cluster secret
             - { name: WAXWING_CLUSTER_SECRET_FILE, value: /etc/waxwing/cluster.secret }

@@ -5,7 +5,7 @@ kind: Kustomization
 resources: [nodes.yaml, caddy.yaml{{job}}]
 secretGenerator:
   - { name: waxwing, files: [applied/nodes/cluster.secret{{url}}] }
+  - { name: waxwing-variables, envs: [applied/variables.env] }
 configMapGenerator:
   - { name: waxwing-app, files: [applied/nodes/waxwing.app.toml] }
-  - { name: waxwing-variables, envs: [applied/variables.env] }
   - { name: waxwing-caddy, files: [applied/proxy/Caddyfile, applied/proxy/waxwing-ca.pem] }

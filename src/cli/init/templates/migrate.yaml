@@ -16,7 +16,7 @@ spec:
           image: "{{image}}"
           imagePullPolicy: {{policy}}
           args: [database, migrate, --cluster, "{{cluster}}", --app-file, /etc/waxwing-app/waxwing.app.toml]
-          envFrom: [{ configMapRef: { name: waxwing-variables } }]
+          envFrom: [{ secretRef: { name: waxwing-variables } }]
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           volumeMounts:
             - { name: app, mountPath: /etc/waxwing-app, readOnly: true }

@@ -1,0 +1,122 @@
+//! The frames that pages receive.
+//!
+//! Invariant: no payload and no metadata leads to an invalid frame, whichever protocol has sent it.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use serde::Serialize;
+use serde_json::json;
+use serde_json::value::RawValue;
+use waxwing_front::signed::json_frame;
+use waxwing_pubsub::Batch;
+use waxwing_pubsub::web::{DEFAULT_EVENT, FormId, WebFrame, close_frame, payload_text, put_frame};
+use waxwing_replicator::{Listed, Update, UpdateKind};
+
+use crate::names::is_internal;
+
+const FORM: FormId = FormId(*b"pusher frames v7");
+pub(crate) const SUBSCRIBED: &str = "pusher_internal:subscription_succeeded";
+pub(crate) const GAP: &str = "waxwing:gap";
+
+#[derive(Serialize)]
+struct Event<'a> {
+    event: &'a str,
+    channel: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    data: Option<Data<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    user_id: Option<&'a str>,
+}
+
+/// Backends send their data as a string. The data of a client event stays as the page wrote it.
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Data<'a> {
+    Text(Cow<'a, str>),
+    Json(&'a RawValue),
+}
+
+/// An event of the node. `data` is JSON.
+pub(crate) fn channel_event(event: &str, channel: &str, data: &str) -> Bytes {
+    json_frame(&json!({ "event": event, "channel": channel, "data": data }))
+}
+
+pub(crate) fn error(code: Option<u16>, message: &str) -> Bytes {
+    json_frame(&json!({ "event": "pusher:error", "data": { "code": code, "message": message } }))
+}
+
+/// pusher-js passes this event to the channel, and so to `error()` of Laravel Echo.
+pub(crate) fn subscription_error(channel: &str, status: u16, message: &str) -> Bytes {
+    let kind = if status == 429 { "LimitReached" } else { "AuthError" };
+    let data = json!({ "type": kind, "error": message, "status": status });
+    channel_event("pusher:subscription_error", channel, &data.to_string())
+}
+
+pub(crate) fn close(code: u16, message: &str) -> Bytes {
+    [error(Some(code), message), close_frame(code, "")].concat().into()
+}
+
+pub(crate) fn messages(batch: &Batch) -> Cow<'_, Bytes> {
+    batch.custom_form(FORM, || encode(batch))
+}
+
+fn encode(batch: &Batch) -> Bytes {
+    let (channel, sender) = (batch.topic().as_str().unwrap_or_default(), batch.sender());
+    let user_id = sender.filter(|_| channel.starts_with("presence-"));
+    let (mut out, mut text) = (Vec::new(), Vec::new());
+    batch.visit_messages(&mut |event, payload, _| {
+        if is_internal(event) {
+            return;
+        }
+        let data = match sender.and_then(|_| serde_json::from_slice(payload).ok()) {
+            Some(json) => Some(Data::Json(json)),
+            None if sender.is_some() && payload.is_empty() => None,
+            None => Some(Data::Text(payload_text(payload))),
+        };
+        let event = if event.is_empty() { DEFAULT_EVENT } else { event };
+        text.clear();
+        serde_json::to_writer(&mut text, &Event { event, channel, data, user_id })
+            .expect("texts have a JSON form");
+        put_frame(&mut out, WebFrame::Text, &text);
+    });
+    out.into()
+}
+
+/// The first part of a list confirms the subscription. Further parts add members.
+pub(crate) fn members(update: &Update) -> Bytes {
+    let channel = update.topic.as_str().unwrap_or_default();
+    let (joins, leaves): (&[Listed], &[Listed]) = match &update.kind {
+        UpdateKind::Snapshot { entries, first: true, .. } => return list(channel, entries),
+        UpdateKind::Snapshot { entries, .. } => (entries, &[]),
+        UpdateKind::Diff { joins, leaves, .. } => (joins, leaves),
+        UpdateKind::Count => (&[], &[]),
+    };
+    let added = joins.iter().filter(|it| it.first_of_key).map(|it| {
+        let data = format!(r#"{{"user_id":{},"user_info":{}}}"#, json!(it.shown.key()), info(it));
+        channel_event("pusher_internal:member_added", channel, &data)
+    });
+    let removed = leaves.iter().filter(|it| it.last_of_key).map(|it| {
+        let data = json!({ "user_id": it.shown.key() }).to_string();
+        channel_event("pusher_internal:member_removed", channel, &data)
+    });
+    added.chain(removed).collect::<Vec<_>>().concat().into()
+}
+
+fn list(channel: &str, entries: &[Listed]) -> Bytes {
+    let firsts = entries.iter().filter(|it| it.first_of_key);
+    let hash: BTreeMap<&str, &RawValue> = firsts.map(|it| (it.shown.key(), info(it))).collect();
+    let (count, ids) = (hash.len(), json!(Vec::from_iter(hash.keys())));
+    let hash = serde_json::to_string(&hash).expect("texts have a JSON form");
+    let data = format!(r#"{{"presence":{{"count":{count},"ids":{ids},"hash":{hash}}}}}"#);
+    channel_event(SUBSCRIBED, channel, &data)
+}
+
+/// `user_info` of a Pusher client, or `info` from the token of another client.
+fn info(listed: &Listed) -> &RawValue {
+    let members: BTreeMap<String, &RawValue> =
+        serde_json::from_slice(listed.shown.meta()).unwrap_or_default();
+    let is_of_pusher = members.contains_key("user_id") && !members.contains_key("info");
+    members.get(if is_of_pusher { "user_info" } else { "info" }).copied().unwrap_or(RawValue::NULL)
+}

@@ -1,0 +1,336 @@
+//! Connects a `SignedProtocol` with its WebSocket and its session.
+//!
+//! Invariants:
+//!
+//! - One command runs at a time, and owns the session meanwhile. So an unsubscribe never overtakes a
+//!   subscribe. Messages for the page continue to flow.
+//! - The end of the session is the end of the connection.
+
+use std::borrow::Cow;
+use std::marker::PhantomData;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use smallvec::{SmallVec, smallvec};
+use waxwing_base::types::Time;
+use waxwing_broker::{
+    BrokerError, DisconnectReason, EventEncoder, EventReceiver, GoAway, RequestKind, Welcome,
+};
+use waxwing_front::signed::{Command, EventHead, Reconnect, SignedProtocol, Subscription};
+use waxwing_pubsub::mailbox::MailboxEntry;
+use waxwing_replicator::Update;
+
+use super::session::SignedSession;
+use crate::WebInner;
+use crate::limits::{BATCH_BYTES_MAX, Rates};
+use crate::refusal::Refusal;
+use crate::session::PING;
+use crate::websocket::{LastFrames, PING_INTERVAL, SocketClient};
+
+pub(super) struct SignedClient<P> {
+    shared: Arc<WebInner>,
+    protocol: P,
+    rates: Rates,
+    /// `None` while `running` has it.
+    session: Option<Box<SignedSession>>,
+    running: Option<BoxFuture<'static, (Box<SignedSession>, Outcome)>>,
+    /// Client events that are published together at the end of the read.
+    events: Option<Box<Events>>,
+    /// The command that follows `events`.
+    next: Option<Box<Command>>,
+    /// An answer for a page without a session.
+    output: Option<Bytes>,
+    receiver: Option<EventReceiver>,
+    has_published: bool,
+}
+
+struct Events {
+    head: EventHead,
+    payloads: SmallVec<[Bytes; 1]>,
+    bytes: usize,
+}
+
+/// The result of a command.
+enum Outcome {
+    Reply(Bytes),
+    NotOpened(BrokerError),
+    NotSubscribed(Arc<str>, Refusal),
+    NotPublished(Arc<str>, Refusal),
+}
+
+const DONE: Outcome = Outcome::Reply(Bytes::new());
+
+struct Encoder<P>(PhantomData<fn() -> P>);
+
+impl<P: SignedProtocol> EventEncoder for Encoder<P> {
+    fn welcome(&self, _: &Welcome) -> Option<Bytes> {
+        None
+    }
+
+    fn go_away(&self, _: &GoAway) -> Option<Bytes> {
+        None
+    }
+
+    fn presence(&self, update: &Update) -> Option<Bytes> {
+        P::presence(update)
+    }
+}
+
+impl<P: SignedProtocol> SignedClient<P> {
+    const ENCODER: &'static dyn EventEncoder = &Encoder::<P>(PhantomData);
+
+    pub(super) fn new(shared: Arc<WebInner>, protocol: P, session: SignedSession) -> Self {
+        Self {
+            rates: Rates::new(&shared.deps.limits.get(), shared.deps.clock.now()),
+            output: Some(protocol.welcome()),
+            session: Some(Box::new(session)),
+            running: None,
+            events: None,
+            next: None,
+            receiver: None,
+            has_published: false,
+            shared,
+            protocol,
+        }
+    }
+
+    fn run<F>(&mut self, command: impl FnOnce(Box<SignedSession>) -> F)
+    where
+        F: Future<Output = (Box<SignedSession>, Outcome)> + Send + 'static,
+    {
+        let session = self.session.take().expect("one command runs at a time");
+        self.running = Some(Box::pin(command(session)));
+    }
+
+    fn start(&mut self, command: Command) -> Result<(), LastFrames> {
+        let session = self.session.as_ref().expect("one command runs at a time");
+        match command {
+            Command::Reply(reply) => self.send(reply),
+            Command::Close(frames) => return Err(LastFrames(frames)),
+            Command::Refuse { .. } if session.is_outdated() => {
+                return Err(LastFrames(P::close(
+                    Reconnect::AtOnce,
+                    "the app's settings have changed",
+                )));
+            }
+            Command::Refuse { topic, reason, reply } => {
+                session.note_refusal(RequestKind::Join, &topic, &reason.into());
+                self.shared.log_signed_refusal(&topic, &reason.into());
+                self.send(reply);
+            }
+            Command::SignIn { user, reply } => self.run(|mut session| async move {
+                let opened = session.open(Some(&user), Self::ENCODER).await;
+                (session, opened.map_or_else(Outcome::NotOpened, |()| Outcome::Reply(reply)))
+            }),
+            Command::Subscribe(subscription) => self.subscribe(subscription),
+            Command::Unsubscribe { topic, member } => {
+                session.unsubscribe(&topic, member.as_deref())
+            }
+            Command::Publish(head, payload) => {
+                let bytes = payload.len();
+                self.events = Some(Box::new(Events { head, payloads: smallvec![payload], bytes }));
+            }
+        }
+        Ok(())
+    }
+
+    fn subscribe(&mut self, subscription: Box<Subscription>) {
+        let deps = &self.shared.deps;
+        if let Err(wait_us) = self.rates.take_join(&deps.limits.get(), deps.clock.now()) {
+            self.next = Some(Box::new(Command::Subscribe(subscription)));
+            return self.wait(tokio::time::sleep(Duration::from_micros(wait_us)));
+        }
+        self.run(|mut session| async move {
+            // Laravel's pages don't sign in. Their first presence channel names the user.
+            let user = subscription.member.as_ref().filter(|_| !session.has_user());
+            if let Err(error) = session.open(user.map(|(id, _)| &**id), Self::ENCODER).await {
+                return (session, Outcome::NotOpened(error));
+            }
+            let refusal = session.subscribe(&subscription).await.err();
+            (session, refusal.map_or(DONE, |it| Outcome::NotSubscribed(subscription.topic, it)))
+        });
+    }
+
+    fn publish(&mut self, events: Box<Events>) {
+        self.has_published = true;
+        self.run(|session| async move {
+            let refusal = session.publish(&events.head, &events.payloads).await.err();
+            (session, refusal.map_or(DONE, |it| Outcome::NotPublished(events.head.topic, it)))
+        });
+    }
+
+    /// Adds the event to the waiting batch if it fits. Otherwise, returns the next command.
+    fn add_event(&mut self, head: EventHead, payload: Bytes) -> Option<Command> {
+        let (deps, session) = (&self.shared.deps, self.session.as_ref()?);
+        if !self.rates.take_event(&deps.limits.get(), deps.clock.now()) {
+            let refusal = Refusal::too_many_events();
+            session.note_refusal(RequestKind::Publish, &head.topic, &refusal);
+            return Some(Command::Reply(P::publish_failed(
+                refusal.status.as_u16(),
+                &refusal.message,
+            )));
+        }
+        // A payload that is too large is refused alone.
+        let payload_max = || session.attachment.as_ref().map_or(0, |it| it.limits().payload);
+        let bytes = head.event.len() + payload.len();
+        match &mut self.events {
+            Some(it)
+                if it.head == head && it.bytes + bytes <= payload_max().min(BATCH_BYTES_MAX) =>
+            {
+                it.bytes += bytes;
+                it.payloads.push(payload);
+                None
+            }
+            _ => Some(Command::Publish(head, payload)),
+        }
+    }
+
+    fn finish(&mut self, outcome: Outcome) -> Result<(), LastFrames> {
+        let reply = match outcome {
+            Outcome::Reply(reply) => reply,
+            // The next connection has new signatures, and may reach a node with room.
+            Outcome::NotOpened(error) => {
+                return Err(LastFrames(P::close(Reconnect::Later, &error.to_string())));
+            }
+            // These clients repeat a subscribe only on a new connection.
+            Outcome::NotSubscribed(_, it) if it.status == StatusCode::SERVICE_UNAVAILABLE => {
+                return Err(LastFrames(P::close(Reconnect::Later, &it.message)));
+            }
+            Outcome::NotSubscribed(topic, refusal) => {
+                self.shared.log_signed_refusal(&topic, &refusal);
+                self.protocol.subscribe_failed(&topic, refusal.status.as_u16(), &refusal.message)
+            }
+            Outcome::NotPublished(topic, refusal) => {
+                self.shared.log_signed_refusal(&topic, &refusal);
+                P::publish_failed(refusal.status.as_u16(), &refusal.message)
+            }
+        };
+        self.send(reply);
+        Ok(())
+    }
+
+    /// Sends an answer behind everything that waits. Stops reading while the mailbox is full.
+    fn send(&mut self, reply: Bytes) {
+        let reply = Some(reply).filter(|reply| !reply.is_empty());
+        let Some(attachment) = self.session.as_ref().and_then(|it| it.attachment.as_ref()) else {
+            self.output = reply;
+            return;
+        };
+        let has_room = reply.map_or_else(|| attachment.has_room(), |reply| attachment.push(reply));
+        if !has_room && !attachment.mailbox().is_closed() {
+            self.wait(attachment.room());
+        }
+    }
+
+    /// Delays the next command.
+    fn wait(&mut self, until: impl Future<Output = ()> + Send + 'static) {
+        self.run(|session| async move {
+            until.await;
+            (session, DONE)
+        });
+    }
+}
+
+impl<P: SignedProtocol> SocketClient for SignedClient<P> {
+    const PING_INTERVAL: Duration = match P::HEARTBEAT {
+        Some(interval) => interval,
+        None => PING_INTERVAL,
+    };
+
+    fn ping(&self, silence: Duration) -> Bytes {
+        let heartbeat = P::heartbeat(self.shared.deps.clock.unix_ms() / 1_000);
+        // Pages answer only the pings of the WebSocket protocol.
+        let needs_pong = silence + Self::PING_INTERVAL >= PING_INTERVAL;
+        if needs_pong { [heartbeat, PING].concat().into() } else { heartbeat }
+    }
+
+    fn receive(&mut self, message: &Bytes, _: bool) -> Result<(), LastFrames> {
+        let command =
+            match self.protocol.receive(message, self.shared.deps.limits.get().web_channels) {
+                Command::Publish(head, payload) => self.add_event(head, payload),
+                other => Some(other),
+            };
+        match command {
+            Some(command) if self.events.is_none() => return self.start(command),
+            command => self.next = command.map(Box::new),
+        }
+        Ok(())
+    }
+
+    fn poll_progress(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), LastFrames>> {
+        if let Some(running) = &mut self.running {
+            let (mut session, outcome) = std::task::ready!(running.as_mut().poll(cx));
+            self.receiver = session.receiver.take();
+            (self.session, self.running) = (Some(session), None);
+            return Poll::Ready(self.finish(outcome));
+        }
+        if let Some(events) = self.events.take() {
+            self.publish(events);
+            return Poll::Ready(Ok(()));
+        }
+        self.next.take().map_or(Poll::Pending, |command| Poll::Ready(self.start(*command)))
+    }
+
+    fn poll_published(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        while self.poll_progress(cx).is_ready() {}
+        if self.has_published && self.running.is_some() { Poll::Pending } else { Poll::Ready(()) }
+    }
+
+    fn take_output(&mut self) -> Option<Bytes> {
+        self.output.take()
+    }
+
+    fn take_receiver(&mut self) -> Option<EventReceiver> {
+        self.receiver.take()
+    }
+
+    fn may_receive(&self) -> bool {
+        self.running.is_none() && self.next.is_none() && self.output.is_none()
+    }
+
+    fn has_published(&self) -> bool {
+        self.has_published
+    }
+
+    fn charge_bytes(&mut self, bytes: usize, now: Time) -> Result<(), u64> {
+        self.rates.charge_bytes(&self.shared.deps.limits.get(), bytes, now)
+    }
+
+    fn encode<R>(&self, entries: &mut [MailboxEntry], send: impl FnOnce(&[&Bytes]) -> R) -> R {
+        let mut runs: SmallVec<[Cow<'_, Bytes>; 64]> = SmallVec::with_capacity(entries.len());
+        for entry in &*entries {
+            match entry {
+                MailboxEntry::Batch(batch) => self.protocol.messages(batch, |run| runs.push(run)),
+                MailboxEntry::Event(run) => runs.push(Cow::Borrowed(run)),
+                MailboxEntry::Gap(gap) => runs.push(Cow::Owned(self.protocol.gap(|topic| {
+                    gap.topics.is_empty()
+                        || gap.topics.iter().any(|it| it.name() == topic.as_bytes())
+                }))),
+                // Pages have no patterns, and only send queues have the last two.
+                MailboxEntry::Match(_)
+                | MailboxEntry::InterestBarrier(_)
+                | MailboxEntry::Marker(_) => {}
+            }
+        }
+        send(&runs.iter().map(|run| &**run).collect::<SmallVec<[&Bytes; 64]>>())
+    }
+
+    fn ended(&mut self, reason: &DisconnectReason) -> Result<(), LastFrames> {
+        let has_same_secrets = self.session.as_ref().is_some_and(|it| !it.is_outdated());
+        Err(LastFrames(match reason {
+            DisconnectReason::Revoked if has_same_secrets => {
+                P::close(Reconnect::Never, "the backend has ended the connections of this user")
+            }
+            DisconnectReason::ClosedByNode(why) => P::close(Reconnect::AtOnce, why),
+            other => P::close(Reconnect::Later, &other.to_string()),
+        }))
+    }
+
+    fn drained() -> LastFrames {
+        LastFrames(P::close(Reconnect::AtOnce, "this node is draining"))
+    }
+}

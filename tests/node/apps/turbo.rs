@@ -1,0 +1,118 @@
+//! Tests of Turbo's signed streams, over Action Cable's protocol and as Server-Sent Events.
+
+use cluster_tests::http::get;
+use cluster_tests::sse::EventSource;
+use cluster_tests::wait::{until, within};
+use cluster_tests::websocket::WebSocket;
+use serde_json::{Value, json};
+use waxwing_rights::signatures::{SignatureScheme, sign};
+
+use super::pusher::Page;
+use super::{AppNode, key, secret};
+
+const FILE: &[u8] = br#"[[app]]
+name = "shop"
+turbo = {}
+pusher = {}
+rule = [{ pattern = "*", history = "10", client_events = ["client-a"] }]
+"#;
+const TURBO: &str = "Turbo::StreamsChannel";
+const STREAM: &str = "private-orders";
+
+fn signed(app: &str, stream: &str) -> String {
+    use base64::prelude::{BASE64_STANDARD, Engine as _};
+    let data = BASE64_STANDARD.encode(json!(stream).to_string());
+    let secret = SignatureScheme::Turbo.secret(&secret().app_secret(app, 1));
+    format!("{data}--{}", sign(&secret, data.as_bytes()))
+}
+
+fn identifier(channel: &str, app: &str, stream: &str) -> String {
+    json!({ "channel": channel, "signed_stream_name": signed(app, stream) }).to_string()
+}
+
+fn command(command: &str, identifier: &str) -> String {
+    json!({ "command": command, "identifier": identifier }).to_string()
+}
+
+/// The next frame that is no heartbeat.
+async fn next(socket: &mut WebSocket) -> Value {
+    let frame = async {
+        loop {
+            let frame: Value = serde_json::from_str(&socket.text().await.unwrap()).unwrap();
+            if frame["type"] != "ping" {
+                return frame;
+            }
+        }
+    };
+    within("a frame arrives", frame).await
+}
+
+async fn connect(node: &AppNode) -> WebSocket {
+    let mut socket = WebSocket::connect(node.web, "/cable/shop").await.unwrap();
+    assert_eq!(next(&mut socket).await["type"], "welcome");
+    socket
+}
+
+async fn publish(node: &AppNode, payload: &str) {
+    let line = format!("POST /v1/topics/{STREAM}/publish");
+    assert_eq!(node.call(&key("shop", 1), "default", &line, payload).await.0, 200);
+}
+
+#[tokio::test]
+async fn signed_name_opens_only_its_own_stream() {
+    let node = AppNode::start(FILE).await;
+    let mut socket = connect(&node).await;
+    for (identifier, expected) in [
+        (identifier(TURBO, "blog", STREAM), "reject_subscription"),
+        (identifier("AdminChannel", "shop", STREAM), "reject_subscription"),
+        (identifier(TURBO, "shop", ""), "reject_subscription"),
+        (identifier(TURBO, "shop", "*"), "confirm_subscription"),
+        ("{".to_owned(), "reject_subscription"),
+    ] {
+        socket.send([command("subscribe", &identifier)]).await.unwrap();
+        assert_eq!(next(&mut socket).await, json!({ "identifier": identifier, "type": expected }));
+        publish(&node, "secret").await;
+    }
+    until("the log names the class", async || node.log().contains("AdminChannel")).await;
+    socket.send(["no command"]).await.unwrap();
+    assert_eq!(next(&mut socket).await["reason"], "invalid_request");
+    let path = format!("/v1/events?app=shop&signed_stream_name={}", signed("blog", STREAM));
+    assert_eq!(get(node.web, &path).await.unwrap().status, 403);
+}
+
+#[tokio::test]
+async fn commands_keep_their_order_and_identifiers() {
+    let (node, one) = (AppNode::start(FILE).await, identifier(TURBO, "shop", STREAM));
+    let (mut socket, spaced) = (connect(&node).await, format!(" {one}"));
+    let verbs = ["subscribe", "unsubscribe", "subscribe", "subscribe"];
+    socket.send(verbs.map(|verb| command(verb, &one))).await.unwrap();
+    socket.send([command("subscribe", &spaced)]).await.unwrap();
+    for _ in 0..4 {
+        assert_eq!(next(&mut socket).await["type"], "confirm_subscription");
+    }
+    for payload in [r#""\u003cb>""#, "<b>"] {
+        publish(&node, payload).await;
+        for identifier in [&one, &spaced] {
+            assert_eq!(
+                next(&mut socket).await,
+                json!({ "identifier": identifier, "message": "<b>" })
+            );
+        }
+    }
+    assert!(within("a heartbeat arrives", socket.text()).await.unwrap().contains("\"ping\""));
+}
+
+#[tokio::test]
+async fn pages_receive_only_the_html_of_backends() {
+    let node = AppNode::start(FILE).await;
+    let (mut socket, mut other) = (connect(&node).await, Page::connect(&node).await);
+    socket.send([command("subscribe", &identifier(TURBO, "shop", STREAM))]).await.unwrap();
+    assert_eq!(next(&mut socket).await["type"], "confirm_subscription");
+    other.subscribe(STREAM, None).await;
+    other.send("client-a", STREAM, json!("<script>")).await;
+    other.expect_nothing().await;
+    publish(&node, r#""<b>""#).await;
+    assert_eq!(next(&mut socket).await["message"], "<b>");
+    let path = format!("/v1/events?app=shop&since=5&signed_stream_name={}", signed("shop", STREAM));
+    assert_eq!(EventSource::open(node.web, &path, "").await.next().await.unwrap().1, "<b>");
+}
