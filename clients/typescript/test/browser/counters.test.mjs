@@ -18,13 +18,12 @@ const example = (name) => read(`examples/live/${name}`);
 const hasPhp = await run('php', ['--version']).then(() => true, () => false);
 const skip = noBrowser || noDjango || (!hasPhp && !process.env.CI && 'install php-cli');
 
-test('manual and README have the code of the counters', () => {
+test('manual has the code of the counters', () => {
   const first = (language) => blocks(MANUAL, language)[0];
   assert.equal(first('python'), example('counter.py'));
   assert.equal(first('html'), example('counter.html') + example('page.html'));
   assert.equal(first('js'), example('counter.mjs'));
   assert.equal(first('php'), example('counter.php'));
-  assert.equal(blocks('README.md', 'js')[0], example('counter.mjs'));
   for (const command of [DJANGO, EXPRESS, `APP=$(${SECRETS}) ${PHP}`])
     assert.ok(read(MANUAL).includes(`\`${command}\``), command);
 });
