@@ -9,12 +9,13 @@ pub(crate) const PATH: &str = "/socket/websocket?vsn=2.0.0";
 pub(crate) const PING: &[u8] = &[0x89, 0];
 pub(crate) const PONG: &[u8] = &[0x8A, 0x80, 0, 0, 0, 0];
 
-pub(crate) fn request(uri: &str) -> Vec<u8> {
-    format!("GET {uri} HTTP/1.1\r\nHost: localhost\r\n{UPGRADE}\r\n").into_bytes()
+/// Each of the `headers` ends with a line break.
+pub(crate) fn request(uri: &str, headers: &str) -> Vec<u8> {
+    format!("GET {uri} HTTP/1.1\r\nHost: localhost\r\n{UPGRADE}{headers}\r\n").into_bytes()
 }
 
 /// Appends a text frame of a client. Its mask changes nothing.
-fn put_frame(parts: &[&[u8]], out: &mut Vec<u8>) {
+pub(crate) fn put_frame(parts: &[&[u8]], out: &mut Vec<u8>) {
     let len = parts.iter().map(|part| part.len()).sum::<usize>();
     out.extend([0x81, 0x80 | len.min(126) as u8]);
     if len >= 126 {
@@ -24,7 +25,7 @@ fn put_frame(parts: &[&[u8]], out: &mut Vec<u8>) {
     parts.iter().for_each(|part| out.extend_from_slice(part));
 }
 
-fn text_frame(text: &str) -> Vec<u8> {
+pub(crate) fn text_frame(text: &str) -> Vec<u8> {
     let mut out = Vec::new();
     put_frame(&[text.as_bytes()], &mut out);
     out

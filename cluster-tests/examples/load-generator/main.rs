@@ -19,6 +19,7 @@ mod pubsub;
 mod rooms;
 mod run;
 mod sockets;
+mod wire;
 
 /// Put load on running servers, for `cargo xtask bench`
 #[derive(Debug, clap::Parser)]

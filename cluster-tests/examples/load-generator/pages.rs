@@ -118,7 +118,7 @@ impl Storm {
 
     fn connect(&self, i: usize, sockets: &mut Sockets) -> anyhow::Result<()> {
         let node = self.listeners_node.filter(|_| !self.is_busy(i)).unwrap_or(self.node);
-        sockets.put(i, Socket::open(node, None, PATH, self.join(i))?)
+        sockets.put(i, Socket::open(node, None, &browsers::request(PATH, ""), self.join(i))?)
     }
 
     /// The number of frames that answer a join.
@@ -225,7 +225,10 @@ impl Crowd {
         let join = browsers::join("all", "", r#""watch":"none","presence":{}"#);
         // One address has too few ports.
         let source = Ipv4Addr::new(127, 0, 0, 2 + (number % 251) as u8);
-        sockets.put(i, Socket::open(self.nodes[page.node], Some(source), &uri, join)?)
+        sockets.put(
+            i,
+            Socket::open(self.nodes[page.node], Some(source), &browsers::request(&uri, ""), join)?,
+        )
     }
 
     fn run(&self, is_over: impl Fn() -> bool) -> anyhow::Result<()> {

@@ -1,4 +1,4 @@
-//! Rooms in which web pages send events to each other.
+//! Rooms in which web pages send events to each other, or receive those of a backend.
 //!
 //! Each payload names its sender and has a number. A missing, repeated, reordered or changed
 //! message, and any unexpected frame, fail the run.
@@ -7,21 +7,17 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use memchr::memmem;
 
-use crate::browsers::{self, PATH};
+use crate::browsers;
 use crate::protocol::PAYLOAD_LEN;
 use crate::run::{Figures, Run, TIMEOUT, WARM_UP, pause};
-use crate::sockets::{Socket, Sockets};
+use crate::sockets::Sockets;
+use crate::wire::{Backend, Frame, Wire};
 
-/// A payload is this head, the sender and the number in 8 characters each, and a tail.
-const PAYLOAD_HEAD: &[u8] = br#"{"n":""#;
-const TAIL_AT: usize = PAYLOAD_HEAD.len() + 16;
-const PAYLOAD_TAIL: [u8; PAYLOAD_LEN - TAIL_AT] = {
-    let mut tail = [b'.'; PAYLOAD_LEN - TAIL_AT];
-    (tail[tail.len() - 2], tail[tail.len() - 1]) = (b'"', b'}');
-    tail
-};
+/// A payload is the head, the sender and the number in 8 characters each, dots, and the tail.
+const HEAD: &[u8] = br#"{"n":""#;
+const DOTS: &[u8] = &[b'.'; PAYLOAD_LEN - HEAD.len() - 16 - TAIL.len()];
+const TAIL: &[u8] = br#""}"#;
 /// Maximum number of a room's messages on their way. They fit into `limits.web_waiting`.
 const ON_THE_WAY_MAX: u64 = 512;
 /// Maximum number of connections that wait for their first reply.
@@ -41,7 +37,9 @@ pub(crate) struct Rooms {
     members: usize,
     #[arg(long, default_value = "first")]
     senders: Senders,
-    /// Events that the first member keeps on their way
+    #[arg(long, default_value = "phoenix")]
+    wire: Wire,
+    /// Events on their way in a room, unless the senders are `all`
     #[arg(long, default_value_t = 1)]
     window: u64,
     #[arg(long, env = "WAXWING_KEY", hide_env_values = true, default_value = "")]
@@ -58,6 +56,10 @@ enum Senders {
     First,
     /// Each member sends its next event after the reply
     All,
+    /// The members send in turn, and get no replies
+    Whispers,
+    /// A backend publishes over HTTP, under the number of the first member
+    Backend,
 }
 
 #[derive(Debug)]
@@ -83,6 +85,7 @@ struct Client {
 struct Traffic<'a> {
     shape: &'a Rooms,
     sockets: Sockets,
+    backend: Option<Backend>,
     rooms: Vec<Room>,
     clients: Vec<Client>,
     open: usize,
@@ -93,6 +96,8 @@ struct Traffic<'a> {
 impl Rooms {
     pub(crate) fn measure(&self) -> anyhow::Result<Figures> {
         ensure!(self.members > 1 && self.window > 0, "use at least 2 members and a window of 1");
+        let has_replies = matches!(self.senders, Senders::First | Senders::All);
+        ensure!(!has_replies || self.wire == Wire::Phoenix, "these senders need --wire phoenix");
         let (run, mut traffic) = (&self.run, Traffic::new(self)?);
         let (rss, opening) = (run.resident_bytes(), run.read());
         traffic.open(run)?;
@@ -102,6 +107,9 @@ impl Rooms {
             return Ok(opening.of_connections(traffic.open, run.resident_bytes() - rss));
         }
 
+        if self.senders == Senders::Backend {
+            traffic.backend = Some(Backend::connect(run.servers[0])?);
+        }
         traffic.is_sending = true;
         (0..self.count).try_for_each(|room| traffic.send(room))?;
         let mut run_for = |time: Duration| {
@@ -123,8 +131,8 @@ impl Rooms {
     const fn senders_of_room(&self) -> usize {
         match self.senders {
             Senders::None => 0,
-            Senders::First => 1,
-            Senders::All => self.members,
+            Senders::First | Senders::Backend => 1,
+            Senders::All | Senders::Whispers => self.members,
         }
     }
 }
@@ -132,7 +140,7 @@ impl Rooms {
 impl<'a> Traffic<'a> {
     fn new(shape: &'a Rooms) -> anyhow::Result<Self> {
         let room = |i| Room {
-            topic: format!("room:{i}"),
+            topic: shape.wire.topic(i),
             first_sender: i * shape.members,
             sent: 0,
             delivered: 0,
@@ -141,6 +149,7 @@ impl<'a> Traffic<'a> {
         Ok(Self {
             shape,
             sockets: Sockets::new()?,
+            backend: None,
             rooms: (0..shape.count).map(room).collect(),
             clients: Vec::new(),
             open: 0,
@@ -156,9 +165,8 @@ impl<'a> Traffic<'a> {
             ensure!(run.clock.now() - start < TIMEOUT, "only {open} of {count} clients are open");
             for i in self.clients.len()..count.min(open + OPENING_MAX) {
                 let topic = &self.rooms[i / self.shape.members].topic;
-                let join = browsers::join(topic, &self.shape.key, r#""watch":"none""#);
                 let server = run.servers[i % run.servers.len()];
-                self.sockets.put(i, Socket::open(server, None, PATH, join)?)?;
+                self.sockets.put(i, self.shape.wire.open(server, topic, &self.shape.key)?)?;
                 let received = vec![0; self.shape.senders_of_room()];
                 self.clients.push(Client { received, ..Client::default() });
             }
@@ -172,12 +180,19 @@ impl<'a> Traffic<'a> {
         for i in self.sockets.ready(READ_TIMEOUT)? {
             let at = i / self.shape.members;
             let (client, room) = (&mut self.clients[i], &mut self.rooms[at]);
-            let mut has_reply = false;
+            let (mut has_reply, mut join) = (false, None);
             let each = |frame: &[u8]| {
-                has_reply |= client.take(frame, room)?;
+                match client.take(frame, room, self.shape.wire, &self.shape.key)? {
+                    Frame::Welcome(answer) => join = Some(answer),
+                    Frame::Reply => has_reply = true,
+                    Frame::Other => {}
+                }
                 Ok(())
             };
             self.sockets.read(i, each).with_context(|| format!("client {i}"))?;
+            if let Some(join) = join {
+                self.sockets.send(i, &join)?;
+            }
             if has_reply {
                 self.open += usize::from(!client.is_open);
                 client.is_open = true;
@@ -194,19 +209,22 @@ impl<'a> Traffic<'a> {
 
     /// A page does not receive its own events.
     fn receivers(&self) -> u64 {
-        self.shape.members as u64 - 1
+        self.shape.members as u64 - u64::from(self.backend.is_none())
     }
 
     /// Sends the messages that are due in a room.
     fn send(&mut self, at: usize) -> anyhow::Result<()> {
-        let window = self.shape.window;
+        let Rooms { window, wire, members, senders, ref key, .. } = *self.shape;
         loop {
             let arrived = self.rooms[at].delivered / self.receivers();
             let room = &mut self.rooms[at];
             let on_the_way = room.sent.saturating_sub(arrived);
-            let due = match self.shape.senders {
+            let due = match senders {
                 Senders::First if on_the_way > window / 2 => None,
                 Senders::First => Some((room.first_sender, window - on_the_way)),
+                Senders::Whispers | Senders::Backend if on_the_way >= window => None,
+                Senders::Whispers => Some((room.first_sender + room.sent as usize % members, 1)),
+                Senders::Backend => Some((room.first_sender, 1)),
                 _ if on_the_way >= ON_THE_WAY_MAX => None,
                 _ => room.waiting.pop_front().map(|sender| (sender, 1)),
             };
@@ -214,7 +232,14 @@ impl<'a> Traffic<'a> {
             let (client, out, topic) = (&mut self.clients[i], &mut self.out, &room.topic);
             out.clear();
             for number in client.sent..client.sent + count {
-                browsers::put_push(topic, "m", &payload(i, number), out);
+                let payload = payload(i, number);
+                if let Some(backend) = &mut self.backend {
+                    backend.send(&wire.publish(topic, key, std::str::from_utf8(&payload)?)?)?;
+                } else if senders == Senders::Whispers {
+                    wire.put_whisper(topic, &payload, out)?;
+                } else {
+                    browsers::put_push(topic, "m", &payload, out);
+                }
             }
             client.sent += count;
             room.sent += count;
@@ -234,7 +259,8 @@ impl<'a> Traffic<'a> {
         for (i, client) in self.clients.iter().enumerate() {
             let room = &self.rooms[i / self.shape.members];
             for (sender, got) in (room.first_sender..).zip(&client.received) {
-                let due = if sender == i { 0 } else { self.clients[sender].sent };
+                let is_own = sender == i && self.backend.is_none();
+                let due = if is_own { 0 } else { self.clients[sender].sent };
                 ensure!(*got == due, "client {i} has {got} of {due} messages of client {sender}");
             }
         }
@@ -243,25 +269,34 @@ impl<'a> Traffic<'a> {
 }
 
 impl Client {
-    /// Checks a frame, and returns whether it is a reply.
-    fn take(&mut self, frame: &[u8], room: &mut Room) -> anyhow::Result<bool> {
-        // A bracket follows the payload.
-        let payload = frame[..frame.len().saturating_sub(1)].last_chunk::<PAYLOAD_LEN>();
-        if let Some(payload) = payload.filter(|payload| payload.starts_with(PAYLOAD_HEAD)) {
-            ensure!(payload[TAIL_AT..] == PAYLOAD_TAIL, unexpected(frame));
-            let field = |at| decode(std::array::from_fn(|i| payload[at + i]));
-            let (sender, got) = (field(TAIL_AT - 16) as usize, field(TAIL_AT - 8));
-            let due = self.received.get_mut(sender.wrapping_sub(room.first_sender));
-            let due = due.context("received a message of another room")?;
-            ensure!(got == *due, "received message {got} of client {sender} instead of {due}");
-            *due += 1;
-            room.delivered += 1;
-            return Ok(false);
-        }
-        let is_reply = browsers::reply(frame) == Some(true);
-        ensure!(is_reply || memmem::find(frame, br#""mark""#).is_some(), unexpected(frame));
-        Ok(is_reply)
+    /// Checks a frame, and counts it if it is a message.
+    fn take(
+        &mut self,
+        frame: &[u8],
+        room: &mut Room,
+        wire: Wire,
+        key: &str,
+    ) -> anyhow::Result<Frame> {
+        let Some((sender, got)) = find_payload(frame) else {
+            return wire.read(frame, &room.topic, key);
+        };
+        let due = self.received.get_mut(sender.wrapping_sub(room.first_sender));
+        let due = due.context("received a message of another room")?;
+        ensure!(got == *due, "received message {got} of client {sender} instead of {due}");
+        *due += 1;
+        room.delivered += 1;
+        Ok(Frame::Other)
     }
+}
+
+/// The sender and the number of an unchanged payload, which may be inside a JSON string.
+fn find_payload(frame: &[u8]) -> Option<(usize, u64)> {
+    let (before, after) = frame.split_at(memchr::memrchr(b'.', frame)? + 1);
+    let (before, number) = before.strip_suffix(DOTS)?.split_last_chunk()?;
+    let (before, sender) = before.split_last_chunk()?;
+    let is_in = |head: &[u8], tail: &[u8]| before.ends_with(head) && after.starts_with(tail);
+    (is_in(HEAD, TAIL) || is_in(br#""{\"n\":\""#, br#"\"}""#))
+        .then(|| (decode(*sender) as usize, decode(*number)))
 }
 
 /// A number as text, in which 5 bits make a character.
@@ -275,7 +310,7 @@ fn decode(text: [u8; 8]) -> u64 {
 
 pub(crate) fn payload(sender: usize, number: u64) -> Vec<u8> {
     let [sender, number] = [sender as u64, number].map(encode);
-    [PAYLOAD_HEAD, &sender, &number, &PAYLOAD_TAIL].concat()
+    [HEAD, &sender, &number, DOTS, TAIL].concat()
 }
 
 pub(crate) fn unexpected(frame: &[u8]) -> String {
@@ -286,7 +321,7 @@ pub(crate) fn unexpected(frame: &[u8]) -> String {
 mod tests {
     use std::collections::VecDeque;
 
-    use super::{Client, Room, payload};
+    use super::{Client, Room, Wire, payload};
 
     #[test]
     fn only_complete_ordered_messages_are_accepted() {
@@ -307,7 +342,7 @@ mod tests {
             let (topic, waiting) = (String::new(), VecDeque::new());
             let mut room = Room { topic, first_sender: 4, sent: 0, delivered: 0, waiting };
             let mut client = Client { received: vec![0; 2], ..Client::default() };
-            let take = |frame: &Vec<u8>| client.take(frame, &mut room).is_ok();
+            let take = |frame: &Vec<u8>| client.take(frame, &mut room, Wire::Phoenix, "").is_ok();
             assert_eq!(frames.iter().all(take), is_accepted, "{frames:?}");
         }
     }

@@ -39,7 +39,7 @@ impl Socket {
     pub(crate) fn open(
         address: SocketAddr,
         source: Option<Ipv4Addr>,
-        uri: &str,
+        request: &[u8],
         join: Vec<u8>,
     ) -> anyhow::Result<Self> {
         let tcp = socket2::Socket::new(Domain::IPV4, Type::STREAM, None)?;
@@ -57,7 +57,7 @@ impl Socket {
             partial: Vec::new(),
             is_closing: false,
         };
-        socket.send(&browsers::request(uri))?;
+        socket.send(request)?;
         Ok(socket)
     }
 

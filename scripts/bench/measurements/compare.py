@@ -19,8 +19,18 @@ from measurements.tools import GENERATOR, PATIENCE_S
 
 #: The systems for clients of Redis or NATS, each with its protocol.
 DIALECTS = {"waxwing": "resp", "redis": "resp", "valkey": "resp", "nats": "nats"}
-SYSTEMS = (*DIALECTS, "waxwing-web", "bun")
+#: The systems for web pages, each with its protocol.
+WIRES = {
+    "waxwing-web": "phoenix",
+    "bun": "phoenix",
+    "waxwing-pusher": "pusher",
+    "soketi": "pusher",
+    "waxwing-cable": "cable",
+    "action-cable": "cable",
+}
+SYSTEMS = (*DIALECTS, *WIRES)
 PROGRAMS = {"redis": "redis-server", "valkey": "valkey-server", "nats": "nats-server", "bun": "bun"}
+PROGRAMS |= {"soketi": "soketi", "action-cable": "puma"}
 #: The value of a figure in each round that has succeeded.
 Rounds = dict[int, float]
 
@@ -33,13 +43,20 @@ class Mode(NamedTuple):
     rule: str = ""
     #: Multiplies --seconds, because quantiles need many messages.
     times: int = 1
+    #: The protocols of pages that can run a load of rooms.
+    wires: Sequence[str] = ("phoenix",)
 
     def suits(self, system: str) -> bool:
-        if system == "bun" and (self.nodes > 1 or self.rule):
+        if system == "bun" and (self.nodes > 1 or self.rule or "backend" in self.load):
             return False
-        return self.load.startswith("pubsub" if system in DIALECTS else "rooms")
+        return (
+            system in DIALECTS
+            if self.load.startswith("pubsub")
+            else WIRES.get(system) in self.wires
+        )
 
 
+ALL_WIRES = ("phoenix", "pusher", "cable")
 CURSORS = "rooms --count 10 --members 50 --senders all"
 MODES = {
     "1x1": Mode("pubsub throughput --subscribers 1"),
@@ -57,7 +74,12 @@ MODES = {
     "pairs": Mode("rooms --count 500 --members 2"),
     "small-rooms": Mode("rooms --count 500 --members 10"),
     "stadium": Mode("rooms --members {with_sender}"),
-    "joins": Mode("rooms --members {connections} --senders none"),
+    "joins": Mode("rooms --members {connections} --senders none", wires=ALL_WIRES),
+    # A room has one message on its way, because the threads of Action Cable keep no order.
+    "broadcasts": Mode("rooms --count 10 --members 100 --senders backend", wires=ALL_WIRES),
+    "whispers": Mode(
+        "rooms --count 10 --members 50 --senders whispers --window 50", wires=("phoenix", "pusher")
+    ),
     "cursors-history": Mode(CURSORS, rule='history = "100 5m"\nhistory_events = ["m"]\n'),
     "cursors-cluster": Mode(CURSORS, nodes=3),
 }
@@ -69,6 +91,12 @@ def start(program: Path, system: str, mode: Mode) -> AbstractContextManager[serv
             return servers.waxwing(program, mode.nodes)
         case "waxwing-web":
             return servers.waxwing_web(program, mode.nodes, mode.rule)
+        case "waxwing-pusher" | "waxwing-cable":
+            return servers.waxwing_app(program)
+        case "soketi":
+            return servers.soketi(PROGRAMS[system])
+        case "action-cable":
+            return servers.action_cable(PROGRAMS[system])
         case "nats":
             return servers.nats(PROGRAMS[system], mode.nodes)
         case "bun":
@@ -85,6 +113,8 @@ def turn(
     load += [f"--seconds={seconds * mode.times}"]
     if system in DIALECTS:
         load += [f"--dialect={DIALECTS[system]}"]
+    else:
+        load += [f"--wire={WIRES[system]}"]
     with start(program, system, mode) as (ports, pids, key):
         load += [f"--servers=127.0.0.1:{port}" for port in ports]
         load += [f"--pids={pid}" for pid in pids]
@@ -128,12 +158,17 @@ def measure(
     rounds: int,
     **sizes: int,
 ) -> None:
-    """Waxwing, Redis, Valkey, NATS and Bun take turns under the same load.
+    """Waxwing and other servers take turns under the same load.
 
     The systems `waxwing` (the Redis port), `redis`, `valkey` and `nats` run the modes from `1x1` to
     `cross-latency`. `waxwing-web` and `bun` run the others, in which web pages send in rooms.
     docs/performance.md describes the modes. --connections is for `fanout`, `idle`, `stadium` and
     `joins`. A lost, repeated or changed message fails a turn.
+
+    `waxwing-pusher`, `soketi`, `waxwing-cable` and `action-cable` run `joins` and `broadcasts`, in
+    which a backend publishes over HTTP. The first two also run `whispers`, which has client events.
+    Soketi needs Node.js 18 and @soketi/soketi from npm. Action Cable needs Debian's packages puma
+    and ruby-actioncable.
 
     The table has medians, and the ratios of the first system to the others. `others_cores` is the
     load of all other programs, and should be near 0.

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import secrets
 import socket
 import subprocess
 import tempfile
@@ -10,10 +12,22 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
+from unittest.mock import patch
 
-from nodes import Failed, Node, cluster, free_base, is_one_group, run, temporary_nodes, wait_until
+from nodes import (
+    ENVIRONMENT,
+    Failed,
+    Node,
+    cluster,
+    free_base,
+    is_one_group,
+    run,
+    temporary_nodes,
+    wait_until,
+)
 
 from measurements.pages import start_for_pages, web
+from measurements.storms import derived_keys
 from measurements.tools import NO_RATE, ROOT, pids_of
 
 START_S = 20
@@ -26,6 +40,19 @@ name = "default"
 pattern = "room:*"
 client_events = ["m"]
 """
+# The load generator has the same name and key.
+APP = f"""
+[[app]]
+name = "bench"
+{NO_RATE}
+pusher = {{ key = "bench-key", secret = "${{ROOMS_KEY}}" }}
+turbo = {{ secret = "${{ROOMS_KEY}}" }}
+
+[[app.rule]]
+pattern = "private-room-*"
+client_events = ["client-m"]
+"""
+WEB_FLAGS = ("--log-level=warn", "--limits-web-events=1000000", "--limits-web-bytes=1GiB")
 
 
 class Servers(NamedTuple):
@@ -64,10 +91,24 @@ def waxwing_web(program: Path, count: int, rule: str) -> Iterator[Servers]:
         key, admin = create_key("--subscribe=*", "--publish=*"), create_key("--admin")
         for node in nodes:
             node.key = admin.strip()
-        flags = ("--log-level=warn", "--limits-web-events=1000000", "--limits-web-bytes=1GiB")
-        start_for_pages(program, nodes, "--access-file", access, *flags)
+        start_for_pages(program, nodes, "--access-file", access, *WEB_FLAGS)
         wait_started(nodes)
         yield Servers([port_of(web(node)) for node in nodes], pids_of(nodes), key.strip())
+
+
+@contextmanager
+def waxwing_app(program: Path) -> Iterator[Servers]:
+    """A node for Pusher and Turbo. The app's key is also the secret of both."""
+    with temporary_nodes(1) as nodes:
+        app, secret = (nodes[0].folder / name for name in ("waxwing.app.toml", "cluster.secret"))
+        app.write_text(APP)
+        secret.touch(0o600)
+        secret.write_text(secrets.token_urlsafe(32))
+        nodes[0].key, key = derived_keys(secret.read_text(), "bench")
+        with patch.dict(ENVIRONMENT, ROOMS_KEY=key):
+            start_for_pages(program, nodes, "--app-file", app, "--secret-file", secret, *WEB_FLAGS)
+        wait_started(nodes)
+        yield Servers([port_of(web(nodes[0]))], pids_of(nodes), key)
 
 
 def is_listening(process: subprocess.Popen[bytes], port: int, log: Path) -> bool:
@@ -158,3 +199,30 @@ def bun(program: str) -> Iterator[Servers]:
     port = free_base(1)
     with running({port: [program, str(ROOT / "scripts/bench/bun.js"), str(port)]}) as servers:
         yield servers
+
+
+@contextmanager
+def soketi(program: str) -> Iterator[Servers]:
+    port, key = free_base(2), secrets.token_hex()
+    app = {"id": "bench", "key": "bench-key", "secret": key, "enableClientMessages": True}
+    settings = {
+        "port": port,
+        "metrics.port": port + 1,
+        "cluster.port": port + 1,
+        "appManager.array.apps": [app],
+    }
+    # By default, even a single server announces itself to the network by broadcast.
+    for name in ("host", "metrics.host", "cluster.address", "cluster.unicast"):
+        settings[name] = "127.0.0.1"
+    with tempfile.NamedTemporaryFile(buffering=0) as file:
+        file.write(json.dumps(settings).encode())
+        with running({port: [program, "start", f"--config={file.name}"]}) as servers:
+            yield servers._replace(key=key)
+
+
+@contextmanager
+def action_cable(puma: str) -> Iterator[Servers]:
+    port, key = free_base(1), secrets.token_hex()
+    command = ["env", f"ROOMS_KEY={key}", puma, "-e", "production", "-b", f"tcp://127.0.0.1:{port}"]
+    with running({port: [*command, str(ROOT / "scripts/bench/cable.ru")]}) as servers:
+        yield servers._replace(key=key)
