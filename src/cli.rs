@@ -19,6 +19,7 @@ mod failure;
 mod globals;
 mod handlers;
 mod health;
+mod help;
 mod history;
 mod implied;
 mod init;
@@ -57,7 +58,7 @@ use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
-use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap::{FromArgMatches as _, Parser, Subcommand};
 use futures_util::FutureExt as _;
 
 pub use failure::Usage;
@@ -195,7 +196,7 @@ pub fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, ExitCode> 
 }
 
 fn parse_and_complete(args: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
-    let mut command = Cli::command();
+    let mut command = help::command();
     let matches = command.try_get_matches_from_mut(args)?;
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
     if let Command::Queue(args) = &mut cli.command

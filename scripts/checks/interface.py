@@ -44,7 +44,7 @@ def commands(program: Path, path: tuple[str, ...] = ()) -> Iterator[str]:
         elif heading == "Arguments:" and re.match(r"^ {2}[<\[]", line):
             positions += 1
             yield f"argument {name} {positions}"
-        elif heading == "Commands:" and (child := re.match(r"^ {2}([a-z][\w-]*)", line)):
+        elif heading.startswith("Commands") and (child := re.match(r"^ {2}([a-z][\w-]*)", line)):
             children.append(child[1])
         elif option and (value := re.match(r"^ {10,}- ([\w-]+)(?::|$)", line)):
             yield f"value {name} {option} {value[1]}"

@@ -97,7 +97,7 @@ def render(path: tuple[str, ...], text: str) -> Iterator[str]:
                 continue
             yield f".PP\nSettings in {roff(heading)}:"
             yield from entries(lines)
-        elif heading in ("Arguments", "Options", "Commands", COMMON):
+        elif heading in ("Arguments", "Options", COMMON) or heading.startswith("Commands"):
             if heading == "Options" and path:
                 lines = without_help(lines)
             if any(line.strip() for line in lines):
@@ -137,7 +137,7 @@ def commands(program: str, path: tuple[str, ...] = ()) -> list[tuple[tuple[str, 
     names = [
         name[1]
         for heading, lines in sections(text)
-        if heading == "Commands"
+        if heading.startswith("Commands")
         for line in lines
         if (name := re.match(r"^ {2}([a-z][\w-]*)", line)) and name[1] != "help"
     ]

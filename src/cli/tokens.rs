@@ -27,8 +27,8 @@ use super::{Globals, implied};
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  waxwing token create --subject ann --subscribe 'room:*'      # with WAXWING_APP or .env\n  \
-                  waxwing token create --issuer https://app.example.com --sign-with app.secret -n acme --subscribe 'room:*' --expires 1h\n  \
+    after_help = "Examples:\n  waxwing token mint --subject ann --subscribe 'room:*'      # with WAXWING_APP or .env\n  \
+                  waxwing token mint --issuer https://app.example.com --sign-with app.secret -n acme --subscribe 'room:*' --expires 1h\n  \
                   waxwing token inspect token.jwt\n  waxwing token inspect --file access.toml < token.jwt"
 )]
 pub struct TokenArgs {
