@@ -79,14 +79,14 @@ fn links_between_pages_have_a_destination() {
 }
 
 #[test]
-fn every_page_is_in_a_list_of_pages() {
-    let lists = ["README.md", "ARCHITECTURE.md"].map(|name| prose(&root().join(name))).concat();
-    let listed: BTreeSet<&str> = links(&lists).collect();
+fn every_page_is_in_the_summary() {
+    let summary = prose(&root().join("docs/SUMMARY.md"));
+    let listed: BTreeSet<&str> = links(&summary).chain(["SUMMARY.md"]).collect();
     let all = pages();
-    let all = all.iter().map(|page| page.strip_prefix(root()).expect("the page is in the folder"));
     let missing: Vec<_> = all
-        .filter(|page| page.starts_with("docs"))
+        .iter()
+        .filter_map(|page| page.strip_prefix(root().join("docs")).ok())
         .filter(|page| page.to_str().is_none_or(|page| !listed.contains(page)))
         .collect();
-    assert!(missing.is_empty(), "add these pages to the table in README.md: {missing:?}");
+    assert!(missing.is_empty(), "add these pages to docs/SUMMARY.md: {missing:?}");
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // Tests the demo of `waxwing dev` in Chromium, with its buttons and its count of lost messages.
-// run.mjs runs these tests. Alone, this script also makes the picture of the README:
+// run.mjs runs these tests. Alone, this script also makes the picture of the manual:
 //
 //   CHROMIUM=/usr/bin/chromium scripts/checks/web-clients/demo.mjs WAXWING FOLDER
 //   cp FOLDER/demo.png docs/images/

@@ -53,6 +53,13 @@ pub(super) const HANDLERS: &str = "scripts/checks/handlers/ scripts/checks/web-c
     examples/handlers/ crates/handlers/ crates/webhook/ crates/web/ examples/web/token.mjs \
     scripts/deploy/haproxy.cfg";
 
+pub(super) const FRAMEWORKS: &str = "scripts/checks/frameworks/ scripts/checks/web-clients/ \
+    docs/recipes/laravel.md docs/recipes/rails.md crates/pusher/ crates/cable/ crates/occupancy/ \
+    crates/web/ crates/rights/ crates/broker/ src/cli/app";
+
+pub(super) const RECIPES: &str = "scripts/checks/recipes/ scripts/checks/web-clients/ \
+    docs/recipes/llm.md docs/recipes/fastapi.md docs/recipes/yjs.md clients/python/src/ crates/web/";
+
 pub(super) const PACKAGES: &str = "scripts/packages/ scripts/deploy/ xtask/src/package.rs \
     Dockerfile clients/ src/";
 

@@ -80,6 +80,7 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("script-lints", "format, lints and types of Python scripts", script_lints)
         .needs(&["pip"])
         .idle(),
+    step("site", "build the manual in target/site, and check its links", site).needs(&["apt"]),
     step("simulation", "simulate 20 clusters", || simulation("120", "20")).needs(&["build"]).last(),
     step("long-simulation", "simulate 120 more clusters", || simulation("0", "120"))
         .if_changed(paths::SIMULATION)
@@ -144,6 +145,14 @@ pub(crate) const STEPS: &[CiStep] = &[
         .if_changed(paths::HANDLERS)
         .needs(TOOLS)
         .lanes(&[Second]),
+    step("frameworks", "Laravel, Rails and Pusher's libraries", frameworks)
+        .if_changed(paths::FRAMEWORKS)
+        .needs(TOOLS)
+        .lanes(&[Second]),
+    step("recipes", "the recipes for LLMs, FastAPI, Flask and Yjs", recipes)
+        .if_changed(paths::RECIPES)
+        .needs(TOOLS)
+        .lanes(&[Second]),
     step("deployment", "the deployment files", || with_node("scripts/checks/deploy-test.sh"))
         .if_changed(paths::DEPLOYMENT)
         .needs(TOOLS)
@@ -204,7 +213,10 @@ const DEBIAN: &[Need] = &[
         r#"php -r 'require "Illuminate/autoload.php"; require "GuzzleHttp/autoload.php";'"#,
         "php-laravel-framework php-guzzlehttp-guzzle",
     ),
-    optional("ruby -r active_support/all -e ''", "ruby-activesupport"),
+    optional(
+        "command -v puma && ruby -r rails -r active_record -r active_job -r sqlite3 -e ''",
+        "puma ruby-railties ruby-activerecord ruby-activejob ruby-sqlite3",
+    ),
     // For the container image.
     optional("command -v buildah && command -v umoci && command -v runc", "buildah umoci runc"),
     // For the files of `waxwing init --for`. The second package brings no Docker engine.
@@ -223,6 +235,7 @@ const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/measurements \
     scripts/checks/deploy_nodes.py scripts/checks/released_clients.py \
     scripts/checks/released_app.py scripts/checks/database_upgrade.py scripts/checks/overlap.py \
     scripts/checks/deploy_starters.py scripts/checks/deploy_platform.py \
+    scripts/checks/manual_site.py scripts/checks/frameworks/pusher_calls.py \
     scripts/checks/changes_policies.py scripts/checks/deploy_generated.py \
     scripts/checks/web-clients/python_clients.py scripts/checks/web-clients/python_changes.py";
 
@@ -261,6 +274,7 @@ fn pip() -> Result<()> {
         command("python3 -m venv").arg(target("ci/venv")).run()?;
     }
     python_script("-m pip install --quiet -e clients/python[dev] -r scripts/requirements.txt")
+        .args(["-r", "scripts/checks/recipes/requirements.txt"])
         .args(["griffe", "hatchling", "helm-python-sdk", "kubernetes-validate"])
         .run()
 }
@@ -270,29 +284,30 @@ fn npm() -> Result<()> {
         "clients/typescript",
         "examples/handlers",
         "scripts/checks/clients",
+        "scripts/checks/frameworks",
+        "scripts/checks/recipes",
         "scripts/checks/web-clients",
     ]
     .iter()
     .try_for_each(|folder| command("npm ci --no-audit --no-fund").current_dir(folder).run())
 }
 
-/// Installs a command of Cargo if it is missing, and returns a `PATH` that has it.
-fn install_cargo_command(name: &str) -> Result<OsString> {
-    let package = format!("cargo-{name}");
-    let folder = target("ci").join(&package);
+/// Installs a program of a Rust package if it is missing, and returns a `PATH` that has it.
+fn install_program(package: &str) -> Result<OsString> {
+    let folder = target("ci").join(package);
     let path = path_with(folder.join("bin"));
-    if !command("cargo").args([name, "--version"]).env("PATH", &path).succeeds() {
+    if !command(package).arg("--version").env("PATH", &path).succeeds() {
         // conda-forge has the program. Cargo needs some minutes to build it.
         let mut conda = command("micromamba create --quiet --yes -c conda-forge -p");
-        if conda.arg(&folder).arg(&package).run().is_err() {
-            command("cargo install --locked --root").arg(&folder).arg(&package).run()?;
+        if conda.arg(&folder).arg(package).run().is_err() {
+            command("cargo install --locked --root").arg(&folder).arg(package).run()?;
         }
     }
     Ok(path)
 }
 
 fn tests() -> Result<()> {
-    script("cargo xtask test").env("PATH", install_cargo_command("nextest")?).run()
+    script("cargo xtask test").env("PATH", install_program("cargo-nextest")?).run()
 }
 
 fn proto() -> Result<()> {
@@ -309,7 +324,7 @@ fn browsers() -> Result<()> {
 }
 
 fn deny() -> Result<()> {
-    let path = install_cargo_command("deny")?;
+    let path = install_program("cargo-deny")?;
     let deny = |words: &str| {
         let mut deny = command(words);
         deny.env("PATH", &path);
@@ -386,6 +401,26 @@ fn handlers() -> Result<()> {
     script("scripts/checks/handlers/run.mjs")
         .arg(node())
         .args(["--clients", "200", "--joins", "1000"])
+        .run()
+}
+
+fn site() -> Result<()> {
+    let mut build = command("python3 scripts/checks/manual_site.py");
+    build.arg(target("site")).env("PATH", install_program("mdbook")?).run()
+}
+
+fn frameworks() -> Result<()> {
+    eslint("scripts/checks/frameworks").and(with_node("scripts/checks/frameworks/run.mjs"))
+}
+
+fn recipes() -> Result<()> {
+    eslint("scripts/checks/recipes").and(with_node("scripts/checks/recipes/run.mjs"))
+}
+
+/// Lints the modules of a folder with the rules of the client for Node.js.
+fn eslint(folder: &str) -> Result<()> {
+    script("clients/typescript/node_modules/.bin/eslint -c clients/typescript/eslint.config.mjs")
+        .arg(format!("{folder}/*.mjs"))
         .run()
 }
 
