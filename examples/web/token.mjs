@@ -10,8 +10,8 @@ const encode = value => Buffer.from(JSON.stringify(value)).toString("base64url")
 // `claims` are the user's rights, such as { subscribe: ["room:*"], presence: ["room:*"] }.
 // They are patterns. In text from a user, put a backslash in front of each of * ? [ ] and \.
 export function sign(user, claims, seconds = 3600) {
-  const exp = Math.floor(Date.now() / 1000) + seconds;
-  const payload = { iss: ISSUER, aud: "waxwing", sub: user, exp, ...claims };
+  const iat = Math.floor(Date.now() / 1000);
+  const payload = { iss: ISSUER, aud: "waxwing", sub: user, iat, exp: iat + seconds, ...claims };
   const text = `${encode({ alg: "HS256", typ: "JWT" })}.${encode(payload)}`;
   return `${text}.${createHmac("sha256", SECRET).update(text).digest("base64url")}`;
 }
