@@ -7,11 +7,10 @@ use std::borrow::Cow;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use bytes::Bytes;
-use serde_json::value::RawValue;
 use waxwing_front::signed::Rejection;
 use waxwing_pubsub::Batch;
 use waxwing_pubsub::web::{
-    DEFAULT_EVENT, FormId, WebForm, WebFrame, payload_text, put_event, put_frame, put_json,
+    DEFAULT_EVENT, FormId, WebForm, WebFrame, put_event, put_frame, put_json,
 };
 use waxwing_rights::signatures::Verifier;
 
@@ -38,6 +37,14 @@ fn is_of_backend(batch: &Batch) -> bool {
     batch.sender().is_none()
 }
 
+/// `None` if the payload is data for other clients. It may contain the text of users unescaped.
+fn html(payload: &[u8]) -> Option<Cow<'_, str>> {
+    match payload.trim_ascii_start().first() {
+        Some(b'<') => std::str::from_utf8(payload).ok().map(Cow::Borrowed),
+        _ => serde_json::from_slice::<String>(payload).ok().map(Cow::Owned),
+    }
+}
+
 /// The batch as Server-Sent Events for `<turbo-stream-source>`, which reads only unnamed events.
 pub fn events(batch: &Batch) -> Cow<'_, Bytes> {
     if batch.count() == 0 {
@@ -47,9 +54,10 @@ pub fn events(batch: &Batch) -> Cow<'_, Bytes> {
         let (mut out, mut positions) = (Vec::new(), batch.positions());
         if is_of_backend(batch) {
             batch.visit_messages(&mut |_, payload, _| {
-                let html = serde_json::from_slice::<String>(payload);
-                let html = html.as_ref().map_or(payload, String::as_bytes);
-                put_event(&mut out, DEFAULT_EVENT, html, positions.next().as_ref());
+                let position = positions.next();
+                if let Some(html) = html(payload) {
+                    put_event(&mut out, DEFAULT_EVENT, html.as_bytes(), position.as_ref());
+                }
             });
         }
         out.into()
@@ -66,11 +74,9 @@ pub(crate) fn frames(batch: &Batch, identifier: &str) -> Bytes {
     text.extend_from_slice(b",\"message\":");
     let head_len = text.len();
     batch.visit_messages(&mut |_, payload, _| {
+        let Some(html) = html(payload) else { return };
         text.truncate(head_len);
-        match serde_json::from_slice::<&RawValue>(payload) {
-            Ok(json) => text.extend_from_slice(json.get().as_bytes()),
-            Err(_) => put_json(&mut text, &payload_text(payload)),
-        }
+        put_json(&mut text, &html);
         text.push(b'}');
         put_frame(&mut out, WebFrame::Text, &text);
     });

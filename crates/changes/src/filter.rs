@@ -95,11 +95,12 @@ fn check_regex(regex: &str) -> Result<(), &'static str> {
     let (mut of_groups, mut of_atoms, mut characters) = (1_usize, 1, regex.char_indices());
     while let Some((at, character)) = characters.next() {
         let (before, rest) = regex.split_at(at);
-        let is_reference =
-            character == '\\' && characters.next().is_some_and(|(_, next)| next.is_ascii_digit());
+        // `\c` takes the next character, and so could hide a back reference.
+        let is_reference = character == '\\'
+            && characters.next().is_some_and(|(_, next)| matches!(next, '0'..='9' | 'c'));
         let is_extension = rest.starts_with("(?") && !rest.starts_with("(?:");
         if is_reference || is_extension || regex.starts_with("***") {
-            return Err("has a back reference, a lookaround or an option; use a plain expression");
+            return Err("has a back reference, a lookaround, \\c or an option; remove it");
         }
         if let Some((bounds, _)) = rest.strip_prefix('{').and_then(|it| it.split_once('}')) {
             let count = bounds.split(',').filter_map(|it| it.parse().ok()).fold(1, usize::max);

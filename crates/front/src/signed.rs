@@ -48,7 +48,7 @@ pub trait SignedProtocol: Send + 'static {
     fn close(next: Reconnect, message: &str) -> Bytes;
 }
 
-/// What the node does for one message of a client.
+/// The action of the node for one message of a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Command {
     Reply(Bytes),
@@ -93,7 +93,7 @@ pub struct Subscription {
     pub cache_miss: Option<Bytes>,
 }
 
-/// What the client events of one batch share.
+/// The fields that the client events of one batch share.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EventHead {
     pub topic: Arc<str>,

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use waxwing_base::types::topic::TOPIC_LEN_CEILING;
 use waxwing_base::types::{Namespace, SessionId, Topic, TopicHasher};
 use waxwing_presence::{Owner, Track, Untrack, VisiblePresence};
-use waxwing_replicator::RECORDS;
+use waxwing_replicator::{Query, RECORDS};
 
 use crate::OccupancyDeps;
 use crate::subject::{Progress, Receiver, Subject};
@@ -76,11 +76,16 @@ impl Records {
     }
 
     pub(crate) fn has_subscribers(&self, topic: &Topic) -> bool {
-        self.exists(subscribers_digest(topic))
+        self.deps.replicator.count(&self.topic(subscribers_digest(topic))).presences > 0
     }
 
-    pub(crate) fn has_progress(&self, subject: &Subject) -> bool {
-        self.exists(subject.digest("progress"))
+    /// The highest progress in the records of all nodes.
+    pub(crate) fn progress(&self, subject: &Subject) -> Option<Progress> {
+        let page =
+            self.deps.replicator.list(&self.topic(subject.digest("progress")), &Query::default());
+        let records =
+            page.entries.iter().map(|it| serde_json::from_slice::<Record>(it.shown.meta()));
+        records.filter_map(|record| Some(record.ok()?.report?.2)).max()
     }
 
     pub(crate) fn set_subscribers(&self, topic: &Topic, has_any: bool) {
@@ -100,10 +105,6 @@ impl Records {
         let name = digest.to_string();
         let topic = self.deps.router.hasher().topic(&self.namespace, &name, name.len());
         topic.expect("digits are a valid topic")
-    }
-
-    fn exists(&self, digest: SessionId) -> bool {
-        self.deps.replicator.count(&self.topic(digest)).presences > 0
     }
 
     /// `None` ends the record.

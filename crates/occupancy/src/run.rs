@@ -48,8 +48,6 @@ struct Reporting {
 /// Runs until the node stops.
 pub(crate) async fn run(shared: Arc<Shared>) {
     let OccupancyDeps { membership, backend, .. } = &shared.deps;
-    // After a panic, no table knows the earlier records.
-    shared.records.clear();
     let mut reporting = Reporting {
         shared: shared.clone(),
         me: membership.me().name,
@@ -62,6 +60,9 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         calls: FuturesUnordered::new(),
         drop_log: LogLimit::new(LOG_PAUSE),
     };
+    // After a panic, the task reads its earlier records, and then writes them again.
+    reporting.follow_policy().await;
+    shared.records.clear();
     // A changed application's file also changes this node's entry among the members.
     let mut members = membership.watch();
     loop {
@@ -195,7 +196,7 @@ impl Reporting {
             is_wanted: subject.is_wanted(&self.policy),
             is_present,
             is_reporter: self.reporters.is_reporter(&self.me, rank),
-            is_recorded: records.has_progress(subject),
+            recorded: records.progress(subject),
             is_any_node_down: self.is_any_node_down,
             is_cut_off: self.is_cut_off,
             unix_ms: deps.backend.clock.unix_ms(),
@@ -208,7 +209,7 @@ impl Reporting {
             Action::Send(progress) => self.send(subject.clone(), progress),
             Action::GiveUp if self.drop_log.allows(self.now()) => log::warn!(
                 topic = ?subject.topic,
-                "dropped an occupancy event after an hour without an answer; run `waxwing handler`"
+                "dropped an occupancy event that the application does not confirm; run `waxwing handler`"
             ),
             Action::GiveUp => {}
         }

@@ -1,4 +1,4 @@
-//! What nodes report, and to which receiver.
+//! The subjects of reports, their receivers and their progress.
 
 use std::sync::Arc;
 

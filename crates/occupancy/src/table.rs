@@ -1,44 +1,32 @@
 //! The subjects that this node knows, and the next step of each.
 //!
-//! Invariants:
-//!
-//! - The reporter records an event `REPLICATION_TIME` before it sends the event.
-//! - A topic is occupied before a member is added, and its members are removed before it is vacated.
+//! Invariant: a topic is occupied before a member is added, and its members are removed before it
+//! is vacated.
 
+mod entry;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, HashMap};
-use std::time::Duration;
+use std::collections::{BTreeMap, HashMap, HashSet};
 
-use waxwing_base::types::Time;
+use waxwing_base::types::{Namespace, Time};
 
 use crate::subject::{Phase, Progress, Subject};
+use entry::{SubjectEntry, SubjectStep, Surroundings};
 
-/// The time that a record has to reach the other nodes.
-const REPLICATION_TIME: Duration = Duration::from_millis(100);
-/// A subject that returns within this time does not end, as when a page is loaded again.
-const END_DELAY: Duration = Duration::from_secs(3);
-/// The same on a node that is probably cut off. The clients of the others may still be connected.
-const CUT_OFF_END_DELAY: Duration = Duration::from_secs(60);
-/// How long nodes remember an end, so that the next epoch is higher whatever their clocks show.
-const ENDED_TIME: Duration = Duration::from_secs(30);
-/// The same while a node is down. It may be behind a partition, and must learn of the end.
-const PARTITION_ENDED_TIME: Duration = Duration::from_secs(600);
-/// The events of a subject that has been absent for this long are dropped.
-const GIVE_UP_AFTER: Duration = Duration::from_secs(3_600);
-const RETRY_MIN: Duration = Duration::from_millis(250);
-const RETRY_MAX: Duration = Duration::from_secs(30);
+/// No quota limits subjects without clients. With more of them, a namespace keeps each one for only
+/// about a minute.
+const ABSENT_MAX: usize = if cfg!(test) { 5 } else { 50_000 };
 
-/// What this node knows of a subject and the cluster at one moment.
+/// The state of a subject and the cluster, as this node sees it at one moment.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Facts {
     /// Whether the application's file still requests the reports.
     pub(crate) is_wanted: bool,
     pub(crate) is_present: bool,
     pub(crate) is_reporter: bool,
-    /// Whether any node has a record of the progress.
-    pub(crate) is_recorded: bool,
+    /// The highest progress in the records of all nodes.
+    pub(crate) recorded: Option<Progress>,
     pub(crate) is_any_node_down: bool,
     pub(crate) is_cut_off: bool,
     pub(crate) unix_ms: u64,
@@ -56,83 +44,21 @@ pub(crate) enum Action {
 
 #[derive(Debug, Default)]
 pub(crate) struct Table {
-    entries: HashMap<Subject, Entry>,
-    /// The number of members of each topic that have begun and not ended.
-    open_members: HashMap<Subject, usize>,
+    entries: HashMap<Subject, SubjectEntry>,
+    /// By the subject of their topic.
+    members: HashMap<Subject, TopicMembers>,
+    /// Number of absent subjects.
+    absent: HashMap<Namespace, usize>,
     /// Has at most one item for each entry. The number tells equal times apart.
     due: BTreeMap<(Time, u64), Subject>,
     last_number: u64,
 }
 
 #[derive(Debug, Default)]
-struct Entry {
-    progress: Option<Progress>,
-    changed: Time,
-    /// The progress in this node's record.
-    written: Option<Progress>,
-    absent_since: Option<Time>,
-    is_sending: bool,
-    /// The earliest time of the next attempt, and the pause before it.
-    retry: (Time, Duration),
-    due: Option<(Time, u64)>,
-}
-
-/// The next step of a subject.
-enum Step {
-    Idle,
-    WaitUntil(Time),
-    /// Waits for the topic of this member, or for the members of this topic.
-    Blocked,
-    Advance(Progress),
-    Send(Progress),
-    GiveUp(Progress),
-    Forget,
-}
-
-impl Entry {
-    fn step(&self, facts: Facts, is_blocked: bool, now: Time) -> Step {
-        let after = |time: Time, step| if now < time { Step::WaitUntil(time) } else { step };
-        let advance = |epoch, phase| {
-            if is_blocked { Step::Blocked } else { Step::Advance(Progress { epoch, phase }) }
-        };
-        let progress = self.progress.unwrap_or(Progress { epoch: 0, phase: Phase::Ended });
-        let Progress { epoch, phase } = progress;
-        match (phase, self.absent_since) {
-            _ if self.is_sending => Step::Idle,
-            _ if !facts.is_wanted => Step::Forget,
-            (_, Some(_)) if self.progress.is_none() => Step::Forget,
-            (Phase::Ended, Some(_)) => {
-                let time = if facts.is_any_node_down { PARTITION_ENDED_TIME } else { ENDED_TIME };
-                after(self.changed + time, Step::Forget)
-            }
-            _ if !facts.is_reporter => Step::Idle,
-            (Phase::Ended, None) => {
-                advance(facts.unix_ms.max(epoch.saturating_add(1)), Phase::Beginning)
-            }
-            (Phase::Begun, None) => Step::Idle,
-            (Phase::Begun, Some(since)) => {
-                let delay = if facts.is_cut_off { CUT_OFF_END_DELAY } else { END_DELAY };
-                after(since + delay, advance(epoch, Phase::Ending))
-            }
-            (_, Some(since)) if now >= since.max(self.changed) + GIVE_UP_AFTER => {
-                Step::GiveUp(Progress { epoch, phase: Phase::Ended })
-            }
-            (Phase::Beginning | Phase::Ending, _) => after(self.retry.0, Step::Send(progress)),
-        }
-    }
-
-    /// Doubles the pause if the last one is over. Returns the end of the pause.
-    fn back_off(&mut self, now: Time) -> Time {
-        if now >= self.retry.0 {
-            let pause = (self.retry.1 * 2).clamp(RETRY_MIN, RETRY_MAX);
-            self.retry = (now + pause, pause);
-        }
-        self.retry.0
-    }
-}
-
-fn is_open(progress: Option<Progress>) -> bool {
-    progress.is_some_and(|progress| progress.phase != Phase::Ended)
+struct TopicMembers {
+    all: HashSet<Subject>,
+    /// Number of members that have begun and not ended.
+    open: usize,
 }
 
 impl Table {
@@ -154,42 +80,36 @@ impl Table {
     }
 
     pub(crate) fn step(&mut self, subject: &Subject, facts: Facts, now: Time) -> Vec<Action> {
-        let is_blocked = self.is_blocked(subject, facts.is_present);
+        self.set_absent(subject, !facts.is_present, now);
+        let around = self.surroundings(subject);
         let entry = self.entry(subject);
-        entry.absent_since = if facts.is_present { None } else { entry.absent_since.or(Some(now)) };
-        // The reporter replaces the record of a dead node. Each node ends its outdated record.
-        let is_missing = facts.is_reporter && !facts.is_recorded && is_open(entry.progress);
-        let record = entry.progress.filter(|_| is_missing || entry.written == entry.progress);
-        let mut actions = Vec::new();
-        if std::mem::replace(&mut entry.written, record) != record {
-            actions.push(Action::Record(record));
-        }
-        let due = match entry.step(facts, is_blocked, now) {
-            Step::Idle => None,
-            Step::WaitUntil(time) => Some(time),
-            Step::Blocked => Some(entry.back_off(now)),
-            Step::Advance(progress) => {
+        let before = entry.written;
+        let rewrite_at = entry.update_written(facts, now);
+        let mut actions =
+            Vec::from_iter((entry.written != before).then_some(Action::Record(entry.written)));
+        let due = match entry.step(facts, around, now) {
+            SubjectStep::Idle => None,
+            SubjectStep::WaitUntil(time) => Some(time),
+            SubjectStep::Advance(progress) => {
                 actions.push(self.advance(subject, progress, now));
                 Some(now)
             }
-            Step::GiveUp(progress) => {
+            SubjectStep::GiveUp(progress) => {
                 actions.extend([self.advance(subject, progress, now), Action::GiveUp]);
                 Some(now)
             }
-            Step::Send(progress) => {
+            SubjectStep::Send(progress) => {
                 entry.is_sending = true;
                 actions.push(Action::Send(progress));
                 None
             }
-            Step::Forget => {
-                actions.extend(record.map(|_| Action::Record(None)));
-                self.set_progress(subject, None, now);
-                self.schedule(subject, None);
-                self.entries.remove(subject);
+            SubjectStep::Forget => {
+                actions.extend(entry.written.map(|_| Action::Record(None)));
+                self.forget(subject, now);
                 return actions;
             }
         };
-        self.schedule(subject, due);
+        self.schedule(subject, due.into_iter().chain(rewrite_at).min());
         actions
     }
 
@@ -208,23 +128,56 @@ impl Table {
             return None;
         }
         if let Err(earliest) = result {
-            entry.retry.0 = entry.back_off(now).max(earliest);
+            entry.back_off(earliest, now);
             return None;
         }
         let phase = if sent.phase == Phase::Beginning { Phase::Begun } else { Phase::Ended };
         Some(self.advance(subject, Progress { phase, ..sent }, now))
     }
 
-    fn entry(&mut self, subject: &Subject) -> &mut Entry {
-        self.entries.entry(subject.clone()).or_default()
+    fn entry(&mut self, subject: &Subject) -> &mut SubjectEntry {
+        self.entries.entry(subject.clone()).or_insert_with(|| {
+            if subject.user.is_some() {
+                self.members.entry(subject.of_topic()).or_default().all.insert(subject.clone());
+            }
+            SubjectEntry::default()
+        })
     }
 
-    fn is_blocked(&self, subject: &Subject, is_present: bool) -> bool {
-        if subject.user.is_none() {
-            return !is_present && self.open_members.contains_key(subject);
+    fn forget(&mut self, subject: &Subject, now: Time) {
+        self.set_progress(subject, None, now);
+        self.set_absent(subject, false, now);
+        self.schedule(subject, None);
+        self.entries.remove(subject);
+        if let Some(members) = self.members.get_mut(&subject.of_topic())
+            && members.all.remove(subject)
+            && members.all.is_empty()
+        {
+            self.members.remove(&subject.of_topic());
         }
+    }
+
+    fn surroundings(&self, subject: &Subject) -> Surroundings {
         let of_topic = self.entries.get(&subject.of_topic()).and_then(|entry| entry.progress);
-        is_present && of_topic.is_none_or(|progress| progress.phase != Phase::Begun)
+        let topic_epoch = of_topic.filter(|it| it.phase == Phase::Begun).map(|it| it.epoch);
+        Surroundings {
+            epoch_min: if subject.user.is_some() { topic_epoch } else { Some(0) },
+            has_open_members: self.members.get(subject).is_some_and(|members| members.open > 0),
+            is_full: self.absent.get(subject.topic.namespace()) > Some(&ABSENT_MAX),
+        }
+    }
+
+    fn set_absent(&mut self, subject: &Subject, is_absent: bool, now: Time) {
+        let (entry, namespace) = (self.entry(subject), subject.topic.namespace());
+        if entry.absent_since.is_some() == is_absent {
+            return;
+        }
+        entry.absent_since = is_absent.then_some(now);
+        let count = self.absent.entry(namespace.clone()).or_default();
+        *count = if is_absent { *count + 1 } else { *count - 1 };
+        if *count == 0 {
+            self.absent.remove(namespace);
+        }
     }
 
     fn advance(&mut self, subject: &Subject, progress: Progress, now: Time) -> Action {
@@ -233,16 +186,20 @@ impl Table {
         Action::Record(Some(progress))
     }
 
+    /// Also makes the subjects due that have waited for this one.
     fn set_progress(&mut self, subject: &Subject, progress: Option<Progress>, now: Time) {
         let entry = self.entry(subject);
-        let before = std::mem::replace(&mut entry.progress, progress);
-        (entry.changed, entry.retry) = (now, (now + REPLICATION_TIME, Duration::ZERO));
-        if subject.user.is_some() && is_open(before) != is_open(progress) {
-            let count = self.open_members.entry(subject.of_topic()).or_default();
-            *count = if is_open(progress) { *count + 1 } else { *count - 1 };
-            if *count == 0 {
-                self.open_members.remove(&subject.of_topic());
+        let was_open = entry.is_open();
+        entry.set_progress(progress, now);
+        let is_open = entry.is_open();
+        let Some(members) = self.members.get_mut(&subject.of_topic()) else { return };
+        if subject.user.is_some() {
+            members.open = members.open + usize::from(is_open) - usize::from(was_open);
+            if was_open && members.open == 0 {
+                self.schedule(&subject.of_topic(), Some(now));
             }
+        } else if progress.is_some_and(|it| it.phase == Phase::Begun) {
+            members.all.clone().iter().for_each(|member| self.schedule(member, Some(now)));
         }
     }
 

@@ -67,7 +67,8 @@ fn encode(batch: &Batch) -> Bytes {
     let user_id = sender.filter(|_| channel.starts_with("presence-"));
     let (mut out, mut text) = (Vec::new(), Vec::new());
     batch.visit_messages(&mut |event, payload, _| {
-        if is_internal(event) {
+        // Only this prefix shows a page that the event is not from the backend.
+        if is_internal(event) || sender.is_some() && !event.starts_with("client-") {
             return;
         }
         let data = match sender.and_then(|_| serde_json::from_slice(payload).ok()) {

@@ -42,7 +42,8 @@ const BAD_SIGNATURE: Rejection = Rejection {
 };
 const NOT_PUBLIC: Rejection = Rejection {
     code: "not_public",
-    message: "this channel is not public; add it to public in [app.pusher] of waxwing.app.toml",
+    message: "this channel is not public; add it to public in [app.pusher] of waxwing.app.toml, \
+              and list a tenant by its name in namespaces",
 };
 const NO_USER: Rejection = Rejection {
     code: "no_user",

@@ -141,9 +141,18 @@ impl Verifier {
         })
     }
 
-    /// Whether the application's file lists the channel as public.
+    /// Whether the application's file lists the channel as public, and the namespace by its name.
+    /// Otherwise anybody could invent tenants, each with a quota and with turns of its own.
     pub fn is_public(&self, channel: &str) -> bool {
-        self.app.settings.public.iter().any(|glob| matches(glob.as_bytes(), channel.as_bytes()))
+        let is_listed = !self.key.contains('.')
+            || self.app.app.namespaces.iter().any(|it| it == self.namespace.as_str());
+        is_listed
+            && self
+                .app
+                .settings
+                .public
+                .iter()
+                .any(|glob| matches(glob.as_bytes(), channel.as_bytes()))
     }
 
     /// The rights of a page that has connected at this Unix time. They cover all topics, so the
@@ -222,6 +231,16 @@ mod tests {
             let verifier = policy(FILE).unwrap().verifier(scheme, key);
             let found = verifier.map(|it| it.verifies("text", &sign(secret, b"text")));
             assert_eq!(found, expected, "{scheme:?} {key}");
+        }
+    }
+
+    #[test]
+    fn invented_tenant_has_no_public_channel() {
+        for (key, expected) in [("shop", true), ("shop.default", true), ("shop.t-1", false)] {
+            assert_eq!(
+                policy(FILE).unwrap().verifier(Pusher, key).unwrap().is_public("news"),
+                expected
+            );
         }
     }
 

@@ -3,7 +3,6 @@
 use anyhow::Context as _;
 use http::Uri;
 use waxwing_base::app::AppVariable;
-use waxwing_base::types::Namespace;
 use waxwing_rights::signatures::{SignatureScheme, tenant_secret};
 
 use crate::cli::Globals;
@@ -28,7 +27,7 @@ pub(super) fn show(
         Framework::Rails => SignatureScheme::Turbo,
     };
     let (mut key, mut secret) = (app.name.clone(), scheme.secret(&app.secret));
-    let tenant = globals.namespace.as_ref().filter(|it| **it != Namespace::default());
+    let tenant = globals.namespace.as_ref();
     if let Some(tenant) = tenant {
         (key, secret) = (format!("{key}.{tenant}"), tenant_secret(&secret, tenant));
     }

@@ -1,5 +1,6 @@
 //! Tests of Pusher's protocol, above all with input that its libraries never send.
 
+use cluster_tests::browser::sign_token;
 use cluster_tests::http::request;
 use cluster_tests::wait::within;
 use cluster_tests::websocket::WebSocket;
@@ -20,7 +21,7 @@ name = "shop"
 payload = 1000
 pusher = { public = ["news"] }
 rule = [
-  { pattern = "*", client_events = ["client-typing"] },
+  { pattern = "*", client_events = ["client-typing", "paid"] },
   { pattern = "private-closed", join = "off" },
 ]
 "#;
@@ -164,6 +165,13 @@ async fn only_allowed_client_events_reach_others() {
         format!("authorization: Bearer {}\r\nwaxwing-event: pusher:error\r\n", key("shop", 1));
     let internal = request(node.http, "POST /v1/topics/private-a/publish", &headers, "{}").await;
     assert_eq!(internal.unwrap().status, 200);
+
+    let now = Clock::new().unix_ms() / 1_000;
+    let claims = json!({ "iss": "shop", "aud": "waxwing", "iat": now, "exp": now + 600, "subscribe": ["*"] });
+    let token = sign_token(&secret().app_secret("shop", 1).token_secret(), &claims);
+    let line = format!("POST /api/broadcast/private-a/events/paid?token={token}");
+    let of_page = request(node.web, &line, "content-type: application/json\r\n", "{}").await;
+    assert_eq!(of_page.unwrap().status, 202);
 
     // The node reads these together, and refuses only the large one.
     let all = [json!(1), json!(null), json!("x".repeat(2_000)), json!({ "a": 2 })];

@@ -111,6 +111,7 @@ async fn pages_receive_only_the_html_of_backends() {
     other.subscribe(STREAM, None).await;
     other.send("client-a", STREAM, json!("<script>")).await;
     other.expect_nothing().await;
+    publish(&node, r#"{"note":"<script>"}"#).await;
     publish(&node, r#""<b>""#).await;
     assert_eq!(next(&mut socket).await["message"], "<b>");
     let path = format!("/v1/events?app=shop&since=5&signed_stream_name={}", signed("shop", STREAM));

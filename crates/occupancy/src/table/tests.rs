@@ -66,7 +66,10 @@ impl Model {
                 is_wanted: true,
                 is_present: user.map_or(!self.members.is_empty(), |it| self.members.contains(it)),
                 is_reporter: node == self.reporter,
-                is_recorded: self.records.keys().any(|(_, recorded)| *recorded == subject),
+                recorded: (0..3)
+                    .filter_map(|it| self.records.get(&(it, subject.clone())))
+                    .max()
+                    .copied(),
                 is_cut_off: self.is_cut_off,
                 unix_ms: at.as_millis(),
                 ..Facts::default()
@@ -135,7 +138,7 @@ proptest! {
         model.members.clone().into_iter().for_each(|user| model.toggle(user));
         model.pass(Duration::from_secs(200));
         prop_assert!(model.received.is_empty() && model.records.is_empty());
-        prop_assert!(model.tables.iter().all(|it| it.entries.is_empty() && it.open_members.is_empty()));
+        prop_assert!(model.tables.iter().all(|it| it.entries.is_empty() && it.members.is_empty()));
     }
 }
 
@@ -162,4 +165,40 @@ fn failing_receiver_frees_memory_after_an_hour() {
         assert_eq!(model.dropped, dropped);
     }
     assert!(model.records.is_empty() && model.tables.iter().all(|it| it.entries.is_empty()));
+}
+
+#[test]
+fn full_namespace_drops_failing_events_early() {
+    let (mut model, users) = (Model::default(), ["a", "b", "c", "d", "e", "f"]);
+    for loses_answers in [false, true] {
+        model.loses_answers = loses_answers;
+        users.into_iter().for_each(|user| model.toggle(user));
+        model.pass(Duration::from_secs(60));
+    }
+    assert_eq!(model.dropped, users.len());
+}
+
+#[test]
+fn topic_vacated_elsewhere_begins_with_its_members() {
+    let mut model = Model::default();
+    model.toggle("ann");
+    model.pass(Duration::from_secs(5));
+    // Behind a partition, another node has vacated the topic. Its record has not survived.
+    let ended = Progress { epoch: model.received[""], phase: Phase::Ended };
+    model.received.clear();
+    model.tables[1].note(&subject(None), Some(ended), model.now);
+    model.pass(Duration::from_secs(5));
+    assert!(model.received.keys().eq(["", "ann"]));
+}
+
+#[test]
+fn reporter_without_memory_learns_of_open_subjects() {
+    let mut model = Model::default();
+    model.toggle("ann");
+    model.pass(Duration::from_secs(5));
+    model.kill();
+    model.reporter = 0;
+    model.toggle("ann");
+    model.pass(Duration::from_secs(15));
+    assert!(model.received.is_empty());
 }

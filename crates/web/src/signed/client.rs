@@ -23,6 +23,7 @@ use waxwing_broker::{
 use waxwing_front::signed::{Command, EventHead, Reconnect, SignedProtocol, Subscription};
 use waxwing_pubsub::mailbox::MailboxEntry;
 use waxwing_replicator::Update;
+use waxwing_rights::signatures::Verifier;
 
 use super::session::SignedSession;
 use crate::WebInner;
@@ -34,6 +35,7 @@ use crate::websocket::{LastFrames, PING_INTERVAL, SocketClient};
 pub(super) struct SignedClient<P> {
     shared: Arc<WebInner>,
     protocol: P,
+    verifier: Verifier,
     rates: Rates,
     /// `None` while `running` has it.
     session: Option<Box<SignedSession>>,
@@ -87,6 +89,7 @@ impl<P: SignedProtocol> SignedClient<P> {
         Self {
             rates: Rates::new(&shared.deps.limits.get(), shared.deps.clock.now()),
             output: Some(protocol.welcome()),
+            verifier: session.verifier.clone(),
             session: Some(Box::new(session)),
             running: None,
             events: None,
@@ -96,6 +99,12 @@ impl<P: SignedProtocol> SignedClient<P> {
             shared,
             protocol,
         }
+    }
+
+    /// Whether the app's secrets or public channels have changed since the page connected.
+    fn is_outdated(&self) -> bool {
+        let policy = self.shared.deps.authenticator.policy();
+        policy.is_none_or(|policy| !policy.still_grants(&self.verifier.backend_grant()))
     }
 
     fn run<F>(&mut self, command: impl FnOnce(Box<SignedSession>) -> F)
@@ -111,7 +120,7 @@ impl<P: SignedProtocol> SignedClient<P> {
         match command {
             Command::Reply(reply) => self.send(reply),
             Command::Close(frames) => return Err(LastFrames(frames)),
-            Command::Refuse { .. } if session.is_outdated() => {
+            Command::Refuse { .. } if self.is_outdated() => {
                 return Err(LastFrames(P::close(
                     Reconnect::AtOnce,
                     "the app's settings have changed",
@@ -320,9 +329,8 @@ impl<P: SignedProtocol> SocketClient for SignedClient<P> {
     }
 
     fn ended(&mut self, reason: &DisconnectReason) -> Result<(), LastFrames> {
-        let has_same_secrets = self.session.as_ref().is_some_and(|it| !it.is_outdated());
         Err(LastFrames(match reason {
-            DisconnectReason::Revoked if has_same_secrets => {
+            DisconnectReason::Revoked if !self.is_outdated() => {
                 P::close(Reconnect::Never, "the backend has ended the connections of this user")
             }
             DisconnectReason::ClosedByNode(why) => P::close(Reconnect::AtOnce, why),

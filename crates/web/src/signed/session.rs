@@ -14,7 +14,7 @@ use waxwing_broker::{
     EventReceiver, PendingWatch, RequestKind, TrackRequest, UntrackRequest, Verb,
 };
 use waxwing_front::signed::{EventHead, Subscription};
-use waxwing_pubsub::Copies;
+use waxwing_pubsub::{Batch, Copies};
 use waxwing_replicator::Query;
 use waxwing_rights::signatures::Verifier;
 use waxwing_router::pace;
@@ -29,7 +29,7 @@ pub(super) const NEWEST: &str = "1";
 #[derive(Debug)]
 pub(super) struct SignedSession {
     shared: Arc<WebInner>,
-    verifier: Verifier,
+    pub(super) verifier: Verifier,
     label: ClientLabel,
     token: ResumeToken,
     /// No signature for this socket is older, so a removal after this time refuses them all.
@@ -52,13 +52,6 @@ impl SignedSession {
 
     pub(super) fn has_user(&self) -> bool {
         self.attachment.as_ref().is_some_and(|it| it.auth().subject().is_some())
-    }
-
-    /// Whether the app's secrets or public channels have changed since the page connected.
-    pub(super) fn is_outdated(&self) -> bool {
-        let (policy, grant) =
-            (self.shared.deps.authenticator.policy(), self.verifier.backend_grant());
-        policy.is_none_or(|policy| !policy.still_grants(&grant))
     }
 
     fn auth(&self, user: Option<&str>) -> Result<AuthContext, BrokerError> {
@@ -115,7 +108,8 @@ impl SignedSession {
         if let (Some(miss), Some(Ok(parsed))) = (cache_miss, names.topics.first().cloned()) {
             session.set_since(&mut names, &parsed, NEWEST);
             let kept = broker.read_history(session.auth(), topic, NEWEST, 1).await;
-            if !kept.is_ok_and(|page| page.batches.iter().any(|batch| batch.count() > 0)) {
+            let is_of_backend = |batch: &Arc<Batch>| batch.count() > 0 && batch.sender().is_none();
+            if !kept.is_ok_and(|page| page.batches.iter().any(is_of_backend)) {
                 answer.extend_from_slice(miss);
             }
         }

@@ -1,4 +1,4 @@
-//! What a WebSocket connection needs from the protocol that its client speaks.
+//! The interface between a WebSocket connection and the protocol that its client speaks.
 //!
 //! Invariant: the connection knows no protocol. It is compiled once for each of them.
 
