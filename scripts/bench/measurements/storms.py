@@ -61,7 +61,7 @@ STORMS = {
 
 
 def derived_keys(cluster_secret: str, app: str) -> tuple[str, str]:
-    """The admin key and the key of an app, as docs/operations.md derives them."""
+    """The admin key and the key of an app, as docs/internals/formats.md derives them."""
 
     def expand(key: bytes, label: str) -> bytes:
         return hmac.digest(key, f"{label}\x01".encode(), "sha256")
