@@ -249,11 +249,12 @@ fn existing_secret_stays_out_of_committed_files() {
 #[test]
 fn frameworks_receive_the_public_address() {
     let folder = Folder::named("shop");
-    folder.ok("init --for platform --domain a.example --set APP_URL=https://example.com");
+    folder.ok("init --for host --domain a.example");
     for (flags, expected) in [
         ("laravel", "\nPUSHER_HOST=a.example\nPUSHER_PORT=443\nPUSHER_SCHEME=https\n"),
+        ("laravel", "\nPUSHER_PATH=/_waxwing/\n"),
         ("laravel -n tenant-7", "\nPUSHER_APP_KEY=shop.tenant-7\n"),
-        ("rails", "\nWAXWING_CABLE_URL=wss://a.example/cable/shop\n"),
+        ("rails", "\nWAXWING_CABLE_URL=wss://a.example/_waxwing/cable/shop\n"),
     ] {
         let lines = folder.ok(&format!("app show --for {flags}")).stdout;
         assert!(lines.contains(expected), "{lines}");

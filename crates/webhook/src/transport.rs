@@ -109,7 +109,8 @@ impl RequestError {
             Self::Status(401) => {
                 "give the application the same secret, and check the signature of the body before it is parsed"
             }
-            Self::Status(403) => {
+            // Laravel refuses a missing CSRF token with 419.
+            Self::Status(403 | 419) => {
                 "check whether the application requires a CSRF token, and exempt this path; to refuse a client, answer with the status 200"
             }
             Self::Status(404) => {

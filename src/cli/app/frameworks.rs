@@ -62,6 +62,8 @@ fn laravel(url: &Uri, key: &str, secret: &str) -> Vec<(&'static str, String)> {
     let (scheme, host) = (url.scheme_str().unwrap_or_default(), url.host().unwrap_or_default());
     let port = &url.port_u16().unwrap_or(if scheme == "https" { 443 } else { 80 }).to_string();
     let path = url.path().trim_end_matches('/');
+    // Without the slash, the library for PHP replaces the last part of the path.
+    let folder = if path.is_empty() { String::new() } else { format!("{path}/") };
     let all = [
         ("BROADCAST_CONNECTION", "pusher"),
         // Its name before Laravel 11.
@@ -74,7 +76,7 @@ fn laravel(url: &Uri, key: &str, secret: &str) -> Vec<(&'static str, String)> {
         ("PUSHER_HOST", host),
         ("PUSHER_PORT", port),
         ("PUSHER_SCHEME", scheme),
-        ("PUSHER_PATH", path),
+        ("PUSHER_PATH", &folder),
         ("VITE_PUSHER_APP_CLUSTER", "mt1"),
         ("VITE_PUSHER_APP_KEY", key),
         ("VITE_PUSHER_HOST", host),
