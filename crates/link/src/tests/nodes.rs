@@ -246,7 +246,12 @@ pub(super) async fn start<const N: usize>(plans: [Plan; N]) -> [Node; N] {
 pub(super) async fn connected(nodes: &[Node]) {
     eventually("every pair is connected", || {
         let pairs = nodes.iter().flat_map(|a| nodes.iter().map(move |b| (a, b)));
-        pairs.filter(|(a, b)| a.name() != b.name()).all(|(a, b)| a.connected(b)).then_some(())
+        // A link is reported as connected just before its handler receives it.
+        let is_up = |a: &Node, b: &Node| {
+            let has_source = |direction| a.recorder.source(b.name().as_str(), direction).is_some();
+            a.connected(b) && has_source(Direction::Out) && has_source(Direction::In)
+        };
+        pairs.filter(|(a, b)| a.name() != b.name()).all(|(a, b)| is_up(a, b)).then_some(())
     })
     .await;
 }
