@@ -27,7 +27,9 @@ pub(super) fn command() -> Command {
         let found = names.split(' ').filter_map(|name| command.find_subcommand(name));
         let summaries = found.map(|it| {
             let name = format!("{:12}", it.get_name());
-            Command::new(name).about(it.get_about().cloned().unwrap_or_default())
+            Command::new(name)
+                .visible_aliases(it.get_visible_aliases().map(str::to_owned))
+                .about(it.get_about().cloned().unwrap_or_default())
         });
         let group = Command::new("group").subcommands(summaries).disable_help_subcommand(true);
         let list = group.max_term_width(100).help_template("{subcommands}").render_help();
