@@ -107,7 +107,7 @@ seeds_that_find! {
     interest_by_topic: 3,
     window_dropped_at_down: 3,
     end_unreported: 3,
-    move_ends: 37,
+    move_ends: 1,
     ghost_after_restart: 3,
     counted_too_early: 0,
     confirmed_too_early: 3,

@@ -231,8 +231,10 @@ def new_condition(dice: Random, table: Table, column: str) -> tuple[list[str], s
 
     kind, values = table.types[column], table.values(column)
     operators = ["eq", "eq", "eq", "neq", "lt", "lte", "gt", "gte", "isdistinct", "in", "is"]
-    patterns = dict.fromkeys(["like", "ilike"], ["%a%", "%A%", "_", "__%", "%\\%", "%,%"])
-    patterns |= dict.fromkeys(["match", "imatch"], ["a", "^A", "^.{1,3}$", "\\d|,", "'"])
+    patterns: dict[str, tuple[str, ...]] = dict.fromkeys(
+        ["like", "ilike"], ("%a%", "%A%", "_", "__%", "%\\%", "%,%")
+    )
+    patterns |= dict.fromkeys(["match", "imatch"], ("a", "^A", "^.{1,3}$", "\\d|,", "'"))
     operator = dice.choice(operators + [*patterns] * (6 if kind == "text" else 0))
     # PostgreSQL compares no composite value with a text.
     if operator == "is" or kind == "pair":

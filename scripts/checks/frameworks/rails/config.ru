@@ -4,7 +4,7 @@ require "active_record/railtie"
 require "active_job/railtie"
 require "action_controller/railtie"
 require "action_cable/engine"
-require_relative "lib/turbo"
+require_relative "lib/turbo.rb"
 
 class Shop < Rails::Application
   config.load_defaults 6.1
