@@ -54,7 +54,8 @@ fn without_linted(text: &str) -> String {
 
 #[test]
 fn every_script_is_run_by_a_command() {
-    let mut unused = files(&root().join("scripts"), &["sh", "py", "js", "mjs", "rb", "php", "c"]);
+    let mut unused =
+        files(&root().join("scripts"), &["sh", "py", "js", "mjs", "rb", "ru", "php", "c"]);
     let name = |script: &Path| script.file_name().unwrap().to_str().unwrap().to_owned();
     // Python finds these files of packages by their names.
     unused.retain(|it| !["__init__.py", "__main__.py", "hatch_build.py"].contains(&&*name(it)));

@@ -27,7 +27,7 @@ async function start(setup, adapter) {
     "app/views/orders/_order.html.erb": '<li id="<%= dom_id order %>">\n<%= order.name %>\n</li>',
   };
   const url = setup.urls[`rails-${adapter}`];
-  const command = ["puma", "--bind", url.replace("http", "tcp")];
+  const command = ["puma", "--bind", url.replace("http", "tcp"), "config.ru"];
   await setup.serve(`rails-${adapter}`, { source: "rails", files, command, env: parseEnv(await setup.show("rails")) });
   return `${url}/orders`;
 }
