@@ -22,6 +22,16 @@ for (const page of pages) {
   for (const kind of ["request", "websocket"]) page.on(kind, it => protocols.add(new URL(it.url()).protocol));
 }
 
+// Chromium cancels its requests when a network interface appears or goes, as that of an instance does.
+async function reload(page, attempts) {
+  try {
+    await page.reload();
+  } catch (error) {
+    if (attempts === 1 || !error.message.includes("ERR_NETWORK_CHANGED")) throw error;
+    await reload(page, attempts - 1);
+  }
+}
+
 const steps = {
   async meet() {
     await meet(url, ann, bob);
@@ -32,7 +42,7 @@ const steps = {
   },
   see: title => Promise.all(pages.map(page => shows(page, ".card", title))),
   online: () => Promise.all(pages.map(page => seesOnline(page, ["ann", "bob"]))),
-  reload: () => bob.reload(),
+  reload: () => reload(bob, 3),
   async write(text) {
     await Promise.all(pages.map(isLive));
     for (const [number, page] of pages.entries()) {
