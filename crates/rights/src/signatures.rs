@@ -142,7 +142,7 @@ impl Verifier {
     }
 
     /// Whether the application's file lists the channel as public, and the namespace by its name.
-    /// Otherwise anybody could invent tenants, each with a quota and with turns of its own.
+    /// Otherwise a page could invent tenants, each with its own quota and share of CPU time.
     pub fn is_public(&self, channel: &str) -> bool {
         let is_listed = !self.key.contains('.')
             || self.app.app.namespaces.iter().any(|it| it == self.namespace.as_str());

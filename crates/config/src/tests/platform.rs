@@ -51,7 +51,7 @@ fn missing_or_wrong_variable_is_named() {
         (SECRET, None, "/dev/urandom"),
         (SECRET, Some("short"), "/dev/urandom"),
         (SECRET, Some("too short to derive from"), "/dev/urandom"),
-        ("APP_URL", None, "APP_URL=VALUE"),
+        ("APP_URL", None, "APP_URL=https://"),
         ("APP_URL", Some("my shop"), "https://"),
         ("WAXWING_WEB_PROXY_HOPS", Some("0"), "1 to 8"),
         ("WAXWING_WEB_PROXIES", Some("10.0.0.0/8"), "web.proxy_hops"),

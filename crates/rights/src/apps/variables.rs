@@ -23,8 +23,9 @@ pub(super) fn expand(text: &str, variables: Variables<'_>) -> Result<String, Str
         let value = variables(name).unwrap_or_default();
         let value = [value.trim(), default].into_iter().find(|it| !it.is_empty());
         let value = value.ok_or_else(|| {
+            let example = if name.ends_with("URL") { "https://example.com" } else { "VALUE" };
             format!(
-                "the variable {name} is not set; set it for the nodes, or in .env for waxwing dev, such as {name}=VALUE"
+                "the variable {name} is not set; set it for the nodes, or in .env for waxwing dev, such as {name}={example}"
             )
         })?;
         // Addresses are often copied with a slash at their end.
