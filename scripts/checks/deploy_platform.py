@@ -11,7 +11,7 @@ import json
 import shlex
 import shutil
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -94,18 +94,28 @@ def address(number: int) -> str:
     return f"10.0.{number}.2:{PORT}"
 
 
+def add_networks(numbers: Iterable[int]) -> None:
+    """Connects a network namespace for each instance. Call it before a browser starts.
+
+    Chromium aborts its requests when a link or an address appears. So the links get no IPv6
+    address, which the kernel would add seconds later.
+    """
+    for number in numbers:
+        name = f"instance{number}"
+        shell(f"""ip netns add {name}; ip link add name {name} type veth peer eth0 netns {name}
+            ip link set {name} addrgenmode none; ip link set {name} up
+            ip address add 10.0.{number}.1/24 dev {name}
+            ip -n {name} address add 10.0.{number}.2/24 dev eth0
+            ip -n {name} link set eth0 up; ip -n {name} link set lo up
+            ip -n {name} route add {GATEWAY} via 10.0.{number}.1""")
+
+
 @contextmanager
 def instance(image: Image, variables: dict[str, str], number: int) -> Iterator[None]:
     """Runs an image at `address(number)`. It must end cleanly within 30 seconds of SIGTERM."""
-    name = f"instance{number}"
-    shell(f"""ip netns add {name}; ip link add name {name} up type veth peer eth0 netns {name}
-        ip address add 10.0.{number}.1/24 dev {name}
-        ip -n {name} address add 10.0.{number}.2/24 dev eth0
-        ip -n {name} link set eth0 up; ip -n {name} link set lo up
-        ip -n {name} route add {GATEWAY} via 10.0.{number}.1""")
     command = image.commands["ENTRYPOINT"] + image.commands["CMD"]
     entered = image.enter("ro", variables | {"PORT": str(PORT)}, command)
-    with process(["nsenter", f"--net=/run/netns/{name}", *entered]) as child:
+    with process(["nsenter", f"--net=/run/netns/instance{number}", *entered]) as child:
         yield
         child.terminate()
         if child.wait(30) != 0:

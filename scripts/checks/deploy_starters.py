@@ -27,7 +27,7 @@ from pathlib import Path
 
 from deploy_generated import DOMAIN, GATEWAY, Project, hosts
 from deploy_nodes import SCRIPTS, shell
-from deploy_platform import AUTHORITIES, address, build, copy, instance, proxy, site
+from deploy_platform import AUTHORITIES, add_networks, address, build, copy, instance, proxy, site
 from nodes import Failed, run, wait_until
 from postgres import Postgres, temporary_postgres
 
@@ -145,6 +145,8 @@ def check_platform(trial: Trial) -> None:
     folder, pushed, base = trial.folder, trial.folder / "pushed", trial.folder / "base"
     (folder / "hosts").write_text(f"127.0.0.1 localhost\n{GATEWAY} {DOMAIN} live.{DOMAIN}\n")
     shell(f"mount --bind hosts /etc/hosts; ip address add {GATEWAY}/32 dev lo", folder)
+    # The old and the new deployment each have a node, a backend and a worker.
+    add_networks([10, 11, 12, 20, 21, 22])
     trial.follow_readme()
     shell(f"{COMMIT}; git clone -q . ../pushed", trial.clone)
     copy(trial.root, base / AUTHORITIES)
@@ -168,7 +170,6 @@ def check_platform(trial: Trial) -> None:
 
     def deploy(stack: ExitStack, first: int) -> None:
         for number, (domain, image, variables) in enumerate(services, first):
-            # Not last, because Chromium aborts its requests just after a network link appears.
             if domain == DOMAIN:
                 worker = replace(image, commands=image.commands | {"CMD": command.split()})
                 stack.enter_context(instance(worker, variables, first + len(services)))

@@ -22,16 +22,6 @@ for (const page of pages) {
   for (const kind of ["request", "websocket"]) page.on(kind, it => protocols.add(new URL(it.url()).protocol));
 }
 
-// Chromium cancels its requests when a network interface appears or goes, as that of an instance does.
-async function reload(page, attempts) {
-  try {
-    await page.reload();
-  } catch (error) {
-    if (attempts === 1 || !error.message.includes("ERR_NETWORK_CHANGED")) throw error;
-    await reload(page, attempts - 1);
-  }
-}
-
 const steps = {
   async meet() {
     await meet(url, ann, bob);
@@ -42,7 +32,7 @@ const steps = {
   },
   see: title => Promise.all(pages.map(page => shows(page, ".card", title))),
   online: () => Promise.all(pages.map(page => seesOnline(page, ["ann", "bob"]))),
-  reload: () => reload(bob, 3),
+  reload: () => bob.reload(),
   async write(text) {
     await Promise.all(pages.map(isLive));
     for (const [number, page] of pages.entries()) {
