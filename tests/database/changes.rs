@@ -276,6 +276,7 @@ async fn bad_join_is_refused_with_its_cause() {
         (member, filter("true OR id=eq.1"), "invalid_filter", "true OR id"),
         (member, filter("title"), "invalid_changes", "filter"),
         (member, filter("title=match.(?=a)"), "invalid_changes", "lookaround"),
+        (member, filter("title=match.[a"), "invalid_filter", "regular expression"),
         (member, filter(&format!("title=eq.{:1024}.", "a")), "invalid_changes", "filter"),
         (member, filter(&format!("id=in.({}1)", "1,".repeat(100))), "invalid_changes", "100"),
         (member, vec![all_of("todos")[0].clone(); 101].into(), "invalid_changes", "100"),

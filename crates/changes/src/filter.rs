@@ -102,8 +102,13 @@ fn check_regex(regex: &str) -> Result<(), &'static str> {
         if is_reference || is_extension || regex.starts_with("***") {
             return Err("has a back reference, a lookaround, \\c or an option; remove it");
         }
+        // PostgreSQL turns `(x)+` into `x*(x)`, and `(x){1,}` likewise.
+        if character == '+' && before.ends_with(')') {
+            of_groups = of_groups.saturating_mul(2);
+        }
         if let Some((bounds, _)) = rest.strip_prefix('{').and_then(|it| it.split_once('}')) {
-            let count = bounds.split(',').filter_map(|it| it.parse().ok()).fold(1, usize::max);
+            let most = bounds.split(',').filter_map(|it| it.parse().ok()).fold(1, usize::max);
+            let count = most.saturating_add(bounds.ends_with(',').into());
             if before.ends_with(')') {
                 of_groups = of_groups.saturating_mul(count);
             } else {
@@ -112,7 +117,7 @@ fn check_regex(regex: &str) -> Result<(), &'static str> {
         }
     }
     if regex.len().saturating_mul(of_groups).saturating_mul(of_atoms) > REGEX_SIZE_MAX {
-        return Err("repeats too much; replace a large {m,n} by + or *");
+        return Err("repeats too much; replace a large {m,n}, or + after a group, by *");
     }
     Ok(())
 }
@@ -182,6 +187,9 @@ mod tests {
             (r"a=match.(x*)\1", "back reference"),
             ("a=match.(?x)(x) {255}", "an option"),
             ("a=match.((x{9}){9}){9}", "repeats too much"),
+            ("a=match.^(x+)+(y)+$", r#"a Match [Some("^(x+)+(y)+$")]"#),
+            (&format!("a=match.{}x{}", "(".repeat(9), ")+".repeat(9)), "repeats too much"),
+            (&format!("a=match.{}x{}", "(".repeat(9), "){1,}".repeat(9)), "repeats too much"),
             ("a=is.1", "needs null"),
             ("a=in.(1", "needs a list"),
             (r#"a=eq."x"#, "no closing quote"),

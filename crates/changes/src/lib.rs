@@ -141,18 +141,13 @@ impl Changes {
         let selectors = table::selectors(&tables, &bindings, &viewer.role)?;
         let has_patterns = bindings.have_patterns();
         let key = FeedKey { namespace, role: viewer.role, names, tables, has_patterns };
-        for (at, table) in key.tables.iter().enumerate() {
+        for at in 0..key.tables.len() {
             // `*` also matches tables that the role may not read.
             if selectors.iter().all(|selector| selector.table != at) {
                 continue;
             }
-            let until =
-                shared.slow.lock().get(&(table.id, has_patterns, viewer.claims.clone())).copied();
-            if until.is_some_and(|until| shared.deps.clock.now() < until) {
-                return Err(ChangesError::PolicySlow);
-            }
             let check = Check::new(&key, at, &viewer.claims, table::filters(&selectors, at));
-            shared.check_join(&key, at, &check).await?;
+            shared.check_join(&key, at, &viewer.claims, &check).await?;
         }
         let feed = Feed::of(shared, key);
         feed.until_subscribed().await?;
@@ -166,19 +161,30 @@ impl Shared {
         &self,
         key: &FeedKey,
         at: usize,
+        claims: &Arc<str>,
         check: &Check,
     ) -> Result<(), ChangesError> {
+        self.refuse_slow(key, at, claims)?;
         let is_needed = || check.has_filters() || !self.feeds.lock().contains_key(key);
         if !is_needed() {
             return Ok(());
         }
         let turn = self.join_turns.lock().entry(key.tables[at].id).or_default().clone();
         let _turn = turn.lock().await;
+        // An earlier join with the same claims may have been slow meanwhile.
+        self.refuse_slow(key, at, claims)?;
         if is_needed() {
             let _permit = self.side_permit().await;
             check::run(self, key, at, &[], &[(check, &[])]).await?.pop().transpose()?;
         }
         Ok(())
+    }
+
+    fn refuse_slow(&self, key: &FeedKey, at: usize, claims: &Arc<str>) -> Result<(), ChangesError> {
+        match self.slow.lock().get(&(key.tables[at].id, key.has_patterns, claims.clone())) {
+            Some(until) if self.deps.clock.now() < *until => Err(ChangesError::PolicySlow),
+            _ => Ok(()),
+        }
     }
 
     async fn side_permit(&self) -> Option<SemaphorePermit<'_>> {
