@@ -40,3 +40,26 @@ impl Reporters {
         lists.all(|ready| ready.iter().min_by_key(|name| rank(name)) == Some(me))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Duration, NodeName, Reporters, Time};
+
+    #[test]
+    fn takeover_waits_and_handover_does_not() {
+        let (mut reporters, name) = (Reporters::default(), |it| NodeName::parse(it).unwrap());
+        // The node `a` ranks before this node, `b`.
+        for (ms, ready, is_reporter) in [
+            (0, &["a", "b"][..], false),
+            (5_000, &["b"], false),
+            (6_999, &["b"], false),
+            (7_000, &["b"], true),
+            (7_001, &["a", "b"], false),
+        ] {
+            let now = Time::ZERO + Duration::from_millis(ms);
+            reporters.update(ready.iter().copied().map(name).collect(), now);
+            let rank = |node: &NodeName| u64::from(node.as_str() != "a");
+            assert_eq!(reporters.is_reporter(&name("b"), rank), is_reporter, "{ms}");
+        }
+    }
+}

@@ -17,11 +17,12 @@ use waxwing_rights::AccessPolicy;
 use waxwing_router::SubscriptionObserver;
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::LogLimit;
+use waxwing_webhook::CallError;
 
 use crate::call::call;
 use crate::reporters::Reporters;
 use crate::subject::{Progress, Subject};
-use crate::table::{Action, Facts, Table};
+use crate::table::{Action, Facts, Retry, Table};
 use crate::{OccupancyDeps, Shared};
 
 /// Number of steps between two looks at the cluster and the answers.
@@ -29,7 +30,7 @@ const STEPS_AT_ONCE: usize = 200;
 const LOG_PAUSE: Duration = Duration::from_secs(60);
 
 /// An event, with the result for `Table::sent`.
-type Sent = (Subject, Progress, Result<(), Time>);
+type Sent = (Subject, Progress, Result<(), Retry>);
 
 struct Reporting {
     shared: Arc<Shared>,
@@ -217,13 +218,15 @@ impl Reporting {
 
     fn send(&mut self, subject: Subject, progress: Progress) {
         let Some(handler) = subject.handler(&self.policy) else {
-            return self.finish((subject, progress, Err(Time::ZERO)));
+            return self.finish((subject, progress, Err(Retry::default())));
         };
         let backend = self.shared.backends.of(subject.topic.namespace(), handler.url());
         let call = call(&subject, progress, self.shared.deps.backend.clock.unix_ms());
         let answered = backend.call(&handler, subject.clone(), call, None);
         self.calls.push(Box::pin(async move {
-            (subject, progress, answered.await.map(drop).map_err(|_| backend.retry_at()))
+            let retry =
+                |error| Retry { earliest: backend.retry_at(), was_busy: error == CallError::Busy };
+            (subject, progress, answered.await.map(drop).map_err(retry))
         }));
     }
 

@@ -14,8 +14,8 @@ use waxwing_base::types::{Namespace, Time};
 use crate::subject::{Phase, Progress, Subject};
 use entry::{SubjectEntry, SubjectStep, Surroundings};
 
-/// No quota limits subjects without clients. With more of them, a namespace keeps each one for only
-/// about a minute.
+/// The number of absent subjects above which a namespace drops failed events after about 30 seconds.
+/// No quota limits these subjects.
 const ABSENT_MAX: usize = if cfg!(test) { 5 } else { 50_000 };
 
 /// The state of a subject and the cluster, as this node sees it at one moment.
@@ -40,6 +40,15 @@ pub(crate) enum Action {
     Send(Progress),
     /// Logs that the receiver has missed an event.
     GiveUp,
+}
+
+/// The result of an event that the receiver has not confirmed.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Retry {
+    /// The earliest time for the next attempt.
+    pub(crate) earliest: Time,
+    /// Whether the node's queue had no room, so that the node has not sent the event.
+    pub(crate) was_busy: bool,
 }
 
 #[derive(Debug, Default)]
@@ -113,12 +122,12 @@ impl Table {
         actions
     }
 
-    /// Notes the result of `Action::Send`. An error has the earliest time for the next attempt.
+    /// Notes the result of `Action::Send`.
     pub(crate) fn sent(
         &mut self,
         subject: &Subject,
         sent: Progress,
-        result: Result<(), Time>,
+        result: Result<(), Retry>,
         now: Time,
     ) -> Option<Action> {
         self.schedule(subject, Some(now));
@@ -127,8 +136,8 @@ impl Table {
         if entry.progress != Some(sent) {
             return None;
         }
-        if let Err(earliest) = result {
-            entry.back_off(earliest, now);
+        if let Err(retry) = result {
+            entry.back_off(retry, now);
             return None;
         }
         let phase = if sent.phase == Phase::Beginning { Phase::Begun } else { Phase::Ended };

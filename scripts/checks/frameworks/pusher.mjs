@@ -156,12 +156,14 @@ export async function testPusher(test, setup) {
     const removed = async () => (await received(watcher, `${room} pusher:member_removed`)).map(it => it.id).sort();
     const [first, second, marker] = await Promise.all([open("cat", a, [room]), open("cat", b, [room]), open("dan", a, [room])]);
     await becomes(() => get(`/channels/${room}`, { info: "user_count,subscription_count" }), { occupied: true, user_count: 3, subscription_count: 4 });
-    await becomes(() => reported(room, "cat"), ["member_added"]);
+    for (const user of ["cat", "dan"]) await becomes(() => reported(room, user), ["member_added"]);
 
     // Dan has no other tab, so his departure shows that the linger is over.
     await a.kill();
     await becomes(removed, ["dan"]);
     assert.deepEqual(ids(await get(`/channels/${room}/users`)), ["cat", "eve"]);
+    await becomes(() => reported(room, "dan"), ["member_added", "member_removed"]);
+    assert.deepEqual(reported(room, "cat"), ["member_added"]);
     await b.kill();
     await becomes(removed, ["cat", "dan"]);
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use waxwing_base::types::Time;
 
-use super::Facts;
+use super::{Facts, Retry};
 use crate::subject::{Phase, Progress};
 
 /// The time that a record has to reach the other nodes.
@@ -38,6 +38,8 @@ pub(super) struct SubjectEntry {
     next_attempt: Time,
     /// The last pause between two attempts.
     pause: Duration,
+    /// Whether the node's queue had no room for the last attempt.
+    was_busy: bool,
     /// The subject's key in `Table::due`.
     pub(super) due: Option<(Time, u64)>,
 }
@@ -73,7 +75,8 @@ impl SubjectEntry {
         (self.next_attempt, self.pause) = (now + REPLICATION_TIME, Duration::ZERO);
     }
 
-    pub(super) fn back_off(&mut self, earliest: Time, now: Time) {
+    pub(super) fn back_off(&mut self, Retry { earliest, was_busy }: Retry, now: Time) {
+        self.was_busy = was_busy;
         self.pause = (self.pause * 2).clamp(RETRY_MIN, RETRY_MAX);
         self.next_attempt = earliest.max(now + self.pause);
     }
@@ -97,9 +100,11 @@ impl SubjectEntry {
         let after = |time: Time, step| if now < time { WaitUntil(time) } else { step };
         let progress = self.progress.unwrap_or(Progress { epoch: 0, phase: Phase::Ended });
         let Progress { epoch, phase } = progress;
+        // The receiver has confirmed the beginning of each such end, so its speed limits their number.
+        let is_queued_end = phase == Phase::Ending && self.was_busy;
         let is_hopeless = |absent_since: Time| {
             now >= absent_since.max(self.changed) + GIVE_UP_AFTER
-                || around.is_full && self.pause == RETRY_MAX
+                || around.is_full && self.pause == RETRY_MAX && !is_queued_end
         };
         match (phase, self.absent_since) {
             _ if self.is_sending => Idle,

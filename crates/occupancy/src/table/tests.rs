@@ -6,7 +6,7 @@ use std::time::Duration;
 use proptest::prelude::*;
 use waxwing_base::types::{ClusterName, Namespace, Time, TopicHasher};
 
-use super::{Action, Facts, Table};
+use super::{Action, Facts, Retry, Table};
 use crate::subject::{Phase, Progress, Receiver, Subject};
 
 fn subject(user: Option<&str>) -> Subject {
@@ -23,7 +23,10 @@ struct Model {
     members: BTreeSet<&'static str>,
     /// The receiver has each call, but its answers are lost.
     loses_answers: bool,
+    /// The node's queue has no room for calls.
+    is_busy: bool,
     is_cut_off: bool,
+    is_any_node_down: bool,
     now: Time,
     ids: HashSet<(Subject, u64, bool)>,
     /// The epochs of the subjects that the receiver considers present. The topic has the name "".
@@ -71,8 +74,8 @@ impl Model {
                     .max()
                     .copied(),
                 is_cut_off: self.is_cut_off,
+                is_any_node_down: self.is_any_node_down,
                 unix_ms: at.as_millis(),
-                ..Facts::default()
             };
             for action in self.tables[node].step(&subject, facts, at) {
                 self.act(node, &subject, action);
@@ -89,8 +92,11 @@ impl Model {
                 self.note(subject, progress);
             }
             Action::Send(progress) => {
-                self.receive(subject, progress);
-                let result = if self.loses_answers { Err(Time::ZERO) } else { Ok(()) };
+                if !self.is_busy {
+                    self.receive(subject, progress);
+                }
+                let retry = Retry { was_busy: self.is_busy, ..Retry::default() };
+                let result = if self.loses_answers || self.is_busy { Err(retry) } else { Ok(()) };
                 if let Some(action) = self.tables[node].sent(subject, progress, result, self.now) {
                     self.act(node, subject, action);
                 }
@@ -176,6 +182,33 @@ fn full_namespace_drops_failing_events_early() {
         model.pass(Duration::from_secs(60));
     }
     assert_eq!(model.dropped, users.len());
+}
+
+#[test]
+fn full_namespace_keeps_ends_until_queue_has_room() {
+    let (mut model, users) = (Model::default(), ["a", "b", "c", "d", "e", "f"]);
+    for is_busy in [false, true] {
+        model.is_busy = is_busy;
+        users.into_iter().for_each(|user| model.toggle(user));
+        model.pass(Duration::from_secs(600));
+    }
+    model.is_busy = false;
+    model.pass(Duration::from_secs(60));
+    assert_eq!((model.dropped, model.received.len()), (0, 0));
+}
+
+#[test]
+fn ends_stay_recorded_while_node_is_down() {
+    for (is_any_node_down, seconds, is_recorded) in
+        [(false, 20, true), (false, 40, false), (true, 590, true), (true, 610, false)]
+    {
+        let mut model = Model { is_any_node_down, ..Model::default() };
+        for seconds in [5, seconds] {
+            model.toggle("ann");
+            model.pass(Duration::from_secs(seconds));
+        }
+        assert_eq!(!model.records.is_empty(), is_recorded, "{is_any_node_down} {seconds}");
+    }
 }
 
 #[test]
