@@ -93,10 +93,13 @@ pub struct HandlersReport {
 }
 
 impl HandlersReport {
-    /// Adds the handlers that another feature has called.
+    /// Adds the calls of another feature. Each handler keeps one row.
     #[must_use]
     pub fn with(mut self, others: impl Iterator<Item = HandlerReport>) -> Self {
         self.handlers.extend(others);
+        self.handlers
+            .sort_by(|a, b| (a.namespace.as_str(), &a.url).cmp(&(b.namespace.as_str(), &b.url)));
+        self.handlers.dedup_by(|later, first| first.merge(later));
         self
     }
 }

@@ -52,6 +52,23 @@ impl HandlerReport {
         let failure = self.failure.as_ref().filter(|failure| !failure.is_over);
         failure.map(|failure| &failure.why)
     }
+
+    /// Adds the calls of another report, and keeps the worse state and times. Returns `false`, and
+    /// changes nothing, if that report is about another handler.
+    pub fn merge(&mut self, other: &Self) -> bool {
+        if (&self.namespace, &self.url) != (&other.namespace, &other.url) {
+            return false;
+        }
+        self.is_down |= other.is_down;
+        self.waiting += other.waiting;
+        self.answered += other.answered;
+        self.failed += other.failed;
+        let failures = self.failure.take().into_iter().chain(other.failure.clone());
+        self.failure = failures.min_by_key(|failure| (failure.is_over, failure.age));
+        self.mean = self.mean.max(other.mean);
+        self.longest = self.longest.max(other.longest);
+        true
+    }
 }
 
 /// Counts the calls of one backend.
@@ -228,6 +245,24 @@ mod tests {
         times.add(ms(40), at(61_000));
         assert_eq!(times.of_last_minute(at(61_000)), (ms(30), ms(40)));
         assert_eq!(times.of_last_minute(at(999_000)), (ms(0), ms(0)));
+    }
+
+    #[test]
+    fn merged_report_keeps_the_current_failure() {
+        let (took, now) = (Duration::from_millis(5), Time::from_millis(7));
+        let [healthy, failing, other] = ["http://a", "http://a", "http://b"]
+            .map(|url| CallStats::new(&Namespace::default(), url));
+        healthy.failed(&["join"], &RequestError::Status(404), "", now);
+        healthy.answered(&["join"], took, now);
+        failing.failed(&["occupied"], &RequestError::Status(500), "", Time::ZERO);
+        let mut report = healthy.report(false, 1, now);
+        assert!(!report.merge(&other.report(true, 4, now)));
+        assert!(report.merge(&failing.report(false, 2, now)));
+        assert_eq!(
+            (report.is_down, report.waiting, report.answered, report.failed),
+            (false, 3, 1, 2)
+        );
+        assert_eq!(report.failing(), Some(&RequestError::Status(500)));
     }
 
     #[test]
