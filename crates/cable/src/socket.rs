@@ -23,15 +23,15 @@ use waxwing_rights::signatures::Verifier;
 
 use crate::stream::{self, verified_stream};
 
-/// The client closes the connection for good unless the server selects this.
+/// The WebSocket subprotocol. The client closes the connection for good unless the server selects it.
 pub const SUB_PROTOCOL: &str = "actioncable-v1-json";
-/// A subclass may have checks of its own, so its signed names are not enough.
+/// The only class that nodes serve. A subclass may have checks of its own, so its signed names are not enough.
 const TURBO_CHANNEL: &str = "Turbo::StreamsChannel";
 /// These two limit the bytes that one message can cause for one page.
 const IDENTIFIER_LEN_MAX: usize = 2 << 10;
 const IDENTIFIERS_PER_STREAM_MAX: usize = 8;
 const GAP: &str = r#"<turbo-stream action="waxwing_gap"></turbo-stream>"#;
-/// The client ignores close codes.
+/// The code of the close frame. The client ignores it.
 const GOING_AWAY: u16 = 1001;
 
 const RUBY_CHANNEL: Rejection = Rejection {
@@ -90,9 +90,13 @@ fn reply(kind: &str, identifier: &str) -> Bytes {
     json_frame(&json!({ "identifier": identifier, "type": kind }))
 }
 
-fn disconnect(reason: &str, reconnect: bool, message: &str) -> Bytes {
+fn disconnect_frame(reason: &str, reconnect: bool, message: &str) -> Bytes {
     let frame = json!({ "type": "disconnect", "reason": reason, "reconnect": reconnect, "message": message });
-    [json_frame(&frame), close_frame(GOING_AWAY, "")].concat().into()
+    json_frame(&frame)
+}
+
+fn disconnect(reason: &str, reconnect: bool, message: &str) -> Bytes {
+    [disconnect_frame(reason, reconnect, message), close_frame(GOING_AWAY, "")].concat().into()
 }
 
 impl CableSocket {
@@ -183,6 +187,10 @@ impl SignedProtocol for CableSocket {
     fn subscribe_failed(&mut self, topic: &str, _: u16, _: &str) -> Bytes {
         let failed = self.subscriptions.drain(self.of_stream(topic.as_bytes()));
         failed.flat_map(|it| reply("reject_subscription", &it.identifier)).collect()
+    }
+
+    fn bad_frame(message: &str) -> Bytes {
+        disconnect_frame("invalid_request", false, message)
     }
 
     fn messages<'a>(&self, batch: &'a Batch, mut write: impl FnMut(Cow<'a, Bytes>)) {

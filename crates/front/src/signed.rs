@@ -34,6 +34,9 @@ pub trait SignedProtocol: Send + 'static {
         Bytes::new()
     }
 
+    /// The error for an invalid or too large frame. The connection then closes.
+    fn bad_frame(message: &str) -> Bytes;
+
     /// Passes the frames of a batch to `write`.
     fn messages<'a>(&self, batch: &'a Batch, write: impl FnMut(Cow<'a, Bytes>));
 
@@ -100,8 +103,6 @@ pub struct EventHead {
     pub event: Box<str>,
     /// The sender, if it is a member of the topic.
     pub member: Option<Arc<str>>,
-    /// Whether the topic's history may keep the events.
-    pub may_be_kept: bool,
 }
 
 /// When a client should connect again after the node has closed its connection.

@@ -189,7 +189,11 @@ impl<'a> SignedRequest<'a> {
             ("POST", ["users", user, "terminate_connections"]) => {
                 ApiRequest::Terminate { user: decoded(user)? }
             }
-            _ => return Err(ApiError(404, "Pusher's API has no such method and path".to_owned())),
+            _ => {
+                let message =
+                    "no such method and path; use events, batch_events, channels or users";
+                return Err(ApiError(404, message.to_owned()));
+            }
         })
     }
 }

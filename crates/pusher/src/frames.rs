@@ -85,14 +85,14 @@ fn encode(batch: &Batch) -> Bytes {
     out.into()
 }
 
-/// The first part of a list confirms the subscription. Further parts add members.
+/// The frames for a change of the members. A list confirms the subscription. It is one frame, because
+/// pusher-js looks for its own user only there.
 pub(crate) fn members(update: &Update) -> Bytes {
     let channel = update.topic.as_str().unwrap_or_default();
     let (joins, leaves): (&[Listed], &[Listed]) = match &update.kind {
-        UpdateKind::Snapshot { entries, first: true, .. } => return list(channel, entries),
-        UpdateKind::Snapshot { entries, .. } => (entries, &[]),
+        UpdateKind::Snapshot { more: false, .. } => return list(channel, update),
         UpdateKind::Diff { joins, leaves, .. } => (joins, leaves),
-        UpdateKind::Count => (&[], &[]),
+        UpdateKind::Snapshot { .. } | UpdateKind::Count => (&[], &[]),
     };
     let added = joins.iter().filter(|it| it.first_of_key).map(|it| {
         let data = format!(r#"{{"user_id":{},"user_info":{}}}"#, json!(it.shown.key()), info(it));
@@ -105,8 +105,8 @@ pub(crate) fn members(update: &Update) -> Bytes {
     added.chain(removed).collect::<Vec<_>>().concat().into()
 }
 
-fn list(channel: &str, entries: &[Listed]) -> Bytes {
-    let firsts = entries.iter().filter(|it| it.first_of_key);
+fn list(channel: &str, last_part: &Update) -> Bytes {
+    let firsts = last_part.complete_list().filter(|it| it.first_of_key);
     let hash: BTreeMap<&str, &RawValue> = firsts.map(|it| (it.shown.key(), info(it))).collect();
     let (count, ids) = (hash.len(), json!(Vec::from_iter(hash.keys())));
     let hash = serde_json::to_string(&hash).expect("texts have a JSON form");

@@ -3,7 +3,7 @@
 //! Invariant: a signed channel name has no colon, so a signed text has only one meaning.
 
 use waxwing_base::types::SessionId;
-use waxwing_rights::apps::CACHE_PREFIXES;
+use waxwing_rights::apps::is_cache_channel;
 
 /// Pusher's libraries allow this length for channels and events.
 const NAME_LEN_MAX: usize = 200;
@@ -46,7 +46,7 @@ impl<'a> ChannelKind<'a> {
 }
 
 pub(crate) fn has_cache(channel: &str) -> bool {
-    CACHE_PREFIXES.iter().any(|prefix| channel.starts_with(prefix))
+    is_cache_channel(channel.as_bytes())
 }
 
 pub(crate) fn is_user(id: &str) -> bool {

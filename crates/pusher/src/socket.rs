@@ -108,7 +108,7 @@ pub fn unknown_key(message: &str) -> Bytes {
 }
 
 impl Message<'_> {
-    /// Some clients send the object inside a string.
+    /// The parsed `data`. Some clients send the object inside a string.
     pub(crate) fn arguments(&self) -> Arguments {
         let json = self.data.map_or("", RawValue::get);
         let inner = serde_json::from_str::<String>(json);
@@ -232,8 +232,7 @@ impl PusherSocket {
             return Command::Reply(frames::error(Some(UNAUTHORIZED), message));
         };
         let (topic, member) = (name.clone(), member.clone());
-        // A cache has the last event of the backend.
-        let head = EventHead { topic, event: event.into(), member, may_be_kept: !has_cache(name) };
+        let head = EventHead { topic, event: event.into(), member };
         Command::Publish(head, Bytes::copy_from_slice(data.map_or("", RawValue::get).as_bytes()))
     }
 }
@@ -283,6 +282,10 @@ impl SignedProtocol for PusherSocket {
 
     fn publish_failed(status: u16, message: &str) -> Bytes {
         frames::error((status == 429).then_some(OVER_RATE), message)
+    }
+
+    fn bad_frame(message: &str) -> Bytes {
+        frames::error(None, message)
     }
 
     fn messages<'a>(&self, batch: &'a Batch, mut write: impl FnMut(Cow<'a, Bytes>)) {

@@ -28,6 +28,8 @@ pub struct Update {
     pub version: Arc<str>,
     /// Counts after the step.
     pub count: Count,
+    /// The other parts of a snapshot, if this update is the last one.
+    pub(crate) earlier_parts: Box<[Arc<Update>]>,
     frame: OnceLock<Bytes>,
     event: OnceLock<Bytes>,
     text: OnceLock<Bytes>,
@@ -60,8 +62,17 @@ pub struct Listed {
 
 impl Update {
     pub fn new(topic: Topic, kind: UpdateKind, version: Arc<str>, count: Count) -> Self {
-        let (frame, event, text, web, pusher) = Default::default();
-        Self { topic, kind, version, count, frame, event, text, web, pusher }
+        let (earlier_parts, frame, event, text, web, pusher) = Default::default();
+        Self { topic, kind, version, count, earlier_parts, frame, event, text, web, pusher }
+    }
+
+    /// The entries of all parts of a snapshot, if this update is the last part.
+    pub fn complete_list(&self) -> impl Iterator<Item = &Listed> {
+        let parts = self.earlier_parts.iter().map(Arc::as_ref).chain([self]);
+        parts.flat_map(|part| match &part.kind {
+            UpdateKind::Snapshot { entries, .. } => &entries[..],
+            _ => &[],
+        })
     }
 
     /// The frame for a session. The first call encodes it.

@@ -30,8 +30,8 @@ use super::topic_rules::{JoinRule, RawTopicRule, TopicRules};
 use super::typos::{self, Typo};
 pub use jobs::{CronEntry, Queue, parse_job_rate};
 use jobs::{RawCron, RawQueue};
-pub use protocols::CACHE_PREFIXES;
 pub(crate) use protocols::ProtocolSettings;
+pub use protocols::is_cache_channel;
 use protocols::{RawPusher, RawTurbo, cache_rules};
 pub use variables::Variables;
 
@@ -143,7 +143,7 @@ impl App {
 
     /// Number of its rules.
     pub fn rules(&self) -> usize {
-        let of_caches = self.pusher.as_ref().map_or(0, |_| CACHE_PREFIXES.len());
+        let of_caches = self.pusher.as_ref().map_or(0, |_| protocols::CACHE_PREFIXES.len());
         self.quota.rules.as_ref().map_or(0, |rules| rules.raw().len() - of_caches)
     }
 }

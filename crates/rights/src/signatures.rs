@@ -65,7 +65,7 @@ pub fn sign(secret: &str, text: &[u8]) -> String {
     hex::encode(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), text))
 }
 
-/// A backend signs no text of this form for a page, so no page learns the secret of a tenant.
+/// The secret of a tenant. A backend signs no text of this form for a page, so no page learns it.
 pub fn tenant_secret(secret: &str, namespace: &Namespace) -> String {
     sign(secret, format!("namespace {namespace}").as_bytes())
 }

@@ -215,13 +215,13 @@ async fn subscribe(
 
 /// The values of a parameter, each once.
 fn values_of(query: &str, parameter: &str) -> Vec<String> {
-    let mut topics = Vec::new();
-    for (name, topic) in form_urlencoded::parse(query.as_bytes()) {
-        if name == parameter && !topics.iter().any(|known| *known == topic) {
-            topics.push(topic.into_owned());
+    let mut values = Vec::new();
+    for (name, value) in form_urlencoded::parse(query.as_bytes()) {
+        if name == parameter && !values.iter().any(|known| *known == value) {
+            values.push(value.into_owned());
         }
     }
-    topics
+    values
 }
 
 impl Subscription {

@@ -66,7 +66,8 @@ pub(super) async fn upgrade_cable(
     upgrade_signed(shared, peer, request, Some(waxwing_cable::SUB_PROTOCOL), verifier, new).await
 }
 
-/// A page can't read the status of a refused upgrade. So it receives its protocol's error instead.
+/// Upgrades the connection. A refused page receives its protocol's error, because it can't read the
+/// status of a refused upgrade.
 async fn upgrade_signed<P: SignedProtocol>(
     shared: &Arc<WebInner>,
     peer: &Arc<Peer>,

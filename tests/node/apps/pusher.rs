@@ -1,12 +1,15 @@
 //! Tests of Pusher's protocol, above all with input that its libraries never send.
 
+use std::time::Duration;
+
 use cluster_tests::browser::sign_token;
 use cluster_tests::http::request;
-use cluster_tests::wait::within;
+use cluster_tests::wait::{until, within};
 use cluster_tests::websocket::WebSocket;
 use md5::{Digest as _, Md5};
 use serde_json::{Value, json};
-use waxwing_rights::signatures::{SignatureScheme, sign};
+use waxwing_base::types::Namespace;
+use waxwing_rights::signatures::{SignatureScheme, sign, tenant_secret};
 use waxwing_runtime::supervise::Clock;
 
 use super::{AppNode, key, secret};
@@ -18,6 +21,7 @@ pusher = {}
 
 [[app]]
 name = "shop"
+namespaces = ["default", "tenant-*"]
 payload = 1000
 pusher = { public = ["news"] }
 rule = [
@@ -27,24 +31,37 @@ rule = [
 "#;
 const SUBSCRIBED: &str = "pusher_internal:subscription_succeeded";
 
-fn signature(app: &str, text: &str) -> String {
-    sign(&SignatureScheme::Pusher.secret(&secret().app_secret(app, 1)), text.as_bytes())
+/// Signs with the secret of a key such as `shop` or `shop.tenant-7`.
+fn signature(key: &str, text: &str) -> String {
+    let of_app = |app| SignatureScheme::Pusher.secret(&secret().app_secret(app, 1));
+    let secret = match key.split_once('.') {
+        Some((app, tenant)) => tenant_secret(&of_app(app), &Namespace::parse(tenant).unwrap()),
+        None => of_app(key),
+    };
+    sign(&secret, text.as_bytes())
 }
 
 pub(super) struct Page {
     socket: WebSocket,
     id: String,
+    /// The key whose secret signs the page's channels.
+    signer: &'static str,
 }
 
 impl Page {
     async fn open(node: &AppNode, path: &str) -> Self {
-        Self { socket: WebSocket::connect(node.web, path).await.unwrap(), id: String::new() }
+        let socket = WebSocket::connect(node.web, path).await.unwrap();
+        Self { socket, id: String::new(), signer: "" }
     }
 
     pub(super) async fn connect(node: &AppNode) -> Self {
-        let mut page = Self::open(node, "/app/shop?protocol=7").await;
+        Self::with_key(node, "shop").await
+    }
+
+    async fn with_key(node: &AppNode, key: &'static str) -> Self {
+        let mut page = Self::open(node, &format!("/app/{key}?protocol=7")).await;
         let welcome = page.expect("pusher:connection_established").await;
-        Self { id: welcome["socket_id"].as_str().unwrap().to_owned(), ..page }
+        Self { id: welcome["socket_id"].as_str().unwrap().to_owned(), signer: key, ..page }
     }
 
     pub(super) async fn send(&mut self, event: &str, channel: &str, data: Value) {
@@ -67,10 +84,14 @@ impl Page {
     }
 
     async fn request_channel(&mut self, channel: &str, user: Option<u32>) {
-        let data = user.map(|id| json!({ "user_id": id, "user_info": [id] }).to_string());
+        self.request_as(channel, user.map(|id| json!({ "user_id": id, "user_info": [id] }))).await;
+    }
+
+    async fn request_as(&mut self, channel: &str, member: Option<Value>) {
+        let data = member.map(|member| member.to_string());
         let text =
             Vec::from_iter([&*self.id, channel].into_iter().chain(data.as_deref())).join(":");
-        let auth = format!("shop:{}", signature("shop", &text));
+        let auth = format!("shop:{}", signature(self.signer, &text));
         let data = json!({ "channel": channel, "auth": auth, "channel_data": data });
         self.send("pusher:subscribe", "", data).await;
     }
@@ -81,22 +102,36 @@ impl Page {
     }
 }
 
-/// The request line for a POST that `app` has signed `age_s` seconds ago.
-fn signed_post(app: &str, path: &str, body: &str, age_s: u64) -> String {
+/// The request line for a POST with `key` that `signer` has signed `age_s` seconds ago.
+fn signed_post(key: &str, signer: &str, path: &str, body: &str, age_s: u64) -> String {
     let (time, md5) = (Clock::new().unix_ms() / 1_000 - age_s, hex::encode(Md5::digest(body)));
-    let query = format!("auth_key=shop&auth_timestamp={time}&auth_version=1.0&body_md5={md5}");
-    let signature = signature(app, &format!("POST\n/apps/1/{path}\n{query}"));
+    let query = format!("auth_key={key}&auth_timestamp={time}&auth_version=1.0&body_md5={md5}");
+    let signature = signature(signer, &format!("POST\n/apps/1/{path}\n{query}"));
     format!("POST /prefix/apps/1/{path}?{query}&auth_signature={signature}")
 }
 
 async fn post(node: &AppNode, path: &str, body: Value) -> u16 {
+    post_with(node, "shop", path, body).await
+}
+
+async fn post_with(node: &AppNode, key: &str, path: &str, body: Value) -> u16 {
     let body = body.to_string();
-    request(node.web, &signed_post("shop", path, &body, 0), "", &body).await.unwrap().status
+    request(node.web, &signed_post(key, key, path, &body, 0), "", &body).await.unwrap().status
 }
 
 async fn trigger(node: &AppNode, channel: &str, data: &str) {
     let event = json!({ "name": "changed", "channel": channel, "data": data });
     assert_eq!(post(node, "events", event).await, 200);
+}
+
+/// Sends an event as a page with a token and without a user.
+async fn send_with_token(node: &AppNode, channel: &str, event: &str) {
+    let now = Clock::new().unix_ms() / 1_000;
+    let claims = json!({ "iss": "shop", "aud": "waxwing", "iat": now, "exp": now + 600, "subscribe": ["*"] });
+    let token = sign_token(&secret().app_secret("shop", 1).token_secret(), &claims);
+    let line = format!("POST /api/broadcast/{channel}/events/{event}?token={token}");
+    let answer = request(node.web, &line, "content-type: application/json\r\n", "{}").await;
+    assert_eq!(answer.unwrap().status, 202);
 }
 
 #[tokio::test]
@@ -107,8 +142,14 @@ async fn bad_connection_receives_the_protocols_code() {
     {
         assert_eq!(Page::open(&node, path).await.expect("pusher:error").await["code"], code);
     }
+}
+
+#[tokio::test]
+async fn large_frame_receives_error_and_close() {
+    let node = AppNode::start(FILE.as_bytes()).await;
     let mut page = Page::connect(&node).await;
     page.send("client-typing", "news", "x".repeat(70_000).into()).await;
+    assert!(page.expect("pusher:error").await.to_string().contains("too large"));
     let close = within("the node closes", page.socket.next()).await.unwrap();
     assert!(close.is_close() && close.to_string().contains("too large"), "{close:?}");
 }
@@ -165,15 +206,18 @@ async fn only_allowed_client_events_reach_others() {
         format!("authorization: Bearer {}\r\nwaxwing-event: pusher:error\r\n", key("shop", 1));
     let internal = request(node.http, "POST /v1/topics/private-a/publish", &headers, "{}").await;
     assert_eq!(internal.unwrap().status, 200);
+    send_with_token(&node, "private-a", "paid").await;
+    trigger(&node, "private-a", "last").await;
+    assert_eq!(bob.expect("changed").await, "last");
+}
 
-    let now = Clock::new().unix_ms() / 1_000;
-    let claims = json!({ "iss": "shop", "aud": "waxwing", "iat": now, "exp": now + 600, "subscribe": ["*"] });
-    let token = sign_token(&secret().app_secret("shop", 1).token_secret(), &claims);
-    let line = format!("POST /api/broadcast/private-a/events/paid?token={token}");
-    let of_page = request(node.web, &line, "content-type: application/json\r\n", "{}").await;
-    assert_eq!(of_page.unwrap().status, 202);
-
-    // The node reads these together, and refuses only the large one.
+#[tokio::test]
+async fn large_client_event_is_refused_alone() {
+    let node = AppNode::start(FILE.as_bytes()).await;
+    let (mut ann, mut bob) = (Page::connect(&node).await, Page::connect(&node).await);
+    ann.subscribe("private-a", None).await;
+    bob.subscribe("private-a", None).await;
+    // The node reads these together.
     let all = [json!(1), json!(null), json!("x".repeat(2_000)), json!({ "a": 2 })];
     let frame = |data| json!({ "event": "client-typing", "channel": "private-a", "data": data });
     ann.socket.send(all.iter().map(|data| frame(data).to_string())).await.unwrap();
@@ -192,7 +236,7 @@ async fn refused_request_publishes_nothing() {
     let event = json!({ "name": "changed", "channel": "news", "data": "1" });
     let body = &*event.to_string();
     for (app, signed_body, age_s) in [("blog", body, 0), ("shop", "{}", 0), ("shop", body, 700)] {
-        let line = signed_post(app, "events", signed_body, age_s);
+        let line = signed_post("shop", app, "events", signed_body, age_s);
         assert_eq!(request(node.web, &line, "", body).await.unwrap().status, 401, "{line}");
     }
     for (member, value, status) in [
@@ -200,13 +244,97 @@ async fn refused_request_publishes_nothing() {
         ("name", json!(SUBSCRIBED), 400),
         ("socket_id", json!("undefined"), 400),
         ("data", json!("x".repeat(2_000)), 413),
-        ("socket_id", json!(page.id), 200),
     ] {
         let mut changed = event.clone();
         changed[member] = value;
         assert_eq!(post(&node, "events", changed).await, status, "{member}");
     }
-    page.expect_nothing().await;
+    let large = json!({ "name": "changed", "channel": "news", "data": "x".repeat(2_000) });
+    assert_eq!(post(&node, "batch_events", json!({ "batch": [event, large] })).await, 413);
+    trigger(&node, "news", "last").await;
+    assert_eq!(page.expect("changed").await, "last");
+}
+
+#[tokio::test]
+async fn event_skips_the_named_socket() {
+    let node = AppNode::start(FILE.as_bytes()).await;
+    let (mut ann, mut bob) = (Page::connect(&node).await, Page::connect(&node).await);
+    ann.subscribe("news", None).await;
+    bob.subscribe("news", None).await;
+    let event = json!({ "name": "changed", "channel": "news", "data": "1", "socket_id": ann.id });
+    assert_eq!(post(&node, "events", event).await, 200);
+    bob.expect("changed").await;
+    ann.expect_nothing().await;
+}
+
+#[tokio::test]
+async fn fast_client_events_receive_rate_error() {
+    let node = AppNode::start_with(FILE.as_bytes(), &["--name=a", "--limits-web-events=1"]).await;
+    let mut page = Page::connect(&node).await;
+    page.subscribe("private-a", None).await;
+    let frame = json!({ "event": "client-typing", "channel": "private-a" }).to_string();
+    page.socket.send(vec![frame; 20]).await.unwrap();
+    assert_eq!(page.expect("pusher:error").await["code"], 4301);
+}
+
+#[tokio::test]
+async fn user_receives_only_own_events() {
+    let node = AppNode::start(FILE.as_bytes()).await;
+    let (mut page, user) = (Page::connect(&node).await, r#"{"id":"7"}"#);
+    let auth = format!("shop:{}", signature("shop", &format!("{}::user::{user}", page.id)));
+    page.send("pusher:signin", "", json!({ "auth": auth, "user_data": user })).await;
+    page.expect("pusher:signin_success").await;
+    page.request_channel("#server-to-user-8", None).await;
+    assert_eq!(page.expect("pusher:subscription_error").await["status"], 403);
+    page.subscribe("#server-to-user-7", None).await;
+    trigger(&node, "#server-to-user-8", "other").await;
+    trigger(&node, "#server-to-user-7", "own").await;
+    assert_eq!(page.expect("changed").await, "own");
+}
+
+#[tokio::test]
+async fn tenant_has_own_secret_and_channels() {
+    let (node, own) = (AppNode::start(FILE.as_bytes()).await, "shop.tenant-7");
+    let mut page = Page::with_key(&node, own).await;
+    for signer in ["shop", "shop.tenant-8"] {
+        page.signer = signer;
+        page.request_channel("private-a", None).await;
+        assert_eq!(page.expect("pusher:subscription_error").await["status"], 401, "{signer}");
+    }
+    page.signer = own;
+    page.subscribe("private-a", None).await;
+    for key in ["shop", "shop.tenant-8", own] {
+        let event = json!({ "name": "changed", "channel": "private-a", "data": key });
+        assert_eq!(post_with(&node, key, "events", event).await, 200);
+    }
+    assert_eq!(page.expect("changed").await, own);
+}
+
+#[tokio::test]
+async fn full_quota_is_logged_and_delays_reconnect() {
+    let node = AppNode::start(format!("{FILE}sessions = 1").as_bytes()).await;
+    let (mut ann, mut bob) = (Page::connect(&node).await, Page::connect(&node).await);
+    ann.subscribe("news", None).await;
+    let clock = Clock::new();
+    let start = clock.now();
+    bob.request_channel("news", None).await;
+    until("the log has the refusal", async || node.log().contains("refused a client")).await;
+    assert_eq!(bob.expect("pusher:error").await["code"], 4100);
+    assert!(clock.now().since(start) >= Duration::from_secs(10));
+}
+
+#[tokio::test]
+async fn long_list_of_members_arrives_complete() {
+    // The replicator splits a list at 256 KiB.
+    const MEMBERS: usize = 80;
+    let (node, mut pages) = (AppNode::start(FILE.as_bytes()).await, Vec::new());
+    for id in 1..=MEMBERS {
+        let mut page = Page::connect(&node).await;
+        let member = json!({ "user_id": id, "user_info": "x".repeat(4_000) });
+        page.request_as("presence-a", Some(member)).await;
+        assert_eq!(page.expect(SUBSCRIBED).await["presence"]["count"], id);
+        pages.push(page);
+    }
 }
 
 #[tokio::test]
@@ -221,6 +349,8 @@ async fn cache_has_the_backends_last_event() {
     }
     ann.send("client-typing", channel, json!({})).await;
     ann.expect_nothing().await;
+    send_with_token(&node, channel, "client-typing").await;
+    ann.expect("client-typing").await;
     bob.subscribe(channel, None).await;
     assert_eq!(bob.expect("changed").await, "new");
     bob.expect_nothing().await;
@@ -240,7 +370,7 @@ async fn full_channel_admits_only_its_members() {
 }
 
 #[tokio::test]
-async fn removal_and_new_secret_end_connections() {
+async fn termination_ends_only_that_users_connections() {
     let node = AppNode::start(FILE.as_bytes()).await;
     let (mut ann, mut bob) = (Page::connect(&node).await, Page::connect(&node).await);
     ann.subscribe("news", None).await;
@@ -250,6 +380,26 @@ async fn removal_and_new_secret_end_connections() {
     assert_eq!(ann.expect("pusher:error").await["code"], 4009);
     Page::connect(&node).await.subscribe("presence-a", Some(7)).await;
     bob.expect_nothing().await;
+}
+
+#[tokio::test]
+async fn removal_from_one_topic_makes_page_reconnect() {
+    let node = AppNode::start(FILE.as_bytes()).await;
+    let mut page = Page::connect(&node).await;
+    page.subscribe("presence-a", Some(7)).await;
+    let headers =
+        format!("authorization: Bearer {}\r\ncontent-type: application/json\r\n", key("shop", 1));
+    let body = r#"{"user":"7","topic":"presence-a"}"#;
+    assert_eq!(request(node.http, "POST /v1/remove", &headers, body).await.unwrap().status, 200);
+    let code = page.expect("pusher:error").await["code"].as_u64().unwrap();
+    assert!((4100..4300).contains(&code), "pusher-js gives up after {code}");
+}
+
+#[tokio::test]
+async fn new_secret_makes_pages_reconnect() {
+    let node = AppNode::start(FILE.as_bytes()).await;
+    let mut page = Page::connect(&node).await;
+    page.subscribe("presence-a", Some(7)).await;
     std::fs::write(node.file(), format!("{FILE}secrets = [2]")).unwrap();
-    assert_eq!(bob.expect("pusher:error").await["code"], 4100);
+    assert_eq!(page.expect("pusher:error").await["code"], 4100);
 }

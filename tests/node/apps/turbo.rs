@@ -117,3 +117,25 @@ async fn pages_receive_only_the_html_of_backends() {
     let path = format!("/v1/events?app=shop&since=5&signed_stream_name={}", signed("shop", STREAM));
     assert_eq!(EventSource::open(node.web, &path, "").await.next().await.unwrap().1, "<b>");
 }
+
+#[tokio::test]
+async fn large_frame_receives_disconnect() {
+    let node = AppNode::start(FILE).await;
+    let mut socket = connect(&node).await;
+    socket.send([command("subscribe", &"x".repeat(70_000))]).await.unwrap();
+    assert_eq!(next(&mut socket).await["reason"], "invalid_request");
+}
+
+#[tokio::test]
+async fn killed_node_causes_gap_action() {
+    let file = b"[[app]]\nname = 'shop'\nturbo = {}\n";
+    let a = AppNode::start_with(file, &["--name=a"]).await;
+    let mut b = AppNode::start_with(file, &["--name=b", &format!("--join={}", a.peer)]).await;
+    let mut socket = connect(&a).await;
+    socket.send([command("subscribe", &identifier(TURBO, "shop", STREAM))]).await.unwrap();
+    assert_eq!(next(&mut socket).await["type"], "confirm_subscription");
+    publish(&b, "<b>").await;
+    while next(&mut socket).await["message"] != "<b>" {}
+    b.process.kill9();
+    assert!(next(&mut socket).await["message"].to_string().contains("waxwing_gap"));
+}

@@ -182,7 +182,7 @@ async fn event_of_handler_never_reaches_its_topic() {
                 .send_event(
                     sent,
                     &[],
-                    EventOptions { echo: false, sender: None, may_be_kept: true },
+                    EventOptions { echo: false, sender: None },
                     node.clock().now()
                 )
                 .err(),

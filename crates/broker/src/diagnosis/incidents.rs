@@ -56,7 +56,7 @@ pub struct Incidents {
     hasher: RandomState,
     /// Refusals of clients whose credential is valid, or was valid before.
     genuine: Mutex<Refusals>,
-    /// Refusals of other credentials. Clients without a valid credential can fill this list.
+    /// Refusals of all other clients. Clients without a valid credential can fill this list.
     unverified: Mutex<Refusals>,
     /// Connections that ended with an error or by the node.
     broken: Mutex<Ring<EndedConnection>>,
@@ -110,12 +110,21 @@ impl Incidents {
 
     /// Records that the node has refused a request of this client.
     pub fn refuse(&self, requester: &Requester<'_>, refusal: &Refusal<'_>) {
+        self.add(&self.genuine, requester, refusal);
+    }
+
+    /// Like `refuse`, for a page of Pusher or Turbo that has shown only its app's public key.
+    pub fn refuse_visitor(&self, requester: &Requester<'_>, refusal: &Refusal<'_>) {
+        self.add(&self.unverified, requester, refusal);
+    }
+
+    fn add(&self, list: &Mutex<Refusals>, requester: &Requester<'_>, refusal: &Refusal<'_>) {
         self.count(refusal.code);
         let Refusal { request, topic, code, .. } = *refusal;
         let client = self.hasher.hash_one(requester.identity());
         let number = self.hasher.hash_one((client, request, topic, code));
         let now = self.clock.now();
-        let Some(mut refusals) = self.genuine.try_lock() else { return };
+        let Some(mut refusals) = list.try_lock() else { return };
         let is_known = refusals.ring.update(number, |refused| {
             refused.repeat(now);
             refused.set_requester(requester);

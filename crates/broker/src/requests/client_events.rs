@@ -14,6 +14,7 @@ use std::sync::atomic::Ordering;
 use waxwing_base::types::{SessionId, Time};
 use waxwing_pubsub::Messages;
 use waxwing_pubsub::web::PAYLOAD_HEADER;
+use waxwing_rights::apps::is_cache_channel;
 use waxwing_router::{Confirm, DeliveryScope, EnqueuedPublish, Publish, PublishError, Published};
 
 use crate::auth::admissions::{self, Admissions};
@@ -39,8 +40,6 @@ pub struct EventOptions<'a> {
     pub echo: bool,
     /// Replaces the client's user as the sender.
     pub sender: Option<&'a str>,
-    /// Whether the topic's history may keep the event.
-    pub may_be_kept: bool,
 }
 
 impl ClientEvent<'_> {
@@ -58,7 +57,7 @@ impl Attachment {
         &self,
         event: ClientEvent<'_>,
         later: &[&[u8]],
-        EventOptions { echo, sender, may_be_kept }: EventOptions<'_>,
+        EventOptions { echo, sender }: EventOptions<'_>,
         now: Time,
     ) -> Result<
         impl Future<Output = Result<EnqueuedPublish, PublishError>> + Send + use<>,
@@ -72,13 +71,11 @@ impl Attachment {
             self.refuse(RequestKind::Publish, event.topic.as_bytes(), error);
         })?;
         publish.messages.set_sender(Some(sender.or(auth.subject()).unwrap_or(GUEST)));
-        let (router, info) = (self.shared.router.clone(), self.info.clone());
+        let (shared, info) = (self.shared.clone(), self.info.clone());
         Ok(async move {
             // A node that starts receives the topic rules before the caller polls this.
-            publish.history = router
-                .kept_messages(&publish.topic, &publish.messages, info.auth.subject())
-                .filter(|_| may_be_kept);
-            router.enqueue(publish, now).await
+            set_history(&shared, &mut publish, &info.auth);
+            shared.router.enqueue(publish, now).await
         })
     }
 }
@@ -109,9 +106,8 @@ impl Broker {
         let sender = auth.subject().or_else(guest);
         publish.messages.set_sender(sender);
         self.until_ready().await;
-        let router = &self.shared.router;
-        publish.history = router.kept_messages(&publish.topic, &publish.messages, auth.subject());
-        Ok(router.publish(publish, self.shared.clock.now()).await?)
+        set_history(&self.shared, &mut publish, auth);
+        Ok(self.shared.router.publish(publish, self.shared.clock.now()).await?)
     }
 
     /// Checks an event that the client may not send as a user.
@@ -157,6 +153,18 @@ impl Broker {
         }
         Ok(router.enqueue(publish, self.shared.clock.now()).await?)
     }
+}
+
+/// Decides whether history keeps the events. Pusher's cache channels keep only those of the backend.
+fn set_history(shared: &BrokerInner, publish: &mut Publish, auth: &AuthContext) {
+    let Publish { topic, messages, .. } = &*publish;
+    let is_left_out = || {
+        is_cache_channel(topic.name())
+            && messages.sender().is_some()
+            && shared.authenticator.policy().is_some_and(|it| it.has_pusher(topic.namespace()))
+    };
+    let kept = shared.router.kept_messages(topic, messages, auth.subject());
+    publish.history = kept.filter(|_| !is_left_out());
 }
 
 /// Checks the events, and charges the rate of their namespace.

@@ -78,14 +78,14 @@ impl Snapshot {
             snapshot.parts.first().map(|part| &part.kind)
         {
             let (entries, more) = (entries.clone(), *more);
-            snapshot.reset =
-                snapshot.update(UpdateKind::Snapshot { entries, first: true, more, reset: true });
+            let kind = UpdateKind::Snapshot { entries, first: true, more, reset: true };
+            snapshot.reset = Arc::new(snapshot.update(kind));
         }
         snapshot
     }
 
-    fn update(&self, kind: UpdateKind) -> Arc<Update> {
-        Arc::new(Update::new(self.topic.clone(), kind, self.version.clone(), self.count))
+    fn update(&self, kind: UpdateKind) -> Update {
+        Update::new(self.topic.clone(), kind, self.version.clone(), self.count)
     }
 
     pub(super) fn add(&mut self, chunk: SnapshotChunk) {
@@ -100,8 +100,11 @@ impl Snapshot {
             if !(entries.is_empty() && more && !self.parts.is_empty()) {
                 let first = self.parts.is_empty();
                 let kind = UpdateKind::Snapshot { entries, first, more, reset: false };
-                let part = self.update(kind);
-                self.parts.push(part);
+                let mut part = self.update(kind);
+                if !more {
+                    part.earlier_parts = self.parts.as_slice().into();
+                }
+                self.parts.push(Arc::new(part));
             }
         }
         self.last_key = last_key.or(self.last_key.take());

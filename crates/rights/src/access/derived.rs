@@ -122,6 +122,11 @@ impl AccessPolicy {
         self.file.signing_apps.iter().find_map(|app| app.verifier(scheme, key))
     }
 
+    /// Whether the app of this namespace has `[app.pusher]`.
+    pub fn has_pusher(&self, namespace: &Namespace) -> bool {
+        self.app_of(namespace.as_str()).is_some_and(|app| app.pusher.is_some())
+    }
+
     /// The receiver of Pusher's webhooks for this namespace.
     pub fn pusher_webhook(&self, namespace: &Namespace) -> Option<Handler> {
         self.file.signing_apps.iter().find_map(|app| app.webhook(namespace))

@@ -16,7 +16,7 @@ const KEY_LEN_MAX: usize = 64;
 /// Pusher and Reverb create secrets of 20 characters.
 const SECRET_LEN_MIN: usize = 16;
 /// The names of Pusher's cache channels begin with one of these.
-pub const CACHE_PREFIXES: [&str; 4] =
+pub(super) const CACHE_PREFIXES: [&str; 4] =
     ["cache-", "private-cache-", "private-encrypted-cache-", "presence-cache-"];
 
 /// The settings of Pusher's protocol or of Turbo for one app.
@@ -134,6 +134,10 @@ impl Reader<'_> {
         });
         checked.collect()
     }
+}
+
+pub fn is_cache_channel(name: &[u8]) -> bool {
+    CACHE_PREFIXES.iter().any(|prefix| name.starts_with(prefix.as_bytes()))
 }
 
 /// The rules that keep the last event of each cache channel for as long as Pusher does.

@@ -113,7 +113,7 @@ impl Client {
         let later: Vec<&[u8]> = events[1..].iter().map(|event| &*event.payload).collect();
         let now = self.shared.deps.clock.now();
         let event = ClientEvent { topic, event, payload, header: header.as_deref() };
-        let options = EventOptions { echo: *echo, sender: None, may_be_kept: true };
+        let options = EventOptions { echo: *echo, sender: None };
         let enqueued = session.send_event(event, &later, options, now)?;
         let published = enqueued.map_ok(|mut enqueued| enqueued.take_slow());
         let broker = &self.shared.deps.broker;

@@ -32,6 +32,10 @@ use crate::refusal::Refusal;
 use crate::session::PING;
 use crate::websocket::{LastFrames, PING_INTERVAL, SocketClient};
 
+/// The time until the node closes a connection for which a quota or limit has no room. pusher-js
+/// returns after one second, and then requests all its signatures from the backend again.
+const NO_ROOM_PAUSE: Duration = Duration::from_secs(10);
+
 pub(super) struct SignedClient<P> {
     shared: Arc<WebInner>,
     protocol: P,
@@ -62,6 +66,7 @@ enum Outcome {
     NotOpened(BrokerError),
     NotSubscribed(Arc<str>, Refusal),
     NotPublished(Arc<str>, Refusal),
+    Close(LastFrames),
 }
 
 const DONE: Outcome = Outcome::Reply(Bytes::new());
@@ -201,13 +206,12 @@ impl<P: SignedProtocol> SignedClient<P> {
     fn finish(&mut self, outcome: Outcome) -> Result<(), LastFrames> {
         let reply = match outcome {
             Outcome::Reply(reply) => reply,
+            Outcome::Close(last) => return Err(last),
             // The next connection has new signatures, and may reach a node with room.
-            Outcome::NotOpened(error) => {
-                return Err(LastFrames(P::close(Reconnect::Later, &error.to_string())));
-            }
+            Outcome::NotOpened(error) => return self.close_for_retry("", &error.into()),
             // These clients repeat a subscribe only on a new connection.
-            Outcome::NotSubscribed(_, it) if it.status == StatusCode::SERVICE_UNAVAILABLE => {
-                return Err(LastFrames(P::close(Reconnect::Later, &it.message)));
+            Outcome::NotSubscribed(topic, it) if it.status == StatusCode::SERVICE_UNAVAILABLE => {
+                return self.close_for_retry(&topic, &it);
             }
             Outcome::NotSubscribed(topic, refusal) => {
                 self.shared.log_signed_refusal(&topic, &refusal);
@@ -219,6 +223,19 @@ impl<P: SignedProtocol> SignedClient<P> {
             }
         };
         self.send(reply);
+        Ok(())
+    }
+
+    fn close_for_retry(&mut self, topic: &str, refusal: &Refusal) -> Result<(), LastFrames> {
+        self.shared.log_signed_refusal(topic, refusal);
+        let last = LastFrames(P::close(Reconnect::Later, &refusal.message));
+        if refusal.status != StatusCode::TOO_MANY_REQUESTS {
+            return Err(last);
+        }
+        self.run(|session| async move {
+            tokio::time::sleep(NO_ROOM_PAUSE).await;
+            (session, Outcome::Close(last))
+        });
         Ok(())
     }
 
@@ -336,6 +353,10 @@ impl<P: SignedProtocol> SocketClient for SignedClient<P> {
             DisconnectReason::ClosedByNode(why) => P::close(Reconnect::AtOnce, why),
             other => P::close(Reconnect::Later, &other.to_string()),
         }))
+    }
+
+    fn bad_frame(message: &str) -> Bytes {
+        P::bad_frame(message)
     }
 
     fn drained() -> LastFrames {

@@ -12,7 +12,9 @@ use axum::response::{IntoResponse as _, Response};
 use futures_util::future::join_all;
 use serde_json::{Map, Value, json};
 use waxwing_base::types::Topic;
-use waxwing_broker::{AuthContext, BrokerError, RemoveError, RemoveFailure, RemoveRequest};
+use waxwing_broker::{
+    AuthContext, BrokerError, RemoveError, RemoveFailure, RemoveRequest, check_sizes,
+};
 use waxwing_front::json::Json;
 use waxwing_front::request::{BodyError, read_body};
 use waxwing_pubsub::Messages;
@@ -81,9 +83,11 @@ impl PusherApi<'_> {
         let limits = self.deps.limits.get();
         let body =
             read_body(body, limits.frame, limits.idle).await.map_err(|error| match error {
-                BodyError::TooLarge => ApiError(413, "the body is larger than limits.frame".into()),
+                BodyError::TooLarge => {
+                    ApiError(413, "the body is larger than limits.frame; send fewer events".into())
+                }
                 BodyError::Late | BodyError::Broken => {
-                    ApiError(400, "the body is incomplete".into())
+                    ApiError(400, "the body is incomplete; send the request again".into())
                 }
             })?;
         let request = request.decode(&body)?;
@@ -122,6 +126,14 @@ impl PusherApi<'_> {
     /// Waits until the other nodes have the events. So consecutive requests keep their order behind
     /// a load balancer.
     async fn publish(&self, events: &[Event]) -> Result<(), Refusal> {
+        // A backend that repeats a refused batch would otherwise repeat its first events.
+        let limits = self.auth.limits(&self.deps.limits);
+        for Event { name, data, channels, .. } in events {
+            check_sizes(data.len(), name.len(), &limits).map_err(|error| Refusal {
+                message: format!("{}: {error}", channels[0]).into(),
+                ..error.into()
+            })?;
+        }
         let mut confirmations = Vec::new();
         for Event { name, data, channels, except, .. } in events {
             let messages = Messages::of_event(name, [data.as_bytes()]);
@@ -191,9 +203,8 @@ impl PusherApi<'_> {
         if wanted.cache {
             answer["cache"] = Value::Null;
             let kept_s = router.kept(&topic, None).map_or(0, |kept| kept.keep.age.as_secs());
-            for batch in
-                Box::pin(broker.read_history(&self.auth, channel, NEWEST, 1)).await?.batches
-            {
+            let kept = Box::pin(broker.read_history(&self.auth, channel, NEWEST, 1)).await?;
+            for batch in kept.batches.iter().filter(|batch| batch.sender().is_none()) {
                 let age_s = clock.unix_ms().saturating_sub(batch.head().time_ms) / 1_000;
                 batch.visit_messages(&mut |_, payload, _| {
                     let ttl = kept_s.saturating_sub(age_s);

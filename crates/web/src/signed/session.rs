@@ -11,7 +11,7 @@ use bytes::Bytes;
 use waxwing_base::types::{ResumeToken, SessionId};
 use waxwing_broker::{
     Attachment, AuthContext, BrokerError, ClientEvent, ConnectRequest, EventEncoder, EventOptions,
-    EventReceiver, PendingWatch, RequestKind, TrackRequest, UntrackRequest, Verb,
+    EventReceiver, PendingWatch, RequestKind, Requester, TrackRequest, UntrackRequest, Verb,
 };
 use waxwing_front::signed::{EventHead, Subscription};
 use waxwing_pubsub::{Batch, Copies};
@@ -32,7 +32,7 @@ pub(super) struct SignedSession {
     pub(super) verifier: Verifier,
     label: ClientLabel,
     token: ResumeToken,
-    /// No signature for this socket is older, so a removal after this time refuses them all.
+    /// The Unix time of the connection. No signature for it is older, so a later removal refuses all.
     connected_s: u64,
     /// Present after the first allowed command.
     pub(super) attachment: Option<Attachment>,
@@ -178,9 +178,8 @@ impl SignedSession {
         let Some((payload, later)) = payloads.split_first() else { return Ok(()) };
         let later: Vec<&[u8]> = later.iter().map(|payload| &**payload).collect();
         let event = ClientEvent { topic: &head.topic, event: &head.event, payload, header: None };
-        let (sender, may_be_kept) = (head.member.as_deref(), head.may_be_kept);
-        let (options, deps) =
-            (EventOptions { echo: false, sender, may_be_kept }, &self.shared.deps);
+        let options = EventOptions { echo: false, sender: head.member.as_deref() };
+        let deps = &self.shared.deps;
         deps.broker.until_ready().await;
         let enqueued = self.attached()?.send_event(event, &later, options, deps.clock.now())?;
         if let Some(slow) = enqueued.await.map_err(BrokerError::from)?.take_slow() {
@@ -196,7 +195,9 @@ impl SignedSession {
             Some(session) => session.note_refusal(&refusal),
             None => {
                 let guest = AuthContext::anonymous(self.verifier.namespace().clone());
-                self.shared.note_refusal(&guest, &self.label, &refusal);
+                let address = &self.label.address;
+                let requester = Requester { auth: &guest, session: None, front: FRONT, address };
+                self.shared.deps.authenticator.incidents().refuse_visitor(&requester, &refusal);
             }
         }
     }

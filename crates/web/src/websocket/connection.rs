@@ -259,7 +259,7 @@ impl<C: SocketClient> Connection<C> {
         self.has_messages = true;
         while self.client.may_receive() {
             let next = self.frames.next(self.input.unread(), message_max);
-            let Some((len, received)) = next.map_err(bad_frame)? else {
+            let Some((len, received)) = next.map_err(bad_frame::<C>)? else {
                 self.has_messages = false;
                 break;
             };
@@ -308,13 +308,14 @@ fn next_ping(silence: Duration, interval: Duration) -> Option<Duration> {
 }
 
 /// Names what is wrong with the client's frame.
-fn bad_frame(error: FrameError) -> End {
+fn bad_frame<C: SocketClient>(error: FrameError) -> End {
     let code = match error {
         FrameError::TooLarge(_) => code::TOO_LARGE,
         FrameError::Protocol => code::PROTOCOL,
         FrameError::NotUtf8 => code::NOT_UTF8,
     };
-    End::Close(LastFrames(close_frame(code, &error.to_string())))
+    let message = error.to_string();
+    End::Close(LastFrames([C::bad_frame(&message), close_frame(code, &message)].concat().into()))
 }
 
 #[cfg(test)]

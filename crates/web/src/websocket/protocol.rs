@@ -69,6 +69,11 @@ pub(crate) trait SocketClient: Send + 'static {
     /// The session has ended. `Ok` means that the connection continues.
     fn ended(&mut self, reason: &DisconnectReason) -> Result<(), LastFrames>;
 
+    /// The protocol's own error for an invalid or too large frame. The close frame follows it.
+    fn bad_frame(_message: &str) -> Bytes {
+        Bytes::new()
+    }
+
     /// Sends a client without a session to another node.
     fn drained() -> LastFrames;
 }
