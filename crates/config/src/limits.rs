@@ -22,7 +22,7 @@ pub const METADATA_CEILING: usize = 64 << 10;
 
 limits! {
     sessions: usize = 100_000, unit "sessions",
-        about "Attachments on this node. Lingering sessions have a separate limit of the same size.",
+        about "Connected sessions on this node. Lingering sessions have a separate limit of the same size.",
         at_limit "the next one is refused with `too_many_sessions`. Of the lingering sessions, the namespace with the most loses the one that would end first.",
         setting count(1..=10_000_000);
 
@@ -97,12 +97,12 @@ limits! {
         setting size(MIB..=1_024 * GIB);
 
     mailbox: usize = 8 << 20, unit "bytes per session",
-        about "Bytes that wait for one attachment.",
+        about "Bytes that wait for one client.",
         at_limit "the newest messages are dropped until half of it is free. One gap replaces them.",
         setting size(64 * KIB..=16 * GIB);
 
     mailbox_stall: Duration = Duration::from_secs(30), unit "ms",
-        about "How long an attachment may read nothing while messages wait.",
+        about "How long a client may read nothing while messages wait.",
         at_limit "it is closed with the reason.",
         setting time(Duration::from_secs(1)..=DAY);
 

@@ -100,7 +100,7 @@ problem_codes! {
         "Run `waxwing handler` for this node. It shows what to do about the last failure.";
     QUEUE_UNSERVED = Warning "queue_unserved",
         "Jobs or events wait in a queue that has no handler or no worker, or whose handler is down.",
-        "Start the worker or the handler, or give the topic `jobs:QUEUE` one with `waxwing namespace rule`. If workers take the jobs themselves, run `waxwing queue set QUEUE --pull`. A queue `_state:PREFIX` has the events of topics with state, and uses their handler.";
+        "Start the worker or the handler. In `waxwing.app.toml`, set the app's `handler`, or give the queue `pull = true` and run `waxwing database migrate`. A queue `_state:PREFIX` has the events of topics with state, and uses their handler.";
     JOBS_FAILED = Warning "jobs_failed",
         "The database has 10 or more failed jobs. They get no further attempt.",
         "Run `waxwing job errors`, and correct the cause. Then run `waxwing job retry --all`, or `waxwing job delete --status failed`.";

@@ -76,7 +76,7 @@ fn claims(
         Some(DEMO_NAMESPACE) => DEMO_ISSUER,
         _ if requires_keys => {
             let message = "with an application's file, only your backend creates tokens for its \
-                           namespaces; to create one yourself, run: waxwing token create";
+                           namespaces; to create one yourself, run: waxwing token mint";
             return Err(Refusal::new(StatusCode::FORBIDDEN, "forbidden", message));
         }
         Some(name) if name.starts_with('_') => {

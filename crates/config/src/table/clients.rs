@@ -77,7 +77,7 @@ pub(super) const KEYS: &[Key] = &[
         "security",
         "handler_networks",
         NETWORKS,
-        "Networks in which a handler may use http, besides the private ones. A link-local address counts only if it is listed by itself. Nodes never call the metadata service of a cloud.",
+        "Networks in which a handler may use http, besides the private ones. A link-local address is allowed only if it is listed by itself. Nodes never call the metadata service of a cloud.",
         |c, v| {
             c.security.handler_networks =
                 v.list()?.iter().map(|it| AddressRange::parse(it)).collect::<Result<_, _>>()?;
