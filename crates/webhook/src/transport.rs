@@ -97,7 +97,7 @@ impl RequestError {
     pub const fn advice(&self) -> &'static str {
         match self {
             Self::Unreachable(_) => {
-                "check that the application runs, and that the address has its scheme, host and port"
+                "check that the application runs, and that the address has its scheme, host and port; for a certificate from a private authority, set SSL_CERT_FILE on the nodes"
             }
             Self::TimedOut(_) => {
                 "look at the log of the application, which accepts connections but is too slow"
@@ -114,7 +114,7 @@ impl RequestError {
                 "check whether the application requires a CSRF token, and exempt this path; to refuse a client, answer with the status 200"
             }
             Self::Status(404) => {
-                "check the address, because the application does not know this path"
+                "check the address, or add the handler's route, because the application does not know this path"
             }
             Self::Status(405 | 501) => {
                 "check the address, and let the application accept POST requests there"

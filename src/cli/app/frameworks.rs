@@ -48,7 +48,7 @@ pub(super) fn show(
     let table = scheme.as_str();
     print_notice(
         globals,
-        &format!("the nodes accept these if the app has the table [app.{table}]"),
+        &format!("these settings are for an app with [app.{table}] in waxwing.app.toml"),
     );
     if globals.wants_json() {
         return json(

@@ -196,12 +196,13 @@ async fn only_allowed_client_events_reach_others() {
         ("client-typing", "private-b"),
         ("client-typing", "news"),
         ("client-typing", "private-encrypted-a"),
-        ("client-unlisted", "private-a"),
         ("pusher_internal:member_added", "private-a"),
     ] {
         ann.send(event, channel, json!({})).await;
         ann.expect("pusher:error").await;
     }
+    ann.send("client-unlisted", "private-a", json!({})).await;
+    assert!(ann.expect("pusher:error").await.to_string().contains("client-unlisted"));
     let headers =
         format!("authorization: Bearer {}\r\nwaxwing-event: pusher:error\r\n", key("shop", 1));
     let internal = request(node.http, "POST /v1/topics/private-a/publish", &headers, "{}").await;

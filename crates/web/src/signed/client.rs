@@ -35,6 +35,7 @@ use crate::websocket::{LastFrames, PING_INTERVAL, SocketClient};
 /// The time until the node closes a connection for which a quota or limit has no room. pusher-js
 /// returns after one second, and then requests all its signatures from the backend again.
 const NO_ROOM_PAUSE: Duration = Duration::from_secs(10);
+const OUTDATED: &str = "the app's secrets or public channels have changed";
 
 pub(super) struct SignedClient<P> {
     shared: Arc<WebInner>,
@@ -126,10 +127,7 @@ impl<P: SignedProtocol> SignedClient<P> {
             Command::Reply(reply) => self.send(reply),
             Command::Close(frames) => return Err(LastFrames(frames)),
             Command::Refuse { .. } if self.is_outdated() => {
-                return Err(LastFrames(P::close(
-                    Reconnect::AtOnce,
-                    "the app's settings have changed",
-                )));
+                return Err(LastFrames(P::close(Reconnect::AtOnce, OUTDATED)));
             }
             Command::Refuse { topic, reason, reply } => {
                 session.note_refusal(RequestKind::Join, &topic, &reason.into());
@@ -347,7 +345,8 @@ impl<P: SignedProtocol> SocketClient for SignedClient<P> {
 
     fn ended(&mut self, reason: &DisconnectReason) -> Result<(), LastFrames> {
         Err(LastFrames(match reason {
-            DisconnectReason::Revoked if !self.is_outdated() => {
+            DisconnectReason::Revoked if self.is_outdated() => P::close(Reconnect::Later, OUTDATED),
+            DisconnectReason::Revoked => {
                 P::close(Reconnect::Never, "the backend has ended the connections of this user")
             }
             DisconnectReason::ClosedByNode(why) => P::close(Reconnect::AtOnce, why),

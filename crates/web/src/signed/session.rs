@@ -181,7 +181,14 @@ impl SignedSession {
         let options = EventOptions { echo: false, sender: head.member.as_deref() };
         let deps = &self.shared.deps;
         deps.broker.until_ready().await;
-        let enqueued = self.attached()?.send_event(event, &later, options, deps.clock.now())?;
+        let sent = self.attached()?.send_event(event, &later, options, deps.clock.now());
+        let enqueued = sent.map_err(|error| match error {
+            BrokerError::EventNotAllowed => {
+                let message = format!("{error}; add {:?} to client_events of a rule", head.event);
+                Refusal { message: message.into(), ..error.into() }
+            }
+            _ => error.into(),
+        })?;
         if let Some(slow) = enqueued.await.map_err(BrokerError::from)?.take_slow() {
             pace(slow).await;
         }
