@@ -102,18 +102,49 @@ def test_programs_of_the_manual_publish(project: Path) -> None:
             program.kill()
 
 
-def test_django_recipe_publishes_to_a_page(project: Path) -> None:
-    settings, views, urls, handler, *_, unit_test = blocks("recipes/django.md", "python")
-    [template] = blocks("recipes/django.md", "html")
-    assert run("-m", "django", "startproject", "site_", ".", cwd=project).wait(60) == 0
-    for name, text in {
-        "chat/__init__.py": "",
+LIVE_TESTS = """
+from django.test import TransactionTestCase
+from waxwing_client.django import use
+from waxwing_client.django.testing import LivePage
+from waxwing_client.testing import Fake
+
+class LiveTest(TransactionTestCase):
+    def test_form_shows_errors(self):
+        with use(Fake()):
+            page = LivePage.of(self.client.get("/contact"))
+            self.assertIn("at least 10", page.change("check", {"text": "Help"}))
+
+    def test_reload_keeps_progress(self):
+        with use(Fake()) as waxwing:
+            self.assertContains(self.client.get("/export"), " 0%")
+            self.client.post("/export")
+            waxwing.jobs[0].update(status="running", progress=40)
+            self.assertContains(self.client.get("/export"), "running 40%")
+"""
+
+
+def test_django_recipe_shows_form_and_progress(project: Path) -> None:
+    settings, views, urls, *others = blocks("recipes/django.md", "python")
+    contact, contact_urls, job, export, export_urls = others[-6:-1]
+    names = ("room", "contact", "contact_page", "export", "export_page")
+    templates = zip(names, blocks("recipes/django.md", "html"), strict=True)
+    files = {
         "chat/views.py": views,
-        "chat/tests.py": unit_test,
-        "chat/templates/chat/room.html": template,
+        "chat/jobs.py": job,
+        "chat/live.py": contact + export,
+        "chat/tests.py": LIVE_TESTS,
         "site_/settings.py": settings,
-        "site_/urls.py": f"{urls}\n{handler}",
-    }.items():
+        "site_/urls.py": urls + contact_urls + export_urls,
+    }
+    check_django_project(
+        project, files | {f"chat/templates/chat/{name}.html": text for name, text in templates}
+    )
+
+
+def check_django_project(project: Path, files: dict[str, str]) -> None:
+    """Append these texts to the files of a new project with the app `chat`, and run its tests."""
+    assert run("-m", "django", "startproject", "site_", ".", cwd=project).wait(60) == 0
+    for name, text in {"chat/__init__.py": "", **files}.items():
         path = project / name
         path.parent.mkdir(parents=True, exist_ok=True)
         with path.open("a") as file:
@@ -121,6 +152,19 @@ def test_django_recipe_publishes_to_a_page(project: Path) -> None:
     for command in ("migrate", "test"):
         log = (project / "log").read_text
         assert run("manage.py", command, cwd=project).wait(60) == 0, log()
+
+
+def test_django_recipe_publishes_to_a_page(project: Path) -> None:
+    settings, views, urls, handler, *_, unit_test = blocks("recipes/django.md", "python")
+    template, *_ = blocks("recipes/django.md", "html")
+    files = {
+        "chat/views.py": views,
+        "chat/tests.py": unit_test,
+        "chat/templates/chat/room.html": template,
+        "site_/settings.py": settings,
+        "site_/urls.py": f"{urls}\n{handler}",
+    }
+    check_django_project(project, files)
 
     with django(project) as address:
         page, cookies = browser()

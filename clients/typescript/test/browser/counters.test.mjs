@@ -21,7 +21,7 @@ const skip = noBrowser || noDjango || (!hasPhp && !process.env.CI && 'install ph
 test('manual has the code of the counters', () => {
   const first = (language) => blocks(MANUAL, language)[0];
   assert.equal(first('python'), example('counter.py'));
-  assert.equal(first('html'), example('counter.html') + example('page.html'));
+  assert.deepEqual(blocks(MANUAL, 'html').slice(0, 2), ['counter.html', 'page.html'].map(example));
   assert.equal(first('js'), example('counter.mjs'));
   assert.equal(first('php'), example('counter.php'));
   for (const command of [DJANGO, EXPRESS, `APP=$(${SECRETS}) ${PHP}`])
