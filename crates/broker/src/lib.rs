@@ -206,10 +206,9 @@ impl Broker {
             .inspect_err(|error| self.shared.refuse(auth, RequestKind::Publish, topic, error))?;
         publish.messages.set_sender(auth.subject());
         self.until_ready().await;
-        let router = &self.shared.router;
         // A node that starts receives the topic rules while this waits.
-        publish.history = router.kept_messages(&publish.topic, &publish.messages, auth.subject());
-        Ok(router.publish(publish, self.shared.clock.now()).await?)
+        self.shared.set_history(&mut publish, auth);
+        Ok(self.shared.router.publish(publish, self.shared.clock.now()).await?)
     }
 
     /// Publishes for a backend to all subscribers but one session. The cluster confirms the result.
@@ -332,6 +331,19 @@ pub fn check_sizes(
 }
 
 impl BrokerInner {
+    /// Decides whether history keeps the messages. Pusher's cache channels keep only the backend's.
+    #[inline]
+    fn set_history(&self, publish: &mut Publish, auth: &AuthContext) {
+        let Publish { topic, messages, .. } = &*publish;
+        let is_left_out = || {
+            waxwing_rights::apps::is_cache_channel(topic.name())
+                && messages.sender().is_some()
+                && self.authenticator.policy().is_some_and(|it| it.has_pusher(topic.namespace()))
+        };
+        let kept = self.router.kept_messages(topic, messages, auth.subject());
+        publish.history = kept.filter(|_| !is_left_out());
+    }
+
     async fn until_ready(&self) {
         if !self.is_ready.load(Ordering::Acquire) {
             // This cannot fail: `self` owns the sender.

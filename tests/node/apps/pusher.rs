@@ -124,11 +124,16 @@ async fn trigger(node: &AppNode, channel: &str, data: &str) {
     assert_eq!(post(node, "events", event).await, 200);
 }
 
+fn token(mut claims: Value) -> String {
+    let now = Clock::new().unix_ms() / 1_000;
+    (claims["iss"], claims["aud"]) = (json!("shop"), json!("waxwing"));
+    (claims["iat"], claims["exp"]) = (json!(now), json!(now + 600));
+    sign_token(&secret().app_secret("shop", 1).token_secret(), &claims)
+}
+
 /// Sends an event as a page with a token and without a user.
 async fn send_with_token(node: &AppNode, channel: &str, event: &str) {
-    let now = Clock::new().unix_ms() / 1_000;
-    let claims = json!({ "iss": "shop", "aud": "waxwing", "iat": now, "exp": now + 600, "subscribe": ["*"] });
-    let token = sign_token(&secret().app_secret("shop", 1).token_secret(), &claims);
+    let token = token(json!({ "subscribe": ["*"] }));
     let line = format!("POST /api/broadcast/{channel}/events/{event}?token={token}");
     let answer = request(node.web, &line, "content-type: application/json\r\n", "{}").await;
     assert_eq!(answer.unwrap().status, 202);
@@ -352,6 +357,9 @@ async fn cache_has_the_backends_last_event() {
     ann.expect_nothing().await;
     send_with_token(&node, channel, "client-typing").await;
     ann.expect("client-typing").await;
+    let of_user = token(json!({ "sub": "eve", "publish": ["*"] }));
+    let line = format!("POST /v1/topics/{channel}/publish");
+    assert_eq!(node.call(&of_user, "default", &line, "{}").await.0, 200);
     bob.subscribe(channel, None).await;
     assert_eq!(bob.expect("changed").await, "new");
     bob.expect_nothing().await;

@@ -14,7 +14,6 @@ use std::sync::atomic::Ordering;
 use waxwing_base::types::{SessionId, Time};
 use waxwing_pubsub::Messages;
 use waxwing_pubsub::web::PAYLOAD_HEADER;
-use waxwing_rights::apps::is_cache_channel;
 use waxwing_router::{Confirm, DeliveryScope, EnqueuedPublish, Publish, PublishError, Published};
 
 use crate::auth::admissions::{self, Admissions};
@@ -74,7 +73,7 @@ impl Attachment {
         let (shared, info) = (self.shared.clone(), self.info.clone());
         Ok(async move {
             // A node that starts receives the topic rules before the caller polls this.
-            set_history(&shared, &mut publish, &info.auth);
+            shared.set_history(&mut publish, &info.auth);
             shared.router.enqueue(publish, now).await
         })
     }
@@ -106,7 +105,7 @@ impl Broker {
         let sender = auth.subject().or_else(guest);
         publish.messages.set_sender(sender);
         self.until_ready().await;
-        set_history(&self.shared, &mut publish, auth);
+        self.shared.set_history(&mut publish, auth);
         Ok(self.shared.router.publish(publish, self.shared.clock.now()).await?)
     }
 
@@ -153,18 +152,6 @@ impl Broker {
         }
         Ok(router.enqueue(publish, self.shared.clock.now()).await?)
     }
-}
-
-/// Decides whether history keeps the events. Pusher's cache channels keep only those of the backend.
-fn set_history(shared: &BrokerInner, publish: &mut Publish, auth: &AuthContext) {
-    let Publish { topic, messages, .. } = &*publish;
-    let is_left_out = || {
-        is_cache_channel(topic.name())
-            && messages.sender().is_some()
-            && shared.authenticator.policy().is_some_and(|it| it.has_pusher(topic.namespace()))
-    };
-    let kept = shared.router.kept_messages(topic, messages, auth.subject());
-    publish.history = kept.filter(|_| !is_left_out());
 }
 
 /// Checks the events, and charges the rate of their namespace.

@@ -135,8 +135,8 @@ impl Attachment {
         let PublishOptions { exclude_self, reach, confirm } = options;
         let exclude = exclude_self.then(|| self.session());
         let router = self.shared.router.clone();
-        let history = router.kept_messages(&topic, &messages, self.info.auth.subject());
-        let publish = Publish { topic, messages, exclude, reach, confirm, history };
+        let mut publish = Publish { topic, messages, exclude, reach, confirm, history: None };
+        self.shared.set_history(&mut publish, &self.info.auth);
         Ok(async move { router.enqueue(publish, now).await })
     }
 
