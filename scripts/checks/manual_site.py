@@ -86,6 +86,9 @@ def write_book(book: Path) -> None:
     with (book / "SUMMARY.md").open("a") as summary:
         summary.write("- [Files of the repository]()\n")
         summary.writelines(f"  - [{it.relative_to(ROOT)}]({place(it)})\n" for it in sorted(added))
+    # mdBook refuses this key for the search without such chapters, and only the copy has them.
+    with (book / "book.toml").open("a") as settings:
+        settings.write('"repository" = { enable = false }\n')
 
 
 def build(site: Path) -> None:

@@ -23,7 +23,7 @@ export interface StateCall<State = Json> extends Omit<Call, 'type' | 'client'> {
 }
 
 export type StateEffect =
-  /** The effects of other topics. `push`, `track` and `close` take effect only for a page's event. */
+  /** The effects of other topics. `push`, `track` and `close` apply only to a page's event. */
   | Effect
   /** Sends an event to a topic with state. */
   | SendEffect

@@ -23,9 +23,9 @@ use waxwing_rights::signatures::Verifier;
 
 use crate::stream::{self, verified_stream};
 
-/// The WebSocket subprotocol. The client closes the connection for good unless the server selects it.
+/// The WebSocket subprotocol. The client gives up unless the server selects it.
 pub const SUB_PROTOCOL: &str = "actioncable-v1-json";
-/// The only class that nodes serve. A subclass may have checks of its own, so its signed names are not enough.
+/// The only class that nodes serve. A subclass may check more than the signed name.
 const TURBO_CHANNEL: &str = "Turbo::StreamsChannel";
 /// These two limit the bytes that one message can cause for one page.
 const IDENTIFIER_LEN_MAX: usize = 2 << 10;

@@ -14,8 +14,8 @@ use waxwing_base::types::{Namespace, Time};
 use crate::subject::{Phase, Progress, Subject};
 use entry::{SubjectEntry, SubjectStep, Surroundings};
 
-/// The number of absent subjects above which a namespace drops failed events after about 30 seconds.
-/// No quota limits these subjects.
+/// The number of absent subjects above which a namespace drops failed events after about 30
+/// seconds. No quota limits these subjects.
 const ABSENT_MAX: usize = if cfg!(test) { 5 } else { 50_000 };
 
 /// The state of a subject and the cluster, as this node sees it at one moment.

@@ -85,8 +85,8 @@ fn encode(batch: &Batch) -> Bytes {
     out.into()
 }
 
-/// The frames for a change of the members. A list confirms the subscription. It is one frame, because
-/// pusher-js looks for its own user only there.
+/// The frames for a change of the members. A list confirms the subscription. It is one frame,
+/// because pusher-js looks for its own user only there.
 pub(crate) fn members(update: &Update) -> Bytes {
     let channel = update.topic.as_str().unwrap_or_default();
     let (joins, leaves): (&[Listed], &[Listed]) = match &update.kind {

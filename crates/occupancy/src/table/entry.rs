@@ -100,7 +100,7 @@ impl SubjectEntry {
         let after = |time: Time, step| if now < time { WaitUntil(time) } else { step };
         let progress = self.progress.unwrap_or(Progress { epoch: 0, phase: Phase::Ended });
         let Progress { epoch, phase } = progress;
-        // The receiver has confirmed the beginning of each such end, so its speed limits their number.
+        // Each end follows a confirmed beginning, so the receiver's speed limits their number.
         let is_queued_end = phase == Phase::Ending && self.was_busy;
         let is_hopeless = |absent_since: Time| {
             now >= absent_since.max(self.changed) + GIVE_UP_AFTER

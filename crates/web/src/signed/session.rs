@@ -32,7 +32,7 @@ pub(super) struct SignedSession {
     pub(super) verifier: Verifier,
     label: ClientLabel,
     token: ResumeToken,
-    /// The Unix time of the connection. No signature for it is older, so a later removal refuses all.
+    /// The Unix time of the connection. Its signatures are newer, so a later removal ends them all.
     connected_s: u64,
     /// Present after the first allowed command.
     pub(super) attachment: Option<Attachment>,
