@@ -5,3 +5,6 @@ mod v0_1_0;
 
 #[path = "0.2.0-e086df64/rust/items.rs"]
 mod v0_2_0;
+
+#[path = "0.3.0-aa30eb8a/rust/items.rs"]
+mod v0_3_0;

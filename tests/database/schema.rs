@@ -103,8 +103,8 @@ async fn migrate_with_jobs(released: &str) {
     assert_eq!(sql.column(public).await, [""; 0]);
 }
 
-/// A topic with a state, a timer and an event whose handler is down, and a watch with a policy.
-const STATE_AND_WATCH: &str = r#"
+/// A topic with a state, a timer and an event whose handler is down, and a table with a policy.
+const STATE_AND_POLICY: &str = r#"
     SELECT waxwing.send('game:1', 'first');
     SELECT waxwing._answer_event(j, '{"version": 0, "answer": {"state": 7,
       "effects": [{"type": "timer", "event": "end", "after": "1h"}]}}') FROM waxwing.jobs j;
@@ -112,7 +112,7 @@ const STATE_AND_WATCH: &str = r#"
     SELECT waxwing._store(ARRAY[id], ARRAY[ticket], '{unsent}', '{refused}')
       FROM waxwing._take(waxwing._lock_queue('default', '_state:game'), 1, '1 h');
     CREATE ROLE reader; CREATE TABLE notes (id int); ALTER TABLE notes ENABLE ROW LEVEL SECURITY;
-    CREATE POLICY own ON notes USING (id > 1); SELECT waxwing.watch('notes', roles => '{reader}');
+    CREATE POLICY own ON notes USING (id > 1);
     UPDATE waxwing.meta SET dispatcher = 'old', until = now() + '1 h'"#;
 
 #[tokio::test]
@@ -123,11 +123,14 @@ async fn migration_keeps_states_timers_and_role_watches() {
         "filters": [[{"column": "id", "operator": "lt", "values": ["3"]}]]}]}')"#;
     let round = "SELECT '{' || job_payload FROM waxwing._round('old', '{}', '{}', '{}', '{}', true,
         10, '{default}', '{_state:game}', '{1}', '', '', 2) WHERE state_version = 1";
-    for (_, released) in released_schemas().into_iter().filter(|(version, _)| *version >= 2) {
+    for (version, released) in released_schemas().into_iter().filter(|it| it.0 >= 2) {
         let postgres = Postgres::start_empty().await;
         let sql = postgres.connect().await;
         sql.run(&released).await;
-        sql.run(STATE_AND_WATCH).await;
+        sql.run(STATE_AND_POLICY).await;
+        // Version 2 watches a table without a primary key in this way by default.
+        let option = if version > 2 { ", leak_hidden_versions => true" } else { "" };
+        sql.run(&format!("SELECT waxwing.watch('notes', roles => '{{reader}}'{option})")).await;
         let (mut state, checked) = (sql.json(show).await, sql.json(check).await);
         assert_eq!(state["outage"], "the handler is down: refused");
         // Version 2 lacks this member.
