@@ -530,6 +530,23 @@ async fn slow_patterns_and_joins_spare_other_channels() {
 }
 
 #[tokio::test]
+async fn slow_join_refuses_waiting_joins_of_its_token() {
+    let (app, shop) = start().await;
+    shop.run(
+        "CREATE FUNCTION slow_to_plan() RETURNS boolean IMMUTABLE LANGUAGE plpgsql
+           AS 'BEGIN PERFORM pg_sleep(60); RETURN true; END';
+         ALTER POLICY own ON todos USING (slow_to_plan())",
+    )
+    .await;
+    let token = token("ann", json!({}));
+    // If each join ran until its time limit of 2 s, the last ones would miss their deadline.
+    let mut pages = join_all((0..25).map(|_| Page::connect(&app, &token))).await;
+    for refusal in join_all(pages.iter_mut().map(|page| page.refusal(all_of("todos")))).await {
+        assert_eq!(refusal["reason"], "policy_slow", "{refusal}");
+    }
+}
+
+#[tokio::test]
 async fn topic_needs_its_own_right() {
     let (app, shop) = start().await;
     let rights = json!({"subscribe": ["*"], "publish": ["*"]});

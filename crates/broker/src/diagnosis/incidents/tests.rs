@@ -80,6 +80,24 @@ fn flood_of_one_client_leaves_entries_of_others() {
     assert_eq!(incidents.counts(&View::All)[RefusalReason::Right as usize], 100_002);
 }
 
+#[tokio::test(start_paused = true)]
+async fn flood_of_visitors_leaves_entries_of_users() {
+    let authenticator = authenticator();
+    let (incidents, auth) =
+        (authenticator.incidents(), &AuthContext::anonymous(Namespace::default()));
+    refuse_join(incidents, &user(&authenticator, "ann"), "room:1");
+    let error = BrokerError::Forbidden(Right::Subscribe);
+    for n in 0..50_000 {
+        let address = &format!("[2001:db8:{n:x}::1]:5000");
+        let requester = Requester { auth, session: None, front: "web", address };
+        incidents.refuse_visitor(&requester, &Refusal::of(RequestKind::Join, "private-a", &error));
+        tokio::time::advance(Duration::from_millis(1)).await;
+    }
+    let found = refused(incidents, &of_default());
+    assert!(found.len() > 100 && found.len() < 50_000, "{} entries", found.len());
+    assert!(found.iter().any(|it| &*it.client.user == "ann"));
+}
+
 #[test]
 fn forged_token_never_shows_in_a_namespace() {
     let authenticator = authenticator();
