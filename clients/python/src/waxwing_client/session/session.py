@@ -28,7 +28,7 @@ from .topics import Topics
 
 log = logging.getLogger("waxwing_client")
 
-CLIENT = "waxwing-python/0.3.0"
+CLIENT = "waxwing-python/0.4.0"
 #: How long the first connection may take, for all addresses together.
 START_MAX = 4.0
 CONNECT_MAX = 2.0
