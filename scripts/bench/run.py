@@ -31,7 +31,6 @@ from measurements import (
     cluster_size,
     compare,
     cost,
-    growth,
     jobs,
     live,
     neighbour,
@@ -88,9 +87,6 @@ def command_line() -> argparse.ArgumentParser:
     add("throughput", throughput.measure, seconds=5.0)
     sizes = {"presences": 100_000, "attachments": 2_000, "sessions": 1_000}
     add("presence", presence.measure, presence.PARTS, **sizes)
-    add("growth", growth.measure, growth.KINDS).add_argument(
-        "--sizes", choices=("full", "tiny"), default="full", help="tiny only tests the script"
-    )
     sizes = {"topics": 1_000_000, "connections": 19_000, "nodes": 1}
     add("status", status.measure, (), **sizes, seconds=60.0, rounds=3)
     add("abuse", abuse.measure, abuse.KINDS, seconds=6.0, rounds=3, factor=2.0)

@@ -61,7 +61,6 @@ Usage: cargo xtask bench NAME [OPTION ...]
   compare     Waxwing, Redis, Valkey, NATS and Bun take turns under the same load
   throughput  messages and deliveries per second
   presence    time and memory of presences
-  growth      costs of topics, presences, nodes and other items, each at three sizes
   handlers    joins and events that handlers decide
   live        calls, times and memory of live pages: 5,000 viewers of one part, and events
   jobs        Waxwing, graphile-worker, pg-boss and BullMQ take turns; a million waiting jobs
@@ -77,7 +76,6 @@ Usage: cargo xtask bench NAME [OPTION ...]
 
   --dev             use the build of the tests, to try a measurement
   WAXWING_BIN=PATH  use this node
-  PYTHON=PATH       for `growth`: a Python with the packages of scripts/requirements.txt
 
 `cargo xtask bench NAME --help` lists the options of a measurement.
 

@@ -127,8 +127,8 @@ def idle_connections(node: Node, count: int) -> Iterator[None]:
 
 
 @contextmanager
-def held_presences(nodes: Sequence[Node], count: int, flags: str = "") -> Iterator[None]:
+def held_presences(nodes: Sequence[Node], count: int) -> Iterator[None]:
     """Keeps presences on the first node. The block begins when the last node lists all."""
-    with bench_load(nodes, f"presence --presences {count} --singles 0 --hold 100h {flags}") as load:
+    with bench_load(nodes, f"presence --presences {count} --singles 0 --hold 100h") as load:
         wait_count(nodes[-1], "presence.presences", count, load)
         yield
