@@ -102,14 +102,14 @@ def killed(report: Report, program: Path, sessions: int) -> None:
     figures = run_test(program, "killed_clients_leave_once_without_linger", sessions)
     report.figure("kill -9, until the last leave", figures["presence.kill9.linger_0"], "s", 2)
     run_test(program, "clients_of_killed_node_return_unnoticed", sessions)
-    report.figure("events with a linger of 5 s, if the clients return", 0, "", 0)
+    report.passed("no events with a linger of 5 s, if the clients return")
     figures = run_test(program, "killed_clients_leave_once_after_linger", sessions)
     report.figure("the last leave, if they don't", figures["presence.kill9.linger_5s"], "s", 8)
 
 
 def rolling(report: Report, program: Path, sessions: int) -> None:
     run_test(program, "rolling_restart_is_invisible_to_watchers", sessions)
-    report.figure(f"events in a rolling restart with {sessions:,} sessions", 0, "", 0)
+    report.passed(f"no events in a rolling restart with {sessions:,} sessions")
 
 
 def measure(

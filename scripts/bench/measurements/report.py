@@ -49,6 +49,10 @@ class Report:
         verdict = "reached" if value <= most else "over the goal"
         self.row(what, shown(value, unit), f"{most:g} {unit}", verdict)
 
+    def passed(self, what: str) -> None:
+        """Adds a row for a test that has passed, and that gives no figure."""
+        self.row(what, "-", "", "passed")
+
     @contextmanager
     def attempt(self, what: str) -> Iterator[None]:
         """Reports a failure of the block, so that the next measurements can run."""
