@@ -68,10 +68,10 @@ if "$python" -c 'import kubernetes_validate' 2>/dev/null; then
     if command -v ip >/dev/null && unshare --net --mount true 2>/dev/null; then
         check "nodes with these settings" "$python" scripts/checks/deploy_nodes.py "$binary"
         if command -v caddy >/dev/null && command -v chromium >/dev/null &&
-            [ -d scripts/checks/web-clients/node_modules ]; then
+            [ -d scripts/checks/node_modules ]; then
             check "generated files behind Caddy" "$python" scripts/checks/deploy_generated.py "$binary"
         else
-            not_run "generated files behind Caddy" "caddy, chromium and the packages of scripts/checks/web-clients"
+            not_run "generated files behind Caddy" "caddy, chromium and the packages of scripts/checks"
         fi
     else
         not_run "nodes with these settings" "iproute2, and run this as root"

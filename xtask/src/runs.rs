@@ -45,7 +45,7 @@ The exit code is 1 if a guarantee is broken, and 2 if the run is inconclusive.
 
 The first form writes target/soak/SEED.json, and keeps the histories that break a guarantee in
 target/soak/histories. Its one-way cuts need root. `restart` needs `npm ci` in
-scripts/checks/web-clients, and `crowd` needs 11,000 open files.
+scripts/checks, and `crowd` needs 11,000 open files.
 
 RATE is in messages per second. Its default is half of the highest rate without a gap.
 

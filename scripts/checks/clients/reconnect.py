@@ -41,7 +41,7 @@ def now_ms():
 
 def is_installed(command):
     if command[0] == "node":
-        return (FOLDER / "node_modules").exists()
+        return (FOLDER.parent / "node_modules").exists()
     if command[0] == "php":
         try:
             return subprocess.run(["php", "-r", "require 'Predis/autoload.php';"], capture_output=True).returncode == 0

@@ -33,7 +33,7 @@ async function start(setup, key) {
 
   return async (/** @type {string} */ user, /** @type {string} */ broadcaster) => {
     const page = await setup.open(setup.urls.laravel, user);
-    for (const path of [PUSHER_JS, here("node_modules/laravel-echo/dist/echo.iife.js")]) await page.addScriptTag({ path });
+    for (const path of [PUSHER_JS, here("../node_modules/laravel-echo/dist/echo.iife.js")]) await page.addScriptTag({ path });
     const script = setup.blocks("laravel", "js")[0].replace("'pusher'", `'${broadcaster}'`)
       .replace(/import\.meta\.env\.(\w+)/g, (_, name) => JSON.stringify(parseEnv(variables)[name]));
     await page.addScriptTag({ content: `Echo = Echo.default; seen = {}; ${script}` });

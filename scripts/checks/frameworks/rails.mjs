@@ -19,7 +19,7 @@ async function start(setup, adapter) {
     [httpAdapter.match(/^# (\S+)/)[1]]: httpAdapter,
     "public/index.html": "",
     "public/favicon.ico": "",
-    "public/turbo.js": readFileSync(here("node_modules/@hotwired/turbo-rails/app/assets/javascripts/turbo.js"), "utf8"),
+    "public/turbo.js": readFileSync(here("../node_modules/@hotwired/turbo-rails/app/assets/javascripts/turbo.js"), "utf8"),
     "app/views/layouts/application.html.erb":
       `<!doctype html><head>${head}<script type="module" src="/turbo.js"></script></head><%= yield %><ul id="orders"></ul>`,
     "app/views/orders/cable.html.erb": '<%= turbo_stream_from "orders" %>',

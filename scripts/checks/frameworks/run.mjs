@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // Tests Pusher's libraries, Laravel and Rails in Chromium, against three nodes and haproxy on loopback:
 //
-//   npm ci --prefix scripts/checks/frameworks
+//   npm ci --prefix scripts/checks
 //   scripts/checks/frameworks/run.mjs WAXWING
 //
 // PYTHON names a Python with the packages of scripts/requirements.txt, and CHROMIUM a browser other

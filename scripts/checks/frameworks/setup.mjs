@@ -16,7 +16,7 @@ const SERVERS = ["pusher", "laravel", "rails-redis", "rails-waxwing"];
 const ACCESS = ["--cluster-secret-file=cluster.secret"];
 
 export const here = (/** @type {string} */ path) => fileURLToPath(new URL(path, import.meta.url));
-export const PUSHER_JS = here("node_modules/pusher-js/dist/web/pusher-with-encryption.js");
+export const PUSHER_JS = here("../node_modules/pusher-js/dist/web/pusher-with-encryption.js");
 
 /**
  * Waits until `read` returns the expected value.

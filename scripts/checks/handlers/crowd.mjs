@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { sign } from "../../../examples/web/token.mjs";
 import { until } from "../nodes.mjs";
-import WebSocket from "../web-clients/node_modules/ws/wrapper.mjs";
+import WebSocket from "ws";
 import { ALL } from "./phoenix.mjs";
 
 // The defaults of phoenix.js.

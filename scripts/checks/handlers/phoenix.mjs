@@ -1,8 +1,8 @@
 // phoenix.js, as pages use it.
 import { randomUUID } from "node:crypto";
 import { sign } from "../../../examples/web/token.mjs";
-import { Socket } from "../web-clients/node_modules/phoenix/priv/static/phoenix.mjs";
-import WebSocket from "../web-clients/node_modules/ws/wrapper.mjs";
+import { Socket } from "phoenix";
+import WebSocket from "ws";
 
 export const ALL = { publish: ["*"], subscribe: ["*"], presence: ["*"] };
 

@@ -31,8 +31,8 @@ if (!program || rest.length || ![clients, joins].every(it => it >= 10 && it % 10
 
 // Debian installs servers in this folder, which is not in every user's PATH.
 process.env.PATH += `${delimiter}/usr/sbin`;
-await import("../web-clients/node_modules/phoenix/priv/static/phoenix.mjs").catch(() =>
-  fail("handlers: missing npm packages: npm ci --prefix scripts/checks/web-clients"));
+await import("phoenix").catch(() =>
+  fail("handlers: missing npm packages: npm ci --prefix scripts/checks"));
 
 const { Tests } = await import("../web-clients/check.mjs");
 const { Cluster } = await import("../web-clients/cluster.mjs");

@@ -70,7 +70,7 @@ export class Project {
     for (const [, name, code] of this.text.matchAll(/Save this as `(.+?)`.*?^```\w+\n(.*?)^```$/gms)) {
       writeFileSync(join(this.folder, name), code);
     }
-    symlinkSync(here("node_modules"), join(this.folder, "node_modules"));
+    symlinkSync(here("../node_modules"), join(this.folder, "node_modules"));
     this.setVariable("APP_URL", this.url);
     this.launch("nodes", [program, "dev", `--base-port=${ports}`], { TMPDIR: this.folder });
     const [, app] = await this.waitFor("nodes", () => this.logs.nodes.match(/^WAXWING_APP=(.+)\n/m));

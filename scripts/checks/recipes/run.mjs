@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // Runs the code blocks of docs/recipes/{llm,fastapi,yjs}.md with `waxwing dev` and Chromium on loopback:
 //
-//   npm ci --prefix scripts/checks/recipes
+//   npm ci --prefix scripts/checks
 //   scripts/checks/recipes/run.mjs WAXWING [RECIPE...]
 //
 // PYTHON names the Python of a venv with clients/python and the packages of requirements.txt in this

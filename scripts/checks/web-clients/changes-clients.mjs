@@ -13,7 +13,7 @@ const path = name => fileURLToPath(new URL(name, import.meta.url));
 
 export async function javascript(name) {
   const { createClient, postgresChangesFilter } = await import(name);
-  const about = JSON.parse(readFileSync(path(`node_modules/${name}/package.json`)));
+  const about = JSON.parse(readFileSync(path(`../node_modules/${name}/package.json`)));
   const open = async (channel, { url, key, token, bindings, isEarly }) => {
     let current = token;
     const options = { accessToken: async () => current, realtime: { transport: WebSocket } };

@@ -8,7 +8,7 @@ import { chromium } from "playwright-core";
 import { until } from "../nodes.mjs";
 
 const EXAMPLES = fileURLToPath(new URL("../../../examples/web", import.meta.url));
-const MODULES = fileURLToPath(new URL("node_modules", import.meta.url));
+const MODULES = fileURLToPath(new URL("../node_modules", import.meta.url));
 
 export async function testExamples(tests, cluster, executablePath, folder) {
   // The packages of these tests serve the examples, too.

@@ -23,7 +23,7 @@ if (!count) {
   process.exit(2);
 }
 const packages = await Promise.all([import("phoenix"), import("ws")]).catch(() => {
-  console.error("web-clients: missing npm packages: npm ci --prefix scripts/checks/web-clients");
+  console.error("web-clients: missing npm packages: npm ci --prefix scripts/checks");
   process.exit(2);
 });
 const [{ Socket }, { default: WebSocket }] = packages;

@@ -34,7 +34,7 @@ const find = name => process.env.PATH.split(delimiter).map(folder => join(folder
 });
 const missing = [
   !find("haproxy") && "haproxy: apt-get install haproxy, or: brew install haproxy",
-  await import("playwright-core").then(() => false, () => "npm packages: npm ci --prefix scripts/checks/web-clients"),
+  await import("playwright-core").then(() => false, () => "npm packages: npm ci --prefix scripts/checks"),
 ].filter(Boolean);
 if (missing.length) fail(`web-clients: missing ${missing.join("\nweb-clients: missing ")}`);
 
@@ -64,7 +64,7 @@ try {
     [testPhoenix, "phoenix"], [testPhoenix, "phoenix-year-old"],
     [testSupabase, "@supabase/supabase-js"], [testSupabase, "supabase-js-year-old"],
   ].map(async ([test, name]) => {
-    const about = JSON.parse(readFileSync(new URL(`node_modules/${name}/package.json`, import.meta.url)));
+    const about = JSON.parse(readFileSync(new URL(`../node_modules/${name}/package.json`, import.meta.url)));
     await test(tests, `${about.name} ${about.version}`, await import(name), at);
   }));
   await testPython(tests, cluster);

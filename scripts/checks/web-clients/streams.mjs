@@ -10,7 +10,7 @@ import { chromium } from "playwright-core";
 import { HOST, until } from "../nodes.mjs";
 
 const MANUAL = readFileSync(new URL("../../../docs/browser-http.md", import.meta.url), "utf8");
-const MODULES = new URL("node_modules/", import.meta.url);
+const MODULES = new URL("../node_modules/", import.meta.url);
 
 /** @type {(heading: string) => string} The first HTML below this heading of the manual. */
 const snippet = heading => MANUAL.split(`\n### ${heading}\n`)[1].split("```html\n")[1].split("```")[0];

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { startCluster, until, unusedAddress } from '../nodes.mjs';
 
 const REPOSITORY = new URL('../../../../', import.meta.url);
-const CLIENTS = fileURLToPath(new URL('scripts/checks/clients/node_modules', REPOSITORY));
+const CLIENTS = fileURLToPath(new URL('scripts/checks/node_modules', REPOSITORY));
 
 let cluster, folder;
 before(async () => {
@@ -30,7 +30,7 @@ function blocks(name, language) {
     .map(([, code]) => code.replace(/\b740[234]\b/g, (port) => ports[port].split(':')[1]));
 }
 
-test('Socket.IO servers share rooms', { skip: !existsSync(CLIENTS) && 'run npm ci in scripts/checks/clients' }, async (context) => {
+test('Socket.IO servers share rooms', { skip: !existsSync(CLIENTS) && 'run npm ci in scripts/checks' }, async (context) => {
   const { io } = createRequire(`${CLIENTS}/`)('socket.io-client');
   const [program] = blocks('socket-io', 'js');
   writeFileSync(join(folder, 'server.mjs'), program);
