@@ -299,8 +299,8 @@ def page(data: Path, shown: Path, url: str = APP_URL) -> Iterator[None]:
         openssl pkey -pubin -outform der | openssl dgst -sha256 -binary | base64""",
         data,
     )
-    script, chromium = SCRIPTS / "checks/web-clients/first-app.mjs", shutil.which("chromium")
-    command = ["node", str(script), str(chromium), url, pin.strip()]
+    script = SCRIPTS / "checks/web-clients/first-app.mjs"
+    command = ["node", str(script), url, pin.strip()]
     with shown.open("w") as file, subprocess.Popen(command, stdin=subprocess.PIPE, stdout=file):
         wait_until("the page lists its user", 90, shown.read_text)
         yield

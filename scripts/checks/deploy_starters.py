@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import os
 import re
-import shutil
 import ssl
 import subprocess
 import sys
@@ -96,8 +95,8 @@ class Trial:
         """Checks the board. Yields a function that runs a further step of deployed.mjs."""
         pin = shell(f"""openssl x509 -in '{data / PKI}/intermediate.crt' -pubkey -noout |
             openssl pkey -pubin -outform der | openssl dgst -sha256 -binary | base64""")
-        script, chromium = SCRIPTS / "checks/web-clients/deployed.mjs", shutil.which("chromium")
-        command = ["node", str(script), str(chromium), f"https://{DOMAIN}", pin.strip()]
+        script = SCRIPTS / "checks/web-clients/deployed.mjs"
+        command = ["node", str(script), f"https://{DOMAIN}", pin.strip()]
         pipe = subprocess.PIPE
         with subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True) as browser:
 

@@ -1,10 +1,10 @@
-// Starts Waxwing nodes on loopback, finds ports and waits, for all tests in JavaScript.
+// Starts Waxwing nodes on loopback, finds ports and programs, and waits, for all tests in JavaScript.
 import { spawn } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { closeSync, openSync, readFileSync } from "node:fs";
+import { accessSync, closeSync, constants, openSync, readFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { join } from "node:path";
+import { delimiter, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -48,6 +48,18 @@ export async function freePorts(count) {
     lock.close();
   }
   throw new Error("there are not enough free ports in a row");
+}
+
+// Returns the path of a program in the PATH, or `undefined`.
+export function findProgram(name) {
+  return process.env.PATH.split(delimiter).map(folder => join(folder, name)).find(file => {
+    try {
+      accessSync(file, constants.X_OK);
+      return true;
+    } catch {
+      return false;
+    }
+  });
 }
 
 const environment = () => Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("WAXWING")));

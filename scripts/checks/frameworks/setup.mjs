@@ -6,7 +6,7 @@ import { cpSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:f
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { inspect, isDeepStrictEqual } from "node:util";
-import { chromium } from "playwright-core";
+import { launchChromium } from "../chromium.mjs";
 import { FRONTS, HOST, PORTS_PER_NODE, freePorts, run, startNodes, until } from "../nodes.mjs";
 import { Cluster } from "../web-clients/cluster.mjs";
 
@@ -67,10 +67,7 @@ export class Setup {
     this.cluster.nodes = await startNodes({ program, folder, ports, names: ["a", "b", "c"], flagsOf, access: [...ACCESS, "--no-tls"] });
     this.cluster.startBalancer(this.balancerPorts, folder);
     await becomes(() => fetch(`http://${this.cluster.web}/readyz`).then(it => it.status, String), 200);
-    this.browser = await chromium.launch({
-      executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-      args: ["--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
-    });
+    this.browser = await launchChromium();
   }
 
   /**

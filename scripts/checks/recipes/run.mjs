@@ -7,7 +7,7 @@
 // PYTHON names the Python of a venv with clients/python and the packages of requirements.txt in this
 // folder, and CHROMIUM a browser other than Debian's. A failed recipe keeps its folder.
 import { resolve } from "node:path";
-import { chromium } from "playwright-core";
+import { launchChromium } from "../chromium.mjs";
 import { Tests } from "../web-clients/check.mjs";
 import { testFastapi, testFlask } from "./chat.mjs";
 import { testLlm } from "./llm.mjs";
@@ -24,10 +24,7 @@ if (!program || program.startsWith("-") || !process.env.PYTHON || !chosen.every(
 }
 
 const tests = new Tests();
-const browser = await chromium.launch({
-  executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-  args: ["--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
-});
+const browser = await launchChromium();
 for (const name of chosen.length ? chosen : Object.keys(RECIPES)) {
   const [page, testRecipe] = RECIPES[name];
   const project = new Project(page, browser);

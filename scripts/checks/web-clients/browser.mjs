@@ -1,16 +1,13 @@
 // Tests of the demo in Chromium behind haproxy, while nodes are killed and drained.
 import assert from "node:assert/strict";
-import { chromium } from "playwright-core";
+import { launchChromium } from "../chromium.mjs";
 import { sleep, until } from "../nodes.mjs";
 
 // The time after which others see that a client has left.
 const LINGER_MS = 5000;
 
-export async function testDemo(tests, cluster, executablePath) {
-  const browser = await chromium.launch({
-    executablePath,
-    args: ["--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
-  });
+export async function testDemo(tests, cluster) {
+  const browser = await launchChromium();
   try {
     const errors = [];
     // Each context is a device of its own.

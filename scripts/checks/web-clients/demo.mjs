@@ -2,7 +2,7 @@
 // Tests the demo of `waxwing dev` in Chromium, with its buttons and its count of lost messages.
 // run.mjs runs these tests. Alone, this script also makes the picture of the manual:
 //
-//   CHROMIUM=/usr/bin/chromium scripts/checks/web-clients/demo.mjs WAXWING FOLDER
+//   scripts/checks/web-clients/demo.mjs WAXWING FOLDER
 //   cp FOLDER/demo.png docs/images/
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -10,7 +10,7 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { chromium } from "playwright-core";
+import { launchChromium } from "../chromium.mjs";
 import { freePorts, PORTS_PER_NODE, until } from "../nodes.mjs";
 import { Tests } from "./check.mjs";
 
@@ -29,9 +29,9 @@ async function startDev(program, folder) {
   return { dev, address };
 }
 
-export async function testButtons(tests, program, executablePath, folder) {
+export async function testButtons(tests, program, folder) {
   const { dev, address } = await startDev(program, folder);
-  const browser = await chromium.launch({ executablePath, args: ["--disable-background-networking", "--disable-lcd-text"] });
+  const browser = await launchChromium({ flags: ["--disable-lcd-text"] });
   const errors = [];
   const open = async (user, options, url = address, prepare = () => {}) => {
     const page = await (await browser.newContext(options)).newPage();
@@ -142,6 +142,6 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const [program, folder] = process.argv.slice(2).map(path => resolve(path));
   mkdirSync(folder, { recursive: true });
   const tests = new Tests();
-  await testButtons(tests, program, process.env.CHROMIUM, folder);
+  await testButtons(tests, program, folder);
   process.exit(tests.failed ? 1 : 0);
 }

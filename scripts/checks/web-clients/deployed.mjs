@@ -1,17 +1,14 @@
 // Two users of a deployed starter, for deploy_starters.py. Each line of standard input names a step,
 // and the script prints the line when the step has passed.
 //
-//   deployed.mjs CHROMIUM URL PIN       PIN: SHA-256 of the one key that Chromium trusts besides its own
+//   deployed.mjs URL PIN       PIN: SHA-256 of the one key that Chromium trusts besides its own
 import assert from "node:assert/strict";
 import { createInterface } from "node:readline";
-import { chromium } from "playwright-core";
+import { launchChromium } from "../chromium.mjs";
 import { addCard, expectEnd, isLive, meet, seesOnline, shows } from "./board.mjs";
 
-const [executablePath, url, pin] = process.argv.slice(2);
-const browser = await chromium.launch({
-  executablePath,
-  args: ["--disable-quic", "--no-proxy-server", `--ignore-certificate-errors-spki-list=${pin}`],
-});
+const [url, pin] = process.argv.slice(2);
+const browser = await launchChromium({ flags: ["--no-proxy-server", `--ignore-certificate-errors-spki-list=${pin}`] });
 // Each page has its own cookies and connections.
 const open = async () => (await browser.newContext()).newPage();
 const pages = [await open(), await open()];

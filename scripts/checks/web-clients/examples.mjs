@@ -4,13 +4,13 @@ import { once } from "node:events";
 import { cpSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { chromium } from "playwright-core";
+import { launchChromium } from "../chromium.mjs";
 import { until } from "../nodes.mjs";
 
 const EXAMPLES = fileURLToPath(new URL("../../../examples/web", import.meta.url));
 const MODULES = fileURLToPath(new URL("../node_modules", import.meta.url));
 
-export async function testExamples(tests, cluster, executablePath, folder) {
+export async function testExamples(tests, cluster, folder) {
   // The packages of these tests serve the examples, too.
   const copy = join(folder, "examples");
   rmSync(copy, { recursive: true, force: true });
@@ -18,7 +18,7 @@ export async function testExamples(tests, cluster, executablePath, folder) {
   symlinkSync(MODULES, join(copy, "node_modules"));
   const env = { ...process.env, PORT: "0", WAXWING_HTTP: cluster.nodes[0].http, WAXWING_WEB: cluster.web };
   const server = spawn(process.execPath, [join(copy, "server.mjs")], { env, stdio: ["ignore", "pipe", "inherit"] });
-  const browser = await chromium.launch({ executablePath });
+  const browser = await launchChromium();
   try {
     const [line] = await once(server.stdout, "data");
     const url = String(line).trim();

@@ -1,15 +1,12 @@
 // Opens examples/first-app in Chromium, and prints each text that the page shows in its <output>.
 // It ends with its standard input.
 //
-//   first-app.mjs CHROMIUM URL PIN      PIN: SHA-256 of the one key that Chromium trusts besides its own
+//   first-app.mjs URL PIN      PIN: SHA-256 of the one key that Chromium trusts besides its own
 import { once } from "node:events";
-import { chromium } from "playwright-core";
+import { launchChromium } from "../chromium.mjs";
 
-const [executablePath, url, pin] = process.argv.slice(2);
-const browser = await chromium.launch({
-  executablePath,
-  args: ["--disable-quic", "--no-proxy-server", `--ignore-certificate-errors-spki-list=${pin}`],
-});
+const [url, pin] = process.argv.slice(2);
+const browser = await launchChromium({ flags: ["--no-proxy-server", `--ignore-certificate-errors-spki-list=${pin}`] });
 try {
   const page = await browser.newPage();
   await page.exposeFunction("report", text => console.log(text));

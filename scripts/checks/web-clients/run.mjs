@@ -14,9 +14,11 @@
 //
 // The last line is the summary. The exit code is 0 if no test has failed, 1 if one has, and 2 if
 // the tests could not start. Tests whose programs are missing are reported as not run.
-import { accessSync, constants, mkdirSync, mkdtempSync, readFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join, resolve } from "node:path";
+import { noChromium } from "../chromium.mjs";
+import { findProgram, freePorts } from "../nodes.mjs";
 
 const [program, given] = process.argv.slice(2);
 const fail = text => { console.error(text); process.exit(2); };
@@ -24,22 +26,13 @@ if (!program || program.startsWith("-")) fail("usage: scripts/checks/web-clients
 
 // Debian installs servers in this folder, which is not in every user's PATH.
 process.env.PATH += `${delimiter}/usr/sbin`;
-const find = name => process.env.PATH.split(delimiter).map(folder => join(folder, name)).find(file => {
-  try {
-    accessSync(file, constants.X_OK);
-    return true;
-  } catch {
-    return false;
-  }
-});
 const missing = [
-  !find("haproxy") && "haproxy: apt-get install haproxy, or: brew install haproxy",
+  !findProgram("haproxy") && "haproxy: apt-get install haproxy, or: brew install haproxy",
   await import("playwright-core").then(() => false, () => "npm packages: npm ci --prefix scripts/checks"),
 ].filter(Boolean);
 if (missing.length) fail(`web-clients: missing ${missing.join("\nweb-clients: missing ")}`);
 
 const { Tests } = await import("./check.mjs");
-const { freePorts } = await import("../nodes.mjs");
 const { Cluster } = await import("./cluster.mjs");
 const { testPhoenix } = await import("./phoenix.mjs");
 const { testSupabase } = await import("./supabase.mjs");
@@ -70,16 +63,15 @@ try {
   await testPython(tests, cluster);
   await testChanges(tests, resolve(program), folder);
   await testHaproxy(tests, resolve(program), folder);
-  const browser = process.env.CHROMIUM ?? ["chromium", "chromium-browser", "google-chrome"].map(find).find(Boolean);
-  if (browser) {
-    await testExamples(tests, cluster, browser, folder);
-    await testStreams(tests, cluster, browser);
-    await testDemo(tests, cluster, browser);
-    await testButtons(tests, resolve(program), browser, folder);
-    await testStatus(tests, cluster, browser, folder);
+  if (!noChromium) {
+    await testExamples(tests, cluster, folder);
+    await testStreams(tests, cluster);
+    await testDemo(tests, cluster);
+    await testButtons(tests, resolve(program), folder);
+    await testStatus(tests, cluster, folder);
     console.log(`screenshots: ${folder}`);
   } else {
-    tests.skip("event streams, demo, examples and status page", "install chromium, or set CHROMIUM to the path of a Chromium");
+    tests.skip("event streams, demo, examples and status page", noChromium);
   }
 } finally {
   await cluster.stop();

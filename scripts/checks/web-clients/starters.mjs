@@ -5,18 +5,18 @@
 //
 //   scripts/checks/web-clients/starters.mjs WAXWING [django | express]
 //
-//   CHROMIUM=path      default: /usr/bin/chromium
+//   CHROMIUM=path      default: the Chromium in the PATH
 //   PYTHON=path        a Python with ruff
 //
 // `./dev` installs packages from PyPI and npm. The linter for Express is that of clients/typescript.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { appendFileSync, chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { chromium } from "playwright-core";
+import { launchChromium, noChromium } from "../chromium.mjs";
 import { HOST, PORTS_PER_NODE, freePorts, until } from "../nodes.mjs";
 import { addCard, enter, expectEnd, isLive, meet, seesOnline, shows } from "./board.mjs";
 import { Tests } from "./check.mjs";
@@ -26,7 +26,6 @@ import { ask, expectAnswer, openProfile, saveProfile, typeDuring } from "./profi
 const SECONDS_MAX = 60;
 const TITLE = "<script>window.ran=1</script> & <b>é";
 const CLIENTS = fileURLToPath(new URL("../../../clients", import.meta.url));
-const CHROMIUM = process.env.CHROMIUM ?? "/usr/bin/chromium";
 const RUFF = [process.env.PYTHON ?? "python3", "-m", "ruff"];
 const LINTERS = {
   django: [["check"], ["format", "--check"]].map(verb => [...RUFF, ...verb, "."]),
@@ -265,15 +264,15 @@ async function use(tests, browser, parent, kind) {
   return folder;
 }
 
-if (!existsSync(CHROMIUM)) {
-  console.log("starters: not run (install chromium, or set CHROMIUM)");
+if (noChromium) {
+  console.log(`starters: not run (${noChromium})`);
   process.exit(0);
 }
 const tests = new Tests();
 const parent = mkdtempSync(join(tmpdir(), "waxwing-starters-"));
 // Under root, PostgreSQL runs as another user.
 chmodSync(parent, 0o755);
-const browser = await chromium.launch({ executablePath: CHROMIUM, args: ["--disable-quic", "--disable-background-networking"] });
+const browser = await launchChromium();
 const folders = new Map();
 for (const kind of chosen.length ? chosen : Object.keys(LINTERS)) folders.set(kind, await use(tests, browser, parent, kind));
 await browser.close();

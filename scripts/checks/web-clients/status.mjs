@@ -2,7 +2,7 @@
 // Tests of the status page in Chromium, with prepared documents, on three nodes, and in `waxwing dev`.
 // This runs the first part, which needs no node:
 //
-//   CHROMIUM=/usr/bin/chromium scripts/checks/web-clients/status.mjs
+//   scripts/checks/web-clients/status.mjs
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -11,9 +11,9 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Socket } from "phoenix";
-import { chromium } from "playwright-core";
 import WebSocket from "ws";
 import { sign } from "../../../examples/web/token.mjs";
+import { launchChromium } from "../chromium.mjs";
 import { Tests } from "./check.mjs";
 import { PORTS_PER_NODE, freePorts, until } from "../nodes.mjs";
 import { DEV_TOKEN, KEYS, startMock } from "./status-mock.mjs";
@@ -21,11 +21,8 @@ import { DEV_TOKEN, KEYS, startMock } from "./status-mock.mjs";
 const DESKTOP = { viewport: { width: 1280, height: 900 } };
 const PHONE = { viewport: { width: 360, height: 740 }, isMobile: true, hasTouch: true };
 
-export async function testStatus(tests, cluster, executablePath, folder) {
-  const browser = await chromium.launch({
-    executablePath,
-    args: ["--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
-  });
+export async function testStatus(tests, cluster, folder) {
+  const browser = await launchChromium();
   const faults = [];
   const open = async (url, options = DESKTOP) => {
     const page = await (await browser.newContext(options)).newPage();
@@ -360,6 +357,6 @@ export async function testDev(tests, program, open, folder, hasFile) {
 
 if (resolve(process.argv[1] ?? "") === fileURLToPath(import.meta.url)) {
   const tests = new Tests();
-  await testStatus(tests, null, process.env.CHROMIUM ?? "/usr/bin/chromium");
+  await testStatus(tests, null);
   process.exit(tests.failed ? 1 : 0);
 }

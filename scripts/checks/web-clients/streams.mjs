@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
-import { chromium } from "playwright-core";
+import { launchChromium } from "../chromium.mjs";
 import { HOST, until } from "../nodes.mjs";
 
 const MANUAL = readFileSync(new URL("../../../docs/browser-http.md", import.meta.url), "utf8");
@@ -99,12 +99,11 @@ async function servePages(streamOf, head = "") {
 /**
  * @param {import("./check.mjs").Tests} tests
  * @param {import("./cluster.mjs").Cluster} cluster
- * @param {string} executablePath
  */
-export async function testStreams(tests, cluster, executablePath) {
+export async function testStreams(tests, cluster) {
   const token = await (await fetch(`http://${cluster.web}/demo/token?user=ann`)).text();
   const server = await servePages(at => `http://${cluster.web}/v1/events?topic=${topicOf(at)}&since=10&access_token=${token}`);
-  const browser = await chromium.launch({ executablePath });
+  const browser = await launchChromium();
   try {
     /** @type {string[]} */
     const published = [];

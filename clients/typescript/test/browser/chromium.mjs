@@ -1,20 +1,8 @@
-// The Chromium of the system, for tests.
-import { accessSync, constants } from 'node:fs';
-import { delimiter, join } from 'node:path';
-import { chromium } from 'playwright-core';
-
-const path = process.env.CHROMIUM ?? ['chromium', 'chromium-browser', 'google-chrome']
-  .flatMap((name) => process.env.PATH.split(delimiter).map((folder) => join(folder, name)))
-  .find((file) => {
-    try {
-      accessSync(file, constants.X_OK);
-      return true;
-    } catch {
-      return false;
-    }
-  });
+// The Chromium of the system, with the Playwright of this package.
+import * as playwright from 'playwright-core';
+import { launchChromium, noChromium } from '../../../../scripts/checks/chromium.mjs';
 
 /** Why tests in a browser can't run, or `false`. */
-export const skip = path ? false : 'install chromium, or set CHROMIUM to the path of a Chromium';
+export const skip = noChromium;
 
-export const launch = () => chromium.launch({ executablePath: path });
+export const launch = () => launchChromium({ playwright });
