@@ -1,6 +1,6 @@
 //! The commands `test` and `check`.
 
-use std::io::{Error, Result};
+use std::io::Result;
 use std::process::Command;
 
 use crate::apt::{self, Need};
@@ -21,8 +21,8 @@ The runner is cargo-nextest if it is installed, and `cargo test` if not. nextest
 it runs the tests that wait side by side.
 
 The tests in tests/database start their own PostgreSQL and PgBouncer. They run with the crates
-`waxwing` and `database`. As root on Debian, the command installs both programs if they are missing.
-`cargo test --workspace` runs all other tests, and needs only Rust.
+`waxwing` and `database`. The command installs missing programs with apt, through sudo if need be.
+If it can't, it runs the other tests, and ends with a list of those that it has left out.
 
 Examples:
   cargo xtask test presence
@@ -48,12 +48,22 @@ Crates that depend on it are not checked. `cargo xtask ci` checks all crates.
 pub(crate) const DATABASE_TESTS: &str = "--test=database";
 
 /// Debian and Homebrew do not put the server on the PATH.
-pub(crate) const POSTGRESQL: Need = apt::required(
+pub(crate) const POSTGRESQL: Need = apt::optional(
     "ls /usr/lib/postgresql/*/bin/initdb || ls /opt/homebrew/opt/*/bin/initdb \
         || ls /usr/local/opt/*/bin/initdb || command -v initdb",
     "postgresql",
 );
-pub(crate) const PGBOUNCER: Need = apt::required("command -v pgbouncer", "pgbouncer");
+pub(crate) const PGBOUNCER: Need = apt::optional("command -v pgbouncer", "pgbouncer");
+pub(crate) const OPENSSL: Need = apt::optional("command -v openssl", "openssl");
+pub(crate) const GIT: Need = apt::optional("command -v git", "git");
+
+/// Programs that single tests start, and a part of the names of these tests.
+const TOOLS: [(Need, &str); 4] = [
+    (GIT, "with_git"),
+    (GIT, "private_ignored_files"),
+    (PGBOUNCER, "pgbouncer"),
+    (OPENSSL, "connections::sslmode"),
+];
 
 /// Builds the program, the examples and the tests. Some tests start the program or an example.
 pub(crate) fn build_all() -> Result<()> {
@@ -68,14 +78,13 @@ pub(crate) fn selects_targets(arguments: &[&str]) -> bool {
     options.any(|it| OPTIONS.split(' ').any(|option| it.split('=').next() == Some(option)))
 }
 
-fn install_database() -> Result<()> {
-    apt::install(&[POSTGRESQL, PGBOUNCER]).map_err(|_| {
-        Error::other(
-            "the tests need PostgreSQL and PgBouncer, and xtask can't install them. Run \
-             `sudo apt-get install postgresql pgbouncer` or `brew install postgresql pgbouncer`. \
-             `cargo test --workspace` runs the tests that don't need them",
-        )
-    })
+/// Returns the line for tests that lack a program.
+fn not_run(tests: &str, need: &Need) -> String {
+    let package = need.packages;
+    format!(
+        "{tests}: not run ({package} is missing; `apt-get install {package}` as root, \
+         or `brew install {package}`, installs it)"
+    )
 }
 
 pub(crate) fn test(arguments: &[&str]) -> Result<()> {
@@ -86,10 +95,23 @@ pub(crate) fn test(arguments: &[&str]) -> Result<()> {
     };
     let package = packages.iter().find(is_named);
     let arguments = &arguments[usize::from(package.is_some())..];
-    let adds_database = !selects_targets(arguments)
+    let mut adds_database = !selects_targets(arguments)
         && package.is_none_or(|it| ["waxwing", "waxwing-database"].contains(&it.name.as_str()));
-    if adds_database || arguments.join("=").contains(DATABASE_TESTS) {
-        install_database()?;
+    let mut left_out = Vec::new();
+    let mut arguments_and_skips = arguments.to_vec();
+    if arguments.join("=").contains(DATABASE_TESTS) {
+        apt::install(&[POSTGRESQL, PGBOUNCER, OPENSSL].map(Need::required))?;
+    } else if adds_database {
+        apt::install(&[POSTGRESQL, PGBOUNCER, OPENSSL, GIT])?;
+        if POSTGRESQL.is_missing() {
+            adds_database = false;
+            left_out.push(not_run("the tests in tests/database", &POSTGRESQL));
+        }
+        arguments_and_skips.extend((!arguments.contains(&"--")).then_some("--"));
+        for (need, name) in TOOLS.iter().filter(|(need, _)| need.is_missing()) {
+            arguments_and_skips.extend(["--skip", name]);
+            left_out.push(not_run(&format!("the tests with {name:?} in their names"), need));
+        }
     }
     let selection = match package {
         Some(package) => {
@@ -99,8 +121,6 @@ pub(crate) fn test(arguments: &[&str]) -> Result<()> {
             vec!["--package", &package.name]
         }
         None => {
-            // A test of xtask creates a repository.
-            apt::install(&[apt::required("command -v git", "git")])?;
             build_all()?;
             vec!["--workspace"]
         }
@@ -109,17 +129,18 @@ pub(crate) fn test(arguments: &[&str]) -> Result<()> {
     // A filter may match tests in only one of the two runs.
     let may_be_empty = (has_nextest && adds_database).then_some("--no-tests=warn");
     let run = |selection: &[&str]| {
-        runner(has_nextest).args(may_be_empty).args(selection).args(arguments).run()
+        runner(has_nextest).args(may_be_empty).args(selection).args(&arguments_and_skips).run()
     };
     let mut tests = run(&selection);
     if adds_database {
         tests = tests.and(run(&["--workspace", DATABASE_TESTS]));
     }
-    if !has_nextest || !arguments.is_empty() || package.is_some_and(|it| !it.has_library()) {
-        return tests;
-    }
     // nextest runs no doctests.
-    tests.and(command("cargo test --locked --doc --quiet").args(&selection).run())
+    if has_nextest && arguments.is_empty() && package.is_none_or(Package::has_library) {
+        tests = tests.and(command("cargo test --locked --doc --quiet").args(&selection).run());
+    }
+    left_out.iter().for_each(|line| println!("{line}"));
+    tests
 }
 
 /// Packages whose tests start `waxwing` or an example as a process.
