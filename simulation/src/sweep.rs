@@ -1,9 +1,12 @@
 //! Runs many simulations, each in its own process, because a simulation changes statics.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Output, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc;
+use std::thread;
 
 use anyhow::Context as _;
 use serde::Serialize;
@@ -45,7 +48,6 @@ pub(crate) struct Report {
 pub(crate) fn run(from: u64, count: u64, jobs: usize) -> anyhow::Result<Report> {
     let program = std::env::current_exe().context("find this program")?;
     let mut report = Report::default();
-    let mut running: VecDeque<(u64, Child)> = VecDeque::new();
     let with_history = |seed: u64| recovery::FIRST_SEED + seed / SEEDS_FOR_HISTORY;
     let with_history = with_history(from)..with_history(from + count);
     let with_rules = |seed: u64| rules::FIRST_SEED + seed / SEEDS_FOR_RULES;
@@ -53,34 +55,20 @@ pub(crate) fn run(from: u64, count: u64, jobs: usize) -> anyhow::Result<Report> 
     let with_latest = |seed: u64| recovery::FIRST_LATEST_SEED + seed / SEEDS_FOR_LATEST;
     let others = others.chain(with_latest(from)..with_latest(from + count));
     let is_general = from < recovery::FIRST_SEED;
-    let mut seeds = (from..from + count).chain(others.filter(|_| is_general));
-    loop {
-        while running.len() < jobs.max(1)
-            && let Some(seed) = seeds.next()
-        {
-            let child = Command::new(&program)
-                .args(["run", &seed.to_string()])
-                .stdin(Stdio::null())
-                .stdout(Stdio::piped())
-                .stderr(Stdio::piped())
-                .spawn()
-                .context("start a simulation")?;
-            running.push_back((seed, child));
+    let seeds: Vec<u64> = (from..from + count).chain(others.filter(|_| is_general)).collect();
+    let next = AtomicUsize::new(0);
+    let (sender, outputs) = mpsc::channel();
+    let work = || {
+        while let Some(seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) {
+            let output = Command::new(&program).args(["run", &seed.to_string()]).output();
+            _ = sender.send((*seed, output));
         }
-        let Some((seed, child)) = running.pop_front() else { return Ok(report) };
-        let output = child.wait_with_output().context("wait for a simulation")?;
-        match serde_json::from_slice::<Verdict>(&output.stdout) {
-            Ok(verdict) => report.add(verdict),
-            Err(_) => {
-                let stderr = String::from_utf8_lossy(&output.stderr);
-                let last: Vec<&str> = stderr.lines().rev().take(SHOWN).collect();
-                report.simulations += 1;
-                report
-                    .broken
-                    .insert(seed, vec![format!("no verdict ({}): {last:?}", output.status)]);
-            }
-        }
+    };
+    thread::scope(|scope| (0..jobs.max(1)).for_each(|_| _ = scope.spawn(work)));
+    for (seed, output) in outputs.try_iter() {
+        report.add(seed, &output.context("run a simulation")?);
     }
+    Ok(report)
 }
 
 /// Returns the first seed whose simulation detects the injected bug, and the first violation.
@@ -106,8 +94,14 @@ pub(crate) fn find(
 }
 
 impl Report {
-    fn add(&mut self, verdict: Verdict) {
+    fn add(&mut self, seed: u64, output: &Output) {
         self.simulations += 1;
+        let Ok(verdict) = serde_json::from_slice::<Verdict>(&output.stdout) else {
+            let stderr = String::from_utf8_lossy(&output.stderr);
+            let last: Vec<&str> = stderr.lines().rev().take(SHOWN).collect();
+            self.broken.insert(seed, vec![format!("no verdict ({}): {last:?}", output.status)]);
+            return;
+        };
         self.simulated_s += verdict.simulated_ms / 1_000;
         self.published += verdict.published;
         self.delivered += verdict.delivered;
