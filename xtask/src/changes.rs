@@ -42,3 +42,11 @@ pub(crate) fn recent(repository: &Path) -> Result<Option<Vec<String>>> {
         changed => Ok(changed),
     }
 }
+
+/// Returns the sorted names of all files that git does not ignore.
+pub(crate) fn all_files(repository: &Path) -> Option<Vec<String>> {
+    let mut list = git(repository, "ls-files -z --cached --others --exclude-standard");
+    let mut all = repository.join(".git").exists().then(|| files(&mut list))?.ok()?;
+    all.sort();
+    Some(all)
+}

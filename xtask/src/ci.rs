@@ -2,22 +2,27 @@
 //!
 //! Each step is a process group with its own log. No process of a step outlives the step or xtask.
 
+pub(crate) mod cache;
 pub(crate) mod paths;
 mod released;
+pub(crate) mod report;
+pub(crate) mod schedule;
 pub(crate) mod steps;
 
+use std::collections::BTreeMap;
+use std::env;
 use std::fs::{self, File};
 use std::io::{Error, Result};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::OnceLock;
-use std::time::{Duration, Instant};
-use std::{env, thread};
 
+use self::cache::Cache;
+use self::report::Verdict;
+use self::schedule::{NodeClient, schedule};
 use self::steps::STEPS;
 use crate::changes;
-use crate::shell::{Run as _, command, usage};
+use crate::shell::{Run as _, command, is_not_run, result_of, usage};
 use crate::workspace::{root, target};
 
 const HELP: &str = "\
@@ -30,23 +35,15 @@ Usage: cargo xtask ci                  the quick steps, and the slow steps that 
        cargo xtask ci --only STEP ...  only these steps
 
 The change is the difference from the upstream main. If there is none, it is the commits of the last
-24 hours. xtask/src/ci/paths.rs lists the paths that each slow step depends on.
+24 hours. xtask/src/ci/paths.rs lists the paths that each slow step depends on. A slow step does not
+run again if it has passed with the same files and compiler. ~/.cache/waxwing-ci has these records
+and compiled dependencies, and you can delete it.
 
-Needs Linux. The steps install their tools into target/ci, and packages of Debian as root. A failed
-step does not stop the others. A check that can't run reports \"not run\".
+Needs Linux. The steps install their tools into target/ci, and packages of Debian with apt. A failed
+step does not stop the others. The summary lists each check that has not run, with the reason.
 
 Steps:
 ";
-
-/// Something that only one step may use at a time. Steps get it in the order of their table.
-#[derive(PartialEq)]
-pub(crate) enum Lane {
-    /// Cargo locks the folder of debug builds.
-    Cargo,
-    /// The two processors. Checks with nodes have time limits, so at most two run at a time.
-    First,
-    Second,
-}
 
 /// Which steps get the processors first.
 #[derive(Clone, Copy)]
@@ -76,6 +73,8 @@ pub(crate) enum When {
     Always,
     /// If a file has changed whose path begins with a word of this list.
     Changed(&'static str),
+    /// If a step that runs needs it.
+    Needed,
     Never,
 }
 
@@ -85,31 +84,68 @@ pub(crate) struct CiStep {
     about: &'static str,
     /// Earlier steps that must have passed.
     pub(crate) needs: &'static [&'static str],
-    lanes: &'static [Lane],
+    lanes: usize,
+    node_client: NodeClient,
     priority: Priority,
     pub(crate) when: When,
     run: fn() -> Result<()>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Verdict {
-    Passed,
-    Failed,
-    /// A step that it needs has not passed.
-    Skipped,
+impl CiStep {
+    /// Whether this is a slow step that depends on the file.
+    fn reads(&self, file: &str) -> bool {
+        let When::Changed(own) = self.when else { return false };
+        own.split(' ').chain(paths::ALL_STEPS.split(' ')).any(|path| file.starts_with(path))
+    }
+
+    fn pass_record(&self, cache: &Cache) -> Option<PathBuf> {
+        let When::Changed(_) = self.when else { return None };
+        cache.pass_record(&root(), self.name, |file| self.reads(file))
+    }
 }
 
-pub(crate) struct Outcome {
-    pub(crate) verdict: Verdict,
-    start: Duration,
-    end: Duration,
+/// The steps of one run.
+#[derive(Default)]
+pub(crate) struct Plan {
+    pub(crate) steps: Vec<CiStep>,
+    /// The names of all other steps, by the reason why they don't run.
+    left_out: BTreeMap<&'static str, Vec<&'static str>>,
+}
+
+impl Plan {
+    /// Returns the plan for a change of these files. With `None`, any file may have changed.
+    pub(crate) fn new(files: Option<&[String]>, has_passed: impl Fn(&CiStep) -> bool) -> Self {
+        let mut plan = Self::default();
+        for step in STEPS.iter().rev() {
+            let is_affected = files.is_none_or(|files| files.iter().any(|it| step.reads(it)));
+            let reason = match step.when {
+                _ if plan.steps.iter().any(|it| it.needs.contains(&step.name)) => None,
+                When::Changed(_) if !is_affected => Some("their files have not changed"),
+                When::Changed(_) if has_passed(step) => Some("passed before with the same files"),
+                When::Always | When::Changed(_) => None,
+                When::Needed => Some("no step needs them"),
+                When::Never => Some("only --full runs them"),
+            };
+            match reason {
+                Some(reason) => plan.left_out.entry(reason).or_default().insert(0, step.name),
+                None => plan.steps.insert(0, *step),
+            }
+        }
+        plan
+    }
+
+    fn for_checkout() -> Result<Self> {
+        let cache = Cache::open()?;
+        let has_passed = |step: &CiStep| step.pass_record(&cache).is_some_and(|it| it.exists());
+        Ok(Self::new(changes::recent(&root())?.as_deref(), has_passed))
+    }
 }
 
 pub(crate) fn help() -> String {
     let steps = STEPS.iter().map(|step| {
         let tier = match step.when {
             When::Always => "quick",
-            When::Changed(_) => "slow",
+            When::Changed(_) | When::Needed => "slow",
             When::Never => "--full",
         };
         format!("  {:18} {tier:7} {}\n", step.name, step.about)
@@ -119,11 +155,10 @@ pub(crate) fn help() -> String {
 
 pub(crate) fn ci(arguments: &[&str]) -> Result<()> {
     let (with_needs, mut names) = match arguments {
-        [] => return run_steps(&affected_by(changes::recent(&root())?.as_deref())),
-        ["--full"] => return run_steps(STEPS),
+        [] => return run_plan(&Plan::for_checkout()?),
+        ["--full"] => return run_plan(&Plan { steps: STEPS.to_vec(), ..Plan::default() }),
         ["--plan"] => {
-            let steps = affected_by(changes::recent(&root())?.as_deref());
-            steps.iter().for_each(|step| println!("{}", step.name));
+            Plan::for_checkout()?.steps.iter().for_each(|step| println!("{}", step.name));
             return Ok(());
         }
         ["--only"] => return Err(usage("--only needs a step")),
@@ -139,18 +174,14 @@ pub(crate) fn ci(arguments: &[&str]) -> Result<()> {
         }
     }
     fs::create_dir_all(target("ci"))?;
-    STEPS.iter().filter(|step| names.contains(&step.name)).try_for_each(|step| (step.run)())
-}
-
-/// Returns the steps for a change of these files. With `None`, any file may have changed.
-pub(crate) fn affected_by(files: Option<&[String]>) -> Vec<CiStep> {
-    let has_changed = |path| files.is_none_or(|files| files.iter().any(|it| it.starts_with(path)));
-    let is_affected = |step: &CiStep| match step.when {
-        When::Always => true,
-        When::Changed(own) => own.split(' ').chain(paths::ALL_STEPS.split(' ')).any(has_changed),
-        When::Never => false,
-    };
-    STEPS.iter().copied().filter(is_affected).collect()
+    let mut result = Ok(());
+    for step in STEPS.iter().filter(|step| names.contains(&step.name)) {
+        match (step.run)() {
+            Err(error) if is_not_run(&error) => result = Err(error),
+            other => other?,
+        }
+    }
+    result
 }
 
 fn log(step: &CiStep) -> PathBuf {
@@ -161,58 +192,63 @@ fn read_log(step: &CiStep) -> String {
     String::from_utf8_lossy(&fs::read(log(step)).unwrap_or_default()).into_owned()
 }
 
-fn run_steps(steps: &[CiStep]) -> Result<()> {
-    /// The number of lines that a step which has passed prints of its log.
-    const LINES: usize = 25;
-    let xtask = env::current_exe()?;
+fn run_plan(Plan { steps, left_out }: &Plan) -> Result<()> {
+    let (xtask, cache) = (env::current_exe()?, Cache::open()?);
     fs::create_dir_all(target("ci/logs"))?;
+    steps.iter().try_for_each(|step| fs::write(log(step), ""))?;
+    // A step has its own process group, in which sudo can't ask for a password.
+    if command("id -u").read()? != "0" {
+        ci(&["apt"])?;
+    }
+    let records: BTreeMap<_, _> =
+        steps.iter().map(|it| (it.name, it.pass_record(&cache))).collect();
     let outcomes = schedule(steps, |step| {
-        println!("==== {}: started", step.name);
-        let mut process = step.priority.command();
-        process.env("CARGO_MANIFEST_DIR", root().join("xtask"));
-        let result =
-            run_in_group(process.arg(&xtask).args(["ci", "--only", step.name]), &log(step));
-        let log = read_log(step);
-        let lines: Vec<_> = log.lines().collect();
-        let (verdict, first) = match &result {
-            Ok(()) => ("passed".to_owned(), lines.len().saturating_sub(LINES)),
-            Err(error) => (format!("FAILED: {error}"), 0),
-        };
-        println!("\n==== {}: {verdict}\n{}\n", step.name, lines[first..].join("\n"));
-        result.is_ok()
+        let verdict = run_step(&xtask, step);
+        // A file may have changed since the build.
+        if verdict == Verdict::Passed
+            && let Some(record) = &records[step.name]
+            && step.pass_record(&cache).as_ref() == Some(record)
+            && let Err(error) = fs::write(record, "")
+        {
+            eprintln!("xtask: can't write {}: {error}", record.display());
+        }
+        if let (Verdict::Failed, Some(record)) = (verdict, &records[step.name]) {
+            _ = fs::remove_file(record);
+        }
+        verdict
     });
-    report(steps, &outcomes)
+    let rows = steps.iter().zip(outcomes).map(|(step, it)| (step.name, it, read_log(step)));
+    let rows: Vec<_> = rows.collect();
+    report::print(&rows);
+    for (reason, names) in left_out {
+        println!("{}: not run ({reason})", names.join(", "));
+    }
+    println!("docker build: not run (it downloads images)\n");
+    let failed = rows.iter().filter(|(_, outcome, _)| outcome.verdict == Verdict::Failed);
+    let failed = failed.map(|(name, ..)| *name).collect::<Vec<_>>().join(" ");
+    if !failed.is_empty() {
+        return Err(Error::other(format!("ci: failed; repeat it: cargo xtask ci {failed}")));
+    }
+    println!("ci: passed");
+    Ok(())
 }
 
-/// Runs each step as soon as its needs and its lanes allow. `run` returns whether it has passed.
-#[expect(clippy::disallowed_methods, reason = "the clock of a node is not needed here")]
-pub(crate) fn schedule(steps: &[CiStep], run: impl Fn(&CiStep) -> bool + Sync) -> Vec<Outcome> {
-    let begin = Instant::now();
-    let outcomes: Vec<OnceLock<Outcome>> = steps.iter().map(|_| OnceLock::new()).collect();
-    let run_in_turn = |index: usize, step: &CiStep| {
-        let mut can_run = true;
-        for (earlier, outcome) in steps[..index].iter().zip(&outcomes) {
-            if step.needs.contains(&earlier.name) {
-                can_run &= outcome.wait().verdict == Verdict::Passed;
-            } else if step.lanes.iter().any(|lane| earlier.lanes.contains(lane)) {
-                outcome.wait();
-            }
-        }
-        let start = begin.elapsed();
-        let verdict = match can_run.then(|| run(step)) {
-            Some(true) => Verdict::Passed,
-            Some(false) => Verdict::Failed,
-            None => Verdict::Skipped,
-        };
-        Outcome { verdict, start, end: begin.elapsed() }
+fn run_step(xtask: &Path, step: &CiStep) -> Verdict {
+    /// The number of lines that a step which has passed prints of its log.
+    const LINES: usize = 25;
+    println!("==== {}: started", step.name);
+    let timed = format!(r#"TIMEFORMAT='{} %0U %0S'; time "$0" "$@""#, report::CPU_TIME);
+    let mut process = step.priority.command();
+    process.env("CARGO_MANIFEST_DIR", root().join("xtask")).args(["bash", "-c", &timed]);
+    let result = run_in_group(process.arg(xtask).args(["ci", "--only", step.name]), &log(step));
+    let log = read_log(step);
+    let (verdict, lines) = (Verdict::of(&result, &log), log.lines().collect::<Vec<_>>());
+    let (text, first) = match result {
+        Err(error) if verdict == Verdict::Failed => (format!("FAILED: {error}"), 0),
+        _ => (verdict.text().to_owned(), lines.len().saturating_sub(LINES)),
     };
-    thread::scope(|scope| {
-        for (index, step) in steps.iter().enumerate() {
-            let (outcome, run_in_turn) = (&outcomes[index], &run_in_turn);
-            scope.spawn(move || outcome.get_or_init(|| run_in_turn(index, step)));
-        }
-    });
-    outcomes.into_iter().filter_map(OnceLock::into_inner).collect()
+    println!("\n==== {}: {text}\n{}\n", step.name, lines[first..].join("\n"));
+    verdict
 }
 
 /// Runs a command in a new process group, and ends the processes that it leaves behind.
@@ -239,41 +275,5 @@ pub(crate) fn run_in_group(process: &mut Command, log: &Path) -> Result<()> {
     let status = process.wait()?;
     // `wait` closes the input.
     guard?.wait()?;
-    if status.success() { Ok(()) } else { Err(Error::other(status.to_string())) }
-}
-
-fn report(steps: &[CiStep], outcomes: &[Outcome]) -> Result<()> {
-    let time = |time: Duration| format!("{}:{:02}", time.as_secs() / 60, time.as_secs() % 60);
-    let (mut failed, mut not_run) = (Vec::new(), Vec::new());
-    println!("{:18} {:>6} {:>6}  result", "step", "start", "time");
-    for (step, Outcome { verdict, start, end }) in steps.iter().zip(outcomes) {
-        let result = match verdict {
-            Verdict::Passed => "passed",
-            Verdict::Failed => "FAILED",
-            Verdict::Skipped => "skipped",
-        };
-        println!("{:18} {:>6} {:>6}  {result}", step.name, time(*start), time(*end - *start));
-        if *verdict == Verdict::Passed {
-            let log = read_log(step);
-            let lines = log.lines().filter(|line| line.to_lowercase().contains("not run"));
-            not_run.extend(lines.map(str::to_owned));
-        } else if *verdict == Verdict::Failed {
-            failed.push(step.name);
-        }
-    }
-    let total = outcomes.iter().map(|outcome| outcome.end).max().unwrap_or_default();
-    println!("{:18} {:>13}\n", "all", time(total));
-    let mut others: Vec<_> = STEPS.iter().map(|step| step.name).collect();
-    others.retain(|name| steps.iter().all(|step| step.name != *name));
-    if !others.is_empty() {
-        not_run.push(format!("{}: not run (--full runs these steps)", others.join(", ")));
-    }
-    not_run.push("docker build: not run (it downloads images)".to_owned());
-    println!("{}\n", not_run.join("\n"));
-    if !failed.is_empty() {
-        let failed = failed.join(" ");
-        return Err(Error::other(format!("ci: failed; repeat it: cargo xtask ci {failed}")));
-    }
-    println!("ci: passed");
-    Ok(())
+    result_of(status, || Error::other(status.to_string()))
 }

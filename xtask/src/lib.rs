@@ -53,7 +53,11 @@ pub fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("xtask: {error}");
-            ExitCode::from(if error.kind() == ErrorKind::InvalidInput { 64 } else { 1 })
+            ExitCode::from(match error.kind() {
+                ErrorKind::InvalidInput => 64,
+                _ if shell::is_not_run(&error) => shell::NOT_RUN_CODE,
+                _ => 1,
+            })
         }
     }
 }

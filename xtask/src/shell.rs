@@ -1,10 +1,42 @@
 //! Runs other programs. A program that fails becomes an error that names its command.
 
-use std::env;
 use std::ffi::{OsStr, OsString};
 use std::io::{Error, ErrorKind, Result};
 use std::os::unix::process::CommandExt as _;
-use std::process::{Command, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
+use std::{env, fmt};
+
+/// The exit code of a script that could check nothing, as in Automake.
+pub(crate) const NOT_RUN_CODE: u8 = 77;
+
+/// The error for that exit code.
+#[derive(Debug)]
+struct NotRun;
+
+impl fmt::Display for NotRun {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("nothing was checked")
+    }
+}
+
+impl std::error::Error for NotRun {}
+
+pub(crate) fn not_run() -> Error {
+    Error::other(NotRun)
+}
+
+pub(crate) fn is_not_run(error: &Error) -> bool {
+    error.get_ref().is_some_and(|it| it.is::<NotRun>())
+}
+
+/// Returns the result for a program's exit status.
+pub(crate) fn result_of(status: ExitStatus, failed: impl FnOnce() -> Error) -> Result<()> {
+    match status.code() {
+        Some(0) => Ok(()),
+        Some(code) if code == i32::from(NOT_RUN_CODE) => Err(not_run()),
+        _ => Err(failed()),
+    }
+}
 
 /// Returns the error for wrong arguments.
 pub(crate) fn usage(text: impl Into<String>) -> Error {
@@ -64,7 +96,7 @@ impl Run for Command {
     fn run(&mut self) -> Result<()> {
         eprintln!("$ {}", text(self));
         let status = self.status().map_err(|error| cannot_run(self, &error))?;
-        if status.success() { Ok(()) } else { Err(failed(self)) }
+        result_of(status, || failed(self))
     }
 
     fn read(&mut self) -> Result<String> {

@@ -1,16 +1,20 @@
 //! Tests of xtask, and of the rule that a command runs every script.
 
+mod cache;
 mod platforms;
 mod tiers;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
+use std::sync::{Mutex, mpsc};
+use std::time::Duration;
 use std::{env, fs, process};
 
 use crate::check::selects_targets;
+use crate::ci::report::Verdict;
+use crate::ci::run_in_group;
+use crate::ci::schedule::{LANES, NodeClient, schedule};
 use crate::ci::steps::{STEPS, step};
-use crate::ci::{Lane, Verdict, run_in_group, schedule};
 use crate::package::newest_glibc;
 use crate::shell::{Run as _, command};
 use crate::workspace::{self, Package, names_in, root};
@@ -100,17 +104,61 @@ fn steps_need_only_earlier_steps() {
 
 #[test]
 fn failed_step_skips_only_steps_that_need_it() {
-    let step = |name| step(name, "", || Ok(())).lanes(&[Lane::First]);
+    let step = |name| step(name, "", || Ok(())).lanes(LANES);
     let steps =
         [step("fails"), step("b").needs(&["fails"]), step("c").needs(&["b"]), step("passes")];
     let started = Mutex::new(Vec::new());
     let outcomes = schedule(&steps, |step| {
         started.lock().unwrap().push(step.name);
-        step.name != "fails"
+        if step.name == "fails" { Verdict::Failed } else { Verdict::Passed }
     });
     let verdicts: Vec<_> = outcomes.iter().map(|outcome| outcome.verdict).collect();
-    assert_eq!(verdicts, [Verdict::Failed, Verdict::Skipped, Verdict::Skipped, Verdict::Passed]);
+    assert_eq!(verdicts, [Verdict::Failed, Verdict::Blocked, Verdict::Blocked, Verdict::Passed]);
     assert_eq!(started.into_inner().unwrap(), ["fails", "passes"]);
+}
+
+#[test]
+fn free_lane_goes_to_next_possible_step() {
+    let step = |name| step(name, "", || Ok(())).lanes(1);
+    let steps = [
+        step("builds").node_client(NodeClient::Built),
+        step("reads").node_client(NodeClient::Read),
+        step("first"),
+        step("second"),
+        step("alone").lanes(LANES),
+        step("last"),
+    ];
+    let (sender, second_has_run) = mpsc::channel();
+    let second_has_run = Mutex::new(second_has_run);
+    let outcomes = schedule(&steps, |step| {
+        let has_passed = match step.name {
+            "builds" => {
+                second_has_run.lock().unwrap().recv_timeout(Duration::from_secs(30)).is_ok()
+            }
+            "second" => sender.send(()).is_ok(),
+            _ => true,
+        };
+        if has_passed { Verdict::Passed } else { Verdict::Failed }
+    });
+    assert!(outcomes.iter().all(|it| it.verdict == Verdict::Passed));
+    for (earlier, later) in [(0, 1), (2, 3), (1, 4), (3, 4), (4, 5)] {
+        assert!(outcomes[earlier].end <= outcomes[later].start, "{}", steps[later].name);
+    }
+}
+
+#[test]
+fn step_passes_only_if_all_checks_ran() {
+    const SKIP: &str = "ok\nGo: not run (install go)\n";
+    for (code, log, wanted) in [
+        (0, "ok: a timer does not run twice", Verdict::Passed),
+        (0, SKIP, Verdict::PartlyRun),
+        (77, SKIP, Verdict::NotRun),
+        (77, "no reason", Verdict::Failed),
+        (1, SKIP, Verdict::Failed),
+    ] {
+        let result = command("sh -c").arg(format!("exit {code}")).run();
+        assert_eq!(Verdict::of(&result, log), wanted, "{code}, {log}");
+    }
 }
 
 #[test]

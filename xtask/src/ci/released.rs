@@ -5,8 +5,9 @@ use std::fs;
 use std::io::{Error, Result};
 use std::path::{Path, PathBuf};
 
+use super::cache::{Cache, write_atomically};
 use super::steps::{node, python_script, script};
-use crate::shell::{Run as _, command};
+use crate::shell::{Run as _, command, not_run};
 use crate::workspace::{names_in, target};
 
 /// The releases that a step checks.
@@ -25,15 +26,17 @@ impl Releases {
             Self::Latest => latest,
             Self::Older => older,
         };
+        let mut result = Err(not_run());
         for release in releases {
             let commit = &release.commit;
             if command("git cat-file -e").arg(format!("{commit}^{{commit}}")).succeeds() {
                 check(release)?;
+                result = Ok(());
             } else {
                 println!("release {commit}: not run (it needs a clone with the complete history)");
             }
         }
-        Ok(())
+        result
     }
 }
 
@@ -77,12 +80,14 @@ impl Release {
 pub(super) fn build(releases: Releases) -> Result<()> {
     let folder = target("ci/released/target");
     releases.each(|release| {
-        if !release.program().exists() {
+        let cached = Cache::open()?.file(&format!("waxwing-{}", release.commit), ());
+        if !cached.exists() {
             let mut cargo = command("cargo build --locked --bin waxwing --target-dir");
             cargo.arg(&folder).current_dir(release.extract("program")?).run()?;
-            fs::copy(folder.join("debug/waxwing"), release.program())?;
+            write_atomically(&cached, |to| fs::copy(folder.join("debug/waxwing"), to).map(drop))?;
         }
-        Ok(())
+        fs::create_dir_all(target("ci/released"))?;
+        fs::copy(cached, release.program()).map(drop)
     })
 }
 

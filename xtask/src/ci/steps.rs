@@ -3,12 +3,13 @@
 use std::ffi::OsString;
 use std::fs;
 use std::io::Result;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::Lane::{Cargo, First, Second};
+use super::cache::Cache;
 use super::released::Releases::{Latest, Older};
-use super::{CiStep, Lane, Priority, When, paths, released};
+use super::schedule::{LANES, NodeClient};
+use super::{CiStep, Priority, When, paths, released};
 use crate::apt::{self, Need, optional, required};
 use crate::check;
 use crate::shell::{Run as _, command, path_with, program};
@@ -23,7 +24,8 @@ pub(crate) const fn step(
         name,
         about,
         needs: &[],
-        lanes: &[],
+        lanes: 0,
+        node_client: NodeClient::Unused,
         priority: Priority::Normal,
         when: When::Always,
         run,
@@ -36,8 +38,18 @@ impl CiStep {
         self
     }
 
-    pub(crate) const fn lanes(mut self, lanes: &'static [Lane]) -> Self {
+    pub(crate) const fn lanes(mut self, lanes: usize) -> Self {
         self.lanes = lanes;
+        self
+    }
+
+    pub(crate) const fn node_client(mut self, node_client: NodeClient) -> Self {
+        self.node_client = node_client;
+        self
+    }
+
+    const fn if_needed(mut self) -> Self {
+        self.when = When::Needed;
         self
     }
 
@@ -65,13 +77,13 @@ impl CiStep {
 const TOOLS: &[&str] = &["build", "pip", "npm"];
 
 /// Checks with nodes spend most of their time waiting. The idle steps compile and simulate then.
+/// The steps that need both lanes come first, and then the long ones, so that no lane stays empty.
 pub(crate) const STEPS: &[CiStep] = &[
     step("apt", "install packages of Debian", || apt::install(DEBIAN)),
     step("pip", "install packages for Python", pip).needs(&["apt"]),
     step("npm", "install packages for Node.js", npm).needs(&["apt"]),
     step("deny", "licences, sources and advisories of dependencies", deny),
-    step("build", "build the program, the examples and the tests", check::build_all)
-        .lanes(&[Cargo]),
+    step("build", "build the program, the examples and the tests", build),
     step("proto", "the code that is generated from proto/", proto).if_changed(paths::PROTO).last(),
     step("instructions", "instruction counts of the hot paths", instructions)
         .if_changed(paths::INSTRUCTIONS)
@@ -87,118 +99,132 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(&["build"])
         .last(),
     step("latest-program", "build the latest release", || released::build(Latest))
-        .if_changed(paths::UPGRADE)
+        .if_needed()
         .idle(),
     step("older-programs", "build the older releases", || released::build(Older))
         .only_full()
         .needs(&["latest-program"])
         .idle(),
-    step("tests", "all tests of the workspace", tests)
-        .needs(&["build", "apt"])
-        .lanes(&[Cargo, First, Second]),
+    step("lints", "format and clippy", lints).idle(),
+    step("docs", "the documentation of the code", docs).needs(&["lints"]).idle(),
+    step("tests", "all tests of the workspace", tests).needs(&["build", "apt"]).lanes(LANES),
     step("balancer", "a rolling restart behind haproxy", || python("scripts/checks/balancer.py"))
         .if_changed(paths::BALANCER)
         .needs(TOOLS)
-        .lanes(&[Cargo, First, Second]),
-    step("lints", "format and clippy", lints).idle(),
-    step("docs", "the documentation of the code", docs).needs(&["lints"]).idle(),
-    step("clients", "clients of other projects", || run("scripts/checks/clients.sh"))
-        .if_changed(paths::FOREIGN_CLIENTS)
-        .needs(TOOLS)
-        .lanes(&[First]),
-    step("containers", "docker-compose.yml", || with_node("scripts/checks/compose-test.sh"))
-        .if_changed(paths::CONTAINERS)
-        .needs(TOOLS)
-        .lanes(&[First]),
-    step("python", "the Python client", || run("clients/python/scripts/check.sh"))
-        .needs(TOOLS)
-        .lanes(&[First]),
-    step("cluster", "a full disk, two groups, TLS", || python("scripts/checks/cluster_checks.py"))
-        .if_changed(paths::CLUSTER)
-        .needs(TOOLS)
-        .lanes(&[First]),
-    step("viewers", "calls and deltas for 300 viewers of a live page", viewers)
-        .if_changed(paths::VIEWERS)
-        .needs(&["build", "pip"])
-        .lanes(&[First]),
-    step("latest-clients", "the clients of the latest release", || released::clients(Latest))
-        .if_changed(paths::RELEASED_CLIENTS)
-        .needs(TOOLS)
-        .lanes(&[First]),
-    step("older-clients", "the clients of the older releases", || released::clients(Older))
-        .only_full()
-        .needs(TOOLS)
-        .lanes(&[First]),
-    step("interface", "released commands, options, routes and metrics", released::interface)
-        .needs(&["build", "apt"])
-        .lanes(&[First]),
-    step("browsers", "phoenix.js, supabase-js, pages", browsers).needs(TOOLS).lanes(&[First]),
-    // These two share a lane, because both build the client for Node.js in the same folder.
-    step("typescript", "the client for Node.js and browsers", typescript)
-        .needs(TOOLS)
-        .lanes(&[Second]),
-    step("packages", "build and install all packages", packages)
-        .if_changed(paths::PACKAGES)
-        .needs(TOOLS)
-        .lanes(&[Second]),
-    step("handlers", "handlers in Python, JavaScript and PHP", handlers)
-        .if_changed(paths::HANDLERS)
-        .needs(TOOLS)
-        .lanes(&[Second]),
-    step("frameworks", "Laravel, Rails and Pusher's libraries", frameworks)
-        .if_changed(paths::FRAMEWORKS)
-        .needs(TOOLS)
-        .lanes(&[Second]),
-    step("recipes", "the recipes for LLMs, FastAPI, Flask and Yjs", recipes)
-        .if_changed(paths::RECIPES)
-        .needs(TOOLS)
-        .lanes(&[Second]),
-    step("deployment", "the deployment files", || with_node("scripts/checks/deploy-test.sh"))
-        .if_changed(paths::DEPLOYMENT)
-        .needs(TOOLS)
-        .lanes(&[Second]),
-    step("jobs", "jobs and state under faults; row policies", database_faults)
-        .if_changed(paths::JOBS)
-        .needs(TOOLS)
-        .lanes(&[Second]),
-    step("overlap", "deployments that overlap, under load", || python("scripts/checks/overlap.py"))
-        .if_changed(paths::OVERLAP)
-        .needs(&["build", "pip"])
-        .lanes(&[Second]),
-    // It has a time limit, so only idle steps run beside it.
+        .lanes(LANES),
     step("starters", "waxwing new, until the board is in two windows", starters)
         .if_changed(paths::STARTERS)
         .needs(TOOLS)
-        .lanes(&[First, Second]),
+        .lanes(LANES),
+    step("typescript", "the client for Node.js and browsers", typescript)
+        .needs(TOOLS)
+        .lanes(1)
+        .node_client(NodeClient::Built),
+    step("python", "the Python client", || run("clients/python/scripts/check.sh"))
+        .needs(TOOLS)
+        .lanes(1),
+    step("browsers", "phoenix.js, supabase-js, pages", browsers).needs(TOOLS).lanes(1),
     step("production", "the starters on one host and on a platform", production)
         .if_changed(paths::PRODUCTION)
         .needs(TOOLS)
-        .lanes(&[First, Second]),
-    step("upgrade", "from the latest release and back", || released::upgrade(Latest))
-        .if_changed(paths::UPGRADE)
-        .needs(&["latest-program", "build", "apt"])
-        .lanes(&[First, Second]),
-    step("database-upgrade", "the same with jobs and state", released::database_upgrade)
-        .if_changed(paths::UPGRADE)
-        .needs(&["latest-program", "build", "pip"])
-        .lanes(&[First, Second]),
+        .lanes(1),
+    step("packages", "build and install all packages", packages)
+        .if_changed(paths::PACKAGES)
+        .needs(TOOLS)
+        .lanes(1)
+        .node_client(NodeClient::Built),
+    step("clients", "clients of other projects", || run("scripts/checks/clients.sh"))
+        .if_changed(paths::FOREIGN_CLIENTS)
+        .needs(TOOLS)
+        .lanes(1),
+    step("frameworks", "Laravel, Rails and Pusher's libraries", frameworks)
+        .if_changed(paths::FRAMEWORKS)
+        .needs(TOOLS)
+        .lanes(1),
+    step("latest-clients", "the clients of the latest release", || released::clients(Latest))
+        .if_changed(paths::RELEASED_CLIENTS)
+        .needs(TOOLS)
+        .lanes(1)
+        .node_client(NodeClient::Read),
+    step("older-clients", "the clients of the older releases", || released::clients(Older))
+        .only_full()
+        .needs(TOOLS)
+        .lanes(1)
+        .node_client(NodeClient::Read),
+    step("jobs", "jobs and the outbox under faults", || {
+        python("scripts/checks/database_faults.py")
+    })
+    .if_changed(paths::JOBS)
+    .needs(TOOLS)
+    .lanes(1)
+    .node_client(NodeClient::Read),
+    step("state", "topics with state under faults", || python("scripts/checks/state_faults.py"))
+        .if_changed(paths::JOBS)
+        .needs(TOOLS)
+        .lanes(1)
+        .node_client(NodeClient::Read),
+    step("policies", "row policies of changes", || python("scripts/checks/changes_policies.py"))
+        .if_changed(paths::JOBS)
+        .needs(TOOLS)
+        .lanes(1),
+    step("deployment", "the deployment files", || with_node("scripts/checks/deploy-test.sh"))
+        .if_changed(paths::DEPLOYMENT)
+        .needs(TOOLS)
+        .lanes(1),
     step("older-upgrades", "from each older release and back", || released::upgrade(Older))
         .only_full()
         .needs(&["older-programs", "build", "apt"])
-        .lanes(&[First, Second]),
+        .lanes(1),
+    step("upgrade", "from the latest release and back", || released::upgrade(Latest))
+        .if_changed(paths::UPGRADE)
+        .needs(&["latest-program", "build", "apt"])
+        .lanes(1),
+    step("database-upgrade", "the same with jobs and state", released::database_upgrade)
+        .if_changed(paths::UPGRADE)
+        .needs(&["latest-program", "build", "pip"])
+        .lanes(1)
+        .node_client(NodeClient::Read),
+    step("handlers", "handlers in Python, JavaScript and PHP", handlers)
+        .if_changed(paths::HANDLERS)
+        .needs(TOOLS)
+        .lanes(1),
+    step("overlap", "deployments that overlap, under load", || python("scripts/checks/overlap.py"))
+        .if_changed(paths::OVERLAP)
+        .needs(&["build", "pip"])
+        .lanes(1)
+        .node_client(NodeClient::Read),
+    step("cluster", "a full disk, two groups, TLS", || python("scripts/checks/cluster_checks.py"))
+        .if_changed(paths::CLUSTER)
+        .needs(TOOLS)
+        .lanes(1),
+    step("recipes", "the recipes for LLMs, FastAPI, Flask and Yjs", recipes)
+        .if_changed(paths::RECIPES)
+        .needs(TOOLS)
+        .lanes(1),
+    step("containers", "docker-compose.yml", || with_node("scripts/checks/compose-test.sh"))
+        .if_changed(paths::CONTAINERS)
+        .needs(TOOLS)
+        .lanes(1),
+    step("viewers", "calls and deltas for 300 viewers of a live page", viewers)
+        .if_changed(paths::VIEWERS)
+        .needs(&["build", "pip"])
+        .lanes(1),
+    step("interface", "released commands, options, routes and metrics", released::interface)
+        .needs(&["build", "apt"])
+        .lanes(1),
 ];
 
 const DEBIAN: &[Need] = &[
     required("python3 -c 'import ensurepip'", "python3 python3-venv"),
     required("command -v npm", "npm"),
     required("command -v curl", "curl"),
-    required("command -v openssl", "openssl"),
+    check::OPENSSL.required(),
     required("command -v zstd", "zstd"),
     required("command -v valgrind", "valgrind"),
     required("command -v haproxy", "haproxy"),
     required("command -v ps", "procps"),
-    check::POSTGRESQL,
-    check::PGBOUNCER,
+    check::POSTGRESQL.required(),
+    check::PGBOUNCER.required(),
     // For the Redis port: Redis for comparison, and clients.
     required("command -v redis-server && command -v redis-cli", "redis-server redis-tools"),
     optional("ruby -r action_cable -r redis -e ''", "ruby-actioncable ruby-redis"),
@@ -217,6 +243,8 @@ const DEBIAN: &[Need] = &[
         "command -v puma && ruby -r rails -r active_record -r active_job -r sqlite3 -e ''",
         "puma ruby-railties ruby-activerecord ruby-activejob ruby-sqlite3",
     ),
+    // For the recipe of Go.
+    optional("command -v go", "golang-go"),
     // For the container image.
     optional("command -v buildah && command -v umoci && command -v runc", "buildah umoci runc"),
     // For the files of `waxwing init --for`. The second package brings no Docker engine.
@@ -280,16 +308,9 @@ fn pip() -> Result<()> {
 }
 
 fn npm() -> Result<()> {
-    [
-        "clients/typescript",
-        "examples/handlers",
-        "scripts/checks/clients",
-        "scripts/checks/frameworks",
-        "scripts/checks/recipes",
-        "scripts/checks/web-clients",
-    ]
-    .iter()
-    .try_for_each(|folder| command("npm ci --no-audit --no-fund").current_dir(folder).run())
+    ["clients/typescript", "examples/handlers", "scripts/checks"]
+        .iter()
+        .try_for_each(|folder| command("npm ci --no-audit --no-fund").current_dir(folder).run())
 }
 
 /// Installs a program of a Rust package if it is missing, and returns a `PATH` that has it.
@@ -306,17 +327,28 @@ fn install_program(package: &str) -> Result<OsString> {
     Ok(path)
 }
 
+/// Runs a build of the workspace that writes to the folder `profile`.
+fn cached(name: &str, profile: &Path, build: impl FnOnce() -> Result<()>) -> Result<()> {
+    Cache::open()?.with_dependencies(name, Path::new("Cargo.lock"), profile, build)
+}
+
+fn build() -> Result<()> {
+    cached("tests", &target("debug"), check::build_all)
+}
+
 fn tests() -> Result<()> {
     script("cargo xtask test").env("PATH", install_program("cargo-nextest")?).run()
 }
 
 fn proto() -> Result<()> {
     let mut cargo = command("cargo test --locked --manifest-path proto/generator/Cargo.toml");
-    cargo.arg("--target-dir").arg(target("proto")).run()
+    cargo.arg("--target-dir").arg(target("proto"));
+    let lock_file = Path::new("proto/generator/Cargo.lock");
+    Cache::open()?.with_dependencies("proto", lock_file, &target("proto/debug"), || cargo.run())
 }
 
 fn instructions() -> Result<()> {
-    run("scripts/checks/instructions.py")
+    cached("hot-paths", &target("dist"), || run("scripts/checks/instructions.py"))
 }
 
 fn browsers() -> Result<()> {
@@ -381,7 +413,8 @@ fn lints() -> Result<()> {
             .env("CARGO_TARGET_DIR", lint_target())
             .run()
     };
-    run("cargo fmt --all --check").and(clippy("--all-targets")).and(clippy(check::DATABASE_TESTS))
+    let both = || clippy("--all-targets").and(clippy(check::DATABASE_TESTS));
+    run("cargo fmt --all --check").and(cached("lints", &lint_target().join("debug"), both))
 }
 
 fn docs() -> Result<()> {
@@ -389,12 +422,6 @@ fn docs() -> Result<()> {
         .env("CARGO_TARGET_DIR", lint_target())
         .env("RUSTDOCFLAGS", "-Dwarnings")
         .run()
-}
-
-fn database_faults() -> Result<()> {
-    python("scripts/checks/database_faults.py")
-        .and(python("scripts/checks/state_faults.py"))
-        .and(python("scripts/checks/changes_policies.py"))
 }
 
 fn handlers() -> Result<()> {

@@ -4,12 +4,12 @@ use std::{env, fs, process};
 
 use crate::changes;
 use crate::ci::steps::STEPS;
-use crate::ci::{When, affected_by, paths};
+use crate::ci::{Plan, When, paths};
 use crate::shell::{Run as _, command};
 use crate::workspace::{names_in, root};
 
 fn slow_steps(files: Option<&[String]>) -> Vec<&'static str> {
-    let steps = affected_by(files).into_iter();
+    let steps = Plan::new(files, |_| false).steps.into_iter();
     steps.filter(|step| step.when != When::Always).map(|step| step.name).collect()
 }
 
@@ -19,10 +19,10 @@ fn changed_file_adds_its_slow_steps() {
     assert!(all.contains(&"upgrade") && !all.contains(&"older-upgrades"), "{all:?}");
     for (file, wanted) in [
         ("docs/cli.md", &[][..]),
-        ("crates/changes/src/lib.rs", &["jobs"]),
+        ("crates/changes/src/lib.rs", &["jobs", "state", "policies"]),
         (
             "crates/link/src/lib.rs",
-            &["long-simulation", "latest-program", "cluster", "upgrade", "database-upgrade"],
+            &["long-simulation", "latest-program", "upgrade", "database-upgrade", "cluster"],
         ),
         ("Cargo.lock", &all),
     ] {
@@ -31,12 +31,11 @@ fn changed_file_adds_its_slow_steps() {
 }
 
 #[test]
-fn step_never_runs_without_its_needs() {
-    for step in STEPS.iter().filter(|step| step.when != When::Never) {
-        for need in STEPS.iter().filter(|other| step.needs.contains(&other.name)) {
-            assert!([When::Always, step.when].contains(&need.when), "{}", step.name);
-        }
-    }
+fn earlier_pass_skips_only_slow_steps() {
+    let steps = Plan::new(None, |step| step.name != "upgrade").steps;
+    let (quick, slow): (Vec<_>, Vec<_>) = steps.into_iter().partition(|it| it.when == When::Always);
+    assert_eq!(quick.len(), STEPS.iter().filter(|it| it.when == When::Always).count());
+    assert_eq!(slow.iter().map(|it| it.name).collect::<Vec<_>>(), ["latest-program", "upgrade"]);
 }
 
 #[test]
@@ -52,7 +51,7 @@ fn each_path_of_a_step_exists() {
 }
 
 #[test]
-fn change_is_difference_or_last_day() {
+fn change_with_git_is_difference_or_last_day() {
     const COMMIT: &str = r#"commit() {
         touch "$1" && git add . && git -c user.name=test -c user.email=test@localhost commit -qm "$1"
     }"#;

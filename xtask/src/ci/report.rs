@@ -1,0 +1,80 @@
+//! The summary of a run of CI.
+//!
+//! Invariant: a step has `passed` only if all of its checks have run.
+
+use std::io::Result;
+use std::time::Duration;
+
+use crate::shell::is_not_run;
+
+/// Begins the last line of a log, with the step's seconds in user and in system mode.
+pub(super) const CPU_TIME: &str = "CPU seconds:";
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Verdict {
+    Passed,
+    /// Some checks have not run, and the others have passed.
+    PartlyRun,
+    NotRun,
+    Failed,
+    /// A step that it needs has failed.
+    Blocked,
+}
+
+impl Verdict {
+    pub(crate) fn of(result: &Result<()>, log: &str) -> Self {
+        match (result, checks_not_run(log).next()) {
+            (Ok(()), None) => Self::Passed,
+            (Ok(()), Some(_)) => Self::PartlyRun,
+            (Err(error), Some(_)) if is_not_run(error) => Self::NotRun,
+            (Err(_), _) => Self::Failed,
+        }
+    }
+
+    pub(super) fn blocks_later_steps(self) -> bool {
+        matches!(self, Self::Failed | Self::Blocked)
+    }
+
+    pub(super) fn text(self) -> &'static str {
+        match self {
+            Self::Passed => "passed",
+            Self::PartlyRun => "partly run",
+            Self::NotRun => "not run",
+            Self::Failed => "FAILED",
+            Self::Blocked => "not run (a step that it needs has failed)",
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Outcome {
+    pub(crate) verdict: Verdict,
+    pub(crate) start: Duration,
+    pub(crate) end: Duration,
+}
+
+/// Returns the lines such as `WHAT: not run (REASON)`.
+fn checks_not_run(log: &str) -> impl Iterator<Item = &str> {
+    log.lines().filter(|line| line.to_lowercase().contains(": not run"))
+}
+
+fn cpu_time(log: &str) -> Duration {
+    let seconds = log.rsplit_once(CPU_TIME).unwrap_or_default().1.split_whitespace().take(2);
+    seconds.filter_map(|it| it.parse().ok()).map(Duration::from_secs).sum()
+}
+
+/// Prints a row for each name, outcome and log of a step, and then the checks that have not run.
+pub(super) fn print(steps: &[(&str, Outcome, String)]) {
+    let time = |time: Duration| format!("{}:{:02}", time.as_secs() / 60, time.as_secs() % 60);
+    println!("{:18} {:>6} {:>6} {:>6}  result", "step", "start", "time", "CPU");
+    for (name, Outcome { verdict, start, end }, log) in steps {
+        let [start, took, cpu] = [*start, *end - *start, cpu_time(log)].map(time);
+        println!("{name:18} {start:>6} {took:>6} {cpu:>6}  {}", verdict.text());
+    }
+    let end = steps.iter().map(|(_, outcome, _)| outcome.end).max().unwrap_or_default();
+    let cpu = steps.iter().map(|(_, _, log)| cpu_time(log)).sum();
+    println!("{:18} {:>13} {:>6}\n", "all", time(end), time(cpu));
+    for (name, _, log) in steps {
+        checks_not_run(log).for_each(|line| println!("{name}: {}", line.trim()));
+    }
+}

@@ -1,0 +1,66 @@
+//! Decides when each step starts.
+//!
+//! Invariant: the running steps use at most [`LANES`] lanes, and none of them uses the client for
+//! Node.js while another one builds it.
+
+use std::sync::mpsc;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use super::CiStep;
+use super::report::{Outcome, Verdict};
+
+/// One lane for each processor. Checks with nodes have time limits, so each of them takes a lane.
+pub(crate) const LANES: usize = 2;
+
+/// What a step does with `clients/typescript/dist`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum NodeClient {
+    Unused,
+    Read,
+    Built,
+}
+
+/// Runs each step as soon as its needs and the running steps allow. Earlier steps come first.
+#[expect(clippy::disallowed_methods, reason = "the clock of a node is not needed here")]
+pub(crate) fn schedule(steps: &[CiStep], run: impl Fn(&CiStep) -> Verdict + Sync) -> Vec<Outcome> {
+    let begin = Instant::now();
+    let mut starts: Vec<Option<Duration>> = vec![None; steps.len()];
+    let mut outcomes: Vec<Option<Outcome>> = vec![None; steps.len()];
+    let (sender, ended) = mpsc::channel();
+    thread::scope(|scope| {
+        for _ in steps {
+            let mut are_lanes_reserved = false;
+            for (index, step) in steps.iter().enumerate() {
+                let needs =
+                    steps.iter().zip(&outcomes).filter(|it| step.needs.contains(&it.0.name));
+                let needs: Option<Vec<_>> = needs.map(|it| it.1.map(|it| it.verdict)).collect();
+                let (None, Some(needs)) = (starts[index], needs) else { continue };
+                let is_running = |it: &usize| starts[*it].is_some() && outcomes[*it].is_none();
+                let mut running = (0..steps.len()).filter(is_running).map(|it| &steps[it]);
+                let free = LANES - running.clone().map(|it| it.lanes).sum::<usize>();
+                // Later steps must not keep a step from getting all lanes.
+                are_lanes_reserved |= step.lanes > free;
+                if step.lanes > 0 && are_lanes_reserved || running.any(|it| collide(it, step)) {
+                    continue;
+                }
+                let start = *starts[index].insert(begin.elapsed());
+                let (sender, run) = (sender.clone(), &run);
+                scope.spawn(move || {
+                    let is_blocked = needs.iter().any(|it| it.blocks_later_steps());
+                    let verdict = if is_blocked { Verdict::Blocked } else { run(step) };
+                    sender.send((index, Outcome { verdict, start, end: begin.elapsed() }))
+                });
+            }
+            if let Ok((index, outcome)) = ended.recv() {
+                outcomes[index] = Some(outcome);
+            }
+        }
+    });
+    outcomes.into_iter().flatten().collect()
+}
+
+fn collide(one: &CiStep, other: &CiStep) -> bool {
+    let (one, other) = (one.node_client, other.node_client);
+    one.max(other) == NodeClient::Built && one.min(other) != NodeClient::Unused
+}
