@@ -103,7 +103,7 @@ skipped=0
 # Arguments: the client, and what to install for it.
 skip() {
     skipped=$((skipped + 1))
-    echo "client $1: NOT RUN: $2"
+    echo "client $1: not run ($2)"
 }
 run() {
     local name=$1
@@ -137,6 +137,8 @@ report() {
     if [ "$code" -eq 0 ]; then
         passed=$((passed + 1))
         echo "client $name: passed"
+        # A test can leave out some of its clients.
+        grep ': not run (' "$log" || true
     else
         failed=$((failed + 1))
         echo "client $name: FAILED (exit $code)"

@@ -12,6 +12,7 @@ rotation    Secrets, keys, an issuer and certificates change on three nodes. No 
 capture     Captured traffic of nodes with TLS has no plain text. Needs root and tcpdump.
 
 The exit code is 1 if a check fails. A check that lacks what it needs is reported as not run.
+The exit code is 77 if no check could run.
 """
 
 from __future__ import annotations
@@ -33,6 +34,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from nodes import (
+    NOTHING_CHECKED,
     Failed,
     Node,
     background,
@@ -344,17 +346,20 @@ def main() -> int:
         parser.error(f"CHECK must be one of these: {', '.join(CHECKS)}")
     # SIGTERM must end the nodes and unmount the disk too.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    has_failed = False
+    has_failed, skipped = False, 0
     for name in arguments.checks:
         began = time.monotonic()
         try:
             CHECKS[name](arguments.program.resolve())
             result = f"passed in {time.monotonic() - began:.0f} s"
         except NotRun as reason:
-            result = f"NOT RUN: {reason}"
+            skipped += 1
+            result = f"not run ({reason})"
         except Failed as error:
             has_failed, result = True, f"FAILED: {error}"
         print(f"{name}: {result}", flush=True)
+    if skipped == len(arguments.checks):
+        return NOTHING_CHECKED
     return 1 if has_failed else 0
 
 

@@ -12,7 +12,7 @@
 #
 # The script starts its own engine in a network namespace, which also contains its firewall rules.
 # Everything is removed at the end. If something is missing, the script prints "not run" and
-# succeeds.
+# exits with 77.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 exec </dev/null
@@ -20,7 +20,7 @@ exec </dev/null
 not_run() {
     echo "compose-test: not run ($*)"
     [ "${REQUIRE:-}" = 1 ] && exit 1
-    exit 0
+    exit 77
 }
 [ "$(id -u)" = 0 ] || not_run "not root"
 for tool in curl ip nsenter dockerd docker docker-compose iptables; do

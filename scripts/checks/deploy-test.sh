@@ -36,7 +36,7 @@ check() {
 }
 not_run() {
     missing=1
-    echo "deploy-test: $1: NOT RUN: install $2"
+    echo "deploy-test: $1: not run (install $2)"
 }
 
 # Arguments: the platform, which also names the folder, and further flags.
@@ -74,10 +74,10 @@ if "$python" -c 'import kubernetes_validate' 2>/dev/null; then
             not_run "generated files behind Caddy" "caddy, chromium and the packages of scripts/checks"
         fi
     else
-        not_run "nodes with these settings" "iproute2, and run this as root"
+        not_run "nodes with these settings, generated files behind Caddy" "iproute2, and run this as root"
     fi
 else
-    not_run kubernetes.yaml "kubernetes-validate (pip)"
+    not_run "manifests, settings, nodes, generated files behind Caddy" "kubernetes-validate with pip"
 fi
 
 unit() {

@@ -5,13 +5,14 @@
 Each deployment starts from a clone. Two users then share a board over TLS, with a job and a message
 from SQL. The host is that of deploy_generated.py, and the platform that of deploy_platform.py.
 Neither reaches a registry, so the script downloads the packages first. A temporary authority stands
-in for the public ones.
+in for the public ones. The exit code is 77 if this machine can't run the deployments.
 """
 
 from __future__ import annotations
 
 import os
 import re
+import shutil
 import ssl
 import subprocess
 import sys
@@ -27,10 +28,11 @@ from pathlib import Path
 from deploy_generated import DOMAIN, GATEWAY, Project, hosts
 from deploy_nodes import SCRIPTS, shell
 from deploy_platform import AUTHORITIES, add_networks, address, build, copy, instance, proxy, site
-from nodes import Failed, run, wait_until
+from nodes import NOTHING_CHECKED, Failed, run, wait_until
 from postgres import Postgres, temporary_postgres
 
 COMMANDS_MAX = 4
+UNSHARE = ("unshare", "--net", "--mount-proc", "--pid", "--kill-child")
 HEADINGS = {"host": "On one host", "platform": "On a platform"}
 CARDS = {"django": "teams_card", "express": "cards"}
 DOWNLOAD = {
@@ -212,15 +214,26 @@ def ship(program: Path, targets: list[str], kind: str) -> bool:
         script = f"'{program}' -q new {kind} shop; cd shop; git init -q; {COMMIT}; {DOWNLOAD[kind]}"
         shell(script, parent, PATH=path)
         for target in targets:
-            # All processes of a trial end with its first one, a shell that also reaps orphans.
-            apart = ["unshare", "--net", "--mount-proc", "--pid", "--kill-child"]
             inside = [sys.executable, __file__, str(program), "inside", str(parent), target]
-            command = [*apart, "sh", "-c", '"$@" 2>&1; exit', "sh", *inside]
+            # All processes of a trial end with its first one, a shell that also reaps orphans.
+            command = [*UNSHARE, "sh", "-c", '"$@" 2>&1; exit', "sh", *inside]
             done = subprocess.run(command, stdout=subprocess.PIPE, text=True, timeout=900)
             result = f"FAILED\n{done.stdout}" if done.returncode else "passed"
             print(f"deploy_starters: {kind}, {target}: {result}", flush=True)
             passed &= done.returncode == 0
     return passed
+
+
+def missing_requirement() -> str | None:
+    """Why this machine can't run the deployments, if it can't."""
+    if os.geteuid() != 0:
+        return "needs root"
+    for tool in ("unshare", "ip", "caddy", os.environ.get("CHROMIUM", "chromium")):
+        if not shutil.which(tool):
+            return f"{tool} is missing"
+    if subprocess.run([*UNSHARE, "true"]).returncode != 0:
+        return "needs network, mount and PID namespaces"
+    return None
 
 
 def main(program: Path, words: list[str]) -> None:
@@ -229,6 +242,9 @@ def main(program: Path, words: list[str]) -> None:
         return check(program, Path(words[1]), words[2])
     if not set(words) <= {*CARDS, *HEADINGS}:
         sys.exit(__doc__)
+    if reason := missing_requirement():
+        print(f"deploy_starters: not run ({reason})")
+        sys.exit(NOTHING_CHECKED)
     kinds, targets = ([it for it in of if it in words] or list(of) for of in (CARDS, HEADINGS))
     with ThreadPoolExecutor() as pool:
         sys.exit(not all(list(pool.map(partial(ship, program, targets), kinds))))

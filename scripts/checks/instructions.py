@@ -5,7 +5,8 @@
     scripts/checks/instructions.py --update   stores the current counts
 
 The processor counts if it can, otherwise Valgrind does. Counts depend on the compiler, the target
-and the C library. With others than the stored ones, nothing is built or compared.
+and the C library. With others than the stored ones, nothing is built or compared, and the exit
+code is 77.
 """
 from __future__ import annotations
 
@@ -18,6 +19,8 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+
+from nodes import NOTHING_CHECKED
 
 ROOT = Path(__file__).resolve().parents[2]
 COUNTS = ROOT / "crates/hot-paths/instructions.json"
@@ -126,10 +129,10 @@ def main() -> int:
     stored = json.loads(COUNTS.read_text()) if COUNTS.exists() else {}
     known = {name: stored.get(name) for name in current}
     if not update and known != current:
-        print("instructions: not compared, because the stored counts are of another environment")
+        print("instructions: not run (the stored counts are of another compiler, target or C library)")
         print(f"  stored: {known}\n  here:   {current}")
         print(f"  To store the counts of this environment, run {UPDATE}")
-        return 0
+        return NOTHING_CHECKED
     program = build()
     usable = usable_counters(program)
     if update:

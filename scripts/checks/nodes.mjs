@@ -13,6 +13,8 @@ export const HOST = "127.0.0.1";
 // The ports of a node, in the order of their numbers.
 export const FRONTS = ["grpc", "peer", "http", "redis", "web"];
 export const PORTS_PER_NODE = 10;
+// The exit code of a script that could run none of its checks.
+export const NOTHING_CHECKED = 77;
 
 // Waits for the first true value of `condition`, which is returned.
 export async function until(what, condition, seconds = 20) {

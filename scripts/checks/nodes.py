@@ -19,6 +19,8 @@ from typing import IO, Any, TypeVar
 T = TypeVar("T")
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("WAXWING")}
 PORTS_PER_NODE = 10
+#: The exit code of a script that could run none of its checks.
+NOTHING_CHECKED = 77
 
 
 class Failed(Exception):

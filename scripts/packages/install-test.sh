@@ -59,7 +59,7 @@ check() {
 }
 not_run() {
     missing=1
-    echo "install-test: $1: NOT RUN: $2"
+    echo "install-test: $1: not run ($2)"
 }
 # Checks that there is exactly one package of a kind.
 package() {

@@ -49,6 +49,13 @@ class AppNode:
     http_port: int
 
 
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """List the skipped tests in the form that `cargo xtask ci` copies into its summary."""
+    for report in terminalreporter.stats.get("skipped", []):
+        _file, _line, reason = report.longrepr
+        terminalreporter.line(f"{report.nodeid}: not run ({reason.removeprefix('Skipped: ')})")
+
+
 def waxwing(*arguments: str | Path, stdin: str = "") -> str:
     """Run a command of the product, and return its output."""
     command = [os.environ["WAXWING_BIN"], *map(str, arguments)]

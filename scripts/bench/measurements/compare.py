@@ -131,7 +131,7 @@ def installed(program: Path, report: Report, systems: Sequence[str]) -> list[str
             progress(f"{system}: {run(server, '--version').strip()}")
             found.append(system)
         else:
-            progress(f"{system}: NOT RUN: put {server} on the PATH")
+            progress(f"{system}: not run (put {server} on the PATH)")
             report.is_incomplete = True
     return found
 

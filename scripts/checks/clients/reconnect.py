@@ -178,6 +178,9 @@ def test(nodes):
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit(__doc__)
+    for command, names in CLIENTS.items():
+        if not is_installed(command):
+            print(f"reconnect of {', '.join(sorted(names))}: not run (not installed)")
     with cluster(Path(sys.argv[1]).resolve(), 3) as nodes:
         test(nodes)
     print("ok")

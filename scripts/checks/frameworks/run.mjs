@@ -10,6 +10,8 @@ import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join, resolve } from "node:path";
+import { noChromium } from "../chromium.mjs";
+import { NOTHING_CHECKED } from "../nodes.mjs";
 import { Tests } from "../web-clients/check.mjs";
 import { testLaravel } from "./laravel.mjs";
 import { testPusher } from "./pusher.mjs";
@@ -20,6 +22,10 @@ const [program] = process.argv.slice(2);
 if (!program || program.startsWith("-")) {
   console.error("usage: scripts/checks/frameworks/run.mjs WAXWING");
   process.exit(2);
+}
+if (noChromium) {
+  console.log(`frameworks: not run (${noChromium})`);
+  process.exit(NOTHING_CHECKED);
 }
 // Debian installs haproxy in this folder, which is not in every user's PATH.
 process.env.PATH += `${delimiter}/usr/sbin`;

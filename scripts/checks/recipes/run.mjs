@@ -7,7 +7,8 @@
 // PYTHON names the Python of a venv with clients/python and the packages of requirements.txt in this
 // folder, and CHROMIUM a browser other than Debian's. A failed recipe keeps its folder.
 import { resolve } from "node:path";
-import { launchChromium } from "../chromium.mjs";
+import { launchChromium, noChromium } from "../chromium.mjs";
+import { NOTHING_CHECKED } from "../nodes.mjs";
 import { Tests } from "../web-clients/check.mjs";
 import { testFastapi, testFlask } from "./chat.mjs";
 import { testLlm } from "./llm.mjs";
@@ -21,6 +22,10 @@ const [program, ...chosen] = process.argv.slice(2);
 if (!program || program.startsWith("-") || !process.env.PYTHON || !chosen.every(name => name in RECIPES)) {
   console.error(`usage: PYTHON=VENV/bin/python scripts/checks/recipes/run.mjs WAXWING [${Object.keys(RECIPES).join("|")}]...`);
   process.exit(2);
+}
+if (noChromium) {
+  console.log(`recipes: not run (${noChromium})`);
+  process.exit(NOTHING_CHECKED);
 }
 
 const tests = new Tests();

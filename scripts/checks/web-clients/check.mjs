@@ -23,6 +23,6 @@ export class Tests {
 
   skip(name, reason) {
     this.skipped += 1;
-    console.log(`${name}: NOT RUN: ${reason}`);
+    console.log(`${name}: not run (${reason})`);
   }
 }

@@ -17,7 +17,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { launchChromium, noChromium } from "../chromium.mjs";
-import { HOST, PORTS_PER_NODE, freePorts, until } from "../nodes.mjs";
+import { HOST, NOTHING_CHECKED, PORTS_PER_NODE, freePorts, until } from "../nodes.mjs";
 import { addCard, enter, expectEnd, isLive, meet, seesOnline, shows } from "./board.mjs";
 import { Tests } from "./check.mjs";
 import { ask, expectAnswer, openProfile, saveProfile, typeDuring } from "./profile.mjs";
@@ -266,7 +266,7 @@ async function use(tests, browser, parent, kind) {
 
 if (noChromium) {
   console.log(`starters: not run (${noChromium})`);
-  process.exit(0);
+  process.exit(NOTHING_CHECKED);
 }
 const tests = new Tests();
 const parent = mkdtempSync(join(tmpdir(), "waxwing-starters-"));
