@@ -20,7 +20,8 @@ from .actions import close_dialog, flash, keep_form, reset_form, skip_render, up
 from .client import client, use
 from .form import FormData, FormErrors, sent_form
 from .handler import handler
-from .jobs import Job, job
+from .job_class import Job
+from .jobs import job
 from .page import render_live
 from .part import Live
 from .pieces import Output, put_row, remove_row, start_work

@@ -11,15 +11,11 @@ import time
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import cache, partial
-from inspect import isawaitable
 from typing import Any
 
-from asgiref.sync import async_to_sync, sync_to_async
-from django.core.exceptions import ImproperlyConfigured
 from django.core.signals import got_request_exception
 from django.db import connections, transaction
 from django.http import HttpRequest
-from django.utils.asyncio import async_unsafe
 from django.utils.module_loading import autodiscover_modules
 
 from ..handlers import Answer, Call
@@ -28,44 +24,14 @@ from ..jobs import define
 from ..jobs import done as done
 from ..jobs import failed as failed
 from ..jobs import later as later
-from ..jobs.attempt import Attempt, Control, run, until_stopped
+from ..jobs.attempt import Attempt, Control, run
 from ..jobs.outcome import Outcome as Outcome
 from ..jobs.outcome import answer_of, error_answer
-from ..model import Identifier
-from ._sql import select, uses_sql
 from .client import client
-from .publish import publishing_to, tenant_of
-
-#: The kind of a job of `django.tasks` begins with this.
-TASK = "task:"
-
-
-class Job(define.Job):
-    """A `waxwing_client.jobs.Job` that is enqueued in Django's current transaction.
-
-    If the database is not PostgreSQL, a node receives the job by HTTP after the commit. Then the
-    id is None in a transaction, and a failed request raises its error after the commit.
-    A `Fake` returns an id with every database, and lists the job after the commit.
-    """
-
-    _mistake = ImproperlyConfigured
-
-    async def aenqueue(self, /, *, group: Identifier | None = None, **arguments: Any) -> int | None:
-        return await sync_to_async(partial(self.enqueue, group=group, **arguments))()
-
-    @staticmethod
-    @async_unsafe("This waits for the database. Use: await aenqueue(...), or sync_to_async.")
-    def _store(
-        sql: str, values: list[Any], send: define.Send, namespace: str | None, using: Any
-    ) -> int | None:
-        namespace = tenant_of(namespace)
-        if uses_sql(using):
-            return int(select(sql, values, namespace, using))
-        if not transaction.get_connection(using).in_atomic_block:
-            return send(client(), namespace)
-        id, commit = client()._defer(partial(send, client(), namespace))
-        transaction.on_commit(commit, using)
-        return id
+from .job_class import TASK as TASK
+from .job_class import Job as Job
+from .job_class import finish as finish
+from .publish import publishing_to
 
 
 def job(*, queue: str = "default", kind: str | None = None) -> Callable[[Callable[..., Any]], Job]:
@@ -104,15 +70,11 @@ def answer_attempt(call: Attempt, request: HttpRequest | None) -> dict[str, Any]
 
 def _call(call: Attempt) -> Any:
     if call.kind.startswith(TASK) and (call.queue, call.kind) not in define.registry:
+        # Before Django 6, this module needs the optional package django-tasks.
         from .tasks import run_task
 
         return run_task(call)
     return finish(define.call_function(call, "in jobs.py of an installed application"))
-
-
-def finish(result: Any) -> Any:
-    """Wait for the result of an asynchronous function."""
-    return async_to_sync(until_stopped)(result) if isawaitable(result) else result
 
 
 @cache

@@ -22,7 +22,7 @@ from django.utils.module_loading import autodiscover_modules
 from .._jobs import job_row
 from ..jobs import Attempt
 from ..jobs.outcome import Outcome
-from .jobs import TASK, Job, finish
+from .job_class import TASK, Job, finish
 
 if TYPE_CHECKING or django.VERSION < (6,) or "django_tasks" in settings.INSTALLED_APPS:
     from django_tasks import base, signals, task_backends
