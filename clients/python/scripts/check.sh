@@ -15,4 +15,5 @@ examples=../../examples/python
 "$python" -m ruff format --check . "$examples" ../../examples/state
 "$python" -m ruff check . "$examples" ../../examples/state
 "$python" -m mypy src tests scripts "$examples"/*.py
-"$python" -m pytest -q
+# Many tests wait for nodes. A file stays in one process, because its tests share fixtures.
+"$python" -m pytest -q --numprocesses 2 --dist loadfile
