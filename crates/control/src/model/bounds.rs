@@ -18,7 +18,6 @@ pub const LEASE_NAME_LEN_MAX: usize = 256;
 pub const NOTE_LEN_MAX: usize = 200;
 /// Length of `Command::by`.
 pub const BY_LEN_MAX: usize = 128;
-pub const KEY_ID_LEN_MAX: usize = 32;
 /// Length of a field of a namespace. A log entry must have room for it.
 pub const FIELD_LEN_MAX: usize = 256 << 10;
 

@@ -24,9 +24,6 @@ pub struct Certificate {
     pub not_after: i64,
 }
 
-/// Limit for a file with certificates.
-pub const PEM_LEN_MAX: u64 = 1 << 20;
-
 impl Certificate {
     pub fn read(der: &[u8]) -> Result<Self, String> {
         let (rest, parsed) = x509_parser::parse_x509_certificate(der)
