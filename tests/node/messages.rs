@@ -8,12 +8,11 @@ use waxwing_config::Config;
 async fn publish_without_subscribers_is_not_forwarded() {
     let cluster = Cluster::start(&["a", "b"]).await;
     let (publisher, _) = cluster.client("a").await;
-    let before = cluster.node("a").router().report().forwarded;
     let published = publish(&publisher, "empty", "hello?").await;
     assert_eq!(published.subscriptions, 0);
-    // The status doesn't count the node's own probes, but `before` does.
+    // The status doesn't count the node's own probes.
     let forwarded = cluster.node("a").status().report().pubsub.forwarded_total;
-    assert!(forwarded <= before, "{forwarded} messages forwarded");
+    assert_eq!(forwarded, 0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
