@@ -1,6 +1,11 @@
-//! Measures how long a message takes to each peer and back. The probe publishes a small message to
-//! each peer every few seconds and waits for its confirmation. That tests the complete path: the
-//! outgoing link, the peer's subscriber registry and the incoming link.
+//! The task `probe`, which has three duties every few seconds:
+//!
+//! 1. It maintains the metrics exporter, whose samples would pile up between two scrapes.
+//! 2. It observes the status, so that an operator later sees when a problem began.
+//! 3. It measures how long a message takes to each peer and back.
+//!
+//! A probe is a small message that the peer confirms. That tests the complete path: the outgoing
+//! link, the peer's subscriber registry and the incoming link.
 //!
 //! The probe's topic is in its own namespace and has no subscribers. The status report leaves
 //! probes out of the message counts.
@@ -61,7 +66,8 @@ impl Probe {
         Self { deps }
     }
 
-    /// Sends probes until `shutdown`. The supervisor can run it again after it ended.
+    /// Maintains the exporter, observes the status and sends probes until `shutdown`. The
+    /// supervisor can run it again after it ended.
     pub async fn run(self, shutdown: Shutdown) {
         let topic = match self.topic() {
             Ok(topic) => topic,

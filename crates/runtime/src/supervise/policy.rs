@@ -85,6 +85,7 @@ pub enum Task {
     /// The connection of one browser. There are very many, too.
     WebClient(SocketAddr),
     SessionReaper,
+    /// Probes the peers, maintains the metrics exporter and observes the status.
     Probe,
     LoadReport,
     /// Runs from the start until the node is ready.
