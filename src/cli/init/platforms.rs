@@ -197,9 +197,14 @@ impl Plan {
             (format!("{host}.toml"), fill(include_str!("templates/node.toml"), &values))
         };
         // systemd finds the program in /usr/local/bin, and that of the Debian package in /usr/bin.
-        let unit = from(include_str!("../../../scripts/deploy/waxwing.service"), "# Stopping")
-            .replace("/usr/local/bin/", "")
-            .replace("ExecStart=", "EnvironmentFile=/etc/waxwing/variables.env\nExecStart=");
+        let unit = from(include_str!("../../../scripts/deploy/waxwing.service"), "# Stopping");
+        let unit = edited(
+            unit,
+            &[
+                ("/usr/local/bin/", ""),
+                ("ExecStart=", "EnvironmentFile=/etc/waxwing/variables.env\nExecStart="),
+            ],
+        );
         let install = include_str!("templates/install.sh");
         let mut files = owned(&[("waxwing.service", &unit), ("install.sh", install)]);
         files.extend(self.hosts.iter().map(node));
@@ -220,10 +225,14 @@ impl Plan {
     fn kubernetes(&self, database: bool) -> Vec<(String, String)> {
         let manifest = from(include_str!("../../../scripts/deploy/kubernetes.yaml"), "apiVersion");
         let nodes = with_sections(manifest, include_str!("templates/kubernetes-sections.yaml"));
-        let nodes = nodes
-            .replace("CLUSTER_NAME, value: prod", "CLUSTER_NAME, value: {{cluster}}")
-            .replace("EXPECT, value: \"3\"", "EXPECT, value: \"{{count}}\"")
-            .replace("replicas: 3", "replicas: {{count}}");
+        let nodes = edited(
+            &nodes,
+            &[
+                ("CLUSTER_NAME, value: prod", "CLUSTER_NAME, value: {{cluster}}"),
+                ("EXPECT, value: \"3\"", "EXPECT, value: \"{{count}}\""),
+                ("replicas: 3", "replicas: {{count}}"),
+            ],
+        );
         let head = "# The Waxwing nodes. If pods have only IPv6 addresses, listen on [::], and put $(POD_IP)\n\
                     # in brackets.\n";
         let values = [("job", ", migrate.yaml"), ("url", ", applied/nodes/database.url")]
@@ -261,6 +270,14 @@ fn with_sections(manifest: &str, sections: &str) -> String {
         }
     }
     text
+}
+
+/// The text with each pair's first part replaced by its second. Panics if a first part is missing.
+fn edited(text: &str, edits: &[(&str, &str)]) -> String {
+    edits.iter().fold(text.to_owned(), |text, (old, new)| {
+        assert!(text.contains(old), "the included file lacks {old:?}");
+        text.replace(old, new)
+    })
 }
 
 /// The text from the first `start` on.
