@@ -1,5 +1,5 @@
 //! Supabase's `postgres_changes`: sends the changed rows of watched tables to the channels that may
-//! see them. The triggers and the policy check are in `database/sql/changes.sql`.
+//! see them. The triggers and the policy check are in `database/sql/changes/`.
 //!
 //! The dispatcher publishes each change to an internal topic of its table. A node's channels with
 //! the same role and tables share a *feed*, which subscribes to these topics.

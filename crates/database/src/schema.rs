@@ -24,7 +24,12 @@ const FILES: &[&str] = &[
     include_str!("../sql/state.sql"),
     include_str!("../sql/batches.sql"),
     include_str!("../sql/progress.sql"),
-    include_str!("../sql/changes.sql"),
+    // Comments in outbox.sql call this folder changes.sql. They can change only with `VERSION`.
+    include_str!("../sql/changes/triggers.sql"),
+    include_str!("../sql/changes/checks.sql"),
+    include_str!("../sql/changes/roles.sql"),
+    include_str!("../sql/changes/send.sql"),
+    include_str!("../sql/changes/formats.sql"),
     include_str!("../sql/restore.sql"),
     include_str!("../sql/operators.sql"),
     include_str!("../sql/search.sql"),
