@@ -3,32 +3,32 @@
 //! Two consecutive attachments of a session may receive the same message, for example during a
 //! move. A single attachment never receives a message twice.
 //!
-//! The filter remembers one id for each topic and start of an origin: the last one delivered. An
-//! attachment receives the messages of one origin and topic in order. Ids from one start of an
-//! origin rise in string order. So lower ids were delivered before. After a restart, an origin may
-//! create lower ids if its clock was corrected.
+//! The filter remembers one id for each topic and incarnation of an origin: the last one delivered.
+//! An attachment receives the messages of one origin and topic in order. Ids from one incarnation
+//! rise in string order. So lower ids were delivered before. After a restart, an origin may create
+//! lower ids if its clock was corrected.
 
 use std::collections::HashMap;
 
 use super::scan::Batch;
 
-/// Length of the id prefix that identifies one start of an origin.
-const START_LEN: usize = 13;
-/// The filter remembers at least this many pairs of topic and origin start, and at most twice as
+/// Length of the id prefix that holds the incarnation of its origin.
+const INCARNATION_LEN: usize = 13;
+/// The filter remembers at least this many pairs of topic and incarnation, and at most twice as
 /// many. A move can repeat messages of a forgotten pair.
 const PAIRS_MAX: usize = 32_768;
 
-/// The last id of each pair of topic and origin start, in two generations. A full young generation
+/// The last id of each pair of topic and incarnation, in two generations. A full young generation
 /// replaces the old one.
 #[derive(Debug, Default)]
 pub(crate) struct Deduplicator {
     young: Generation,
     old: Generation,
     /// Buffer for the lookup key: the id prefix, followed by the origin's name.
-    start: String,
+    incarnation: String,
 }
 
-/// The last id, by origin start and topic.
+/// The last id, by incarnation and topic.
 type Generation = HashMap<Box<str>, HashMap<Box<str>, Box<str>, foldhash::fast::RandomState>>;
 
 impl Deduplicator {
@@ -37,11 +37,11 @@ impl Deduplicator {
         let Some((first, last)) = batch.id_span().filter(|(first, _)| !first.is_empty()) else {
             return;
         };
-        let Self { young, old, start } = self;
-        start.clear();
-        start.push_str(first.get(..START_LEN).unwrap_or_default());
-        start.push_str(batch.origin());
-        if let Some(known) = get(young, start, batch.topic()) {
+        let Self { young, old, incarnation } = self;
+        incarnation.clear();
+        incarnation.push_str(first.get(..INCARNATION_LEN).unwrap_or_default());
+        incarnation.push_str(batch.origin());
+        if let Some(known) = get(young, incarnation, batch.topic()) {
             if first > &**known {
                 remember(known, last);
             } else {
@@ -49,7 +49,7 @@ impl Deduplicator {
             }
             return;
         }
-        let mut known = match get(old, start, batch.topic()) {
+        let mut known = match get(old, incarnation, batch.topic()) {
             Some(known) => std::mem::take(known),
             None => Box::default(),
         };
@@ -61,7 +61,7 @@ impl Deduplicator {
         if young.values().map(HashMap::len).sum::<usize>() >= PAIRS_MAX {
             *old = std::mem::take(young);
         }
-        let topics = young.entry(start.as_str().into()).or_default();
+        let topics = young.entry(incarnation.as_str().into()).or_default();
         topics.insert(batch.topic().into(), known);
     }
 
@@ -73,8 +73,8 @@ impl Deduplicator {
     }
 }
 
-fn get<'a>(seen: &'a mut Generation, start: &str, topic: &str) -> Option<&'a mut Box<str>> {
-    seen.get_mut(start)?.get_mut(topic)
+fn get<'a>(seen: &'a mut Generation, incarnation: &str, topic: &str) -> Option<&'a mut Box<str>> {
+    seen.get_mut(incarnation)?.get_mut(topic)
 }
 
 fn hide(batch: &mut Batch, known: &mut Box<str>) {

@@ -1,8 +1,8 @@
-/** Length of the part of a message id that changes when its node restarts. */
-const START = 13;
+/** Length of the id prefix that holds a node's incarnation, which changes with a restart. */
+const INCARNATION = 13;
 const IDS_MAX = 32_768;
 
-/** The last id of each start of a node, by topic. */
+/** The last id of each incarnation of a node, by topic. */
 type Generation = Map<string, Map<string, string>>;
 
 /**
@@ -18,17 +18,17 @@ export class Duplicates {
 
   /** Whether the message is new. Notes its id. */
   isNew(topic: string, origin: string, id: string): boolean {
-    const start = `${id.slice(0, START)}${origin}`;
-    const last = this.young.get(topic)?.get(start);
-    if (id <= (last ?? this.old.get(topic)?.get(start) ?? '')) return false;
+    const incarnation = `${id.slice(0, INCARNATION)}${origin}`;
+    const last = this.young.get(topic)?.get(incarnation);
+    if (id <= (last ?? this.old.get(topic)?.get(incarnation) ?? '')) return false;
     if (last === undefined) this.size += 1;
     if (this.size > IDS_MAX) {
       this.old = this.young;
       this.young = new Map();
       this.size = 1;
     }
-    const starts = this.young.get(topic) ?? new Map<string, string>();
-    this.young.set(topic, starts.set(start, id));
+    const incarnations = this.young.get(topic) ?? new Map<string, string>();
+    this.young.set(topic, incarnations.set(incarnation, id));
     return true;
   }
 

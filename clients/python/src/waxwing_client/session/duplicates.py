@@ -9,14 +9,14 @@ from __future__ import annotations
 
 from .. import _proto as pb
 
-#: The part of an id that changes when a node restarts.
-_START = 13
+#: Length of the id prefix that holds a node's incarnation, which changes when the node restarts.
+_INCARNATION = 13
 #: The client remembers at least this many topics, and at most twice as many.
 _TOPICS_MAX = 32_768
 
 
 class Duplicates:
-    """The last id of each topic and start of a node."""
+    """The last id of each topic and incarnation of a node."""
 
     def __init__(self) -> None:
         # A full young dict replaces the old one.
@@ -28,17 +28,17 @@ class Duplicates:
         messages = list(batch.messages)
         if not messages:
             return messages
-        starts = self._young.get(batch.topic)
-        if starts is None:
+        incarnations = self._young.get(batch.topic)
+        if incarnations is None:
             if len(self._young) >= _TOPICS_MAX:
                 self._old, self._young = self._young, {}
-            starts = self._young[batch.topic] = self._old.pop(batch.topic, {})
-        start = messages[0].id[:_START] + batch.origin
-        last = starts.get(start, "")
+            incarnations = self._young[batch.topic] = self._old.pop(batch.topic, {})
+        incarnation = messages[0].id[:_INCARNATION] + batch.origin
+        last = incarnations.get(incarnation, "")
         if messages[0].id <= last:
             messages = [message for message in messages if message.id > last]
         if messages:
-            starts[start] = messages[-1].id
+            incarnations[incarnation] = messages[-1].id
         return messages
 
     def forget(self, topic: str) -> None:
