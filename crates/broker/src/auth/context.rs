@@ -70,15 +70,15 @@ impl AuthContext {
 
     /// Whether the client sent a token, which the node has verified.
     pub fn is_token(&self) -> bool {
-        self.key_id() == Some("")
+        self.grant.as_ref().is_some_and(|grant| matches!(grant.principal, Principal::Token { .. }))
     }
 
-    /// The id of the client's key, or "" if the client sent a token.
+    /// The id of the client's key. `None` for a token, and if the node requires no keys.
     pub(crate) fn key_id(&self) -> Option<&str> {
-        self.grant.as_ref().map(|grant| match &grant.principal {
-            Principal::Key(id) => &**id,
-            Principal::Token { .. } => "",
-        })
+        match &self.grant.as_ref()?.principal {
+            Principal::Key(id) => Some(id),
+            Principal::Token { .. } => None,
+        }
     }
 
     /// The first patterns that the client may subscribe to, whatever its key denies. None for a
@@ -119,7 +119,7 @@ impl AuthContext {
             return Ok(());
         }
         // A page has a token, whatever rights it names.
-        if self.key_id() == Some("") {
+        if self.is_token() {
             return Err(BrokerError::Forbidden(Right::Serve));
         }
         let action = topic.map_or(Action::ServePattern(b"*"), |it| Action::Serve(it.as_bytes()));

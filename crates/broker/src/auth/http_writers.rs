@@ -113,7 +113,7 @@ impl HttpWriters {
 
     /// The writers with a token of a user of this name.
     pub(crate) fn of_user(&self, user: &str) -> Vec<(SessionId, AuthContext)> {
-        let all = self.by_key.of("").filter_map(|id| Some((id, self.auth_of(id)?)));
+        let all = self.by_key.with_tokens().filter_map(|id| Some((id, self.auth_of(id)?)));
         let own = all.filter(|(_, auth)| auth.subject() == Some(user));
         own.map(|(session, auth)| (session, auth.clone())).collect()
     }

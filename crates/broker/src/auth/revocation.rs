@@ -13,56 +13,69 @@ use crate::sessions::decisions::{AttachmentId, Input};
 use crate::sessions::state::{AttachmentState, ClientInfo};
 use crate::{AuthContext, Broker, BrokerInner, DisconnectReason, Table};
 
-/// Clients by the id of their key. Clients with tokens have the id "", which no key has.
+/// Clients by the id of their key. Clients with tokens are one more group.
 #[derive(Debug)]
-pub(crate) struct ByKey<T>(HashMap<Box<str>, SmallSet<T>>);
+pub(crate) struct ByKey<T> {
+    keys: HashMap<Box<str>, SmallSet<T>>,
+    tokens: SmallSet<T>,
+}
 
 impl<T> Default for ByKey<T> {
     fn default() -> Self {
-        Self(HashMap::new())
+        Self { keys: HashMap::new(), tokens: SmallSet::default() }
     }
 }
 
 impl<T: Copy + Eq + Hash> ByKey<T> {
     pub(crate) fn insert(&mut self, auth: &AuthContext, client: T) {
+        if auth.is_token() {
+            self.tokens.insert(client);
+        }
         let Some(id) = auth.key_id() else { return };
-        match self.0.get_mut(id) {
+        match self.keys.get_mut(id) {
             Some(clients) => {
                 clients.insert(client);
             }
             None => {
                 let mut clients = SmallSet::default();
                 clients.insert(client);
-                self.0.insert(id.into(), clients);
+                self.keys.insert(id.into(), clients);
             }
         }
     }
 
     pub(crate) fn remove(&mut self, auth: &AuthContext, client: T) {
-        if let Some(id) = auth.key_id()
-            && let Some(clients) = self.0.get_mut(id)
+        if auth.is_token() {
+            self.tokens.remove(&client);
+        } else if let Some(id) = auth.key_id()
+            && let Some(clients) = self.keys.get_mut(id)
         {
             clients.remove(&client);
             if clients.is_empty() {
-                self.0.remove(id);
+                self.keys.remove(id);
             }
         }
     }
 
     /// The clients with this key.
     pub(crate) fn of(&self, id: &str) -> impl Iterator<Item = T> {
-        self.0.get(id).into_iter().flat_map(SmallSet::iter).copied()
+        self.keys.get(id).into_iter().flat_map(SmallSet::iter).copied()
+    }
+
+    pub(crate) fn with_tokens(&self) -> impl Iterator<Item = T> {
+        self.tokens.iter().copied()
     }
 
     /// The clients that these changes can affect, or all clients if it is unknown what changed.
     pub(crate) fn affected(&self, changes: Option<&BTreeSet<AccessChange>>) -> Vec<T> {
         let Some(changes) = changes else {
-            return self.0.values().flat_map(SmallSet::iter).copied().collect();
+            let all = self.keys.values().chain([&self.tokens]);
+            return all.flat_map(SmallSet::iter).copied().collect();
         };
         let clients = changes.iter().filter_map(|change| match change {
-            AccessChange::KeyRevoked(id) => self.0.get(id),
+            AccessChange::KeyRevoked(id) => self.keys.get(id),
             // A token needs a defined namespace. A key keeps its own.
-            AccessChange::Namespaces => self.0.get(""),
+            AccessChange::Namespaces => Some(&self.tokens),
         });
         clients.flat_map(SmallSet::iter).copied().collect()
     }
@@ -220,6 +233,6 @@ mod tests {
         for (auth, client) in [(&a, 1), (&a, 2), (&b, 3)] {
             clients.remove(auth, client);
         }
-        assert!(clients.0.is_empty());
+        assert!(clients.keys.is_empty());
     }
 }

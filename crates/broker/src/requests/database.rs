@@ -34,7 +34,7 @@ impl AuthContext {
 
     /// Fails for the token of a page, which may use no queue.
     pub fn may_use_queues(&self) -> Result<(), BrokerError> {
-        if self.key_id() == Some("") { Err(BrokerError::Forbidden(Right::Serve)) } else { Ok(()) }
+        if self.is_token() { Err(BrokerError::Forbidden(Right::Serve)) } else { Ok(()) }
     }
 }
 

@@ -14,8 +14,7 @@ const INFO: &str = "info";
 impl AuthContext {
     /// The metadata that others see of this client's presence.
     pub(crate) fn visible_meta(&self, meta: Bytes) -> Result<Bytes, BrokerError> {
-        // Only a token has an empty key id.
-        if self.key_id() == Some("") { with_info(meta, self.info()) } else { Ok(meta) }
+        if self.is_token() { with_info(meta, self.info()) } else { Ok(meta) }
     }
 }
 
