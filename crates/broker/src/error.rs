@@ -1,6 +1,9 @@
 //! Why the broker rejected a request. Each front maps these errors to the codes of its protocol.
 //! `code` is the same for all fronts and stays stable.
 
+#[doc(hidden)]
+pub mod testing;
+
 use waxwing_base::types::topic::BadTopic;
 use waxwing_rights::{AuthError, Right};
 use waxwing_router::PublishError;

@@ -260,10 +260,18 @@ mod tests {
     use http::{HeaderMap, HeaderValue};
     use tonic::Code;
     use waxwing_base::types::NodeName;
+    use waxwing_broker::error::testing::statuses;
     use waxwing_broker::{BrokerError, DisconnectReason};
     use waxwing_router::TopicReport;
 
     use super::{namespace, status_of, status_of_ending, topic_info};
+
+    #[test]
+    fn broker_errors_keep_their_statuses() {
+        for row in statuses() {
+            assert_eq!(format!("{:?}", status_of(&row.error).code()), row.grpc, "{row:?}");
+        }
+    }
 
     #[test]
     fn error_status_has_code_and_hint() {

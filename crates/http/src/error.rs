@@ -123,7 +123,7 @@ impl From<BrokerError> for ApiError {
 
 #[cfg(test)]
 mod tests {
-    use waxwing_base::types::topic::BadTopic;
+    use waxwing_broker::error::testing::statuses;
 
     use super::*;
 
@@ -137,18 +137,10 @@ mod tests {
     }
 
     #[test]
-    fn broker_errors_keep_their_codes() {
-        for (error, status) in [
-            (BrokerError::Topic(BadTopic::Empty), 400),
-            (BrokerError::PayloadTooLarge { size: 2, max: 1 }, 413),
-            (BrokerError::HeadersTooLarge { size: 2, max: 1 }, 431),
-            (BrokerError::TooManyTopics { max: 1 }, 429),
-            (BrokerError::UnknownSession("x".into()), 404),
-            (BrokerError::Draining, 503),
-        ] {
-            let code = error.code();
-            let mapped = ApiError::from(error);
-            assert_eq!((mapped.status.as_u16(), mapped.body.code), (status, code));
+    fn broker_errors_keep_their_statuses() {
+        for row in statuses() {
+            let ApiError { status, body } = row.error.clone().into();
+            assert_eq!((status.as_u16(), body.code), (row.http, row.error.code()), "{row:?}");
         }
     }
 }

@@ -176,9 +176,18 @@ impl IntoResponse for Refusal {
 #[cfg(test)]
 mod tests {
     use waxwing_broker::BrokerError;
+    use waxwing_broker::error::testing::statuses;
     use waxwing_rights::AuthError;
 
     use super::Refusal;
+
+    #[test]
+    fn broker_errors_keep_their_statuses() {
+        for row in statuses() {
+            let Refusal { status, is_final, .. } = row.error.clone().into();
+            assert_eq!((status.as_u16(), is_final), (row.web, row.is_final), "{row:?}");
+        }
+    }
 
     #[test]
     fn missing_token_is_named() {
