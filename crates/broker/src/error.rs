@@ -129,7 +129,64 @@ pub enum BrokerError {
     Invalid(String),
 }
 
+/// A group of errors. A front has one status for each group, with few exceptions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ErrorKind {
+    Invalid,
+    TooLarge,
+    /// A count or a rate has reached its limit.
+    TooMany,
+    NotFound,
+    /// The state of a session or of a presence does not allow the request.
+    Conflict,
+    Unauthenticated,
+    Forbidden,
+    /// The same request can succeed later, or on another node.
+    Unavailable,
+}
+
 impl BrokerError {
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Topic(_) | Self::Key(_) | Self::BadToken(_) | Self::Invalid(_) => {
+                ErrorKind::Invalid
+            }
+            Self::PayloadTooLarge { .. }
+            | Self::HeadersTooLarge { .. }
+            | Self::MetadataTooLarge { .. } => ErrorKind::TooLarge,
+            Self::TooManySubscriptions { .. }
+            | Self::TooManyPatterns { .. }
+            | Self::TooManySessions { .. }
+            | Self::TooManyTopics { .. }
+            | Self::TooManyPresences { .. }
+            | Self::NamespaceFull { .. }
+            | Self::TooManyWatches { .. }
+            | Self::Quota { .. }
+            | Self::Rate { .. } => ErrorKind::TooMany,
+            Self::Superseded
+            | Self::NotOwner
+            | Self::OlderRevision { .. }
+            | Self::SessionNotHere(_) => ErrorKind::Conflict,
+            Self::Auth(why) if why.is_pending() => ErrorKind::Unavailable,
+            Self::Auth(_) => ErrorKind::Unauthenticated,
+            Self::OtherNamespace
+            | Self::OtherUser
+            | Self::Forbidden(_)
+            | Self::Removed
+            | Self::TopicOff
+            | Self::HandlerOnly
+            | Self::NoHandler
+            | Self::EventNotAllowed => ErrorKind::Forbidden,
+            Self::NotTracked
+            | Self::NoHistory
+            | Self::Publish(PublishError::UnknownNode(_))
+            | Self::UnknownSession(_) => ErrorKind::NotFound,
+            Self::Publish(PublishError::NotConnected(_)) | Self::Draining | Self::RulesUnknown => {
+                ErrorKind::Unavailable
+            }
+        }
+    }
+
     /// A stable code for programs.
     pub const fn code(&self) -> &'static str {
         match self {

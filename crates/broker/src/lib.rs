@@ -40,7 +40,7 @@ pub use diagnosis::incidents::{
 };
 pub use diagnosis::reports::{SessionFilter, SessionReport};
 pub use diagnosis::view::View;
-pub use error::{BadKey, BrokerError, SessionNotHere};
+pub use error::{BadKey, BrokerError, ErrorKind, SessionNotHere};
 pub use instances::OtherInstances;
 pub use lease_sessions::LeaseSessionGuard;
 pub use lease_sessions::reports::report;

@@ -7,12 +7,12 @@ use tonic::metadata::MetadataValue;
 use tonic::{Code, Status};
 use waxwing_base::types::{Namespace, NodeName};
 use waxwing_broker::{
-    AuthContext, Authenticator, BrokerError, DisconnectReason, SessionReport, bearer,
+    AuthContext, Authenticator, BrokerError, DisconnectReason, ErrorKind, SessionReport, bearer,
 };
 use waxwing_front::headers::{self, BadRequest};
 use waxwing_membership::Members;
 use waxwing_proto::v1;
-use waxwing_router::{PublishError, TopicReport};
+use waxwing_router::TopicReport;
 use waxwing_runtime::supervise::DrainStep;
 use waxwing_status::MemberStatus;
 
@@ -27,44 +27,15 @@ const PATTERN_PREFIX_LEN: usize = 3;
 
 /// The status of a rejected call.
 pub fn status_of(error: &BrokerError) -> Status {
-    let code = match error {
-        BrokerError::Topic(_)
-        | BrokerError::Key(_)
-        | BrokerError::BadToken(_)
-        | BrokerError::Invalid(_) => Code::InvalidArgument,
-        BrokerError::PayloadTooLarge { .. }
-        | BrokerError::HeadersTooLarge { .. }
-        | BrokerError::TooManySubscriptions { .. }
-        | BrokerError::TooManyPatterns { .. }
-        | BrokerError::TooManySessions { .. }
-        | BrokerError::TooManyTopics { .. }
-        | BrokerError::MetadataTooLarge { .. }
-        | BrokerError::TooManyPresences { .. }
-        | BrokerError::NamespaceFull { .. }
-        | BrokerError::TooManyWatches { .. }
-        | BrokerError::Quota { .. }
-        | BrokerError::Rate { .. } => Code::ResourceExhausted,
-        BrokerError::NotTracked | BrokerError::NoHistory => Code::NotFound,
-        BrokerError::NotOwner
-        | BrokerError::OlderRevision { .. }
-        | BrokerError::SessionNotHere(_) => Code::FailedPrecondition,
-        BrokerError::Publish(PublishError::UnknownNode(_)) | BrokerError::UnknownSession(_) => {
-            Code::NotFound
-        }
-        BrokerError::Publish(PublishError::NotConnected(_))
-        | BrokerError::Draining
-        | BrokerError::RulesUnknown => Code::Unavailable,
-        BrokerError::Auth(why) if why.is_pending() => Code::Unavailable,
-        BrokerError::Auth(_) => Code::Unauthenticated,
-        BrokerError::OtherNamespace
-        | BrokerError::OtherUser
-        | BrokerError::Forbidden(_)
-        | BrokerError::Removed
-        | BrokerError::TopicOff
-        | BrokerError::HandlerOnly
-        | BrokerError::NoHandler
-        | BrokerError::EventNotAllowed => Code::PermissionDenied,
-        BrokerError::Superseded => Code::Aborted,
+    let code = match error.kind() {
+        _ if matches!(error, BrokerError::Superseded) => Code::Aborted,
+        ErrorKind::Invalid => Code::InvalidArgument,
+        ErrorKind::TooLarge | ErrorKind::TooMany => Code::ResourceExhausted,
+        ErrorKind::NotFound => Code::NotFound,
+        ErrorKind::Conflict => Code::FailedPrecondition,
+        ErrorKind::Unauthenticated => Code::Unauthenticated,
+        ErrorKind::Forbidden => Code::PermissionDenied,
+        ErrorKind::Unavailable => Code::Unavailable,
     };
     let mut message = error.to_string();
     if !error.hint().is_empty() {

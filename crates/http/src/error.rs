@@ -3,10 +3,9 @@
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-use waxwing_broker::BrokerError;
+use waxwing_broker::{BrokerError, ErrorKind};
 use waxwing_front::headers::BadRequest;
 use waxwing_front::json::Json;
-use waxwing_router::PublishError;
 
 /// The error code of a request that may have been carried out.
 pub(super) const UNKNOWN_OUTCOME: &str = "unknown";
@@ -77,45 +76,18 @@ impl From<BadRequest> for ApiError {
 
 impl From<BrokerError> for ApiError {
     fn from(error: BrokerError) -> Self {
-        let status = match &error {
-            BrokerError::Topic(_)
-            | BrokerError::Key(_)
-            | BrokerError::BadToken(_)
-            | BrokerError::Invalid(_) => StatusCode::BAD_REQUEST,
-            BrokerError::PayloadTooLarge { .. } | BrokerError::MetadataTooLarge { .. } => {
-                StatusCode::PAYLOAD_TOO_LARGE
+        let status = match error.kind() {
+            _ if matches!(error, BrokerError::HeadersTooLarge { .. }) => {
+                StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE
             }
-            BrokerError::HeadersTooLarge { .. } => StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
-            BrokerError::TooManySubscriptions { .. }
-            | BrokerError::TooManyPatterns { .. }
-            | BrokerError::TooManySessions { .. }
-            | BrokerError::TooManyTopics { .. }
-            | BrokerError::TooManyPresences { .. }
-            | BrokerError::NamespaceFull { .. }
-            | BrokerError::TooManyWatches { .. }
-            | BrokerError::Quota { .. }
-            | BrokerError::Rate { .. } => StatusCode::TOO_MANY_REQUESTS,
-            BrokerError::Superseded
-            | BrokerError::NotOwner
-            | BrokerError::OlderRevision { .. }
-            | BrokerError::SessionNotHere(_) => StatusCode::CONFLICT,
-            BrokerError::Auth(why) if why.is_pending() => StatusCode::SERVICE_UNAVAILABLE,
-            BrokerError::Auth(_) => StatusCode::UNAUTHORIZED,
-            BrokerError::OtherNamespace
-            | BrokerError::OtherUser
-            | BrokerError::Forbidden(_)
-            | BrokerError::Removed
-            | BrokerError::TopicOff
-            | BrokerError::HandlerOnly
-            | BrokerError::NoHandler
-            | BrokerError::EventNotAllowed => StatusCode::FORBIDDEN,
-            BrokerError::NotTracked
-            | BrokerError::NoHistory
-            | BrokerError::Publish(PublishError::UnknownNode(_))
-            | BrokerError::UnknownSession(_) => StatusCode::NOT_FOUND,
-            BrokerError::Publish(PublishError::NotConnected(_))
-            | BrokerError::Draining
-            | BrokerError::RulesUnknown => StatusCode::SERVICE_UNAVAILABLE,
+            ErrorKind::Invalid => StatusCode::BAD_REQUEST,
+            ErrorKind::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
+            ErrorKind::TooMany => StatusCode::TOO_MANY_REQUESTS,
+            ErrorKind::NotFound => StatusCode::NOT_FOUND,
+            ErrorKind::Conflict => StatusCode::CONFLICT,
+            ErrorKind::Unauthenticated => StatusCode::UNAUTHORIZED,
+            ErrorKind::Forbidden => StatusCode::FORBIDDEN,
+            ErrorKind::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
         };
         Self::new(status, error.code(), error.to_string(), error.hint())
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-use waxwing_broker::{BrokerError, RequestKind};
+use waxwing_broker::{BrokerError, ErrorKind, RequestKind};
 use waxwing_front::headers::BadRequest;
 use waxwing_front::json::Json;
 use waxwing_handlers::HandlerError;
@@ -95,45 +95,24 @@ impl From<BadRequest> for Refusal {
 
 impl From<BrokerError> for Refusal {
     fn from(error: BrokerError) -> Self {
-        let (status, is_final) = match &error {
-            BrokerError::Topic(_)
-            | BrokerError::Key(_)
-            | BrokerError::BadToken(_)
-            | BrokerError::Invalid(_)
-            | BrokerError::HeadersTooLarge { .. }
-            | BrokerError::NotTracked
-            | BrokerError::NoHistory
-            | BrokerError::OlderRevision { .. }
-            | BrokerError::UnknownSession(_)
-            | BrokerError::SessionNotHere(_) => (StatusCode::BAD_REQUEST, true),
-            BrokerError::PayloadTooLarge { .. } | BrokerError::MetadataTooLarge { .. } => {
-                (StatusCode::PAYLOAD_TOO_LARGE, true)
+        let kind = match &error {
+            BrokerError::HeadersTooLarge { .. } => ErrorKind::Invalid,
+            // A page tries again after these errors.
+            BrokerError::NotOwner | BrokerError::Superseded | BrokerError::Publish(_) => {
+                ErrorKind::Unavailable
             }
-            BrokerError::Auth(why) if why.is_pending() => (StatusCode::SERVICE_UNAVAILABLE, false),
+            other => other.kind(),
+        };
+        let (status, is_final) = match kind {
+            ErrorKind::Invalid | ErrorKind::NotFound | ErrorKind::Conflict => {
+                (StatusCode::BAD_REQUEST, true)
+            }
+            ErrorKind::TooLarge => (StatusCode::PAYLOAD_TOO_LARGE, true),
             // The rights can change, and so can the token that the client sends next.
-            BrokerError::Auth(_) => (StatusCode::UNAUTHORIZED, false),
-            BrokerError::OtherNamespace
-            | BrokerError::OtherUser
-            | BrokerError::Forbidden(_)
-            | BrokerError::Removed
-            | BrokerError::TopicOff
-            | BrokerError::HandlerOnly
-            | BrokerError::NoHandler
-            | BrokerError::EventNotAllowed => (StatusCode::FORBIDDEN, false),
-            BrokerError::TooManySubscriptions { .. }
-            | BrokerError::TooManyPatterns { .. }
-            | BrokerError::TooManySessions { .. }
-            | BrokerError::TooManyTopics { .. }
-            | BrokerError::TooManyPresences { .. }
-            | BrokerError::NamespaceFull { .. }
-            | BrokerError::TooManyWatches { .. }
-            | BrokerError::Quota { .. }
-            | BrokerError::Rate { .. } => (StatusCode::TOO_MANY_REQUESTS, false),
-            BrokerError::NotOwner
-            | BrokerError::Superseded
-            | BrokerError::Draining
-            | BrokerError::RulesUnknown
-            | BrokerError::Publish(_) => (StatusCode::SERVICE_UNAVAILABLE, false),
+            ErrorKind::Unauthenticated => (StatusCode::UNAUTHORIZED, false),
+            ErrorKind::Forbidden => (StatusCode::FORBIDDEN, false),
+            ErrorKind::TooMany => (StatusCode::TOO_MANY_REQUESTS, false),
+            ErrorKind::Unavailable => (StatusCode::SERVICE_UNAVAILABLE, false),
         };
         let code = match &error {
             BrokerError::Auth(AuthError::Expired) => "token_expired",
