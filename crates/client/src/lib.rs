@@ -17,7 +17,7 @@
 //! - `reader`, `request_queue`, `connect`: the parts of one stream
 //! - `driver`: the task that runs the session and its streams
 //! - `lease`: leases, which use unary calls
-//! - `raw_subscriber`, `raw_watcher`: cheap receivers for load generators
+//! - `raw_stream`, `raw_subscriber`, `raw_watcher`: cheap receivers for load generators
 
 #[doc(hidden)]
 pub mod app;
@@ -33,6 +33,7 @@ mod message;
 mod presence;
 mod publish_encoding;
 mod publish_queue;
+mod raw_stream;
 #[doc(hidden)]
 pub mod raw_subscriber;
 #[doc(hidden)]

@@ -3,23 +3,13 @@
 //!
 //! It does not reconnect. It reports duplicates, so that load generators can detect them.
 
-use std::future::poll_fn;
-use std::task::{Context, Poll};
-use std::time::Duration;
-
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use http::HeaderMap;
-use tonic::Status;
 use tonic::transport::Channel;
-use waxwing_base::grpc::messages;
-use waxwing_base::protobuf::{Fields, Value};
-use waxwing_base::types::TokenBytes;
-use waxwing_proto::frames::FrameSource;
 
-use super::codec::{self, ServerEvent};
-use super::connect::{self, status_reason};
+use super::codec::ServerEvent;
 use super::message::Gap;
-use super::reader::Reader;
+use super::raw_stream::{RawStream, for_each_event};
 use super::scan::payloads;
 use super::session::Request;
 
@@ -35,11 +25,9 @@ pub trait Sink {
 
 #[derive(Debug)]
 pub struct RawSubscriber {
-    reader: Reader,
-    events: Vec<ServerEvent>,
+    stream: RawStream,
 }
 
-const HELLO_ID: u64 = 2;
 const SUBSCRIBE_ID: u64 = 4;
 
 impl RawSubscriber {
@@ -51,23 +39,10 @@ impl RawSubscriber {
         topics: Vec<String>,
         sink: &mut impl Sink,
     ) -> Result<Self, String> {
-        let mut requests = BytesMut::new();
-        let hello = Request::Hello {
-            id: HELLO_ID,
-            token: TokenBytes::default(),
-            client: client.to_owned(),
-            linger: Some(Duration::ZERO),
-            epoch: 0,
-            overlap: false,
-        };
-        codec::put_request(&mut requests, hello);
         let (patterns, since) = (Vec::new(), Vec::new());
         let subscribe = Request::Subscribe { id: SUBSCRIBE_ID, topics, patterns, since };
-        codec::put_request(&mut requests, subscribe);
-        let source = Once(Some(requests.freeze()));
-        let opened = connect::open(channel, metadata, source).await;
-        let reader = opened.map_err(|status| status_reason(&status))?;
-        let mut raw_subscriber = Self { reader, events: Vec::new() };
+        let stream = RawStream::open(channel, metadata, client, vec![subscribe]).await?;
+        let mut raw_subscriber = Self { stream };
         loop {
             if let Some(answer) = raw_subscriber.next(sink).await? {
                 return answer.map(|()| raw_subscriber);
@@ -81,44 +56,18 @@ impl RawSubscriber {
         &mut self,
         sink: &mut impl Sink,
     ) -> Result<Option<Result<(), String>>, String> {
-        poll_fn(|cx| self.poll_next(cx, sink)).await
-    }
-
-    fn poll_next(
-        &mut self,
-        cx: &mut Context<'_>,
-        sink: &mut impl Sink,
-    ) -> Poll<Result<Option<Result<(), String>>, String>> {
-        let run = match self.reader.poll_run(cx) {
-            Poll::Pending => return Poll::Pending,
-            Poll::Ready(Some(Ok(run))) => run,
-            Poll::Ready(Some(Err(status))) => return Poll::Ready(Err(status_reason(&status))),
-            Poll::Ready(None) => return Poll::Ready(Err("the node ended the stream".to_owned())),
-        };
+        let run = self.stream.next_run().await?;
         sink.arrived();
         let mut answer = None;
-        for message in messages(&run) {
-            let mut fields = Fields::new(&run, message);
-            loop {
-                let event = match fields.next_field() {
-                    Ok(Some((1, Value::Bytes(event)))) => event,
-                    Ok(Some(_)) => continue,
-                    Ok(None) => break,
-                    Err(_) => return Poll::Ready(Err("invalid frame from the node".to_owned())),
-                };
-                match payloads(&run, event.clone(), |payload| sink.payload(payload)) {
-                    Ok(true) => {}
-                    Ok(false) => {
-                        if let Err(err) = self.other(run.slice(event), sink, &mut answer) {
-                            return Poll::Ready(Err(err));
-                        }
-                    }
-                    Err(_) => return Poll::Ready(Err("invalid batch from the node".to_owned())),
-                }
+        for_each_event(&run, |event| {
+            match payloads(&run, event.clone(), |payload| sink.payload(payload)) {
+                Ok(true) => Ok(()),
+                Ok(false) => self.other(run.slice(event), sink, &mut answer),
+                Err(_) => Err("invalid batch from the node".to_owned()),
             }
-        }
+        })?;
         sink.end();
-        Poll::Ready(Ok(answer))
+        Ok(answer)
     }
 
     fn other(
@@ -127,9 +76,7 @@ impl RawSubscriber {
         sink: &mut impl Sink,
         answer: &mut Option<Result<(), String>>,
     ) -> Result<(), String> {
-        self.events.clear();
-        codec::event(event, &mut self.events).map_err(|err| err.to_string())?;
-        for event in self.events.drain(..) {
+        for event in self.stream.decode(event)? {
             match event {
                 ServerEvent::Gap(gap) => sink.gap(&gap),
                 ServerEvent::Reply(reply) => {
@@ -140,25 +87,9 @@ impl RawSubscriber {
                         None => {}
                     }
                 }
-                ServerEvent::GoAway(go_away) => {
-                    return Err(format!("the node sent GOAWAY: {}", go_away.reason));
-                }
-                ServerEvent::Batch(_)
-                | ServerEvent::Welcome(_)
-                | ServerEvent::Presence(_)
-                | ServerEvent::Mark { .. } => {}
+                _ => {}
             }
         }
         Ok(())
-    }
-}
-
-/// Sends its data once and keeps the stream open.
-struct Once(Option<Bytes>);
-
-impl FrameSource for Once {
-    fn poll_next(&mut self, _: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
-        // No wake-up is needed, because the stream ends when the reader is dropped.
-        self.0.take().map_or(Poll::Pending, |bytes| Poll::Ready(Some(Ok(bytes))))
     }
 }

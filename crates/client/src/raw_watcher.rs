@@ -3,24 +3,16 @@
 //!
 //! It does not reconnect.
 
-use std::future::poll_fn;
 use std::sync::Arc;
-use std::task::{Context, Poll};
-use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use http::HeaderMap;
-use tonic::Status;
 use tonic::transport::Channel;
-use waxwing_base::grpc::messages;
 use waxwing_base::protobuf::{Fields, Value};
-use waxwing_base::types::TokenBytes;
-use waxwing_proto::frames::FrameSource;
 
-use super::codec::{self, ServerEvent};
-use super::connect::{self, status_reason};
+use super::codec::ServerEvent;
 use super::presence::Track;
-use super::reader::Reader;
+use super::raw_stream::{RawStream, for_each_event};
 use super::session::Request;
 
 /// Receives the presence changes of a `RawWatcher`. Keys are passed as encoded.
@@ -36,13 +28,11 @@ pub trait WatchSink {
 
 #[derive(Debug)]
 pub struct RawWatcher {
-    reader: Reader,
-    events: Vec<ServerEvent>,
+    stream: RawStream,
     /// The next event continues a snapshot.
     more: bool,
 }
 
-const HELLO_ID: u64 = 2;
 const TRACK_ID: u64 = 4;
 const WATCH_ID: u64 = 6;
 
@@ -56,26 +46,12 @@ impl RawWatcher {
         track: Track,
         sink: &mut impl WatchSink,
     ) -> Result<Self, String> {
-        let mut requests = BytesMut::new();
-        let hello = Request::Hello {
-            id: HELLO_ID,
-            token: TokenBytes::default(),
-            client: client.to_owned(),
-            linger: Some(Duration::ZERO),
-            epoch: 0,
-            overlap: false,
-        };
-        codec::put_request(&mut requests, hello);
         let topic = track.topic.clone();
         let track = Arc::new(track);
         let track = Request::Track { id: TRACK_ID, update: false, track, revision: 1 };
-        codec::put_request(&mut requests, track);
         let watch = Request::Watch { id: WATCH_ID, topic, counts_only: false };
-        codec::put_request(&mut requests, watch);
-        let source = Once(Some(requests.freeze()));
-        let opened = connect::open(channel, metadata, source).await;
-        let reader = opened.map_err(|status| status_reason(&status))?;
-        let mut watcher = Self { reader, events: Vec::new(), more: false };
+        let stream = RawStream::open(channel, metadata, client, vec![track, watch]).await?;
+        let mut watcher = Self { stream, more: false };
         while !watcher.next(sink).await? {}
         Ok(watcher)
     }
@@ -83,43 +59,16 @@ impl RawWatcher {
     /// Reports the next received messages to `sink`. Returns true if they contain the reply to the
     /// watch. Fails if the node rejects a request or ends the stream.
     pub async fn next(&mut self, sink: &mut impl WatchSink) -> Result<bool, String> {
-        poll_fn(|cx| self.poll_next(cx, sink)).await
-    }
-
-    fn poll_next(
-        &mut self,
-        cx: &mut Context<'_>,
-        sink: &mut impl WatchSink,
-    ) -> Poll<Result<bool, String>> {
-        let run = match self.reader.poll_run(cx) {
-            Poll::Pending => return Poll::Pending,
-            Poll::Ready(Some(Ok(run))) => run,
-            Poll::Ready(Some(Err(status))) => return Poll::Ready(Err(status_reason(&status))),
-            Poll::Ready(None) => return Poll::Ready(Err("the node ended the stream".to_owned())),
-        };
+        let run = self.stream.next_run().await?;
         let mut watching = false;
-        for message in messages(&run) {
-            let mut fields = Fields::new(&run, message);
-            loop {
-                let event = match fields.next_field() {
-                    Ok(Some((1, Value::Bytes(event)))) => event,
-                    Ok(Some(_)) => continue,
-                    Ok(None) => break,
-                    Err(_) => return Poll::Ready(Err("invalid frame from the node".to_owned())),
-                };
-                let result = match Fields::new(&run, event.clone()).next_field() {
-                    Ok(Some((5, Value::Bytes(presence)))) => {
-                        self.presence(&run, presence, sink).ok_or_else(invalid_event)
-                    }
-                    _ => self.other(run.slice(event), &mut watching),
-                };
-                if let Err(why) = result {
-                    return Poll::Ready(Err(why));
-                }
+        for_each_event(&run, |event| match Fields::new(&run, event.clone()).next_field() {
+            Ok(Some((5, Value::Bytes(presence)))) => {
+                self.presence(&run, presence, sink).ok_or_else(invalid_event)
             }
-        }
+            _ => self.other(run.slice(event), &mut watching),
+        })?;
         sink.end();
-        Poll::Ready(Ok(watching))
+        Ok(watching)
     }
 
     /// Reports a presence event to `sink`. Returns `None` if the event is invalid.
@@ -158,21 +107,12 @@ impl RawWatcher {
     }
 
     fn other(&mut self, event: Bytes, watching: &mut bool) -> Result<(), String> {
-        self.events.clear();
-        codec::event(event, &mut self.events).map_err(|err| err.to_string())?;
-        for event in self.events.drain(..) {
-            match event {
-                ServerEvent::Reply(reply) => {
-                    if let Some(error) = reply.error {
-                        return Err(error.to_string());
-                    }
-                    *watching |= reply.id == WATCH_ID;
-                }
-                ServerEvent::GoAway(go_away) => {
-                    return Err(format!("the node sent GOAWAY: {}", go_away.reason));
-                }
-                _ => {}
+        for event in self.stream.decode(event)? {
+            let ServerEvent::Reply(reply) = event else { continue };
+            if let Some(error) = reply.error {
+                return Err(error.to_string());
             }
+            *watching |= reply.id == WATCH_ID;
         }
         Ok(())
     }
@@ -180,14 +120,4 @@ impl RawWatcher {
 
 fn invalid_event() -> String {
     "invalid event from the node".to_owned()
-}
-
-/// Sends its data once and keeps the stream open.
-struct Once(Option<Bytes>);
-
-impl FrameSource for Once {
-    fn poll_next(&mut self, _: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
-        // No wake-up is needed, because the stream ends when the reader is dropped.
-        self.0.take().map_or(Poll::Pending, |bytes| Poll::Ready(Some(Ok(bytes))))
-    }
 }
