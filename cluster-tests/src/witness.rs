@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use crate::client::{Client, Got};
 use crate::cluster::Cluster;
-use crate::figures;
 
 const TOPIC: &str = "witness";
 const MESSAGES: usize = 20;
@@ -16,7 +15,6 @@ const ROUND_MAX: Duration = Duration::from_secs(3);
 pub struct Witness {
     publisher: Client,
     subscriber: Client,
-    slowest: Duration,
 }
 
 impl Witness {
@@ -25,7 +23,7 @@ impl Witness {
         let mut subscriber = cluster.client(to, "witness-subscriber").await;
         subscriber.subscribe_everywhere(&[TOPIC], &[]).await.expect("subscribe the witness");
         let publisher = cluster.client(from, "witness-publisher").await;
-        Self { publisher, subscriber, slowest: Duration::ZERO }
+        Self { publisher, subscriber }
     }
 
     /// Publishes some messages. Panics if they don't arrive in time, in order and without a gap.
@@ -43,10 +41,5 @@ impl Witness {
         }
         let took = cluster.clock().now().since(start);
         assert!(took < ROUND_MAX, "{during}: {MESSAGES} messages took {took:?}");
-        self.slowest = self.slowest.max(took);
-    }
-
-    pub fn record_slowest_round(&self, name: &str) {
-        figures::record_time(name, self.slowest);
     }
 }

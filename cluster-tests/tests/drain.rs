@@ -47,9 +47,8 @@ async fn sigterm_under_load_loses_no_messages() {
     }));
     let draining = async {
         cluster.node(DRAINED).signal(Signal::SIGTERM);
-        let (status, took) = cluster.node(DRAINED).exit(Duration::from_secs(40)).await.unwrap();
+        let (status, _) = cluster.node(DRAINED).exit(Duration::from_secs(40)).await.unwrap();
         assert_eq!(status.code(), Some(0), "the process exited: {status}");
-        cluster_tests::figures::record_time("drain.exit", took);
         // The other nodes continue without it.
         let rest = ["b", "c"];
         cluster
@@ -120,8 +119,7 @@ async fn draining_node_closes_its_port() {
     // Attached clients are still served. A second signal ends the node at once.
     client.publish_text("t", "still attached").await.unwrap();
     cluster.node(0).signal(Signal::SIGTERM);
-    let (_, took) = cluster.node(0).exit(Duration::from_secs(5)).await.unwrap();
-    cluster_tests::figures::record_time("drain.second_signal", took);
+    cluster.node(0).exit(Duration::from_secs(5)).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -115,7 +115,6 @@ async fn subscription_churn_causes_no_interest_snapshots() {
     let before = snapshots().await;
     assert!(before > 0.0, "each new link sends a snapshot in both directions");
 
-    let start = cluster.clock().now();
     let mut subscriber = cluster.client(0, "subscriber").await;
     subscriber.subscribe_everywhere(&["kept"], &[]).await.unwrap();
     for round in 0..ROUNDS {
@@ -125,9 +124,6 @@ async fn subscription_churn_causes_no_interest_snapshots() {
         subscriber.subscribe(&names, &[]).await.unwrap();
         subscriber.unsubscribe(&names, &[]).await.unwrap();
     }
-    let took = cluster.clock().now().since(start);
-    let changes = (2 * ROUNDS * AT_ONCE) as f64;
-    cluster_tests::figures::record("interest.churn", changes / took.as_secs_f64(), "changes/s");
 
     // Nodes exchange digests with pings, once a second. Two exchanges must find no difference.
     let watched = cluster.clock().now();

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cluster_tests::check;
 use cluster_tests::client::{Client, Got};
 use cluster_tests::cluster::{Cluster, Options};
-use cluster_tests::{figures, gate, http};
+use cluster_tests::{gate, http};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use waxwing_proto::v1::gap::Reason;
@@ -79,7 +79,6 @@ async fn stopped_reader_does_not_affect_others() {
     let mut publisher = cluster.client(1, "publisher").await;
     let resident = cluster.node(0).resident_bytes();
 
-    let start = cluster.clock().now();
     // Messages that fill less than half a mailbox.
     let (permits_beside, permits_afar) = (Semaphore::new(900), Semaphore::new(900));
     tokio::join!(
@@ -87,10 +86,7 @@ async fn stopped_reader_does_not_affect_others() {
         read_and_permit(&mut beside, MESSAGES, &permits_beside),
         read_and_permit(&mut afar, MESSAGES, &permits_afar),
     );
-    let took = cluster.clock().now().since(start);
-    figures::record("limits.flood", MESSAGES as f64 / took.as_secs_f64(), "messages/s");
     let growth = cluster.node(0).resident_bytes().saturating_sub(resident);
-    figures::record("limits.flood_growth", growth as f64 / MIB as f64, "MiB");
     assert!(growth < GROWTH_MAX, "node a grew by {} MiB", growth / MIB);
     let waiting = cluster.metrics(0).await.sum(names::MAILBOX_BYTES, &[]);
     assert!(waiting <= MAILBOX as f64 * 1.1, "{waiting} bytes in mailboxes");

@@ -1,13 +1,12 @@
 //! Nodes find each other and detect members that left or failed.
 //!
-//! The tests record the measured times. The limits in assertions are higher than the design's
-//! figures, because debug builds share two cores with other tests. The design's figures are 3 s to
-//! form a cluster, 2 s to detect a kill or a restart, and 1 s to leave.
+//! The limits in assertions are higher than the design's figures, because debug builds share two
+//! cores with other tests. The design's figures are 3 s to form a cluster, 2 s to detect a kill or a
+//! restart, and 1 s to leave.
 
 use std::time::Duration;
 
 use cluster_tests::cluster::{Cluster, FORM_TIMEOUT, Options, Order};
-use cluster_tests::figures;
 use waxwing::proxy::{FaultTarget, ProxyHandle};
 
 const LOST_MAX: Duration = Duration::from_secs(3);
@@ -23,7 +22,7 @@ async fn others_list(
     what: &str,
     within: Duration,
     is: impl Fn(Option<&str>) -> bool,
-) -> Duration {
+) {
     let name = cluster.node(but).name.clone();
     let shown = async || {
         for node in cluster.nodes().iter().filter(|node| node.name != name) {
@@ -35,24 +34,23 @@ async fn others_list(
         }
         Ok(())
     };
-    cluster.eventually(what, within, shown).await.1
+    cluster.eventually(what, within, shown).await;
 }
 
-async fn form_five(order: Order, figure: &str) -> Cluster {
+async fn form_five(order: Order) -> Cluster {
     let options = Options { order, ..Options::default() };
     let cluster = Cluster::launch(5, options).await;
     cluster
         .eventually_all_see("five nodes are ready", FORM_TIMEOUT, &["a", "b", "c", "d", "e"])
         .await;
     let took = cluster.age();
-    figures::record_time(figure, took);
     assert!(took < FORMED_MAX, "five nodes took {took:?}");
     cluster
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn five_nodes_detect_kill_restart_and_leave() {
-    let cluster = form_five(Order::Given, "membership.form.given_order").await;
+    let cluster = form_five(Order::Given).await;
     let all = ["a", "b", "c", "d", "e"];
 
     // First another node, then the seed.
@@ -60,24 +58,18 @@ async fn five_nodes_detect_kill_restart_and_leave() {
         let before = cluster.status(1).await.member(all[victim]).unwrap().incarnation;
         cluster.kill9(victim);
         let lost = |state: Option<&str>| state == Some("down");
-        let took =
-            others_list(&cluster, victim, "the killed node is listed as down", LOST_MAX, lost)
-                .await;
-        figures::record_time("membership.kill9_seen", took);
+        others_list(&cluster, victim, "the killed node is listed as down", LOST_MAX, lost).await;
 
         cluster.restart(victim);
-        let took = cluster.eventually_all_see("the restarted node is ready", BACK_MAX, &all).await;
-        figures::record_time("membership.restart_seen", took);
+        cluster.eventually_all_see("the restarted node is ready", BACK_MAX, &all).await;
         let after = cluster.status(1).await.member(all[victim]).unwrap().incarnation;
         assert!(after > before, "incarnation {after} after {before}");
     }
 
-    let started = cluster.clock().now();
     let left = cluster.cli(2, &["leave", "--self"]);
     let gone = |state: Option<&str>| matches!(state, None | Some("leaving"));
     let seen = others_list(&cluster, 2, "the node is listed as leaving", LEFT_MAX, gone);
-    let (left, _) = tokio::join!(left, seen);
-    figures::record_time("membership.leave_seen", cluster.clock().now().since(started));
+    let (left, ()) = tokio::join!(left, seen);
     let _ = left.expect_code(0);
     let (status, _) = cluster.node(2).exit(Duration::from_secs(5)).await.unwrap();
     assert!(status.success(), "exit status after a leave: {status}");
@@ -94,12 +86,12 @@ async fn five_nodes_detect_kill_restart_and_leave() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn five_nodes_form_with_seed_last() {
-    form_five(Order::Reversed, "membership.form.seed_last").await;
+    form_five(Order::Reversed).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn five_nodes_form_from_middle_outwards() {
-    form_five(Order::MiddleFirst, "membership.form.middle_first").await;
+    form_five(Order::MiddleFirst).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -111,15 +103,8 @@ async fn suspended_node_declares_no_member_dead() {
     cluster.sigstop(2);
     let asleep = cluster.clock().now();
     let down = |state: Option<&str>| state == Some("down");
-    let took = others_list(
-        &cluster,
-        2,
-        "the suspended node is listed as down",
-        Duration::from_secs(8),
-        down,
-    )
-    .await;
-    figures::record_time("membership.sigstop_seen", took);
+    others_list(&cluster, 2, "the suspended node is listed as down", Duration::from_secs(8), down)
+        .await;
     // The node must be suspended for all of this time.
     tokio::time::sleep(SLEEP.saturating_sub(cluster.clock().now().since(asleep))).await;
     cluster.sigcont(2);
@@ -187,7 +172,7 @@ async fn unheard_node_reports_the_problem() {
         })
         .collect();
     from_c.iter().for_each(ProxyHandle::half_open);
-    let (_, took) = cluster
+    cluster
         .eventually("c reports that it is not ready", Duration::from_secs(15), async || {
             let status = cluster.status(2).await;
             let is_reported = status.problems().contains("don't hear this node");
@@ -196,7 +181,6 @@ async fn unheard_node_reports_the_problem() {
                 .ok_or_else(|| format!("{} {}", status.node_state(), status.problems()))
         })
         .await;
-    figures::record_time("membership.unheard_detected", took);
     for i in 0..2 {
         assert_eq!(cluster.status(i).await.node_state(), "ready", "node {i} is not affected");
     }

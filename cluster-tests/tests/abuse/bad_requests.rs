@@ -195,7 +195,6 @@ async fn invalid_session_requests_get_errors_without_affecting_others() {
     assert!(failures.is_empty(), "{} unexpected answers:\n{}", failures.len(), failures.join("\n"));
     let counted = cluster.metrics(0).await.sum(names::LIMIT_REJECTIONS, &[]);
     assert!(counted >= 5.0, "{counted} rejections by limits were counted");
-    witness.record_slowest_round("abuse.requests.slowest_round");
 }
 
 /// Names and payloads of the maximum length are accepted.

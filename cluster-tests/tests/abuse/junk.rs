@@ -80,7 +80,6 @@ async fn invalid_bytes_do_not_affect_other_clients() {
     });
     let all = futures_util::future::join_all(connections);
     tokio::join!(all, witness.expect_undisturbed(&cluster, "a hundred at once"));
-    witness.record_slowest_round("abuse.junk.slowest_round");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

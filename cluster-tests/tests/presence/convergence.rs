@@ -3,7 +3,6 @@
 use cluster_tests::check::presence::List;
 use cluster_tests::client::TIMEOUT;
 use cluster_tests::cluster::{Cluster, Options};
-use cluster_tests::figures;
 use cluster_tests::watching::Watcher;
 use waxwing_client::{Track, Untrack};
 
@@ -31,10 +30,8 @@ async fn all_nodes_list_the_same_presences() {
         }
     }
     clients[0].track(Track::new(TOPIC, "y0000").id("1").meta("\"taken\"")).await.unwrap();
-    let took =
-        eventually_lists(&cluster, "all watchers see 120 presences", TIMEOUT, &watchers, has(120))
-            .await;
-    figures::record_time("presence.converged", took);
+    eventually_lists(&cluster, "all watchers see 120 presences", TIMEOUT, &watchers, has(120))
+        .await;
     let same = async || {
         let lists =
             [listed(&cluster, 0).await, listed(&cluster, 1).await, listed(&cluster, 2).await];
@@ -85,7 +82,6 @@ async fn partitioned_nodes_converge_after_healing() {
     for proxy in cluster.mesh().all() {
         proxy.heal();
     }
-    let healed = cluster.clock().now();
     eventually_lists(
         &cluster,
         "all watchers see all presences again",
@@ -101,6 +97,5 @@ async fn partitioned_nodes_converge_after_healing() {
         equal.then_some(()).ok_or_else(|| format!("{:?}", lists.map(|list| list.len())))
     };
     cluster.eventually("all nodes list the same presences", TIMEOUT * 2, lists).await;
-    figures::record_time("presence.partition.healed", cluster.clock().now().since(healed));
     expect_no_errors(&watchers, sequence_errors);
 }

@@ -127,8 +127,7 @@ async fn clients_of_killed_node_return_unnoticed() {
         let lost = clients.iter().filter(|client| client.node().is_none()).count();
         (lost == 0).then_some(()).ok_or_else(|| format!("{lost} clients are not attached"))
     };
-    let (_, took) = cluster.eventually("all clients are attached again", TIMEOUT, back).await;
-    figures::record_time("presence.kill9.clients_back", took);
+    cluster.eventually("all clients are attached again", TIMEOUT, back).await;
     // Wait until all lingers and detection times have passed.
     let late = async || {
         let past = cluster.clock().now().since(killed);
@@ -166,9 +165,8 @@ async fn rolling_restart_is_invisible_to_watchers() {
     .await;
     for node in 0..3 {
         cluster.node(node).signal(Signal::SIGTERM);
-        let (status, took) = cluster.node(node).exit(Duration::from_secs(40)).await.unwrap();
+        let (status, _) = cluster.node(node).exit(Duration::from_secs(40)).await.unwrap();
         assert_eq!(status.code(), Some(0), "{status}");
-        figures::record_time("presence.rolling.exit", took);
         cluster.restart(node);
         let all = ["a", "b", "c"];
         cluster.eventually_all_see("the restarted node is ready", TIMEOUT * 3, &all).await;
@@ -226,7 +224,6 @@ async fn suspended_node_leaves_no_ghosts() {
         has(20),
     )
     .await;
-    figures::record_time("presence.sigstop.left", took);
     // Keep the node suspended for ten seconds in total.
     let until = cluster.clock().now() + Duration::from_secs(10).saturating_sub(took);
     let late =

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cluster_tests::client::Client;
 use cluster_tests::cluster::{Cluster, Options};
-use cluster_tests::{check, figures, gate};
+use cluster_tests::{check, gate};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use waxwing::proxy::ProxyHandle;
@@ -100,7 +100,6 @@ async fn frequent_link_cuts_lose_and_repeat_nothing() {
         None if long() => {
             let messages = 1_000_000;
             let most = most_without_gap(clock, &mut publisher, &mut subscriber, messages).await;
-            figures::record("window.rate_without_gap", most, "messages/s");
             assert!(most > 100_000.0, "the link carries only {most} messages/s");
             (most as u64 / 2, messages + 1)
         }
@@ -158,13 +157,6 @@ async fn frequent_link_cuts_lose_and_repeat_nothing() {
     assert_eq!(received, sent, "after {cuts} cuts");
 
     let metrics = cluster.metrics(0).await;
-    let hits = hits().await;
-    let again = metrics.sum(names::LINK_RETRANSMITTED, &[]);
-    figures::record("window.cuts.messages", sent as f64, "messages");
-    figures::record("window.cuts.rate", rate as f64, "messages/s");
-    figures::record("window.cuts.count", cuts as f64, "cuts");
-    figures::record("window.cuts.with_unacknowledged_frames", hits, "cuts");
-    figures::record("window.cuts.retransmitted", again, "batches");
     assert_eq!(metrics.sum(names::LINK_RESUMES, &[("kind", "lost")]), 0.0);
 }
 
@@ -183,14 +175,12 @@ async fn acknowledged_subscriptions_hold_during_link_cuts() {
         publishers.push(cluster.client(i, &format!("publisher-{i}")).await);
     }
     let links = [(0, 1), (1, 0)].map(|(a, b)| cluster.mesh().pair(a, b).only(&CONNECTIONS));
-    let mut partial = 0_u32;
     let churn = async {
         for round in 0..rounds {
             let from = usize::try_from(pseudorandom(round) % 2).unwrap();
             let topic = format!("churn:{round}");
             let subscriber = &mut subscribers[from];
-            let results = subscriber.subscribe(&[&topic], &[]).await.unwrap();
-            partial += u32::from(results[0].confirmed < results[0].members);
+            subscriber.subscribe(&[&topic], &[]).await.unwrap();
             // Publish on the other node and on the subscriber's own.
             publishers[1 - from].publish(&topic).await.unwrap();
             publishers[from].publish_frame(&[&topic], 0).await.unwrap();
@@ -236,7 +226,5 @@ async fn acknowledged_subscriptions_hold_during_link_cuts() {
     for subscriber in &mut subscribers {
         subscriber.events_until_own_marker().await.unwrap();
     }
-    figures::record("window.churn.subscribes", rounds as f64, "subscribes");
-    figures::record("window.churn.not_confirmed_by_all", f64::from(partial), "subscribes");
     check::expect_guarantees_met(cluster.recorder(), &cluster.dir());
 }

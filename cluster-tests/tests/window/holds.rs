@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cluster_tests::client::Got;
 use cluster_tests::cluster::{Cluster, Options};
-use cluster_tests::{check, figures, gate};
+use cluster_tests::{check, gate};
 use tokio::time::sleep;
 use waxwing_proto::v1::Confirm;
 use waxwing_proto::v1::gap::Reason;
@@ -123,8 +123,6 @@ async fn short_hold_counts_exactly_the_lost_messages() {
     let got = unaffected.events_until_own_marker().await.unwrap();
     assert!(matches!(&got[..], [Got::Message(_)]), "{got:?}");
     let grown = rss_most.saturating_sub(rss_before);
-    figures::record("window.hold.lost", counted[0] as f64, "messages");
-    figures::record("window.hold.memory_growth", grown as f64 / f64::from(1 << 20), "MiB");
     // The window, and as much again for sockets and the stream of the publishing client.
     assert!(grown < held.bytes_max * 2 + (64 << 20), "the sender grew by {grown} bytes");
     check::expect_guarantees_met(cluster.recorder(), &cluster.dir());
