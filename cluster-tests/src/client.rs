@@ -1,5 +1,4 @@
-//! A test client for the gRPC API. It uses the generated code instead of `waxwing_client`, which
-//! is under test itself.
+//! A test client for the gRPC API, which records what it observes.
 //!
 //! The client reads only while a method waits for something, so a test can stop reading by calling
 //! none. Every event is recorded when it is read.
@@ -16,16 +15,15 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::mpsc;
 use tokio::time::timeout;
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::Streaming;
 use tonic::transport::Channel;
 use waxwing_proto::v1::event::Kind as EventKind;
 use waxwing_proto::v1::request::Kind as RequestKind;
-use waxwing_proto::v1::{Bye, ClientFrame, Hello, Reply, Request, ServerFrame, Welcome};
+use waxwing_proto::v1::{Bye, Hello, Reply, Request, Welcome};
 
+use crate::caller::Caller;
 use crate::history::{Actor, Kind, Numbered, Op, Recorder};
+use crate::stream::{self, SessionStream};
 pub use error::ClientError;
 pub(crate) use frames::channel;
 pub use frames::{Gap, Got, Message, reason_name};
@@ -42,8 +40,7 @@ const SEND_QUEUE_LEN: usize = 8;
 pub struct Client {
     pub welcome: Welcome,
     actor: Actor,
-    requests: mpsc::Sender<ClientFrame>,
-    events: Streaming<ServerFrame>,
+    stream: SessionStream,
     arrived: VecDeque<Got>,
     /// Of the events that `event` has returned.
     positions: Positions,
@@ -83,21 +80,16 @@ impl Client {
     ) -> Result<Self, ClientError> {
         let hello = Hello { client: format!("cluster-tests/{name}"), ..hello };
         let linger_ms = presence::millis(hello.linger.as_ref());
-        let (requests, outgoing) = mpsc::channel(SEND_QUEUE_LEN);
-        let first = Request { id: 1, kind: Some(RequestKind::Hello(hello)) };
-        let frame = ClientFrame { requests: vec![first] };
-        requests.send(frame).await.map_err(|_| ClientError::Ended("at once".to_owned()))?;
-
-        let mut session = frames::session(connection.clone());
-        let opened = session.open(ReceiverStream::new(outgoing));
+        let first = Some(stream::frame(vec![(1, RequestKind::Hello(hello))]));
+        let opened =
+            SessionStream::open(connection.clone(), Caller::default(), SEND_QUEUE_LEN, first);
         let answer =
             timeout(TIMEOUT, opened).await.map_err(|_| ClientError::timeout("response headers"))?;
-        let events = answer.map_err(ClientError::Refused)?.into_inner();
+        let stream = answer.map_err(ClientError::Refused)?;
         let mut client = Self {
             welcome: Welcome::default(),
             actor: Actor { proc: name.to_owned(), attachment, node: String::new() },
-            requests,
-            events,
+            stream,
             arrived: VecDeque::new(),
             positions: Positions::default(),
             replies: BTreeMap::new(),
@@ -112,7 +104,7 @@ impl Client {
     }
 
     async fn await_welcome(&mut self, linger_ms: u64) -> Result<(), ClientError> {
-        let read = timeout(TIMEOUT, self.events.message()).await;
+        let read = timeout(TIMEOUT, self.stream.receive()).await;
         let frame = read
             .map_err(|_| ClientError::timeout("welcome"))?
             .map_err(ClientError::Refused)?
@@ -176,8 +168,7 @@ impl Client {
     }
 
     pub async fn send_frame(&mut self, requests: Vec<Request>) -> Result<(), ClientError> {
-        let frame = ClientFrame { requests };
-        match timeout(TIMEOUT * 3, self.requests.send(frame)).await {
+        match timeout(TIMEOUT * 3, self.stream.send(stream::encode(requests))).await {
             Ok(Ok(())) => Ok(()),
             // The response stream has the reason.
             Ok(Err(_)) => Err(self.end_reason().await),

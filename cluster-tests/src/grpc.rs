@@ -1,19 +1,18 @@
-//! A gRPC session that sends any frame that a test needs, valid or not. It uses the generated client
-//! instead of `waxwing_client`, and panics if the node is silent for too long.
+//! A gRPC session that sends any frame that a test needs, valid or not. It panics if the node is
+//! silent for too long.
 
 use std::collections::VecDeque;
 
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
+use bytes::Bytes;
 use tonic::transport::Channel;
-use tonic::{Code, Status, Streaming};
+use tonic::{Code, Status};
 use waxwing_node::NodeHandle;
 use waxwing_proto::v1;
 use waxwing_proto::v1::event::Kind as EventKind;
 use waxwing_proto::v1::request::Kind;
-use waxwing_proto::v1::session_client::SessionClient;
 
 use crate::caller::{Action, ActionResult, Caller};
+use crate::stream::{self, SessionStream};
 use crate::wait::within;
 
 pub async fn channel(node: &NodeHandle) -> Channel {
@@ -36,8 +35,7 @@ fn stable_code(status: &Status) -> Option<&str> {
 pub struct Session {
     /// Empty until the node has answered a hello.
     pub welcome: v1::Welcome,
-    requests: Option<mpsc::Sender<v1::ClientFrame>>,
-    frames: Streaming<v1::ServerFrame>,
+    stream: SessionStream,
     events: VecDeque<EventKind>,
     /// The id of the last request of `run`.
     last_id: u64,
@@ -64,18 +62,11 @@ impl Session {
         node: &NodeHandle,
         hello: Option<v1::Hello>,
     ) -> Result<Self, Status> {
-        let (requests, sent) = mpsc::channel(64);
-        if let Some(hello) = hello {
-            let hello = v1::Request { id: 0, kind: Some(Kind::Hello(hello)) };
-            let frame = v1::ClientFrame { requests: vec![hello] };
-            requests.try_send(frame).expect("the queue is empty");
-        }
-        let service = caller.service(node).await;
-        let mut client = SessionClient::new(service).max_decoding_message_size(64 << 20);
-        let opening = client.open(ReceiverStream::new(sent));
-        let frames = within("response headers arrive", opening).await?.into_inner();
+        let first = hello.map(|hello| stream::frame(vec![(0, Kind::Hello(hello))]));
+        let opening = SessionStream::open(channel(node).await, caller.clone(), 64, first);
+        let stream = within("response headers arrive", opening).await?;
         let (welcome, events) = Default::default();
-        Ok(Self { welcome, requests: Some(requests), frames, events, last_id: 0 })
+        Ok(Self { welcome, stream, events, last_id: 0 })
     }
 
     pub async fn hello(&mut self, hello: v1::Hello) -> v1::Welcome {
@@ -94,13 +85,12 @@ impl Session {
 
     /// Sends all requests in one frame.
     pub async fn send(&self, requests: Vec<(u64, Kind)>) {
-        let each = requests.into_iter().map(|(id, kind)| v1::Request { id, kind: Some(kind) });
-        self.send_frame(v1::ClientFrame { requests: each.collect() }).await;
+        self.send_frame(stream::frame(requests)).await;
     }
 
-    pub async fn send_frame(&self, frame: v1::ClientFrame) {
-        let requests = self.requests.as_ref().expect("the client hasn't half-closed the stream");
-        within("a frame is sent", requests.send(frame)).await.expect("the stream is open");
+    /// Sends any bytes as one frame.
+    pub async fn send_frame(&self, frame: Bytes) {
+        within("a frame is sent", self.stream.send(frame)).await.expect("the stream is open");
     }
 
     pub async fn send_one(&self, id: u64, kind: Kind) {
@@ -109,12 +99,12 @@ impl Session {
 
     /// Half-closes the stream. The client can still receive.
     pub fn half_close(&mut self) {
-        self.requests = None;
+        self.stream.half_close();
     }
 
     /// Returns the next frame, which may have no events.
     pub async fn frame(&mut self) -> v1::ServerFrame {
-        let frame = within("a frame arrives", self.frames.message()).await;
+        let frame = within("a frame arrives", self.stream.receive()).await;
         frame.expect("the stream has no error").expect("the stream continues")
     }
 
@@ -124,7 +114,7 @@ impl Session {
             if let Some(event) = self.events.pop_front() {
                 return Ok(event);
             }
-            match within("an event arrives", self.frames.message()).await? {
+            match within("an event arrives", self.stream.receive()).await? {
                 Some(frame) => self.events.extend(frame.events.into_iter().filter_map(|e| e.kind)),
                 None => return Err(Status::ok("")),
             }

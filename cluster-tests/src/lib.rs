@@ -28,6 +28,7 @@ pub mod live;
 pub mod raw;
 pub mod redis;
 pub mod sse;
+pub mod stream;
 pub mod websocket;
 
 // Clients that record what they observe, and workloads.

@@ -5,13 +5,9 @@ use std::collections::HashMap;
 use bytes::Bytes;
 use tonic::transport::{Channel, Endpoint};
 use waxwing_proto::v1::gap::Reason;
-use waxwing_proto::v1::session_client::SessionClient;
 use waxwing_proto::v1::{self, Batch, GoAway, PresenceEvent, Welcome};
 
 use super::{ClientError, TIMEOUT};
-
-/// Frames with many messages are larger than tonic's default limit.
-const FRAME_BYTES_MAX: usize = 64 << 20;
 
 pub type Gap = v1::Gap;
 
@@ -52,10 +48,6 @@ impl Message {
     pub fn text(&self) -> &str {
         std::str::from_utf8(&self.payload).unwrap_or("(not UTF-8)")
     }
-}
-
-pub(super) fn session(connection: Channel) -> SessionClient<Channel> {
-    SessionClient::new(connection).max_decoding_message_size(FRAME_BYTES_MAX)
 }
 
 /// Opens a new connection, so that clients don't share flow control.

@@ -104,7 +104,7 @@ impl Client {
     }
 
     async fn read(&mut self, within: Duration, what: &'static str) -> Result<(), ClientError> {
-        let frame = match timeout(within, self.events.message()).await {
+        let frame = match timeout(within, self.stream.receive()).await {
             Err(_) => return Err(ClientError::Timeout { what, within }),
             Ok(Ok(Some(frame))) => frame,
             Ok(Ok(None)) => {

@@ -4,6 +4,7 @@ use waxwing_proto::v1::request::Kind as RequestKind;
 use waxwing_proto::v1::{SubscribeRequest, TopicResult};
 
 use super::{Client, ClientError, Positions};
+use crate::grpc::names;
 use crate::history::{Kind, Op};
 
 impl Client {
@@ -14,11 +15,7 @@ impl Client {
         topics: &[&str],
         patterns: &[&str],
     ) -> Result<Vec<TopicResult>, ClientError> {
-        let request = SubscribeRequest {
-            topics: owned(topics),
-            patterns: owned(patterns),
-            ..SubscribeRequest::default()
-        };
+        let request = names(topics, patterns);
         let (topics, patterns) = (request.topics.clone(), request.patterns.clone());
         let op = |everywhere| Op::Subscribe {
             topics: topics.clone(),
@@ -73,11 +70,7 @@ impl Client {
         topics: &[&str],
         patterns: &[&str],
     ) -> Result<Vec<TopicResult>, ClientError> {
-        let request = SubscribeRequest {
-            topics: owned(topics),
-            patterns: owned(patterns),
-            ..SubscribeRequest::default()
-        };
+        let request = names(topics, patterns);
         let op =
             Op::Unsubscribe { topics: request.topics.clone(), patterns: request.patterns.clone() };
         self.record(Kind::Invoke, op.clone());
@@ -85,8 +78,4 @@ impl Client {
         self.record(Kind::Ok, op);
         Ok(reply.topics)
     }
-}
-
-fn owned(names: &[&str]) -> Vec<String> {
-    names.iter().map(|name| (*name).to_owned()).collect()
 }

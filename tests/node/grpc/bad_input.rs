@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use bytes::{Buf, BufMut, Bytes};
 use cluster_tests::grpc::{Session, confirmed, names, pairs, publish, to};
 use cluster_tests::http::closed_after;
 use cluster_tests::in_process::TestNode;
-use cluster_tests::wait::{until, within};
-use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
-use tonic::{Code, Request, Status};
+use cluster_tests::stream::{encode, frame};
+use cluster_tests::wait::until;
+use tonic::Code;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 use waxwing_config::Limits;
@@ -85,7 +84,7 @@ async fn invalid_requests_fail_without_ending_the_session() {
         assert_eq!(client.error_code().await, expected);
     }
     let unknown = v1::Request { id: 11, kind: None };
-    client.send_frame(v1::ClientFrame { requests: vec![unknown] }).await;
+    client.send_frame(encode(vec![unknown])).await;
     assert_eq!(client.error_code().await, (11, "invalid".to_owned()));
     client.subscribe(&["t"], &[]).await;
     client.send(vec![(0, publish("t", "tenbytes!!"))]).await;
@@ -130,66 +129,13 @@ async fn session_beyond_limit_is_rejected() {
     node.session().await;
 }
 
-/// Codec that sends the bytes of a message unchanged and ignores received bytes.
-#[derive(Debug, Clone, Copy)]
-struct Raw;
-
-impl Codec for Raw {
-    type Encode = Bytes;
-    type Decode = ();
-    type Encoder = Self;
-    type Decoder = Self;
-
-    fn encoder(&mut self) -> Self {
-        *self
-    }
-
-    fn decoder(&mut self) -> Self {
-        *self
-    }
-}
-
-impl Encoder for Raw {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn encode(&mut self, item: Bytes, out: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        out.put(item);
-        Ok(())
-    }
-}
-
-impl Decoder for Raw {
-    type Item = ();
-    type Error = Status;
-
-    fn decode(&mut self, received: &mut DecodeBuf<'_>) -> Result<Option<()>, Status> {
-        received.advance(received.remaining());
-        Ok(Some(()))
-    }
-}
-
 /// Sends messages on a new stream and returns the status and error code that end it.
 async fn end_after(node: &TestNode, messages: Vec<Vec<u8>>) -> (Code, String) {
-    let mut client = tonic::client::Grpc::new(node.channel().await);
-    client.ready().await.unwrap();
-    let requests = tokio_stream::iter(messages.into_iter().map(Bytes::from));
-    // The client doesn't half-close the stream.
-    let requests = tokio_stream::StreamExt::chain(requests, tokio_stream::pending());
-    let path = http::uri::PathAndQuery::from_static("/waxwing.v1.Session/Open");
-    let streaming = client.streaming(Request::new(requests), path, Raw);
-    let mut answers = within("response headers arrive", streaming).await.unwrap().into_inner();
-    loop {
-        match within("the stream ends", answers.message()).await {
-            Ok(Some(())) => {}
-            Ok(None) => return (Code::Ok, String::new()),
-            Err(status) => {
-                let code =
-                    status.metadata().get("waxwing-code").map(|c| c.to_str().unwrap().into());
-                return (status.code(), code.unwrap_or_default());
-            }
-        }
+    let mut client = node.stream().await;
+    for message in messages {
+        client.send_frame(message.into()).await;
     }
+    client.end_codes().await
 }
 
 #[tokio::test]
@@ -198,11 +144,7 @@ async fn malformed_message_ends_only_its_stream() {
     let node = TestNode::with_limits(limits).await;
     let mut other = node.session().await;
     other.subscribe(&["t"], &[]).await;
-    let hello = || {
-        let kind = Some(Kind::Hello(v1::Hello::default()));
-        let frame = v1::ClientFrame { requests: vec![v1::Request { id: 0, kind }] };
-        prost::Message::encode_to_vec(&frame)
-    };
+    let hello = || frame(vec![(0, Kind::Hello(v1::Hello::default()))]).to_vec();
     let malformed = (Code::InvalidArgument, "malformed".to_owned());
     assert_eq!(end_after(&node, vec![b"\x0a\x7fjunk".to_vec()]).await, malformed);
     assert_eq!(end_after(&node, vec![hello(), b"\x0a\x7fjunk".to_vec()]).await, malformed);
