@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
+use std::sync::OnceLock;
 
 use tonic::transport::Channel;
 use waxwing::proxy::{FaultTarget, ProxyHandle};
@@ -16,10 +17,13 @@ use waxwing_proto::v1::Hello;
 use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor};
 
 use crate::caller::Caller;
+use crate::documents::Metrics;
 use crate::grpc::{self, Session};
+use crate::history::Recorder;
 use crate::ports::reserve_tcp;
 use crate::proxy_mesh::ProxyMesh;
 use crate::wait::{self, TIMEOUT, until, within};
+use crate::{check, cli, client, http};
 
 /// A running node. Dropping it stops the node without notice to its peers.
 #[derive(Debug)]
@@ -101,6 +105,7 @@ impl Deref for TestNode {
 pub struct Cluster {
     nodes: BTreeMap<String, TestNode>,
     proxies: Option<Proxies>,
+    recorder: OnceLock<Recorder>,
 }
 
 #[derive(Debug)]
@@ -225,6 +230,29 @@ impl Cluster {
         }
     }
 
+    /// Runs `waxwing --node ADDRESS ARGS` with the address of this node.
+    pub async fn cli(&self, name: &str, args: &[&str]) -> cli::Output {
+        let address = self.nodes[name].bound().grpc.to_string();
+        cli::run_async(&[&["--node", address.as_str()], args].concat()).await
+    }
+
+    pub fn recorder(&self) -> &Recorder {
+        self.recorder.get_or_init(|| Recorder::new(Clock::new()))
+    }
+
+    /// Opens a session on `node`. The cluster's recorder writes its history.
+    pub async fn recorded(&self, node: &str, name: &str) -> client::Client {
+        let address = self.nodes[node].bound().grpc.to_string();
+        client::Client::open(&address, name, self.recorder()).await.expect("the client connects")
+    }
+
+    /// Panics if the recorded history violates a guarantee, and then keeps it in a file.
+    pub fn expect_guarantees_met(&self) {
+        let dir = tempfile::tempdir().expect("create a directory").keep();
+        check::expect_guarantees_met(self.recorder(), &dir);
+        std::fs::remove_dir(dir).expect("the directory is empty");
+    }
+
     /// Connects a client that tries this node first.
     pub async fn client(&self, name: &str) -> (Client, Events) {
         connect(options(&self.nodes[name])).await
@@ -240,6 +268,12 @@ impl Cluster {
         assert_eq!(results[0].confirmed, results[0].members, "not all members confirmed");
         (client, events)
     }
+}
+
+/// The metrics of a node. All nodes of this process share their counters.
+pub async fn metrics(node: &NodeHandle) -> Metrics {
+    let address = node.bound().http.expect("the HTTP port is on");
+    Metrics(http::get(address, "/metrics").await.expect("the node responds").body)
 }
 
 pub fn has_quorum(node: &NodeHandle) -> bool {

@@ -25,7 +25,6 @@ pub mod documents;
 pub mod grpc;
 pub mod http;
 pub mod live;
-pub mod raw;
 pub mod redis;
 pub mod sse;
 pub mod stream;

@@ -1,9 +1,13 @@
 //! A publisher and a subscriber that detect whether a test disturbs other clients.
 
+use std::net::SocketAddr;
 use std::time::Duration;
+
+use waxwing_runtime::supervise::Clock;
 
 use crate::client::{Client, Got};
 use crate::cluster::Cluster;
+use crate::history::Recorder;
 
 const TOPIC: &str = "witness";
 const MESSAGES: usize = 20;
@@ -20,16 +24,26 @@ pub struct Witness {
 impl Witness {
     /// Connects a publisher to node `from` and a subscriber to node `to`.
     pub async fn start(cluster: &Cluster, from: usize, to: usize) -> Self {
-        let mut subscriber = cluster.client(to, "witness-subscriber").await;
+        let (from, to) = (cluster.node(from).ports.grpc, cluster.node(to).ports.grpc);
+        Self::connect(from, to).await
+    }
+
+    /// Like `start`, with the gRPC addresses of any nodes.
+    pub async fn connect(from: SocketAddr, to: SocketAddr) -> Self {
+        let recorder = Recorder::new(Clock::new());
+        let open = async |node: SocketAddr, name: &str| {
+            Client::open(&node.to_string(), name, &recorder).await.expect("connect the witness")
+        };
+        let mut subscriber = open(to, "witness-subscriber").await;
         subscriber.subscribe_everywhere(&[TOPIC], &[]).await.expect("subscribe the witness");
-        let publisher = cluster.client(from, "witness-publisher").await;
-        Self { publisher, subscriber }
+        Self { publisher: open(from, "witness-publisher").await, subscriber }
     }
 
     /// Publishes some messages. Panics if they don't arrive in time, in order and without a gap.
     /// `during` describes the current step of the test in the panic message.
-    pub async fn expect_undisturbed(&mut self, cluster: &Cluster, during: &str) {
-        let start = cluster.clock().now();
+    pub async fn expect_undisturbed(&mut self, during: &str) {
+        let clock = Clock::new();
+        let start = clock.now();
         for _ in 0..MESSAGES {
             self.publisher.publish(TOPIC).await.unwrap_or_else(|error| panic!("{during}: {error}"));
         }
@@ -39,7 +53,7 @@ impl Witness {
                 other => panic!("{during}: the witness received {other:?}"),
             }
         }
-        let took = cluster.clock().now().since(start);
+        let took = clock.now().since(start);
         assert!(took < ROUND_MAX, "{during}: {MESSAGES} messages took {took:?}");
     }
 }

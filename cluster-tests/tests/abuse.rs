@@ -1,5 +1,4 @@
 //! Invalid input causes a clear error, affects only its sender and is counted.
 
 mod bad_nodes;
-mod bad_requests;
 mod junk;

@@ -157,30 +157,6 @@ async fn slow_reader_gets_gap_for_every_loss() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn sessions_above_limit_are_rejected() {
-    let options = Options::with_flags(&["--limits-sessions", "3", "--presence-linger", "100ms"]);
-    let cluster = Cluster::start(2, options).await;
-    let mut sessions = Vec::new();
-    for i in 0..3 {
-        sessions.push(cluster.client(0, &format!("session-{i}")).await);
-    }
-    let error = cluster.try_client(0, "too many").await.unwrap_err();
-    let refused = error.code() == Some("too_many_sessions")
-        || error.status() == Some(tonic::Code::ResourceExhausted);
-    assert!(refused, "{error}");
-    let rejected = cluster.metrics(0).await.sum(names::LIMIT_REJECTIONS, &[("limit", "sessions")]);
-    assert!(rejected >= 1.0, "{rejected} rejections counted");
-    // The other node accepts sessions, and this one does again when a session has ended.
-    cluster.client(1, "elsewhere").await;
-    sessions[0].bye(false).await.unwrap();
-    cluster
-        .eventually("the node accepts a session again", Duration::from_secs(5), async || {
-            cluster.try_client(0, "next").await.map(drop).map_err(|error| error.to_string())
-        })
-        .await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_without_descriptors_answers_health_checks() {
     const LIMIT: usize = 120;
     /// Descriptors that a node keeps for itself.

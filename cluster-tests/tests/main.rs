@@ -6,8 +6,6 @@
 )]
 
 mod abuse;
-mod broadcast;
-mod command_line;
 mod confirm;
 mod control;
 mod drain;
@@ -17,7 +15,6 @@ mod limits;
 mod links;
 mod membership;
 mod memory;
-mod order;
 mod presence;
 mod recovery;
 mod window;

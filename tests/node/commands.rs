@@ -1,5 +1,7 @@
 //! Tests of the commands for namespaces, keys and the Raft group.
 
+mod cluster;
+
 use std::path::Path;
 use std::time::Duration;
 

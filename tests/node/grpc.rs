@@ -1,12 +1,14 @@
-//! Tests of a node's gRPC front. They use the generated client instead of `waxwing_client`.
+//! Tests of a node's gRPC front. They use the generated types instead of `waxwing_client`.
 
 mod admin;
 mod bad_input;
+mod broadcast;
 mod calls;
 mod deadlines;
 mod history;
 mod keep_alive;
 mod limits;
+mod order;
 mod presence;
 mod publish;
 mod sessions;

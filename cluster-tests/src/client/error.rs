@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use tonic::Code;
 use waxwing_proto::v1::Error;
 
 use super::TIMEOUT;
@@ -35,14 +34,6 @@ impl ClientError {
     pub fn code(&self) -> Option<&str> {
         match self {
             Self::Rejected(error) => Some(&error.code),
-            _ => None,
-        }
-    }
-
-    /// gRPC status that ended the stream.
-    pub fn status(&self) -> Option<Code> {
-        match self {
-            Self::Refused(status) => Some(status.code()),
             _ => None,
         }
     }

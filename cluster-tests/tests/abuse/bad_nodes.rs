@@ -42,7 +42,7 @@ async fn expect_rejected(members: Options, rejected_node: Options) {
     }
     let ready = cluster.status(c).await.ready();
     assert!(!ready.iter().any(|name| name == "a" || name == "b"), "c lists {ready:?}");
-    witness.expect_undisturbed(&cluster, "a rejected node").await;
+    witness.expect_undisturbed("a rejected node").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -78,7 +78,7 @@ async fn node_with_used_name_is_rejected() {
             log.contains("in use").then_some(()).ok_or_else(|| "not logged yet".to_owned())
         })
         .await;
-    witness.expect_undisturbed(&cluster, "a second b").await;
+    witness.expect_undisturbed("a second b").await;
     let after = cluster.status(0).await.member("b").unwrap();
     assert_eq!((after.state.as_str(), &after.peer), ("ready", &before.peer));
     assert_eq!(after.incarnation, before.incarnation, "the first b is still the member");

@@ -71,7 +71,7 @@ async fn invalid_bytes_do_not_affect_other_clients() {
         for address in [ports.grpc, ports.peer, ports.http] {
             send_junk(address, bytes).await;
         }
-        witness.expect_undisturbed(&cluster, name).await;
+        witness.expect_undisturbed(name).await;
     }
     // Many connections at once.
     let connections = (0..100).map(|seed| {
@@ -79,7 +79,7 @@ async fn invalid_bytes_do_not_affect_other_clients() {
         async move { send_junk(address, &noise(seed, 16 << 10)).await }
     });
     let all = futures_util::future::join_all(connections);
-    tokio::join!(all, witness.expect_undisturbed(&cluster, "a hundred at once"));
+    tokio::join!(all, witness.expect_undisturbed("a hundred at once"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -101,7 +101,7 @@ async fn invalid_datagrams_are_counted_and_not_answered() {
         }
         let _ = socket.send(&bytes).await;
         if number % 50 == 0 {
-            witness.expect_undisturbed(&cluster, "junk datagrams").await;
+            witness.expect_undisturbed("junk datagrams").await;
         }
     }
     // The system drops datagrams if the socket's buffer is full, so not all are counted.

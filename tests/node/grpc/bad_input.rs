@@ -2,17 +2,21 @@
 
 use std::time::Duration;
 
-use cluster_tests::grpc::{Session, confirmed, names, pairs, publish, to};
+use bytes::Bytes;
+use cluster_tests::caller::Caller;
+use cluster_tests::grpc::{Session, code, confirmed, names, pairs, publish, to};
 use cluster_tests::http::closed_after;
-use cluster_tests::in_process::TestNode;
+use cluster_tests::in_process::{Cluster, TestNode, metrics};
 use cluster_tests::stream::{encode, frame};
 use cluster_tests::wait::until;
+use cluster_tests::witness::Witness;
 use tonic::Code;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 use waxwing_config::Limits;
 use waxwing_proto::v1;
 use waxwing_proto::v1::request::Kind;
+use waxwing_runtime::metrics::names::LIMIT_REJECTIONS;
 
 #[tokio::test]
 async fn first_request_must_be_hello() {
@@ -118,15 +122,101 @@ async fn subscribe_reply_has_result_for_each_topic() {
 
 #[tokio::test]
 async fn session_beyond_limit_is_rejected() {
-    let node = TestNode::with_limits(Limits { sessions: 2, ..Limits::default() }).await;
-    let first = node.session().await;
-    let _second = node.session().await;
+    let mut cluster = Cluster::start_with(&["a", "b"], |config| config.limits.sessions = 2).await;
+    let (node, other) = (cluster.take("a"), cluster.take("b"));
+    let (first, second) = (node.session().await, node.session().await);
     let mut third = node.stream().await;
     third.send_one(0, Kind::Hello(v1::Hello::default())).await;
     assert_eq!(third.end_codes().await, (Code::ResourceExhausted, "too_many_sessions".to_owned()));
+    assert!(metrics(&node).await.sum(LIMIT_REJECTIONS, &[("limit", "sessions")]) >= 1.0);
+    other.session().await;
+    // A lost connection makes room, and so does a bye.
     drop(first);
     until("the first session is gone", async || node.broker().attached() == 1).await;
+    let _fourth = node.session().await;
+    second.bye().await;
+    until("the second session is gone", async || node.broker().attached() == 1).await;
     node.session().await;
+}
+
+/// The name, the frames and the error code of each case, for a node with the default limits.
+fn invalid_frames() -> Vec<(&'static str, Vec<Bytes>, &'static str)> {
+    let hello = || (1, Kind::Hello(v1::Hello::default()));
+    let with_hello = |kind| vec![frame(vec![hello(), (2, kind)])];
+    let after_hello = |bytes: &[u8]| vec![frame(vec![hello()]), Bytes::copy_from_slice(bytes)];
+    let topic = |name: &str| with_hello(Kind::Subscribe(names(&[name], &[])));
+    let pattern = |glob: &str| with_hello(Kind::Subscribe(names(&[], &[glob])));
+    let message = |change: fn(&mut v1::PublishRequest)| {
+        let mut request = v1::PublishRequest { confirm: v1::Confirm::Node.into(), ..to("t", "") };
+        change(&mut request);
+        with_hello(Kind::Publish(request))
+    };
+    let many_headers = message(|it| {
+        it.headers = (0..2_000).map(|i| (format!("key-{i}"), "v".repeat(9))).collect();
+    });
+    let mut not_text = topic("MARK")[0].to_vec();
+    let mark = not_text.windows(4).position(|bytes| bytes == b"MARK").unwrap();
+    not_text[mark] = 0xff;
+    vec![
+        ("subscribe: empty", topic(""), "topic_empty"),
+        ("subscribe: long", topic(&"x".repeat(1_025)), "topic_too_long"),
+        ("subscribe: line break", topic("a\nb"), "topic_control_character"),
+        ("subscribe: NUL", topic("a\0b"), "topic_control_character"),
+        ("subscribe: C1 control", topic("a\u{85}b"), "topic_control_character"),
+        ("subscribe: not UTF-8", vec![not_text.into()], "malformed"),
+        ("pattern: empty", pattern(""), "topic_empty"),
+        ("pattern: long", pattern(&"*".repeat(1_025)), "topic_too_long"),
+        ("pattern: 64 KiB", pattern(&"a*".repeat(32 << 10)), "topic_too_long"),
+        ("publish: empty", message(|it| it.topic.clear()), "topic_empty"),
+        ("publish: long", message(|it| it.topic = "é".repeat(513)), "topic_too_long"),
+        ("publish: DEL", message(|it| it.topic = "\u{7f}".into()), "topic_control_character"),
+        ("payload", message(|it| it.payload = vec![0; (1 << 20) + 1].into()), "payload_too_large"),
+        ("text", message(|it| it.text = "x".repeat((1 << 20) + 1)), "payload_too_large"),
+        ("event", message(|it| it.event = "x".repeat((16 << 10) + 1)), "headers_too_large"),
+        ("many headers", many_headers, "headers_too_large"),
+        ("unknown node", message(|it| it.only_node = "missing".into()), "unknown_node"),
+        ("invalid node", message(|it| it.only_node = "no name\n".into()), "invalid"),
+        ("credit without hello", vec![frame(vec![(1, Kind::Credit(1))])], "no_hello"),
+        ("two hellos in one frame", with_hello(hello().1), "invalid"),
+        // Field 1 (requests), 4 bytes: field 99 of a request.
+        ("unknown kind", after_hello(b"\x0a\x04\x9a\x06\x01\x00"), "invalid"),
+        ("endless tag", vec![vec![0xff; 64].into()], "malformed"),
+        ("length 2^63", after_hello(b"\x0a\x80\x80\x80\x80\x80\x80\x80\x80\x80\x01"), "malformed"),
+        ("large frame", vec![vec![0; 5 << 20].into()], "frame_too_large"),
+    ]
+}
+
+/// The code of the first error in a reply, or of the status that ends the stream.
+async fn first_error(client: &mut Session) -> String {
+    loop {
+        match client.next().await {
+            Ok(v1::event::Kind::Reply(reply)) => {
+                let of_topic = reply.topics.into_iter().find_map(|result| result.error);
+                if let Some(error) = reply.error.or(of_topic) {
+                    return error.code;
+                }
+            }
+            Ok(_) => {}
+            Err(status) => return code(&status),
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn invalid_frames_affect_only_their_sender() {
+    let cluster = Cluster::start(&["a", "b"]).await;
+    let node = cluster.node("a");
+    let mut witness = Witness::connect(cluster.node("b").bound().grpc, node.bound().grpc).await;
+    for (name, frames, expected) in invalid_frames() {
+        let mut client = Session::without_hello(&Caller::default(), &node).await.unwrap();
+        for frame in frames {
+            client.send_frame(frame).await;
+        }
+        assert_eq!(first_error(&mut client).await, expected, "{name}");
+        witness.expect_undisturbed(name).await;
+    }
+    let counted = metrics(&node).await.sum(LIMIT_REJECTIONS, &[]);
+    assert!(counted >= 5.0, "{counted} rejections by limits were counted");
 }
 
 /// Sends messages on a new stream and returns the status and error code that end it.

@@ -3,6 +3,7 @@
 use cluster_tests::caller::Caller;
 use cluster_tests::in_process::{Cluster, TestNode, connect, options, texts};
 use cluster_tests::wait::within;
+use cluster_tests::witness::Witness;
 use serde_json::{Value, json};
 use waxwing_client::{Event, Options};
 
@@ -104,6 +105,13 @@ async fn message_over_quota_fails_alone() {
 }
 
 #[tokio::test]
+async fn body_over_default_limit_is_rejected() {
+    let node = TestNode::start().await;
+    let response = send(&node, "POST /v1/topics/t/publish", "", &"x".repeat((1 << 20) + 1)).await;
+    assert_error(&response, 413, "payload_too_large", "1 MiB and 1 byte");
+}
+
+#[tokio::test]
 async fn invalid_http_requests_get_status_and_code() {
     let node = with_history(|it| (it.limits.payload, it.limits.frame) = (100, 16_384)).await;
     let long = "x".repeat(9_000);
@@ -115,6 +123,10 @@ async fn invalid_http_requests_get_status_and_code() {
     let cases: &[Case<'_>] = &[
         ("GET", "/nowhere", "", "", 404, "not_found"),
         ("POST", "/../etc/passwd", "", "", 404, "not_found"),
+        ("GET", "/../../etc/passwd", "", "", 404, "not_found"),
+        ("GET", "/v1", "", "", 404, "not_found"),
+        ("GET", "/status/../metrics/x", "", "", 404, "not_found"),
+        ("GET", "/debug", "", "", 404, "not_found"),
         ("GET", "/v1/topics/a", "", "", 404, "not_found"),
         ("POST", "/v1/topics/a", "", "", 404, "not_found"),
         ("POST", "/status", "", "", 405, "method_not_allowed"),
@@ -129,7 +141,7 @@ async fn invalid_http_requests_get_status_and_code() {
         ("POST", "/v1/topics/a%4/publish", "", "", 400, "bad_topic_encoding"),
         ("POST", "/v1/topics/%zz/publish", "", "", 400, "bad_topic_encoding"),
         ("POST", "/v1/topics/%ff/publish", "", "", 400, "bad_topic_encoding"),
-        ("POST", &format!("/v1/topics/{}/publish", &long[..2_000]), "", "", 400, "topic_too_long"),
+        ("POST", &format!("/v1/topics/{}/publish", &long[..1_025]), "", "", 400, "topic_too_long"),
         ("POST", &format!("/v1/topics/{long}/publish"), "", "", 414, "uri_too_long"),
         ("GET", &format!("/status?{long}"), "", "", 414, "uri_too_long"),
         ("POST", &format!("{one}?confirm=all"), "", "", 400, "bad_query"),
@@ -160,10 +172,13 @@ async fn invalid_http_requests_get_status_and_code() {
         ("POST", "/v1/publish", JSON, &" ".repeat(16_385), 413, "payload_too_large"),
         ("POST", "/v1/publish", JSON, &too_many, 400, "bad_json"),
     ];
+    let mut witness = Witness::connect(node.bound().grpc, node.bound().grpc).await;
     for (method, path, headers, body, status, code) in cases {
         let line = format!("{method} {path}");
         let response = send(&node, &line, headers, body).await;
-        assert_error(&response, *status, code, &line[..line.len().min(60)]);
+        let shown = &line[..line.len().min(60)];
+        assert_error(&response, *status, code, shown);
+        witness.expect_undisturbed(shown).await;
     }
     let head = format!("POST /v1/publish HTTP/1.1\r\n{JSON}connection: close\r\ncontent-length: 1");
     let response = send_raw(&node, &[head.as_bytes(), b"\r\n\r\n\xff"].concat()).await;

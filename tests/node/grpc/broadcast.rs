@@ -1,10 +1,12 @@
 //! A message that is published on any node reaches every subscriber on all nodes once.
 
 use cluster_tests::client::{Client, Got, TIMEOUT};
-use cluster_tests::cluster::{Cluster, Options};
-use cluster_tests::{check, http};
+use cluster_tests::http;
+use cluster_tests::in_process::Cluster;
 use waxwing_proto::v1::pub_sub_client::PubSubClient;
 use waxwing_proto::v1::{Confirm, PublishRequest, SubscribeRequest, event};
+
+const NODES: [&str; 3] = ["a", "b", "c"];
 
 async fn texts(client: &mut Client, count: usize) -> Vec<String> {
     let mut all = Vec::new();
@@ -33,27 +35,27 @@ async fn expect_no_more_events(client: &mut Client) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn publish_on_any_node_reaches_all_subscribers() {
-    let cluster = Cluster::start(3, Options::default()).await;
+    let cluster = Cluster::start(&NODES).await;
     let mut subscribers = Vec::new();
-    for i in 0..3 {
-        let mut by_topic = cluster.client(i, &format!("topic-{i}")).await;
+    for node in NODES {
+        let mut by_topic = cluster.recorded(node, &format!("topic-{node}")).await;
         by_topic.subscribe_everywhere(&["room:1"], &[]).await.unwrap();
-        let mut by_pattern = cluster.client(i, &format!("pattern-{i}")).await;
+        let mut by_pattern = cluster.recorded(node, &format!("pattern-{node}")).await;
         by_pattern.subscribe_everywhere(&[], &["room:*"]).await.unwrap();
         // One copy arrives, although several subscriptions match.
-        let mut by_all = cluster.client(i, &format!("overlap-{i}")).await;
+        let mut by_all = cluster.recorded(node, &format!("overlap-{node}")).await;
         by_all.subscribe_everywhere(&["room:1"], &["room:*", "*", "ro?m:[0-9]"]).await.unwrap();
         subscribers.extend([by_topic, by_pattern, by_all]);
     }
-    let mut elsewhere = cluster.client(0, "elsewhere").await;
+    let mut elsewhere = cluster.recorded("a", "elsewhere").await;
     elsewhere.subscribe_everywhere(&["room:2", "room:11"], &["Room:*", "room"]).await.unwrap();
 
-    for i in 0..3 {
-        let mut publisher = cluster.client(i, &format!("publisher-{i}")).await;
-        publisher.publish_text("room:1", &format!("from {i}")).await.unwrap();
+    for node in NODES {
+        let mut publisher = cluster.recorded(node, &format!("publisher-{node}")).await;
+        publisher.publish_text("room:1", &format!("from {node}")).await.unwrap();
     }
     for subscriber in &mut subscribers {
-        assert_eq!(texts(subscriber, 3).await, ["from 0", "from 1", "from 2"]);
+        assert_eq!(texts(subscriber, 3).await, ["from a", "from b", "from c"]);
     }
     for subscriber in subscribers.iter_mut().chain([&mut elsewhere]) {
         expect_no_more_events(subscriber).await;
@@ -63,7 +65,7 @@ async fn publish_on_any_node_reaches_all_subscribers() {
     for subscriber in &mut subscribers {
         subscriber.unsubscribe(&["room:1"], &[]).await.unwrap();
     }
-    let mut publisher = cluster.client(1, "publisher-last").await;
+    let mut publisher = cluster.recorded("b", "publisher-last").await;
     publisher.publish_text("room:1", "last").await.unwrap();
     let (by_topic, by_pattern): (Vec<_>, Vec<_>) =
         subscribers.iter_mut().partition(|subscriber| subscriber.name().starts_with("topic"));
@@ -78,10 +80,10 @@ async fn publish_on_any_node_reaches_all_subscribers() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn message_arrives_unchanged() {
-    let cluster = Cluster::start(2, Options::default()).await;
-    let mut subscriber = cluster.client(1, "subscriber").await;
+    let cluster = Cluster::start(&["a", "b"]).await;
+    let mut subscriber = cluster.recorded("b", "subscriber").await;
     subscriber.subscribe_everywhere(&["t"], &[]).await.unwrap();
-    let mut publisher = cluster.client(0, "publisher").await;
+    let mut publisher = cluster.recorded("a", "publisher").await;
     let every_byte: Vec<u8> = (0..=255).collect();
     let request = PublishRequest {
         topic: "t".to_owned(),
@@ -110,10 +112,10 @@ async fn message_arrives_unchanged() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_publish_and_subscribe_without_session() {
-    let cluster = Cluster::start(2, Options::default()).await;
-    let at = |i: usize| format!("http://{}", cluster.node(i).ports.grpc);
+    let cluster = Cluster::start(&["a", "b"]).await;
+    let at = |node: &str| format!("http://{}", cluster.node(node).bound().grpc);
 
-    let mut listener = PubSubClient::connect(at(0)).await.unwrap();
+    let mut listener = PubSubClient::connect(at("a")).await.unwrap();
     let request = SubscribeRequest { topics: vec!["t".to_owned()], ..Default::default() };
     let mut stream = listener.subscribe(request).await.unwrap().into_inner();
     let mut kinds = Vec::new();
@@ -128,7 +130,7 @@ async fn clients_publish_and_subscribe_without_session() {
     let event::Kind::Reply(reply) = next().await else { panic!("no reply first") };
     assert_eq!((reply.topics[0].confirmed, reply.topics[0].members), (2, 2));
 
-    let mut publisher = PubSubClient::connect(at(1)).await.unwrap();
+    let mut publisher = PubSubClient::connect(at("b")).await.unwrap();
     let request = PublishRequest {
         topic: "t".to_owned(),
         text: "unary".to_owned(),
@@ -140,7 +142,9 @@ async fn clients_publish_and_subscribe_without_session() {
 
     let path = "/v1/topics/t/publish?confirm=cluster";
     let headers = "Waxwing-Event: new\r\n";
-    let answer = http::post(cluster.node(1).ports.http, path, headers, "by http").await.unwrap();
+    let answer = http::post(cluster.node("b").bound().http.unwrap(), path, headers, "by http")
+        .await
+        .unwrap();
     assert_eq!(answer.status, 200, "{answer:?}");
     let body: serde_json::Value = serde_json::from_str(&answer.body).unwrap();
     assert_eq!((&body["members"], &body["subscriptions"]), (&1.into(), &1.into()), "{body}");
@@ -154,10 +158,10 @@ async fn clients_publish_and_subscribe_without_session() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn publish_options_limit_the_receivers() {
-    let cluster = Cluster::start(3, Options::default()).await;
+    let cluster = Cluster::start(&NODES).await;
     let mut clients = Vec::new();
-    for i in 0..3 {
-        let mut client = cluster.client(i, &format!("client-{i}")).await;
+    for node in NODES {
+        let mut client = cluster.recorded(node, &format!("client-{node}")).await;
         client.subscribe_everywhere(&["t"], &["t*"]).await.unwrap();
         clients.push(client);
     }
@@ -196,9 +200,6 @@ async fn publish_options_limit_the_receivers() {
     for client in &mut clients {
         expect_no_more_events(client).await;
     }
-    let to_nobody = PublishRequest { only_node: "z".to_owned(), ..request("to z") };
-    let error = clients[0].publish_request(to_nobody).await.unwrap_err();
-    assert_eq!(error.code(), Some("unknown_node"), "{error}");
 }
 
 /// Each publish starts directly after the subscription was acknowledged.
@@ -206,11 +207,11 @@ async fn publish_options_limit_the_receivers() {
 async fn acknowledged_subscription_receives_next_publish() {
     const TASKS: usize = 4;
     const ROUNDS: usize = 250;
-    let cluster = Cluster::start(3, Options::default()).await;
+    let cluster = Cluster::start(&NODES).await;
     let task = async |task: usize| {
         let mut clients = Vec::new();
-        for i in 0..3 {
-            clients.push(cluster.client(i, &format!("p1-{task}-{i}")).await);
+        for node in NODES {
+            clients.push(cluster.recorded(node, &format!("p1-{task}-{node}")).await);
         }
         for round in 0..ROUNDS {
             // All nine pairs of nodes, in a different order for each task.
@@ -239,19 +240,19 @@ async fn acknowledged_subscription_receives_next_publish() {
     };
     tokio::join!(task(0), task(1), task(2), task(3));
     assert_eq!(TASKS * ROUNDS, 1_000);
-    check::expect_guarantees_met(cluster.recorder(), &cluster.dir());
+    cluster.expect_guarantees_met();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn session_resumes_on_another_node() {
-    let cluster = Cluster::start(2, Options::default()).await;
-    let mut first = cluster.client(0, "mover").await;
+    let cluster = Cluster::start(&["a", "b"]).await;
+    let mut first = cluster.recorded("a", "mover").await;
     first.subscribe_everywhere(&["t"], &[]).await.unwrap();
     assert!(!first.welcome.resumed);
     assert_eq!(first.welcome.endpoints.len(), 2, "{:?}", first.welcome.endpoints);
-    assert_eq!(first.welcome.endpoints[0], cluster.node(0).ports.grpc.to_string());
+    assert_eq!(first.welcome.endpoints[0], cluster.node("a").bound().grpc.to_string());
 
-    let at_b = cluster.node(1).ports.grpc.to_string();
+    let at_b = cluster.node("b").bound().grpc.to_string();
     let hello = first.resume_hello(false);
     let mut second = Client::attach(&at_b, "mover", 1, hello, cluster.recorder()).await.unwrap();
     assert!(second.welcome.resumed);
@@ -267,7 +268,7 @@ async fn session_resumes_on_another_node() {
     let gap = second.gap().await.unwrap();
     assert_eq!(gap.reason(), waxwing_proto::v1::gap::Reason::Reconnected);
     assert!(!gap.certain);
-    let mut publisher = cluster.client(0, "publisher").await;
+    let mut publisher = cluster.recorded("a", "publisher").await;
     publisher.publish_text("t", "after").await.unwrap();
     assert_eq!(second.message().await.unwrap().text(), "after");
 
@@ -275,7 +276,26 @@ async fn session_resumes_on_another_node() {
     let hello = second.resume_hello(false);
     second.bye(false).await.unwrap();
     second.read_to_end().await.unwrap();
-    let at_a = cluster.node(0).ports.grpc.to_string();
+    let at_a = cluster.node("a").bound().grpc.to_string();
     let again = Client::attach(&at_a, "again", 0, hello, cluster.recorder()).await.unwrap();
     assert!(!again.welcome.resumed);
+}
+
+/// Names and payloads of the maximum length are accepted.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn requests_at_limits_are_accepted() {
+    let cluster = Cluster::start(&["a", "b"]).await;
+    let longest = "x".repeat(1_024);
+    let mut subscriber = cluster.recorded("a", "subscriber").await;
+    subscriber.subscribe_everywhere(&[&longest], &[&"?".repeat(1_024)]).await.unwrap();
+    let mut publisher = cluster.recorded("b", "publisher").await;
+    let request = PublishRequest {
+        topic: longest.clone(),
+        payload: vec![7; 1 << 20].into(),
+        confirm: Confirm::Cluster.into(),
+        ..PublishRequest::default()
+    };
+    assert_eq!(publisher.publish_request(request).await.unwrap().subscriptions, 1);
+    let message = subscriber.message().await.unwrap();
+    assert_eq!((message.topic, message.payload.len()), (longest, 1 << 20));
 }

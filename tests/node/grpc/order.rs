@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use cluster_tests::check;
 use cluster_tests::client::{Client, ClientError, Got};
-use cluster_tests::cluster::{Cluster, Options};
+use cluster_tests::in_process::Cluster;
 
+const NODES: [&str; 3] = ["a", "b", "c"];
 const TOPICS: [&str; 4] = ["chat:1", "chat:2", "news:1", "news:2"];
 const LAST: &str = "chat:last";
 
@@ -62,23 +62,23 @@ async fn subscribe_repeatedly(mut client: Client, publishers: usize) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_subscribers_see_one_order_without_loss() {
-    let cluster = Cluster::start(3, Options::default()).await;
+    let cluster = Cluster::start(&NODES).await;
     let mut steady = Vec::new();
     let mut changing = Vec::new();
     let mut publishers = Vec::new();
-    for i in 0..3 {
+    for node in NODES {
         for (kind, topics, patterns) in [
             ("all", &TOPICS[..], &["chat:*"][..]),
             ("patterns", &[LAST][..], &["*:1", "chat:*"][..]),
             ("one", &["chat:1", LAST][..], &[][..]),
         ] {
-            let mut client = cluster.client(i, &format!("{kind}-{i}")).await;
+            let mut client = cluster.recorded(node, &format!("{kind}-{node}")).await;
             client.subscribe_everywhere(topics, patterns).await.unwrap();
             steady.push(client);
         }
-        changing.push(cluster.client(i, &format!("fickle-{i}")).await);
+        changing.push(cluster.recorded(node, &format!("fickle-{node}")).await);
         for number in 0..2 {
-            publishers.push(cluster.client(i, &format!("publisher-{i}-{number}")).await);
+            publishers.push(cluster.recorded(node, &format!("publisher-{node}-{number}")).await);
         }
     }
     let count = publishers.len();
@@ -92,5 +92,5 @@ async fn many_subscribers_see_one_order_without_loss() {
         changing.into_iter().map(|client| subscribe_repeatedly(client, count)),
     );
     tokio::join!(publishing, reading, changing);
-    check::expect_guarantees_met(cluster.recorder(), &cluster.dir());
+    cluster.expect_guarantees_met();
 }
