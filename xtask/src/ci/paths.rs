@@ -4,7 +4,7 @@
 
 /// A change here can affect each slow step.
 pub(crate) const ALL_STEPS: &str = "Cargo. .cargo/ .ci/ xtask/src/ci scripts/checks/nodes. \
-    scripts/requirements.txt scripts/checks/package";
+    scripts/requirements.txt scripts/checks/package scripts/checks/chromium.mjs";
 
 pub(super) const PROTO: &str = "proto/ crates/proto/generated/";
 

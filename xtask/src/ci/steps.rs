@@ -133,7 +133,7 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(TOOLS)
         .lanes(1)
         .node_client(NodeClient::Built),
-    step("clients", "clients of other projects", || run("scripts/checks/clients.sh"))
+    step("clients", "clients of other projects", foreign_clients)
         .if_changed(paths::FOREIGN_CLIENTS)
         .needs(TOOLS)
         .lanes(1),
@@ -349,6 +349,12 @@ fn proto() -> Result<()> {
 
 fn instructions() -> Result<()> {
     cached("hot-paths", &target("dist"), || run("scripts/checks/instructions.py"))
+}
+
+fn foreign_clients() -> Result<()> {
+    let lock_file = Path::new("scripts/checks/clients/redis-rs/Cargo.lock");
+    let check = || run("scripts/checks/clients.sh");
+    Cache::open()?.with_dependencies("redis-rs", lock_file, &target("clients/debug"), check)
 }
 
 fn browsers() -> Result<()> {
