@@ -101,9 +101,9 @@ pub(crate) fn test(arguments: &[&str]) -> Result<()> {
     let mut arguments_and_skips = arguments.to_vec();
     if arguments.join("=").contains(DATABASE_TESTS) {
         apt::install(&[POSTGRESQL, PGBOUNCER, OPENSSL].map(Need::required))?;
-    } else if adds_database {
-        apt::install(&[POSTGRESQL, PGBOUNCER, OPENSSL, GIT])?;
-        if POSTGRESQL.is_missing() {
+    } else if adds_database || package.is_none() {
+        apt::install(if adds_database { &[POSTGRESQL, PGBOUNCER, OPENSSL, GIT] } else { &[GIT] })?;
+        if adds_database && POSTGRESQL.is_missing() {
             adds_database = false;
             left_out.push(not_run("the tests in tests/database", &POSTGRESQL));
         }

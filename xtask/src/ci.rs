@@ -196,9 +196,10 @@ fn run_plan(Plan { steps, left_out }: &Plan) -> Result<()> {
     let (xtask, cache) = (env::current_exe()?, Cache::open()?);
     fs::create_dir_all(target("ci/logs"))?;
     steps.iter().try_for_each(|step| fs::write(log(step), ""))?;
-    // A step has its own process group, in which sudo can't ask for a password.
+    // A step has its own process group, in which sudo can't ask for a password. If this fails, the
+    // step reports it.
     if command("id -u").read()? != "0" {
-        ci(&["apt"])?;
+        _ = ci(&["apt"]);
     }
     let records: BTreeMap<_, _> =
         steps.iter().map(|it| (it.name, it.pass_record(&cache))).collect();
