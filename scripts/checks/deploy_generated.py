@@ -46,6 +46,7 @@ HOSTS = {name: f"{IPV4[0]}{number}" for number, name in enumerate("abc", 2)}
 BOOT = """
     mount -t tmpfs host "$HOST/memory"; cd "$HOST/memory"; mkdir upper work; cp /etc/hosts .
     mount -t overlay etc -o lowerdir=/etc,upperdir=upper,workdir=work /etc; cp hosts /etc/hosts
+    sed -i "s/.* ${HOST##*/}$/127.0.1.1 ${HOST##*/}/" /etc/hosts  # as Debian's installer writes it
     mount --bind "$HOST/lib" /var/lib; mount --bind "$HOST/log" /var/log; mount -t tmpfs run /run
     touch "$HOST/bin/waxwing"; mount --bind "$PROGRAM" "$HOST/bin/waxwing"
     cp "$SYSTEMCTL" "$HOST/bin/systemctl"; mount --rbind "$HOST/bin" /usr/local/bin

@@ -54,10 +54,20 @@ pub enum InjectedBug {
     PostponedForever,
     /// Gossip stays quiet although a member is no longer heard.
     GossipStaysQuiet,
+    /// Two nodes that can't reach each other use no relay.
+    NoRelay,
+    /// Links carry no gossip while UDP fails.
+    GossipNeedsUdp,
+    /// A member that no peer can reach stays live while its datagrams arrive.
+    UnreachableStaysLive,
+    /// An append of Raft is given up after openraft's own time limit.
+    AppendsTimeOut,
+    /// No member counts as slow.
+    WaitsForSlowPeer,
 }
 
 impl InjectedBug {
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 27] = [
         Self::DeliveryAfterGap,
         Self::GapCountOffByOne,
         Self::InterestByTopic,
@@ -80,6 +90,11 @@ impl InjectedBug {
         Self::VoteLostAtRestart,
         Self::PostponedForever,
         Self::GossipStaysQuiet,
+        Self::NoRelay,
+        Self::GossipNeedsUdp,
+        Self::UnreachableStaysLive,
+        Self::AppendsTimeOut,
+        Self::WaitsForSlowPeer,
     ];
 
     /// Name of the bug on a command line.
@@ -107,6 +122,11 @@ impl InjectedBug {
             Self::VoteLostAtRestart => "vote-lost-at-restart",
             Self::PostponedForever => "postponed-forever",
             Self::GossipStaysQuiet => "gossip-stays-quiet",
+            Self::NoRelay => "no-relay",
+            Self::GossipNeedsUdp => "gossip-needs-udp",
+            Self::UnreachableStaysLive => "unreachable-stays-live",
+            Self::AppendsTimeOut => "appends-time-out",
+            Self::WaitsForSlowPeer => "waits-for-slow-peer",
         }
     }
 }

@@ -66,9 +66,9 @@ fn ipv6_address() -> Option<Ipv6Addr> {
     Some(permanent(address, &interfaces)).filter(|address| !address.is_unicast_link_local())
 }
 
-/// Finds this host's address in the routing table. Connecting a UDP socket sends nothing. `to` is
-/// reserved for documentation. It is routed like any other address, but no host has it.
-fn source_address(from: impl Into<SocketAddr>, to: impl Into<SocketAddr>) -> Option<IpAddr> {
+/// Finds this host's address in the routing table. Connecting a UDP socket sends nothing. For the
+/// default route, `to` is an address for documentation: it is routed, but no host has it.
+pub fn source_address(from: impl Into<SocketAddr>, to: impl Into<SocketAddr>) -> Option<IpAddr> {
     let socket = UdpSocket::bind(from.into()).ok()?;
     socket.connect(to.into()).ok()?;
     Some(socket.local_addr().ok()?.ip()).filter(|ip| !ip.is_unspecified())

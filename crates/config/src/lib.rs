@@ -32,7 +32,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use fault::{Fault, Faults, Origin};
-pub use host::Host;
+pub use host::{Host, source_address};
 pub use limits::Limits;
 pub use load::{Loaded, Origins, Reloaded};
 pub use sources::Sources;
@@ -67,7 +67,7 @@ impl Config {
     pub fn defaults(name: NodeName) -> Self {
         let loopback = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         Self {
-            node: NodeConfig { name, data_dir: None, platform: false },
+            node: NodeConfig { name, zone: String::new(), data_dir: None, platform: false },
             cluster: ClusterConfig {
                 name: valid(ClusterName::parse("waxwing")),
                 seeds: Vec::new(),
@@ -131,6 +131,8 @@ pub struct DatabaseConfig {
 #[derive(Debug, Clone)]
 pub struct NodeConfig {
     pub name: NodeName,
+    /// Nodes of one zone can fail together. Empty if the node has none.
+    pub zone: String,
     /// Keeps the highest incarnation, so that it rises even if the clock steps back, and the
     /// control state. `None` keeps both in memory.
     pub data_dir: Option<PathBuf>,

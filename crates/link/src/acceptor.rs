@@ -25,6 +25,7 @@ use super::fence::ReaderGuard;
 use super::frame::{Refusal, RefusalCode};
 use super::guard;
 use super::handshake::{Admission, Handshake};
+use super::links::is_unreachable;
 use super::monitor::{PeerName, bytes_counter};
 use super::session::{Session, Up};
 use super::stream::LinkReader;
@@ -124,7 +125,7 @@ fn start_reader(handshake: Handshake, mut session: Session, up: Up, reader_guard
         let ending = ending;
         let writer = ending.writer.clone();
         let reader = LinkReader::accepted(shared.clone(), up, writer, reader_guard, &mut session);
-        let error = reader.read(&mut session, &mut frames, must_end).await;
+        let error = reader.read(&mut session, &mut frames, ending.guard.received(), must_end).await;
         let peer = reader.link().peer.clone();
         drop(reader);
         if shutdown.is_cancelled() {
@@ -150,6 +151,10 @@ impl Admission for ReaderGuard {
             && current < epoch.sender
         {
             directory.evidence(peer, current, LinkEvidence::OtherIncarnation(epoch.sender));
+        }
+        if current == Some(epoch.sender) && is_unreachable(&directory.watch().borrow(), peer) {
+            let reason = format!("no member reaches {peer} over TCP");
+            return Err(Refusal::new(RefusalCode::Unreachable, reason));
         }
         let reader_guard = shared.fence.begin_epoch(peer, epoch, known, shutdown)?;
         if reader_guard.has_older_reader() {

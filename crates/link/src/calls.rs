@@ -9,8 +9,12 @@
 //!
 //! Each kind of call has a connection of its own. Calls of Raft therefore never wait behind the
 //! large ones of history.
+//!
+//! Invariant: a connection and its calls fail if no byte arrives for as long as a link may be
+//! silent. The acceptor reports the progress of a large request, so a slow path is no failure.
 
 mod client;
+pub(super) mod relay;
 mod server;
 
 use std::collections::BTreeMap;
@@ -35,6 +39,7 @@ const SETTING: (&str, &str) = ("calls", "1");
 
 const SERVICE_NAME: &str = "waxwing.peer.v1.Calls";
 const GREET_PATH: &str = "/waxwing.peer.v1.Calls/Greet";
+const RELAY_PATH: &str = "/waxwing.peer.v1.Calls/Relay";
 
 /// The subject of a call. Each kind has its own handler and connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

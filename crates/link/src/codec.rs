@@ -40,6 +40,7 @@ pub(super) fn decode(bytes: Bytes) -> Result<Frame, BadFrame> {
         Kind::Content(content) => Frame::Content { first: content.first, items: content.items },
         Kind::Control(payload) => Frame::Control(payload),
         Kind::Ack(ack) => Frame::Ack { upto: ack.upto },
+        Kind::Gossip(datagram) => Frame::Gossip(datagram),
         Kind::State(payload) => Frame::State(payload),
         Kind::Ping(ping) => {
             Frame::Ping { sent_us: ping.sent_us, control: ping.control, state: ping.state }
@@ -146,6 +147,7 @@ pub(super) fn encode(frame: Frame) -> Bytes {
         Frame::Pong { sent_us } => Kind::Pong(pb::Pong { sent_us }),
         Frame::Ack { upto } => Kind::Ack(pb::Ack { upto }),
         Frame::Control(payload) => Kind::Control(payload),
+        Frame::Gossip(datagram) => Kind::Gossip(datagram),
         Frame::State(payload) => Kind::State(payload),
         Frame::Content { first, items } => Kind::Content(pb::Content { first, items }),
     };

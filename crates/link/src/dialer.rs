@@ -14,19 +14,21 @@ use hyper::body::Incoming;
 use hyper::client::conn::http2;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use waxwing_base::types::{Incarnation, NodeName, Time};
 use waxwing_membership::{LinkEvidence, MemberState, SharedMembers};
 use waxwing_proto::frames::FrameBody;
 use waxwing_runtime::log;
-use waxwing_runtime::net::Stream;
+use waxwing_runtime::net::{Guarded, Stream};
 use waxwing_runtime::supervise::backoff::Backoff;
 use waxwing_runtime::supervise::{Shutdown, Supervisor, Task, TaskHandle};
 
+use super::calls::relay;
 use super::deframer::Deframer;
 use super::error::LinkError;
 use super::frame::{Frame, Refusal};
 use super::monitor::{PeerName, bytes_counter};
+use super::received_bytes::ReceivedBytes;
 use super::session::{Dial, Input, Output, Session, Up};
 use super::stream::{LinkReader, decode};
 use super::writer::{WriterBody, WriterHandle};
@@ -37,6 +39,9 @@ use super::{Direction, FRAME_LEN_MAX, LinksInner, OPEN_PATH, nonce};
 const EAGER: Duration = Duration::from_secs(1);
 /// Time for a refusal to reach the acceptor before the connection closes.
 const GOODBYE: Duration = Duration::from_millis(500);
+
+/// How often a dial without an answer checks whether the peer has a relay.
+const RELAY_CHECK: Duration = Duration::from_millis(250);
 
 /// What a dial attempt depends on. When it changes, the next attempt starts at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,6 +74,12 @@ impl Target {
 
 /// Keeps a link to `peer`. Never returns. Dropping the future ends the link.
 pub(super) async fn keep_link(shared: Arc<LinksInner>, peer: NodeName) {
+    let failed = Notify::new();
+    let direct = Box::pin(relay::seek_direct_path(&shared, &peer, &failed));
+    tokio::join!(keep_dialing(shared.clone(), peer.clone(), &failed), direct);
+}
+
+async fn keep_dialing(shared: Arc<LinksInner>, peer: NodeName, failed: &Notify) {
     let mut view = shared.directory.watch();
     let limits = &shared.config.limits;
     let mut backoff = Backoff::new(limits.backoff_first, limits.backoff_most);
@@ -89,6 +100,7 @@ pub(super) async fn keep_link(shared: Arc<LinksInner>, peer: NodeName) {
         };
         let now = shared.clock.now();
         shared.monitor.problem(PeerName::Known(&peer), Direction::Out, &error, now);
+        failed.notify_one();
         // Retry soon after a working link broke. A link that ended with a protocol error would only
         // fail again.
         let was_up = std::mem::take(&mut up);
@@ -157,13 +169,15 @@ async fn try_link(
     was_up: &mut bool,
 ) -> LinkError {
     let limits = &shared.config.limits;
-    // This limit is shorter than for unauthenticated callers, because the dialer tries again at
-    // once. If handshake packets get lost, a long wait would keep two reachable nodes apart.
-    let limit = limits.handshake.min(limits.silence);
+    let limit = shared.dial_limit();
+    let evidence = |evidence| shared.directory.evidence(peer, target.peer, evidence);
     let writer = WriterHandle::new(limits);
-    let tcp = match connect(shared, peer, target).await {
-        Ok(tcp) => tcp,
-        Err(error) => return error,
+    let (tcp, is_direct) = match connect(shared, peer, target).await {
+        Ok(connected) => connected,
+        Err(error) => {
+            evidence(LinkEvidence::Unanswered);
+            return error;
+        }
     };
     let handshake = async {
         let tcp = secure(shared, peer, tcp).await?;
@@ -172,37 +186,75 @@ async fn try_link(
         Ok((frames, connection, session, up))
     };
     let result = tokio::time::timeout(limit, handshake).await;
-    let (mut frames, _connection, mut session, up) = match result {
-        Ok(Ok(result)) => result,
-        Ok(Err(error)) => return error,
-        Err(_) => return LinkError::HandshakeTimeout(limit),
+    let result = result.unwrap_or(Err(LinkError::HandshakeTimeout(limit)));
+    if result.as_ref().is_err_and(LinkError::is_unreachable) {
+        // This node is isolated, even if it never had a link.
+        evidence(LinkEvidence::Ended);
+    }
+    evidence(match &result {
+        Err(error) if !error.is_answer() => LinkEvidence::Unanswered,
+        _ => LinkEvidence::Answered { is_direct },
+    });
+    let (mut frames, connection, mut session, up) = match result {
+        Ok(result) => result,
+        Err(error) => return error,
     };
     frames.proven(FRAME_LEN_MAX, bytes_counter(peer, Direction::In));
     let accepted = up.accepted.expect("the accepted frame has a position");
     match LinkReader::dialed(shared.clone(), up, accepted, writer) {
         Ok(reader) => {
             *was_up = true;
-            reader.read(&mut session, &mut frames, Shutdown::new()).await
+            reader.read(&mut session, &mut frames, &connection.received, Shutdown::new()).await
         }
         Err(error) => error,
     }
 }
 
+/// Connects to the peer port, through a relay if the peer needs one. Also returns whether the
+/// connection is direct.
 pub(super) async fn connect(
     shared: &LinksInner,
     peer: &NodeName,
     target: Target,
+) -> Result<(Stream, bool), LinkError> {
+    let chosen_relay = async {
+        loop {
+            let mut relays = shared.directory.relays(peer);
+            if !relays.is_empty() {
+                let random = getrandom::u32().unwrap_or_default() as usize;
+                return relays.swap_remove(random % relays.len());
+            }
+            tokio::time::sleep(RELAY_CHECK).await;
+        }
+    };
+    let direct = tokio::select! {
+        biased;
+        via = chosen_relay => match Box::pin(relay::connect(shared, &via, peer)).await {
+            Ok(stream) => return Ok((stream, false)),
+            Err(error) => {
+                log::debug!(%peer, %via, %error, "cannot connect through a relay");
+                connect_directly(shared, peer).await
+            }
+        },
+        direct = connect_directly(shared, peer) => direct,
+    };
+    if let Err(LinkError::Connect { source, .. }) = &direct
+        && source.kind() == io::ErrorKind::ConnectionRefused
+    {
+        shared.directory.evidence(peer, target.peer, LinkEvidence::Refused);
+    }
+    Ok((direct?, true))
+}
+
+pub(super) async fn connect_directly(
+    shared: &LinksInner,
+    peer: &NodeName,
 ) -> Result<Stream, LinkError> {
     let address = shared.directory.dial_address(peer).ok_or(LinkError::NoAddress)?;
     let connecting =
         tokio::time::timeout(shared.config.limits.silence, shared.network.connect(&address));
     let connected = connecting.await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-    connected.map_err(|source| {
-        if source.kind() == io::ErrorKind::ConnectionRefused {
-            shared.directory.evidence(peer, target.peer, LinkEvidence::Refused);
-        }
-        LinkError::Connect { address, source }
-    })
+    connected.map_err(|source| LinkError::Connect { address, source })
 }
 
 pub(super) async fn secure(
@@ -240,7 +292,7 @@ async fn open(
         .max_header_list_size(limits.http2_headers)
         .max_send_buf_size(limits.ahead_bytes.saturating_sub(2 * limits.chunk_bytes))
         .max_concurrent_reset_streams(limits.http2_resets)
-        .handshake(TokioIo::new(tcp))
+        .handshake(connection.io(tcp))
         .await
         .map_err(broke)?;
     executor.run(async move {
@@ -298,6 +350,7 @@ async fn handshake(
             | Output::Content { .. }
             | Output::Ping { .. }
             | Output::Pong { .. }
+            | Output::Gossip(_)
             | Output::Acknowledged { .. }) => {
                 unreachable!("{output:?} in a dialer's handshake")
             }
@@ -319,6 +372,7 @@ pub(super) async fn refuse(
 /// Tasks of one HTTP/2 connection. They end when it is dropped.
 pub(super) struct Connection {
     executor: ConnectionExecutor,
+    pub(super) received: ReceivedBytes,
 }
 
 /// Runs hyper's own tasks under the supervisor.
@@ -332,7 +386,12 @@ pub(super) struct ConnectionExecutor {
 impl Connection {
     pub(super) fn new(supervisor: &Supervisor, peer: &NodeName) -> Self {
         let (supervisor, peer) = (supervisor.clone(), peer.clone());
-        Self { executor: ConnectionExecutor { supervisor, peer, tasks: Arc::default() } }
+        let executor = ConnectionExecutor { supervisor, peer, tasks: Arc::default() };
+        Self { executor, received: ReceivedBytes::default() }
+    }
+
+    pub(super) fn io(&self, tcp: Stream) -> TokioIo<Guarded<ReceivedBytes>> {
+        TokioIo::new(Guarded::new(tcp, self.received.clone()))
     }
 
     pub(super) fn executor(&self) -> ConnectionExecutor {

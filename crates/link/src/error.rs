@@ -70,6 +70,17 @@ impl LinkError {
         matches!(refusal.code, RefusalCode::NotAMember | RefusalCode::StaleIncarnation)
     }
 
+    /// Whether one node has refused the other because no member can connect to that one.
+    pub(super) const fn is_unreachable(&self) -> bool {
+        let (Self::WeRefused(refusal) | Self::PeerRefused(refusal)) = self else { return false };
+        matches!(refusal.code, RefusalCode::Unreachable)
+    }
+
+    /// Whether a failed dial has reached the peer port.
+    pub(super) const fn is_answer(&self) -> bool {
+        self.reason().is_some() && !matches!(self, Self::HandshakeTimeout(_))
+    }
+
     pub(super) const fn is_refusal(&self) -> bool {
         matches!(self, Self::WeRefused(_) | Self::PeerRefused(_))
     }

@@ -26,6 +26,7 @@ pub(super) enum Frame {
     Ack { upto: u64 },
     Control(Bytes),
     State(Bytes),
+    Gossip(Bytes),
     Content { first: u64, items: Vec<Bytes> },
 }
 
@@ -43,6 +44,7 @@ impl Frame {
             Self::Ack { .. } => "ack",
             Self::Control(_) => "control",
             Self::State(_) => "state",
+            Self::Gossip(_) => "gossip",
             Self::Content { .. } => "content",
         }
     }
@@ -120,12 +122,14 @@ pub enum RefusalCode {
     WrongNode,
     StaleIncarnation,
     NotAMember,
+    /// No member can connect to the caller, so it counts as down.
+    Unreachable,
     /// A code that only a newer version knows.
     Other,
 }
 
 impl RefusalCode {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::WrongCluster,
         Self::WrongSecret,
         Self::Version,
@@ -133,6 +137,7 @@ impl RefusalCode {
         Self::WrongNode,
         Self::StaleIncarnation,
         Self::NotAMember,
+        Self::Unreachable,
         Self::Other,
     ];
 
@@ -145,6 +150,7 @@ impl RefusalCode {
             Self::WrongNode => "wrong_node",
             Self::StaleIncarnation => "stale_incarnation",
             Self::NotAMember => "not_a_member",
+            Self::Unreachable => "unreachable",
             Self::Other => "other",
         }
     }

@@ -56,6 +56,7 @@ pub fn sample_frames() -> Vec<(&'static str, Vec<u8>)> {
         ("pong", Frame::Pong { sent_us: 5 }),
         ("ack", Frame::Ack { upto: 40 }),
         ("control", Frame::Control(bytes("control"))),
+        ("gossip", Frame::Gossip(bytes("datagram"))),
         ("state", Frame::State(bytes("state"))),
         ("content", Frame::Content { first: 41, items: vec![bytes("one"), bytes("two")] }),
     ];

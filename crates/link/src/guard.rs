@@ -22,6 +22,8 @@ use waxwing_runtime::net::{self, AcceptLoop, Guard, Guarded};
 use waxwing_runtime::tls::{CallerName, Tls};
 
 use super::LinkLimits;
+use super::received_bytes::ReceivedBytes;
+use super::writer::WriterHandle;
 
 /// Time for the last frame to leave.
 const GOODBYE: Duration = Duration::from_secs(1);
@@ -42,7 +44,16 @@ struct GuardState {
     /// The name in the caller's certificate, if links use TLS.
     certified: Option<CallerName>,
     /// The authenticated caller, if the connection carries calls.
-    caller: OnceLock<(NodeName, Incarnation)>,
+    caller: OnceLock<ProvenCaller>,
+    received: ReceivedBytes,
+}
+
+#[derive(Debug)]
+pub(super) struct ProvenCaller {
+    pub(super) name: NodeName,
+    pub(super) incarnation: Incarnation,
+    /// Writes to the handshake's stream. `None` if the caller's version expects no frames there.
+    pub(super) writer: Option<Arc<WriterHandle>>,
 }
 
 impl ConnectionGuard {
@@ -66,15 +77,20 @@ impl ConnectionGuard {
     }
 
     /// Allows calls on this connection.
-    pub(super) fn proven_caller(&self, name: NodeName, incarnation: Incarnation) {
-        let _ = self.0.caller.set((name, incarnation));
+    pub(super) fn proven_caller(&self, caller: ProvenCaller) {
+        let _ = self.0.caller.set(caller);
         self.proven();
     }
 
     /// The caller whose calls this connection carries. `None` before the handshake and after the
     /// end.
-    pub(super) fn caller(&self) -> Option<&(NodeName, Incarnation)> {
+    pub(super) fn caller(&self) -> Option<&ProvenCaller> {
         self.0.caller.get().filter(|_| self.0.stage.load(Ordering::Acquire) == PROVEN)
+    }
+
+    /// The bytes since the authentication.
+    pub(super) fn received(&self) -> &ReceivedBytes {
+        &self.0.received
     }
 
     pub(super) fn proven(&self) {
@@ -154,6 +170,7 @@ impl StageLimits {
             reader: AtomicWaker::new(),
             certified,
             caller: OnceLock::new(),
+            received: ReceivedBytes::default(),
         };
         Self {
             guard: ConnectionGuard(Arc::new(state)),
@@ -182,7 +199,7 @@ impl Guard for StageLimits {
         self.guard.0.reader.register(cx.waker());
         let stage = self.guard.0.stage.load(Ordering::Acquire);
         match stage {
-            PROVEN => return Pin::new(stream).poll_read(cx, buf),
+            PROVEN => return self.guard.received().read(stream, cx, buf),
             ENDING if !self.ending => {
                 self.ending = true;
                 self.deadline = Box::pin(tokio::time::sleep(GOODBYE));

@@ -146,6 +146,7 @@ impl Handshake {
                 | Output::Content { .. }
                 | Output::Ping { .. }
                 | Output::Pong { .. }
+                | Output::Gossip(_)
                 | Output::Acknowledged { .. }) => {
                     unreachable!("{output:?} before the link is up")
                 }

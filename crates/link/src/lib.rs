@@ -8,7 +8,8 @@
 //! - `windows`, `writer`, `stream`: a running link, and the state that outlives it.
 //! - `dialer`, `fence`, `acceptor`, `handshake`: how links start.
 //! - `monitor`: status, metrics and log.
-//! - `calls`: requests between members, on separate connections.
+//! - `calls`: requests between members, on separate connections. They also relay links.
+//! - `gossip`: datagrams for members without UDP.
 
 mod acceptor;
 mod calls;
@@ -21,11 +22,13 @@ mod error;
 mod fence;
 mod frame;
 pub mod fuzz;
+mod gossip;
 mod guard;
 mod handshake;
 mod links;
 mod monitor;
 mod proof;
+mod received_bytes;
 mod sequence;
 mod session;
 mod stream;
@@ -64,7 +67,9 @@ const _: () = assert!(PAYLOAD_CEILING + HEADERS_CEILING + (512 << 10) < FRAME_LE
 
 /// Versions of the link protocol that this program supports. From version 2 on, a node's interest
 /// includes the topics that it watches, and pings compare less of the presences.
-pub const VERSIONS: RangeInclusive<u32> = 1..=2;
+pub const VERSIONS: RangeInclusive<u32> = 1..=3;
+/// From this version on, links carry gossip, and a member reports the progress of a large call.
+const PATHS_VERSION: u32 = 3;
 
 const SERVICE_NAME: &str = "waxwing.peer.v1.Link";
 const OPEN_PATH: &str = "/waxwing.peer.v1.Link/Open";
@@ -95,7 +100,7 @@ pub struct LinkLimits {
     /// Bytes that a caller may send before it is authenticated. The connection is closed at the
     /// limit.
     pub handshake_bytes: usize,
-    /// A link ends after this long without data from the peer.
+    /// A link ends after this long without a byte from the peer, plus the margin for the distance.
     pub silence: Duration,
     pub ping_every: Duration,
     pub backoff_first: Duration,
@@ -303,6 +308,8 @@ pub struct LinkReport {
     /// Items that were written again after a reconnect.
     pub retransmitted: u64,
     pub reconnects: u64,
+    /// The link has come up several times in a row, each time only for seconds.
+    pub is_restarting: bool,
     /// The last refusal or failure.
     pub problem: Option<String>,
 }

@@ -11,7 +11,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::RwLock;
 use waxwing_base::types::{Incarnation, NodeName};
 use waxwing_config::Secret;
-use waxwing_membership::{MemberState, SharedMembers};
+use waxwing_membership::{GossipCarrier, MemberState, SharedMembers};
 use waxwing_runtime::net::{Listener, SharedNetwork};
 use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor, Task, TaskHandle};
 
@@ -19,6 +19,7 @@ use super::calls::{CallError, CallHandler, CallKind, Calls};
 use super::error::LinkError;
 use super::fence::ReaderFence;
 use super::frame::{NONCE_LEN, Nonce};
+use super::gossip::GossipWriters;
 use super::monitor::LinkMonitor;
 use super::proof::Keys;
 use super::session::Credentials;
@@ -44,6 +45,7 @@ pub(super) struct LinksInner {
     pub fence: ReaderFence,
     pub windows: Windows,
     pub calls: Calls,
+    pub gossip: GossipWriters,
     attempts: AtomicU64,
 }
 
@@ -56,6 +58,13 @@ impl fmt::Debug for LinksInner {
 impl LinksInner {
     pub(super) fn credentials(&self) -> Arc<Credentials> {
         self.credentials.read().clone()
+    }
+
+    /// The time for a dialer's handshake. It is shorter than for unauthenticated callers, because
+    /// the dialer tries again at once. If handshake packets get lost, a long wait would keep two
+    /// reachable nodes apart.
+    pub(super) fn dial_limit(&self) -> Duration {
+        self.config.limits.handshake.min(self.config.limits.silence) + self.directory.margin()
     }
 
     /// Returns the number of the next dial attempt. One counter serves all peers and incarnations.
@@ -126,6 +135,7 @@ impl Links {
                 fence: ReaderFence::default(),
                 windows: Windows::default(),
                 calls: Calls::default(),
+                gossip: GossipWriters::default(),
                 attempts: AtomicU64::new(0),
             }),
         }
@@ -193,6 +203,15 @@ impl LinksHandle {
         calls::call(&self.shared, CallKind::Removal, peer, payload).await
     }
 
+    /// Extra time for the distance, added to each time limit for an answer.
+    pub fn margin(&self) -> Duration {
+        self.shared.directory.margin()
+    }
+
+    pub fn gossip_carrier(&self) -> Box<dyn GossipCarrier> {
+        Box::new(self.shared.gossip.clone())
+    }
+
     pub fn history_caller(&self) -> HistoryCaller {
         HistoryCaller(Arc::downgrade(&self.shared))
     }
@@ -220,7 +239,9 @@ async fn follow_members(shared: Arc<LinksInner>, shutdown: Shutdown) {
         shared.fence.retain(
             |peer, epoch| {
                 let current = members.get(peer).map(|member| member.incarnation);
-                epoch.receiver == own && current == Some(epoch.sender)
+                epoch.receiver == own
+                    && current == Some(epoch.sender)
+                    && !is_unreachable(&members, peer)
             },
             |peer| is_peer(&members, peer),
         );
@@ -274,4 +295,12 @@ fn retain_members(
 
 fn is_peer(members: &SharedMembers, peer: &NodeName) -> bool {
     members.get(peer).is_some_and(|member| !member.me)
+}
+
+/// An unreachable member may open no link and make no call. Otherwise it could still publish and
+/// lead the Raft group while it counts as down. A node without a live peer refuses no member,
+/// because the fault may be its own.
+pub(super) fn is_unreachable(members: &SharedMembers, peer: &NodeName) -> bool {
+    members.get(peer).is_some_and(|member| member.network.is_unreachable)
+        && members.live_peers().next().is_some()
 }

@@ -25,6 +25,10 @@ const PROBLEM_SHOWN: Duration = Duration::from_secs(60);
 /// A transient failure becomes a problem when it lasts this long.
 const TRANSIENT_MAX: Duration = Duration::from_secs(5);
 
+/// A link is restarting if it has come up this often again, each time within `STABLE_AFTER`.
+const RESTARTS_MIN: u32 = 3;
+const STABLE_AFTER: Duration = Duration::from_secs(10);
+
 /// Minimum time between two log lines about one peer, or about all unauthenticated callers.
 const LOG_EVERY: Duration = Duration::from_secs(1);
 
@@ -44,6 +48,9 @@ struct PeerLinks {
 struct LinkStatus {
     state: State,
     ups: u64,
+    /// When the link last came up, and with which incarnation of the peer.
+    last_up: Option<(Time, Incarnation)>,
+    restarts: u32,
     problem: Option<(Time, String)>,
     logged: Option<Time>,
     transient: TransientFailure,
@@ -114,7 +121,7 @@ impl LinkMonitor {
         self.peers.lock().retain(|peer, _| member(peer));
     }
 
-    pub(super) fn up(&self, link: &LinkInfo, rtt: Rtt) {
+    pub(super) fn up(&self, link: &LinkInfo, rtt: Rtt, now: Time) {
         let up = UpStatus { incarnation: link.incarnation, epoch: link.epoch, rtt };
         let mut peers = self.peers.lock();
         // The peer was a member during the handshake. If it has left since, `retain` removes the
@@ -125,6 +132,11 @@ impl LinkMonitor {
         status.problem = None;
         status.logged = None;
         status.transient = TransientFailure::default();
+        let is_restart = status
+            .last_up
+            .replace((now, link.incarnation))
+            .is_some_and(|(at, of)| of == link.incarnation && now.since(at) < STABLE_AFTER);
+        status.restarts = if is_restart { status.restarts.saturating_add(1) } else { 0 };
         status.ups += 1;
         if status.ups > 1 && link.direction == Direction::Out {
             metrics::counter!(names::LINK_RECONNECTS, "peer" => link.peer.as_str().to_owned())
@@ -178,7 +190,8 @@ impl LinkMonitor {
         }
         let status = links.status(direction);
         let is_up = matches!(status.state, State::Up(_));
-        if error.is_transient() && status.transient.is_recent(now) {
+        // If the peer is unreachable, the link in the other direction shows the cause.
+        if error.is_unreachable() || error.is_transient() && status.transient.is_recent(now) {
             log::debug!(%peer, direction = direction_word, problem = text, "link refused");
             if is_known && !is_up {
                 (status.state, status.problem) = (State::Connecting, None);
@@ -266,6 +279,8 @@ impl LinkStatus {
             lag,
             retransmitted,
             reconnects: self.ups.saturating_sub(1),
+            is_restarting: self.restarts >= RESTARTS_MIN
+                && self.last_up.is_some_and(|(at, _)| now.since(at) < STABLE_AFTER),
             problem: self.problem(now).map(str::to_owned),
         }
     }

@@ -119,26 +119,29 @@ pub(super) struct Silence {
     most: Duration,
     heard: Time,
     checked: Time,
+    /// The bytes that the socket had received at `heard`.
+    bytes: u64,
 }
 
 impl Silence {
     pub(super) const fn new(most: Duration, now: Time) -> Self {
-        Self { most, heard: now, checked: now }
+        Self { most, heard: now, checked: now, bytes: 0 }
     }
 
-    pub(super) const fn heard(&mut self, now: Time) {
-        self.heard = now;
+    pub(super) const fn heard(&mut self, bytes: u64, now: Time) {
+        (self.heard, self.bytes) = (now, bytes);
     }
 
-    /// Returns `true` after `most` without data. If this node itself checks late, it was paused or
-    /// busy. It then restarts the timeout, because data from the peer may still wait to be read.
+    /// Returns `true` if `bytes` has not risen for `most` plus `margin`. If this node itself checks
+    /// late, it was paused or busy. It then restarts the timeout, because data from the peer may
+    /// still wait to be read.
     #[must_use]
-    pub(super) fn check(&mut self, now: Time) -> bool {
+    pub(super) fn check(&mut self, bytes: u64, margin: Duration, now: Time) -> bool {
         let late = now.since(self.checked) > self.most / 2;
         self.checked = now;
-        if late {
-            self.heard = now;
+        if late || bytes != self.bytes {
+            self.heard(bytes, now);
         }
-        now.since(self.heard) >= self.most
+        now.since(self.heard) >= self.most + margin
     }
 }

@@ -109,6 +109,7 @@ pub(super) enum Output {
     Up(Up),
     Control(Bytes),
     State(Bytes),
+    Gossip(Bytes),
     Content {
         items: Vec<Bytes>,
         has_sequence_gap: bool,
@@ -376,6 +377,7 @@ impl Session {
     fn up_frame(&mut self, role: Role, frame: Frame) -> Result<Output, Violation> {
         match (frame, role) {
             (Frame::Control(payload), _) => Ok(Output::Control(payload)),
+            (Frame::Gossip(datagram), Role::Dialer) => Ok(Output::Gossip(datagram)),
             (Frame::State(payload), _) => Ok(Output::State(payload)),
             (Frame::Ping { sent_us, control, state }, _) => {
                 Ok(Output::Ping { sent_us, control, state })

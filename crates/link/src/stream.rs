@@ -20,11 +20,12 @@ use super::error::LinkError;
 use super::fence::ReaderGuard;
 use super::frame::{Accepted, Frame};
 use super::monitor::{Rtt, bytes_counter};
+use super::received_bytes::ReceivedBytes;
 use super::sequence::Silence;
 use super::session::{Input, Output, Session, Up, Violation};
 use super::window::{BadAck, Resumed};
 use super::writer::{WindowWriter, WriterHandle, WriterSources};
-use super::{Direction, LinkInfo, LinkSource, LinksInner, Pace, Pause, ResumeState};
+use super::{Direction, LinkInfo, LinkSource, LinksInner, PATHS_VERSION, Pace, Pause, ResumeState};
 
 pub(super) struct LinkReader {
     shared: Arc<LinksInner>,
@@ -79,6 +80,9 @@ impl LinkReader {
             accepted
         });
         this.up(source, None, accepted);
+        if this.link.version >= PATHS_VERSION {
+            this.shared.gossip.add(&this.link.peer, &this.writer);
+        }
         this
     }
 
@@ -98,7 +102,7 @@ impl LinkReader {
             peer = %link.peer, %incarnation, attempt = epoch.attempt,
             direction = super::monitor::direction_word(direction), "link up"
         );
-        shared.monitor.up(&link, rtt.clone());
+        shared.monitor.up(&link, rtt.clone(), shared.clock.now());
         let is_delivering = AtomicBool::new(false);
         let this = Self { shared, link, writer, rtt, is_delivering, reader_guard };
         let source = this.shared.handler.up(&this.link);
@@ -130,6 +134,7 @@ impl LinkReader {
         &self,
         session: &mut Session,
         frames: &mut Deframer<B>,
+        received: &ReceivedBytes,
         end: Shutdown,
     ) -> LinkError
     where
@@ -148,14 +153,15 @@ impl LinkReader {
                 () = &mut end => return LinkError::Outdated,
                 message = budget.next(frames.next()) => message,
                 _ = check.tick() => {
-                    if silence.check(self.shared.clock.now()) {
+                    let margin = self.shared.directory.margin();
+                    if silence.check(received.count(), margin, self.shared.clock.now()) {
                         return LinkError::Silent(most);
                     }
                     continue;
                 }
             };
             let now = self.shared.clock.now();
-            silence.heard(now);
+            silence.heard(received.count(), now);
             let pause = match message.and_then(|message| self.handle(session, message, now)) {
                 Ok(pause) => pause,
                 Err(error) => return error,
@@ -225,7 +231,15 @@ impl LinkReader {
                 self.shared.state.ping(&self.link, state).map_err(LinkError::Malformed)?;
             }
             Output::Pong { sent_us } => {
-                self.rtt.set(now.since(Time::from_micros(sent_us)));
+                let round_trip = now.since(Time::from_micros(sent_us));
+                self.rtt.set(round_trip);
+                let LinkInfo { peer, incarnation, direction, .. } = &self.link;
+                let pong =
+                    LinkEvidence::Pong { round_trip, is_dialed: *direction == Direction::Out };
+                self.shared.directory.evidence(peer, *incarnation, pong);
+            }
+            Output::Gossip(datagram) => {
+                return Ok(self.shared.directory.gossip(&self.link.peer, datagram));
             }
             Output::Acknowledged { upto } => {
                 self.writer.acknowledged(upto)?;

@@ -1,6 +1,6 @@
 //! Writes the frames of one link, by priority:
 //!
-//! 1. handshake, ping, acknowledgement and control
+//! 1. handshake, gossip, ping, acknowledgement and control
 //! 2. state
 //! 3. content, as far as there is room
 //! 4. pong
@@ -8,8 +8,8 @@
 //! All links of a node ping at the same moment, and a pong waits for the next write. So an idle
 //! link writes once a second in each direction, and an idle node seldom wakes up.
 //!
-//! `WriterHandle` passes requests from the reader to the writer. It keeps the newest request of
-//! each kind, so its size is bounded. `WriterBody` is the HTTP body that HTTP/2 polls. It registers
+//! `WriterHandle` passes requests from the reader to the writer. It keeps a few frames, and the
+//! newest request of each kind. `WriterBody` is the HTTP body that HTTP/2 polls. It registers
 //! its waker before it looks for data, so that it misses no wake-up. It takes content from the
 //! source only when HTTP/2 polls. Other content waits in the source, where limits apply.
 
@@ -37,6 +37,8 @@ use super::{ContentItem, LinkLimits, LinkSource, StateSource};
 
 /// Limit for queued handshake frames. Each side sends one frame and waits for the answer.
 const HANDSHAKE_FRAMES_MAX: usize = 4;
+/// Limit for queued frames that may be lost. A gossip message of 64 KiB fits.
+const DROPPABLE_FRAMES_MAX: usize = 128;
 
 /// Shared by a link's reader and its writer.
 pub(super) struct WriterHandle {
@@ -51,7 +53,7 @@ impl std::fmt::Debug for WriterHandle {
 }
 
 struct State {
-    handshake_frames: Vec<Frame>,
+    frames: Vec<Frame>,
     /// The time in the peer's last ping, and when this ping arrived. Kept until it is answered.
     pong: Option<(u64, Time)>,
     has_ping: bool,
@@ -81,7 +83,7 @@ impl WriterHandle {
     pub(super) fn new(limits: &LinkLimits) -> Arc<Self> {
         Arc::new(Self {
             state: Mutex::new(State {
-                handshake_frames: Vec::new(),
+                frames: Vec::new(),
                 pong: None,
                 has_ping: false,
                 acks: AckPacer::new(limits.ack_every, limits.ack_bytes),
@@ -95,13 +97,20 @@ impl WriterHandle {
     pub(super) fn send_handshake(&self, frame: Frame) {
         {
             let mut state = self.state.lock();
-            assert!(
-                state.handshake_frames.len() < HANDSHAKE_FRAMES_MAX,
-                "handshake frames alternate"
-            );
-            state.handshake_frames.push(frame);
+            assert!(state.frames.len() < HANDSHAKE_FRAMES_MAX, "handshake frames alternate");
+            state.frames.push(frame);
         }
         self.waker.wake();
+    }
+
+    /// Sends a frame after the handshake, unless too many wait.
+    pub(super) fn send_or_drop(&self, frame: Frame) {
+        let mut state = self.state.lock();
+        if !state.closed && state.frames.len() < DROPPABLE_FRAMES_MAX {
+            state.frames.push(frame);
+            drop(state);
+            self.waker.wake();
+        }
     }
 
     /// Starts to send from the sources. `accepted` goes first.
@@ -110,7 +119,7 @@ impl WriterHandle {
             let mut state = self.state.lock();
             if let Some(accepted) = accepted {
                 state.acks.starting_at(accepted.position);
-                state.handshake_frames.push(Frame::Accepted(accepted));
+                state.frames.push(Frame::Accepted(accepted));
             }
             state.up = Some(up);
         }
@@ -151,7 +160,7 @@ impl WriterHandle {
         {
             let mut state = self.state.lock();
             if !state.closed {
-                state.handshake_frames.extend(last);
+                state.frames.extend(last);
                 state.closed = true;
                 state.up = None;
             }
@@ -200,14 +209,14 @@ impl WriterBody {
     /// Fills `pieces`. Returns whether the body has ended.
     fn gather(&mut self, cx: &mut Context<'_>) -> bool {
         self.writer.waker.register(cx.waker());
-        let (handshake_frames, has_pong, closed) = {
+        let (frames, has_pong, closed) = {
             let mut state = self.writer.state.lock();
             if state.up.is_some() != self.up.is_some() {
                 self.up = state.up.clone();
             }
-            (std::mem::take(&mut state.handshake_frames), state.pong.is_some(), state.closed)
+            (std::mem::take(&mut state.frames), state.pong.is_some(), state.closed)
         };
-        for frame in handshake_frames {
+        for frame in frames {
             self.pieces.put_frame(frame);
         }
         if let Some(up) = self.up.take() {

@@ -23,13 +23,15 @@ pub trait IncarnationStore: Send + Sync + fmt::Debug {
 #[derive(Debug, Clone)]
 pub struct MembershipConfig {
     pub name: NodeName,
+    /// Empty if the node has none.
+    pub zone: String,
     pub cluster: ClusterName,
     /// Peer addresses of the seeds, as `host:port`.
     pub seeds: Vec<String>,
     /// The first secret seals, and every secret opens. Without secrets, the key is derived from the
     /// cluster's name.
     pub secrets: Vec<Secret>,
-    /// Addresses to use for these members instead of their advertised ones.
+    /// Addresses to use for these members instead of their advertised ones, and instead of relays.
     pub dial: BTreeMap<NodeName, SocketAddr>,
     pub gossip_interval: Duration,
     pub forget_after: Duration,
@@ -55,6 +57,7 @@ impl MembershipConfig {
     ) -> Self {
         Self {
             name: config.node.name.clone(),
+            zone: config.node.zone.clone(),
             cluster: config.cluster.name.clone(),
             seeds: config.cluster.seeds.clone(),
             secrets: config.cluster.secrets.clone(),

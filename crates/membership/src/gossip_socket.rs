@@ -1,18 +1,21 @@
 //! Sends and opens sealed messages on the gossip socket. It checks the age, number, pieces and size
-//! of everything that it opens.
+//! of everything that it opens. While UDP fails between two members, their links carry the same
+//! datagrams.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
+use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_base::types::{Incarnation, NodeName, Time};
 use waxwing_runtime::log;
 use waxwing_runtime::net::Datagrams;
 use waxwing_runtime::supervise::Clock;
 
+use super::GossipCarrier;
 use super::bucket::Buckets;
 use super::envelope::{self, Control, Envelope, Kind, Piece, Sender};
 use super::fragment::Reassembly;
@@ -21,6 +24,7 @@ use super::rejected::{Rejected, Rejections};
 use super::replay::Replay;
 use super::seal::{Keyring, NONCE_LEN};
 use super::seeds::OwnAddresses;
+use super::view::OVERDUE;
 
 /// A wrong clock or key remains a problem for this long after the last datagram that showed it.
 const SHOWN_FOR: Duration = Duration::from_secs(60);
@@ -40,9 +44,19 @@ pub(super) struct GossipSocket {
     dial: BTreeMap<NodeName, SocketAddr>,
     /// Override by advertised address, for the members in `dial`.
     routes: Mutex<HashMap<SocketAddr, SocketAddr>>,
+    pub(super) carrier: OnceLock<Box<dyn GossipCarrier>>,
+    /// The members by their advertised addresses.
+    names: Mutex<HashMap<SocketAddr, NodeName>>,
     intake: Mutex<Intake>,
     peers: Mutex<Peers>,
     rejections: Rejections,
+}
+
+/// The transport that carries a datagram.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Transport {
+    Udp,
+    Link,
 }
 
 /// State that only the receiver changes.
@@ -101,6 +115,8 @@ impl GossipSocket {
             keyring: RwLock::new(Arc::new(keyring)),
             dial: config.dial,
             routes: Mutex::default(),
+            carrier: OnceLock::new(),
+            names: Mutex::default(),
             intake: Mutex::default(),
             peers: Mutex::new(Peers::new(config.peers_max)),
             rejections: Rejections::default(),
@@ -150,6 +166,10 @@ impl GossipSocket {
         *self.routes.lock() = routes;
     }
 
+    pub(super) fn set_names<'a>(&self, members: impl Iterator<Item = (&'a NodeName, SocketAddr)>) {
+        *self.names.lock() = members.map(|(name, address)| (address, name.clone())).collect();
+    }
+
     fn route(&self, to: SocketAddr) -> SocketAddr {
         self.routes.lock().get(&to).copied().unwrap_or(to)
     }
@@ -165,8 +185,19 @@ impl GossipSocket {
     /// a seed's. Nothing is sent to this node's own address, which seeds and entries of earlier
     /// runs can name.
     pub(super) async fn send(&self, to: SocketAddr, kind: Kind, body: &[u8]) {
-        if !self.own().is(to) {
-            self.send_over(self.route(to), to, kind, body).await;
+        if self.own().is(to) {
+            return;
+        }
+        self.send_over(self.route(to), to, kind, body).await;
+        if !self.peers.lock().lacks_udp(to, OVERDUE, self.clock.now())
+            || injected_bugs::is(InjectedBug::GossipNeedsUdp)
+        {
+            return;
+        }
+        let name = self.names.lock().get(&to).cloned();
+        if let Some((carrier, name)) = self.carrier.get().zip(name) {
+            // These datagrams have their own numbers, so that those over UDP count when it works.
+            self.datagrams(to, kind, body).into_iter().for_each(|it| carrier.send(&name, it));
         }
     }
 
@@ -181,15 +212,23 @@ impl GossipSocket {
 
     /// Sends a message to `route`, for the node with the advertised address `to`.
     async fn send_over(&self, route: SocketAddr, to: SocketAddr, kind: Kind, body: &[u8]) {
+        for datagram in self.datagrams(to, kind, body) {
+            if let Err(error) = self.socket.send_to(&datagram, route).await {
+                log::debug!(%error, %route, "cannot send a gossip datagram");
+            }
+        }
+    }
+
+    fn datagrams(&self, to: SocketAddr, kind: Kind, body: &[u8]) -> Vec<Vec<u8>> {
         let pieces = envelope::split(body).filter(|_| body.len() <= self.message_max);
         let Some(pieces) = pieces else {
             log::warn!(bytes = body.len(), "dropped a gossip message that exceeds the size limit");
-            return;
+            return Vec::new();
         };
         let heard_ms = self.peers.lock().heard_ms(to, self.clock.now());
         let (message, address) = (self.messages.fetch_add(1, Ordering::Relaxed), self.address());
         let count = u8::try_from(pieces.len()).unwrap_or(u8::MAX);
-        for (index, body) in (0..count).zip(pieces) {
+        let seal = |(index, body)| {
             let envelope = Envelope {
                 sender: Sender {
                     name: self.name.clone(),
@@ -203,11 +242,9 @@ impl GossipSocket {
                 piece: Piece { message, index, count },
                 kind,
             };
-            let Some(datagram) = self.seal(&envelope, body) else { return };
-            if let Err(error) = self.socket.send_to(&datagram, route).await {
-                log::debug!(%error, %route, "cannot send a gossip datagram");
-            }
-        }
+            self.seal(&envelope, body)
+        };
+        (0..count).zip(pieces).map_while(seal).collect()
     }
 
     fn seal(&self, envelope: &Envelope, body: &[u8]) -> Option<Vec<u8>> {
@@ -223,8 +260,13 @@ impl GossipSocket {
     }
 
     /// Returns the message that this datagram completes.
-    pub(super) fn open(&self, datagram: &[u8], source: SocketAddr) -> Option<Opened> {
-        match self.try_open(datagram, source) {
+    pub(super) fn open(
+        &self,
+        datagram: &[u8],
+        source: SocketAddr,
+        transport: Transport,
+    ) -> Option<Opened> {
+        match self.try_open(datagram, source, transport) {
             Ok(opened) => opened,
             Err(why) => {
                 self.reject(why, source);
@@ -245,7 +287,12 @@ impl GossipSocket {
         }
     }
 
-    fn try_open(&self, datagram: &[u8], source: SocketAddr) -> Result<Option<Opened>, Rejected> {
+    fn try_open(
+        &self,
+        datagram: &[u8],
+        source: SocketAddr,
+        transport: Transport,
+    ) -> Result<Option<Opened>, Rejected> {
         let now = self.clock.now();
         let keyring = self.keyring.read().clone();
         let mut intake = self.intake.lock();
@@ -254,7 +301,7 @@ impl GossipSocket {
                 intake.note_unknown_key(source, now);
             }
         })?;
-        if !intake.buckets.take(source, now) {
+        if transport == Transport::Udp && !intake.buckets.take(source, now) {
             return Err(Rejected::Rate);
         }
         // A cluster with the same secret and another name has the same key id, but its seal is
@@ -264,7 +311,8 @@ impl GossipSocket {
         let Envelope { sender, sequence, .. } = &envelope;
         self.check_own_datagram(sender)?;
         if intake.replay.seen(sender.boot, *sequence) {
-            return Err(Rejected::Replay);
+            // A link that has stalled delivers old datagrams.
+            return if transport == Transport::Link { Ok(None) } else { Err(Rejected::Replay) };
         }
         if let Err(ahead_ms) = envelope.skew(self.clock.unix_ms()) {
             intake.skewed(sender, ahead_ms, now);
@@ -276,7 +324,10 @@ impl GossipSocket {
         intake.buckets.note_proven(source, now);
         intake.skewed.remove(&sender.address);
         intake.unknown_key.take_if(|(of, _)| *of == source);
-        self.peers.lock().opened(sender, envelope.heard_ms, now);
+        match transport {
+            Transport::Udp => self.peers.lock().opened(sender, envelope.heard_ms, now),
+            Transport::Link => self.peers.lock().reported(sender, envelope.heard_ms),
+        }
         if let Some(over) = self.dial.get(&sender.name) {
             self.routes.lock().insert(sender.address, *over);
         }

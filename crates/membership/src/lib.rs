@@ -37,6 +37,7 @@ mod view;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -49,7 +50,8 @@ use self::seal::Keyring;
 use self::shared::{MembershipInner, Reply};
 pub use config::{IncarnationStore, MembershipConfig, MembershipError};
 pub use member::{
-    Addresses, ControlGroup, Load, Member, MemberState, Members, RaftMembership, SharedMembers,
+    Addresses, ControlGroup, Load, Member, MemberNetwork, MemberState, Members, RaftMembership,
+    SharedMembers,
 };
 pub use problems::Problem;
 pub use start::Membership;
@@ -60,7 +62,7 @@ const SEE_WITHIN: Duration = Duration::from_secs(3);
 const SEEDS_MAX: usize = 64;
 const LEAVE_ROUNDS: u32 = 3;
 
-/// What a link shows about a peer. The view uses it to detect a death early.
+/// What a link shows about a peer. The view uses it to detect a death early, and to judge the path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LinkEvidence {
     /// The link to that incarnation is up and answers.
@@ -71,6 +73,18 @@ pub enum LinkEvidence {
     Refused,
     /// Another incarnation answered at that address.
     OtherIncarnation(Incarnation),
+    /// The peer has answered a dial, perhaps with a refusal. If not `is_direct`, through a relay.
+    Answered { is_direct: bool },
+    /// A dial has failed without an answer from the peer.
+    Unanswered,
+    /// The peer has answered a ping, on the link that this node dialed or on the other one.
+    Pong { round_trip: Duration, is_dialed: bool },
+}
+
+/// Carries gossip datagrams over links.
+pub trait GossipCarrier: Send + Sync + 'static {
+    /// Drops the datagram if no link has room for it.
+    fn send(&self, peer: &NodeName, datagram: Vec<u8>);
 }
 
 #[derive(Debug, Clone)]
@@ -158,7 +172,42 @@ impl MembershipHandle {
     pub fn evidence(&self, peer: &NodeName, incarnation: Incarnation, evidence: LinkEvidence) {
         let now = self.shared.clock.now();
         self.shared.core.lock().view.evidence(peer, incarnation, evidence, now);
-        self.shared.wake_if_quiet();
+        if !matches!(evidence, LinkEvidence::Pong { .. }) {
+            self.shared.wake_if_quiet();
+        }
+    }
+
+    /// The round trip to the farthest member, without queues.
+    pub fn distance(&self) -> Duration {
+        Duration::from_micros(self.shared.distance_us.load(Ordering::Relaxed))
+    }
+
+    /// Extra time for the distance, added to each time limit for an answer of other members.
+    pub fn margin(&self) -> Duration {
+        self.distance() * view::MARGIN_ROUND_TRIPS
+    }
+
+    /// The members that can relay connections to this peer. Empty unless it needs a relay.
+    pub fn relays(&self, peer: &NodeName) -> Vec<NodeName> {
+        if self.shared.config.dial.contains_key(peer) {
+            return Vec::new();
+        }
+        self.shared.core.lock().view.relays(peer, self.shared.clock.now())
+    }
+
+    /// Whether the peer has answered at its own address since its last link ended.
+    pub fn has_direct_path(&self, peer: &NodeName) -> bool {
+        self.shared.core.lock().view.has_direct_path(peer)
+    }
+
+    /// Sets the way for gossip to members without UDP. The first carrier stays.
+    pub fn set_carrier(&self, carrier: Box<dyn GossipCarrier>) {
+        let _ = self.shared.gossip_socket.carrier.set(carrier);
+    }
+
+    /// Receives a datagram that the link with this peer has carried.
+    pub async fn receive(&self, peer: &NodeName, datagram: &[u8]) {
+        receiver::receive_from_link(&self.shared, peer, datagram).await;
     }
 
     /// Whether all members are ready, linked and of a version with quiet gossip, and nothing has

@@ -22,6 +22,7 @@ pub struct Member {
     pub rules: Option<u64>,
     /// Digest of its application's file. `None` if it has none, or if its version announces none.
     pub apps: Option<u64>,
+    pub network: MemberNetwork,
     pub me: bool,
     /// When this node first saw this incarnation.
     pub since: Time,
@@ -33,6 +34,23 @@ impl Member {
     pub fn replica(&self) -> Replica {
         Replica { name: self.name.clone(), incarnation: self.incarnation }
     }
+}
+
+/// Where a member is, and how well this node reaches it.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct MemberNetwork {
+    /// Its `node.zone`, which can be empty.
+    pub zone: String,
+    /// `false` for version 0.3.0 and older, whose time limits ignore the distance.
+    pub measures_paths: bool,
+    /// The member is live, but has answered late or not at all for some seconds. Requests of
+    /// clients don't wait for it.
+    pub is_slow: bool,
+    /// The member is down although its gossip arrives, because no peer can connect to it, or it
+    /// to no peer.
+    pub is_unreachable: bool,
+    /// This node's link to the member passes through a third one.
+    pub is_relayed: bool,
 }
 
 /// Addresses that the member advertises, as `host:port`.
@@ -53,7 +71,7 @@ pub enum MemberState {
     Draining,
     /// Leaves the cluster. Its silence is no failure.
     Leaving,
-    /// Silent. It may come back.
+    /// Silent or unreachable. It may come back.
     Down,
 }
 

@@ -1,11 +1,13 @@
 //! The address that other nodes use for this one. If it is a name, DNS may know it late, or may
 //! still have the address of an earlier host. Both happen when Kubernetes replaces a pod.
+//! Debian and Ubuntu resolve a host's own name to loopback, which other hosts can't use.
 
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use waxwing_base::types::Time;
+use waxwing_config::source_address;
 use waxwing_runtime::supervise::backoff::Backoff;
 use waxwing_runtime::{log, net};
 
@@ -76,7 +78,27 @@ pub(super) async fn changed(
     let new = looked_up.ok()?.ok()?;
     // Behind NAT, a host has none of its advertised addresses. Only `is_wrong` shows a change then.
     let is_outdated = is_wrong || net::is_own(new.ip()) && !net::is_own(own.advertised.ip());
-    (new != own.advertised && is_outdated).then_some(new)
+    let is_usable = !is_loopback_name(advertised, OwnAddresses { advertised: new, ..own });
+    (new != own.advertised && is_outdated && is_usable).then_some(new)
+}
+
+/// Whether the advertised address is a name that only this host resolves to loopback.
+pub(super) fn is_loopback_name(advertised: &str, own: OwnAddresses) -> bool {
+    own.advertised.ip().is_loopback()
+        && !own.bound.ip().is_loopback()
+        && !is_literal(advertised)
+        && !advertised.starts_with("localhost:")
+}
+
+/// Returns the address from which this host sends to the first of `others` that is not on loopback.
+pub(super) fn towards(others: &[SocketAddr], own: OwnAddresses) -> Option<SocketAddr> {
+    let mut others = others.iter().filter(|other| !other.ip().is_loopback());
+    let ip = others.find_map(|other| source_address((own.bound.ip(), 0), *other))?;
+    log::info!(
+        resolved = %own.advertised.ip(), used = %ip,
+        "this node's name resolves to loopback, probably by /etc/hosts; gossip uses the host's address"
+    );
+    Some(SocketAddr::new(ip, own.advertised.port()))
 }
 
 fn is_literal(advertised: &str) -> bool {
@@ -128,6 +150,21 @@ mod tests {
 
     fn address(text: &str) -> SocketAddr {
         text.parse().unwrap()
+    }
+
+    #[test]
+    fn only_a_host_name_on_loopback_is_replaced() {
+        for (text, resolved, bound, wanted) in [
+            ("web-a:7401", "127.0.1.1:7401", "0.0.0.0:7401", true),
+            ("web-a:7401", "192.0.2.1:7401", "0.0.0.0:7401", false),
+            ("web-a:7401", "127.0.1.1:7401", "127.0.1.1:7401", false),
+            ("localhost:7401", "127.0.0.1:7401", "0.0.0.0:7401", false),
+            ("127.0.1.1:7401", "127.0.1.1:7401", "0.0.0.0:7401", false),
+        ] {
+            let own = OwnAddresses { bound: address(bound), advertised: address(resolved) };
+            assert_eq!(is_loopback_name(text, own), wanted, "{text} at {resolved}");
+            assert_eq!(towards(&[address("127.0.0.1:7411")], own), None);
+        }
     }
 
     #[tokio::test]

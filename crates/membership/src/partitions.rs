@@ -109,6 +109,8 @@ mod tests {
                 rules: None,
                 apps: None,
                 is_settled: false,
+                failed_paths: None,
+                zone: String::new(),
             };
             let node = LocalNode {
                 replica: Replica { name: name(letter), incarnation: Incarnation(1) },

@@ -60,6 +60,19 @@ impl Peers {
         peer.heard_us = heard_us;
     }
 
+    /// Records the report in a datagram that a link has carried.
+    pub(super) fn reported(&mut self, sender: &Sender, heard_ms: Option<u32>) {
+        if let Some(peer) = self.by_address.get_mut(&sender.address) {
+            peer.heard_us = heard_ms.map(|ms| Duration::from_millis(ms.into()));
+        }
+    }
+
+    /// Whether no datagram has passed over UDP for this time, in at least one direction.
+    pub(super) fn lacks_udp(&self, address: SocketAddr, time: Duration, now: Time) -> bool {
+        let history = self.history(address, now);
+        history.is_none_or(|it| it.ago >= time || it.heard_us.unwrap_or(it.known_for) >= time)
+    }
+
     /// How long ago this address was last heard, for the header of the next datagram to it.
     pub(super) fn heard_ms(&self, address: SocketAddr, now: Time) -> Option<u32> {
         let ago = now.since(self.by_address.get(&address)?.last);

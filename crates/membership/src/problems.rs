@@ -30,6 +30,10 @@ pub(super) struct Findings<'a> {
     pub(super) unknown_key: Option<SocketAddr>,
     /// Seeds that do not answer while no other member is known.
     pub(super) unanswered: Option<&'a str>,
+    /// The advertised peer address, if it is on loopback and a seed is not.
+    pub(super) loopback: Option<&'a str>,
+    /// Linked members with which UDP fails.
+    pub(super) without_udp: &'a [(NodeName, SocketAddr)],
     pub(super) not_stored: Option<&'a str>,
 }
 
@@ -96,6 +100,24 @@ pub(super) fn list(found: &Findings<'_>, before: &[Problem], now: Time) -> Vec<P
              does UDP reach their peer addresses?",
         );
     }
+    if let Some(address) = found.loopback {
+        report(
+            codes::LOOPBACK_ADDRESS,
+            format!("this node's peer address {address} is on loopback, but its seeds are not"),
+            "set listen.peer and advertise.peer to an address that other hosts reach; for a name, \
+             check its line in /etc/hosts",
+        );
+    }
+    for (name, address) in found.without_udp {
+        report(
+            codes::UDP_BLOCKED,
+            format!("UDP is blocked between this node and {name}; their gossip uses TCP"),
+            &format!(
+                "allow UDP in both directions between this node's peer port and {address}; a node \
+                 that restarts needs UDP to join"
+            ),
+        );
+    }
     if let Some(why) = found.not_stored {
         report(
             codes::INCARNATION_NOT_STORED,
@@ -139,6 +161,8 @@ mod tests {
             unknown_key: None,
             unanswered: None,
             not_stored: None,
+            loopback: None,
+            without_udp: &[],
         }
     }
 
@@ -164,15 +188,18 @@ mod tests {
             unknown_key: Some(claimant),
             unanswered: Some(address),
             not_stored: Some("disk full"),
+            loopback: Some("web-a:7401"),
+            without_udp: &[(node("c"), holder)],
             ..nothing()
         };
         let refused = refused(&node("a"), Refusal::Full { max: 3 });
         let refused = Findings { isolated: Some(refused.as_str()), is_refused: true, ..nothing() };
         let problems = [found, refused].map(|found| list(&found, &[], Time::ZERO)).concat();
-        assert_eq!(problems.len(), 7);
+        assert_eq!(problems.len(), 9);
         for Problem { hint, .. } in problems {
             let verb = hint.split(' ').next().unwrap();
-            assert!(["change", "check", "give", "look", "raise"].contains(&verb), "{hint}");
+            let verbs = ["allow", "change", "check", "give", "look", "raise", "set"];
+            assert!(verbs.contains(&verb), "{hint}");
         }
     }
 }

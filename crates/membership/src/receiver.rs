@@ -7,12 +7,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use waxwing_base::types::{Incarnation, Replica};
+use waxwing_base::types::{Incarnation, NodeName, Replica};
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::Shutdown;
 
 use super::envelope::{Answer, Control, Kind, Refusal, Sender};
-use super::gossip_socket::Opened;
+use super::gossip_socket::{Opened, Transport};
 use super::seal::DATAGRAM_MAX;
 use super::shared::MembershipInner;
 
@@ -32,7 +32,9 @@ async fn receive(shared: &MembershipInner) {
     loop {
         match shared.gossip_socket.receive(&mut buffer).await {
             Ok((len, source)) => {
-                if let Some(opened) = shared.gossip_socket.open(&buffer[..len], source) {
+                if let Some(opened) =
+                    shared.gossip_socket.open(&buffer[..len], source, Transport::Udp)
+                {
                     take(shared, opened, source).await;
                 }
             }
@@ -41,6 +43,16 @@ async fn receive(shared: &MembershipInner) {
                 tokio::time::sleep(AFTER_ERROR).await;
             }
         }
+    }
+}
+
+/// Receives a datagram that the link with `peer` has carried.
+pub(super) async fn receive_from_link(shared: &MembershipInner, peer: &NodeName, datagram: &[u8]) {
+    let found = shared.core.lock().view.addresses().find(|it| it.0 == peer).map(|it| it.1);
+    if let Some(source) = found
+        && let Some(opened) = shared.gossip_socket.open(datagram, source, Transport::Link)
+    {
+        take(shared, opened, source).await;
     }
 }
 

@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use waxwing_base::types::NodeName;
+
 use super::member::{Addresses, ControlGroup, Load, MemberState, RaftMembership};
 
 pub(super) const KEY_MAX: usize = 64;
@@ -24,6 +26,8 @@ const CONTROL_FORMAT: &str = "control_format";
 const RULES: &str = "rules";
 const APPS: &str = "apps";
 const SETTLED: &str = "settled";
+const ZONE: &str = "zone";
+const FAILED_PATHS: &str = "failed";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct NodeRecord {
@@ -36,6 +40,29 @@ pub(super) struct NodeRecord {
     pub(super) apps: Option<u64>,
     /// The member needs no fast gossip. Always `false` for version 0.2.0 and older.
     pub(super) is_settled: bool,
+    pub(super) zone: String,
+    /// `None` for version 0.3.0 and older, which relay no connections.
+    pub(super) failed_paths: Option<FailedPaths>,
+}
+
+/// The members that a node can't reach at their own addresses: their names with spaces between
+/// them, `-` for none, or `*` if the names don't fit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct FailedPaths(String);
+
+impl FailedPaths {
+    pub(super) fn of<'a>(names: impl IntoIterator<Item = &'a NodeName>) -> Self {
+        let text = names.into_iter().map(NodeName::as_str).collect::<Vec<_>>().join(" ");
+        Self(match text.len() {
+            0 => "-".to_owned(),
+            1..=VALUE_MAX => text,
+            _ => "*".to_owned(),
+        })
+    }
+
+    pub(super) fn contains(&self, name: &NodeName) -> bool {
+        self.0.split(' ').any(|word| word == "*" || word == name.as_str())
+    }
 }
 
 pub(super) fn is_valid(key: &str, value: &str) -> bool {
@@ -53,7 +80,7 @@ impl NodeRecord {
         self != earlier && *self != Self { load: self.load, ..earlier.clone() }
     }
 
-    pub(super) fn to_keys(&self) -> [(&'static str, String); 12] {
+    pub(super) fn to_keys(&self) -> [(&'static str, String); 14] {
         let control_format = self.control.map(|control| control.format.to_string());
         [
             (GRPC, self.addresses.grpc.clone()),
@@ -67,6 +94,8 @@ impl NodeRecord {
             (RULES, self.rules.map(|rules| format!("{rules:016x}")).unwrap_or_default()),
             (APPS, self.apps.map(|apps| format!("{apps:016x}")).unwrap_or_default()),
             (SETTLED, self.is_settled.to_string()),
+            (ZONE, self.zone.clone()),
+            (FAILED_PATHS, self.failed_paths.clone().map(|it| it.0).unwrap_or_default()),
             (STATUS, self.state.as_str().to_owned()),
         ]
     }
@@ -89,6 +118,8 @@ impl NodeRecord {
             rules: get(RULES).and_then(|text| u64::from_str_radix(text, 16).ok()),
             apps: get(APPS).and_then(|text| u64::from_str_radix(text, 16).ok()),
             is_settled: get(SETTLED) == Some("true"),
+            zone: text(ZONE),
+            failed_paths: Some(FailedPaths(text(FAILED_PATHS))).filter(|it| !it.0.is_empty()),
         })
     }
 }
@@ -174,6 +205,8 @@ mod tests {
             rules: Some(0xa1),
             apps: Some(0xb2),
             is_settled: true,
+            failed_paths: None,
+            zone: String::new(),
         }
     }
 

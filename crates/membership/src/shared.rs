@@ -5,6 +5,7 @@
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -26,7 +27,7 @@ use super::partitions::Partitions;
 use super::problems::{self, Findings, Problem};
 use super::record::{self, NodeRecord};
 use super::seeds::Lookup;
-use super::view::{GossipEntry, LocalNode, View};
+use super::view::{GossipEntry, LocalNode, PeerLinkStatus, View};
 use super::{Load, own_address, seeds};
 
 /// How long a refusal stays valid. A node that refuses repeats it every second.
@@ -36,6 +37,8 @@ const QUERY_EVERY: Duration = Duration::from_millis(250);
 const QUERIES_MAX: usize = 256;
 /// Time for seeds to answer before their silence is a problem.
 const ALONE_FOR: Duration = Duration::from_secs(3);
+/// Time without UDP, and with a link, after which the status reports it.
+const UDP_BLOCKED_AFTER: Duration = Duration::from_secs(6);
 const LOG_ALONE_EVERY: Duration = Duration::from_secs(600);
 /// Time without any member after which the seeds are probed. It ends well before a starting node is
 /// ready without them.
@@ -53,6 +56,8 @@ pub(super) struct MembershipInner {
     pub(super) wake: Notify,
     /// Starts a search for seeds at once.
     pub(super) seek: Notify,
+    /// The round trip to the farthest member.
+    pub(super) distance_us: AtomicU64,
     pending_queries: Mutex<HashMap<u64, PendingQuery>>,
 }
 
@@ -175,6 +180,7 @@ impl MembershipInner {
             members: watch::Sender::default(),
             wake: Notify::new(),
             seek: Notify::new(),
+            distance_us: AtomicU64::new(0),
             pending_queries: Mutex::default(),
         }
     }
@@ -189,6 +195,7 @@ impl MembershipInner {
             core.me.record.load = coarse;
             core.load_published = Some(now);
         }
+        core.me.record.failed_paths = Some(core.view.failed_paths(now));
         let record = core.me.record.clone();
         if core.announced.replace(record.clone()).is_none_or(|it| record.has_news_since(&it)) {
             core.view.note_news(now);
@@ -224,12 +231,16 @@ impl MembershipInner {
         self.set_pace(core, now);
         core.partitions.note(&merged.members, self.config.forget_after, now);
         self.gossip_socket.set_routes(core.view.all_addresses());
+        self.distance_us.store(core.view.distance(now).as_micros() as u64, Ordering::Relaxed);
         let before = self.live_peers();
         let changed = self.members.send_if_modified(|members| {
             let changed = **members != *merged.members;
             *members = merged.members.clone();
             changed
         });
+        if changed {
+            self.gossip_socket.set_names(core.view.addresses());
+        }
         if changed && before > 0 && self.live_peers() == 0 {
             self.seek.notify_one();
         }
@@ -249,6 +260,9 @@ impl MembershipInner {
             .or_else(|| self.isolation_reason(&core.view, now))
             .or(unreachable);
         let unanswered = self.unanswered(core, alone, now).filter(|_| !is_unreachable);
+        let has_far_seed =
+            || seeds::addresses(&core.lookups).iter().any(|it| !it.ip().is_loopback());
+        let is_loopback = alone && core.me.address.ip().is_loopback() && has_far_seed();
         let findings = Findings {
             conflicts: &merged.conflicts,
             left_out: &merged.left_out,
@@ -258,6 +272,8 @@ impl MembershipInner {
             skewed: &self.gossip_socket.skewed(),
             unknown_key: self.gossip_socket.unknown_key(),
             unanswered: unanswered.as_deref(),
+            loopback: is_loopback.then_some(&self.config.advertised.peer),
+            without_udp: &self.without_udp(&core.view, now),
             not_stored: core.not_stored.as_deref(),
         };
         let problems = problems::list(&findings, &core.problems, now);
@@ -294,6 +310,15 @@ impl MembershipInner {
         seeds::unanswered(&core.lookups, heard)
     }
 
+    /// The linked members with which UDP fails.
+    fn without_udp(&self, view: &View, now: Time) -> Vec<(NodeName, SocketAddr)> {
+        let peers = self.gossip_socket.peers().lock();
+        let linked = view.linked(UDP_BLOCKED_AFTER, now).filter(|_| !view.muted(now));
+        let blocked =
+            linked.filter(|(_, address)| peers.lacks_udp(*address, UDP_BLOCKED_AFTER, now));
+        blocked.map(|(name, address)| (name.clone(), address)).collect()
+    }
+
     fn live_peers(&self) -> usize {
         self.members.borrow().live_peers().count()
     }
@@ -306,12 +331,17 @@ impl MembershipInner {
         let link_statuses: Vec<_> = view.link_statuses(now).collect();
         let peers = self.gossip_socket.peers().lock();
         // A peer that considers this node down also seems down from here, but may still be heard.
-        let heard: Vec<_> =
-            link_statuses.iter().filter_map(|status| peers.history(status.address, now)).collect();
+        let history = |status: &PeerLinkStatus| {
+            let mut history = peers.history(status.address, now)?;
+            // A linked peer hears this node over the link.
+            history.heard_us = status.is_linked.then_some(Duration::ZERO).or(history.heard_us);
+            Some(history)
+        };
+        let heard: Vec<_> = link_statuses.iter().filter_map(history).collect();
         drop(peers);
         let links: Vec<_> = link_statuses
             .iter()
-            .filter(|status| status.live)
+            .filter(|status| status.live || status.is_unreachable)
             .map(|status| status.failing)
             .collect();
         isolation::isolation_reason(&heard, &links, view.timing().detection)
@@ -427,6 +457,15 @@ impl MembershipInner {
     pub(super) async fn new_address(&self) -> Option<SocketAddr> {
         let is_wrong = self.core.lock().probe_replies.proof(self.clock.now()).is_some();
         let own = self.gossip_socket.own();
+        if own_address::is_loopback_name(&self.config.advertised.peer, own) {
+            let core = self.core.lock();
+            let mut others = seeds::addresses(&core.lookups);
+            others.extend(core.view.all_addresses().map(|(_, address)| address));
+            drop(core);
+            if let Some(address) = own_address::towards(&others, own) {
+                return Some(address);
+            }
+        }
         own_address::changed(&self.config.advertised.peer, own, is_wrong).await
     }
 

@@ -18,12 +18,12 @@ use super::envelope::INCARNATION_MAX;
 use super::expected::ExpectedMembers;
 use super::gossip_socket::{GossipSocket, GossipSocketConfig};
 use super::member::{Load, MemberState};
-use super::record::NodeRecord;
+use super::record::{FailedPaths, NodeRecord};
 use super::seal::Keyring;
 use super::seeds::OwnAddresses;
 use super::shared::{Core, MembershipInner, Reply};
 use super::view::{LocalNode, Timing, View};
-use super::{MembershipHandle, driver, own_address, receiver};
+use super::{MembershipHandle, driver, own_address, receiver, seeds};
 
 const QUERY_WITHIN: Duration = Duration::from_secs(1);
 /// A holder of the name that has just died still counts as alive. A node that restarts at another
@@ -82,7 +82,12 @@ async fn prepare(
     clock: Clock,
 ) -> Result<MembershipInner, MembershipError> {
     let bound = socket.local_addr().map_err(|source| MembershipError::Socket { source })?;
-    let advertised = own_address::resolve(&config.advertised.peer, bound).await?;
+    let mut advertised = own_address::resolve(&config.advertised.peer, bound).await?;
+    let own = OwnAddresses { bound, advertised };
+    if own_address::is_loopback_name(&config.advertised.peer, own) {
+        let seeds = seeds::resolve(&config.seeds, own).await;
+        advertised = own_address::towards(&seeds, own).unwrap_or(advertised);
+    }
     let boot = getrandom::u64().map_err(|error| MembershipError::Random(error.to_string()))?;
     let keyring = Keyring::new(&config.cluster, &config.secrets);
     let gossip_socket = GossipSocketConfig {
@@ -107,6 +112,8 @@ async fn prepare(
             rules: None,
             apps: None,
             is_settled: false,
+            zone: config.zone.clone(),
+            failed_paths: Some(FailedPaths::of([])),
         },
         since: now,
     };

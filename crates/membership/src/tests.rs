@@ -100,6 +100,7 @@ impl Setting {
             members_max: 16,
             message_max: 64 << 10,
             incarnations: self.incarnations,
+            zone: String::new(),
         };
         let supervisor = Supervisor::new(Shutdown::new());
         let membership = Membership::start(config, socket, &supervisor, Clock::new())

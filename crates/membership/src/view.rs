@@ -6,9 +6,12 @@
 //!   holder's address.
 //! - A node that was paused itself declares no member down.
 //! - Silence counts only while gossip is fast (`pace`).
+//! - A member that no peer can reach is down, but is not forgotten while it sends (`reach`).
 
 mod observation;
 mod pace;
+mod path;
+mod reach;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -17,10 +20,12 @@ use std::time::Duration;
 
 use waxwing_base::types::{Incarnation, NodeName, Replica, Time};
 
-use self::observation::{Awake, Key, Observation};
+use self::observation::{Awake, Down, Key, Observation};
+pub(crate) use self::pace::OVERDUE;
+pub(crate) use self::path::MARGIN_ROUND_TRIPS;
 use super::LinkEvidence;
 use super::envelope::{Holder, Refusal};
-use super::member::{Member, MemberState, Members, SharedMembers};
+use super::member::{Member, MemberNetwork, MemberState, Members, SharedMembers};
 use super::record::NodeRecord;
 
 /// A tick that is this late shows that the node was paused or overloaded.
@@ -133,9 +138,10 @@ impl View {
         if evidence == LinkEvidence::OtherIncarnation(incarnation) {
             return;
         }
+        let awake = self.awake(now);
         for (key, seen) in self.observations.get_mut(name).into_iter().flatten() {
             if key.incarnation == incarnation {
-                seen.evidence(evidence, now);
+                seen.evidence(evidence, awake, now);
             }
         }
     }
@@ -165,6 +171,7 @@ impl View {
         me: &LocalNode,
         entries: &[GossipEntry],
     ) -> MergedView {
+        let passed = now.since(self.last_tick).min(self.tick_period());
         self.wake_up(now);
         self.record_entries(now, entries);
         let mut merged = MergedView {
@@ -179,6 +186,7 @@ impl View {
             self.observations.keys().filter(|name| **name != me.replica.name).cloned().collect();
         for name in names {
             self.choose_holder(now, &name, &mut merged);
+            self.update_path(&me.replica.name, &name, passed, now);
             if let Some(member) = self.update_member(now, &name, &merged.conflicts) {
                 members.by_name.insert(name, member);
             }
@@ -337,7 +345,8 @@ impl View {
         let down = seen
             .down(self.awake, &self.timing)
             .filter(|_| record.state != MemberState::Leaving && (!muted || was_down.is_some()));
-        let down_since = down.map(|_| was_down.unwrap_or(now));
+        let down_since =
+            down.map(|why| was_down.filter(|_| why != Down::Unreachable).unwrap_or(now));
         let forgotten =
             down_since.is_some_and(|since| now.since(since) >= self.timing.forget_after);
         if forgotten && !muted {
@@ -346,6 +355,9 @@ impl View {
         }
         let replica = Replica { name: name.clone(), incarnation: key.incarnation };
         let mut member = member(&replica, record, seen.since);
+        member.network.is_unreachable = down == Some(Down::Unreachable);
+        member.network.is_slow = down.is_none() && seen.path.is_slow(now);
+        member.network.is_relayed = !seen.path.is_direct() && seen.path.linked_for(now).is_some();
         if let Some(down) = down {
             member.state = MemberState::Down;
             member.problem = Some(down.as_str().to_owned());
@@ -477,7 +489,15 @@ impl View {
             let seen = self.observations.get(name)?.get(&shown.key)?;
             let live = shown.down_since.is_none() && seen.state().is_some_and(MemberState::is_live);
             let failing = seen.failing_since().map(|since| now.since(since));
-            Some(PeerLinkStatus { address: shown.key.address, live, failing })
+            let is_unreachable = seen.down(self.awake, &self.timing) == Some(Down::Unreachable);
+            let is_linked = live && seen.path.linked_for(now).is_some();
+            Some(PeerLinkStatus {
+                address: shown.key.address,
+                live,
+                is_linked,
+                is_unreachable,
+                failing,
+            })
         })
     }
 }
@@ -548,6 +568,8 @@ impl LocalNode {
 pub(crate) struct PeerLinkStatus {
     pub(crate) address: SocketAddr,
     pub(crate) live: bool,
+    pub(crate) is_linked: bool,
+    pub(crate) is_unreachable: bool,
     /// How long every attempt to link has failed.
     pub(crate) failing: Option<Duration>,
 }
@@ -582,6 +604,11 @@ pub(crate) fn member(replica: &Replica, record: &NodeRecord, since: Time) -> Mem
         control: record.control,
         rules: record.rules,
         apps: record.apps,
+        network: MemberNetwork {
+            zone: record.zone.clone(),
+            measures_paths: record.failed_paths.is_some(),
+            ..MemberNetwork::default()
+        },
         me: false,
         since,
         problem: None,

@@ -117,6 +117,7 @@ pub(super) async fn start(
         router.link_handler(),
         replicator.handler(),
     );
+    membership.set_carrier(links.handle().gossip_carrier());
     let control = Control::start(
         control_config,
         control_store,

@@ -6,7 +6,7 @@ pub struct CallPayload {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Frame {
-    #[prost(oneof = "frame::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
+    #[prost(oneof = "frame::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
     pub kind: ::core::option::Option<frame::Kind>,
 }
 /// Nested message and enum types in `Frame`.
@@ -42,6 +42,9 @@ pub mod frame {
         /// not numbered, in order; the receiver requests what it misses
         #[prost(bytes, tag = "11")]
         State(::prost::bytes::Bytes),
+        /// acceptor -> dialer, from version 3: a sealed datagram, while UDP fails
+        #[prost(bytes, tag = "12")]
+        Gossip(::prost::bytes::Bytes),
     }
 }
 /// The names and a nonce. The dialer has not proved its identity yet.
@@ -643,6 +646,32 @@ pub mod calls_client {
                 .insert(GrpcMethod::new("waxwing.peer.v1.Calls", "Status"));
             self.inner.unary(req, path, codec).await
         }
+        /// Carries the bytes of a connection to the peer port of a third member, which the header
+        /// `waxwing-to` names. From link version 3.
+        pub async fn relay(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::CallPayload>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::CallPayload>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/waxwing.peer.v1.Calls/Relay",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("waxwing.peer.v1.Calls", "Relay"));
+            self.inner.streaming(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -685,6 +714,18 @@ pub mod calls_server {
             &self,
             request: tonic::Request<super::CallPayload>,
         ) -> std::result::Result<tonic::Response<super::CallPayload>, tonic::Status>;
+        /// Server streaming response type for the Relay method.
+        type RelayStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::CallPayload, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Carries the bytes of a connection to the peer port of a third member, which the header
+        /// `waxwing-to` names. From link version 3.
+        async fn relay(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::CallPayload>>,
+        ) -> std::result::Result<tonic::Response<Self::RelayStream>, tonic::Status>;
     }
     /// Requests from one member to another, on a connection of their own.
     ///
@@ -936,6 +977,50 @@ pub mod calls_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/waxwing.peer.v1.Calls/Relay" => {
+                    #[allow(non_camel_case_types)]
+                    struct RelaySvc<T: Calls>(pub Arc<T>);
+                    impl<T: Calls> tonic::server::StreamingService<super::CallPayload>
+                    for RelaySvc<T> {
+                        type Response = super::CallPayload;
+                        type ResponseStream = T::RelayStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::CallPayload>>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Calls>::relay(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RelaySvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

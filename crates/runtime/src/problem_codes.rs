@@ -146,6 +146,24 @@ problem_codes! {
     LINK_DOWN = Warning "link_down",
         "A link to or from a peer is down.",
         "Check that the host that opens the link reaches the peer port of the other node over TCP.";
+    LINK_RELAYED = Warning "link_relayed",
+        "TCP is blocked from this node to a peer, so a third node relays their link.",
+        "Allow TCP from this host to the peer port of the other node.";
+    LINK_RESTARTING = Warning "link_restarting",
+        "A link with a peer connects and breaks again and again.",
+        "Check that large packets pass between the two hosts. If they don't, lower the MTU.";
+    MEMBER_SLOW = Warning "member_slow",
+        "A member answers late, so joins, reads and confirmed publishes don't wait for it.",
+        "Check the load of its host, and the bandwidth and packet loss on the way to it.";
+    UDP_BLOCKED = Warning "udp_blocked",
+        "UDP is blocked between this node and a peer, so their gossip uses TCP.",
+        "Allow UDP between the peer ports in both directions. A node that restarts needs UDP to join.";
+    LOOPBACK_ADDRESS = Warning "loopback_address",
+        "This node's peer address is on loopback, but its seeds are not.",
+        "Set `listen.peer` and `advertise.peer` to an address that other hosts reach.";
+    CONTROL_LAGGING = Warning "control_lagging",
+        "A member has lacked entries of the Raft log for 10 seconds, so it may lack keys, rules and removals.",
+        "Check the disk of its host, and the network between it and the Raft leader.";
     CONTROL_NO_GROUP = Warning "control_no_group",
         "This node has no Raft group, so namespaces, keys and leases can't be changed.",
         "Start the missing nodes. If none is missing after a minute, run `waxwing control init` once, on any node.";

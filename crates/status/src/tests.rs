@@ -46,6 +46,7 @@ fn member(called: &str, state: MemberState) -> Member {
         me: called == "a",
         since: Time::from_millis(40_000),
         problem: None,
+        network: Default::default(),
     }
 }
 
@@ -60,6 +61,7 @@ fn link(peer: &str, direction: Direction, state: LinkState) -> LinkReport {
         lag: None,
         reconnects: 0,
         problem: None,
+        is_restarting: false,
     }
 }
 

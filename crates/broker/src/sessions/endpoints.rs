@@ -78,6 +78,7 @@ mod tests {
                 me: *me,
                 since: Time::ZERO,
                 problem: None,
+                network: Default::default(),
             };
             (name, member)
         });

@@ -34,6 +34,15 @@ pub(super) const KEYS: &[Key] = &[
     .detected(),
     Key::new(
         "node",
+        "zone",
+        "NAME",
+        "Name of the rack, data centre or region in which nodes can fail together. Copies of history go to another zone, and Raft's voters are spread over all zones. Empty: no zone.",
+        |c, v| zone(v.text()?).map(|it| c.node.zone = it),
+        |c| text(&c.node.zone),
+    )
+    .flag_named("zone"),
+    Key::new(
+        "node",
         "data_dir",
         "DIR",
         "Directory for data that survives a restart: the highest incarnation and the control state. Empty: in memory only.",
@@ -201,6 +210,14 @@ pub(super) const KEYS: &[Key] = &[
 
 fn name_wrong(got: &str) -> InvalidValue {
     format!("is {}; must be 1 to 64 characters of a-z A-Z 0-9 . _ -", quoted(got))
+}
+
+/// A zone has the characters of a node's name.
+fn zone(text: &str) -> Result<String, InvalidValue> {
+    if !text.is_empty() {
+        NodeName::parse(text).map_err(|error| name_wrong(&error.got))?;
+    }
+    Ok(text.to_owned())
 }
 
 fn advertised(value: &Value) -> Result<Option<String>, InvalidValue> {

@@ -79,7 +79,7 @@ fn bad_config_values_say_what_to_write() {
         ("[presence]\nlingr = \"5s\"", "did you mean presence.linger?"),
         ("[limit]\nidle = \"5s\"", "did you mean [limits]?"),
         ("[zzzz]\nidle = \"5s\"", "did you mean limits.idle?"),
-        ("[node]\nzzzz = 1", "[node] has name, data_dir"),
+        ("[node]\nzzzz = 1", "[node] has name, zone, data_dir"),
         ("[\"\\u001b[31m\"]\nx = 1", "remove it"),
         ("[cluster]\nseeds = \"a:1\"", "must be a list: [\"a:1\"]"),
         ("[cluster]\nseeds = [1]", "contains the number 1"),

@@ -150,6 +150,7 @@ mod tests {
             me: name == "a",
             since: Time::ZERO,
             problem: None,
+            network: Default::default(),
         }
     }
 

@@ -119,6 +119,7 @@ mod tests {
                 me: number == me,
                 since: Time::ZERO,
                 problem: None,
+                network: Default::default(),
             };
             (name, member)
         };

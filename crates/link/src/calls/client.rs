@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::header;
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
-use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::rt::TokioTimer;
 use tokio::sync::watch;
 use tonic::body::Body;
 use tonic::{Code, Status};
@@ -20,7 +20,10 @@ use waxwing_runtime::supervise::Task;
 use super::super::deframer::Deframer;
 use super::super::dialer::{Connection, Target, connect, refuse, secure};
 use super::super::error::LinkError;
+use super::super::frame::Frame;
 use super::super::links::{LinksInner, nonce};
+use super::super::received_bytes::ReceivedBytes;
+use super::super::sequence::Silence;
 use super::super::session::{Dial, Input, Output, Session};
 use super::super::stream::decode;
 use super::super::writer::{WriterBody, WriterHandle};
@@ -29,9 +32,10 @@ use super::{CallError, CallKind, GREET_PATH, credentials};
 
 /// After a failed dial, calls fail at once for this long.
 const PAUSE: Duration = Duration::from_millis(100);
-/// HTTP/2 keep-alive. It ends a connection whose peer is silent.
+/// HTTP/2 keep-alive. Its answers show that an idle connection works.
 const PING_EVERY: Duration = Duration::from_secs(1);
-const PING_MAX: Duration = Duration::from_secs(2);
+/// A ping can wait behind a large request, so `until_ended` detects a silent peer.
+const PING_MAX: Duration = Duration::from_secs(600);
 
 type Requests = http2::SendRequest<Body>;
 
@@ -72,7 +76,7 @@ pub(crate) async fn call(
     requests.ready().await.map_err(|error| CallError::NotSent(error.to_string()))?;
     let no_answer = |what: String| CallError::NoAnswer(what);
     let response = requests.send_request(request).await;
-    let response = response.map_err(|error| no_answer(error.to_string()))?;
+    let response = response.map_err(|_| no_answer(LinkError::Broke.to_string()))?;
     let status = Status::from_header_map(response.headers());
     if status.is_some_and(|status| status.code() == Code::Unimplemented) {
         return Err(CallError::Unsupported);
@@ -83,14 +87,18 @@ pub(crate) async fn call(
     codec::payload(message).map_err(|error| no_answer(error.to_string()))
 }
 
-fn request(peer: &NodeName, path: &str, body: Body) -> Result<http::Request<Body>, http::Error> {
+pub(super) fn request(
+    peer: &NodeName,
+    path: &str,
+    body: Body,
+) -> Result<http::Request<Body>, http::Error> {
     http::Request::post(format!("http://{peer}{path}"))
         .header(header::CONTENT_TYPE, "application/grpc")
         .header(header::TE, "trailers")
         .body(body)
 }
 
-fn check_response(response: &http::Response<Incoming>) -> Result<(), LinkError> {
+pub(super) fn check_response(response: &http::Response<Incoming>) -> Result<(), LinkError> {
     if response.status() != http::StatusCode::OK {
         return Err(LinkError::Http(format!("HTTP status {}", response.status())));
     }
@@ -163,32 +171,54 @@ async fn keep(
     target: Target,
     sender: watch::Sender<State>,
 ) {
-    let limit = shared.config.limits.handshake.min(shared.config.limits.silence);
     let writer = WriterHandle::new(&shared.config.limits);
     let shutdown = shared.supervisor.shutdown().clone();
-    let dialing = dial(&shared, &peer, target, &writer);
+    let dialing = async {
+        let (tcp, _) = connect(&shared, &peer, target).await?;
+        greet(&shared, &peer, target, tcp, &writer).await
+    };
     let result = tokio::select! {
-        result = tokio::time::timeout(limit, dialing) => {
-            result.unwrap_or(Err(LinkError::HandshakeTimeout(limit)))
-        }
+        result = dialing => result,
         () = shutdown.cancelled() => Err(LinkError::Stopped),
     };
     let error = match result {
-        Ok((requests, mut frames, _connection)) => {
+        Ok((requests, mut frames, connection)) => {
             sender.send_replace(State::Up { requests, target });
-            // The peer sends nothing more on this stream until the connection ends.
-            let ended = tokio::select! {
-                ended = frames.next() => ended.err(),
-                () = shutdown.cancelled() => Some(LinkError::Stopped),
-                () = replaced(&shared, &peer, target) => Some(LinkError::Outdated),
-            };
-            ended.unwrap_or(LinkError::Broke)
+            tokio::select! {
+                error = until_ended(&shared, &mut frames, &connection.received) => error,
+                () = shutdown.cancelled() => LinkError::Stopped,
+                () = replaced(&shared, &peer, target) => LinkError::Outdated,
+            }
         }
         Err(error) => error,
     };
     writer.close(None);
     log::debug!(%peer, %error, "connection for calls ended");
     sender.send_replace(State::Down { why: error.to_string(), at: shared.clock.now() });
+}
+
+/// Reads the handshake's stream until the connection ends or is silent.
+async fn until_ended(
+    shared: &LinksInner,
+    frames: &mut Deframer<Incoming>,
+    received: &ReceivedBytes,
+) -> LinkError {
+    let most = shared.config.limits.silence;
+    let mut silence = Silence::new(most, shared.clock.now());
+    let mut check = shared.clock.ticks(most / 6);
+    loop {
+        tokio::select! {
+            frame = frames.next() => match frame.and_then(decode) {
+                Ok(Frame::Ack { .. }) => {}
+                other => return other.err().unwrap_or(LinkError::Broke),
+            },
+            _ = check.tick() => {
+                if silence.check(received.count(), shared.directory.margin(), shared.clock.now()) {
+                    return LinkError::Silent(most);
+                }
+            }
+        }
+    }
 }
 
 /// Returns when one of the two incarnations is outdated.
@@ -207,13 +237,26 @@ async fn replaced(shared: &LinksInner, peer: &NodeName, target: Target) {
 
 type Dialed = (Requests, Deframer<Incoming>, Connection);
 
-async fn dial(
+/// Opens a connection for calls on `tcp`, within the dialer's time limit.
+pub(super) async fn greet(
     shared: &LinksInner,
     peer: &NodeName,
     target: Target,
+    tcp: Stream,
     writer: &Arc<WriterHandle>,
 ) -> Result<Dialed, LinkError> {
-    let tcp = connect(shared, peer, target).await?;
+    let (limit, proving) =
+        (shared.dial_limit(), Box::pin(prove(shared, peer, target, tcp, writer)));
+    tokio::time::timeout(limit, proving).await.unwrap_or(Err(LinkError::HandshakeTimeout(limit)))
+}
+
+async fn prove(
+    shared: &LinksInner,
+    peer: &NodeName,
+    target: Target,
+    tcp: Stream,
+    writer: &Arc<WriterHandle>,
+) -> Result<Dialed, LinkError> {
     let tcp = secure(shared, peer, tcp).await?;
     let (mut requests, connection) = handshake(shared, peer, tcp).await?;
     let limits = &shared.config.limits;
@@ -246,6 +289,7 @@ async fn dial(
             | Output::Content { .. }
             | Output::Ping { .. }
             | Output::Pong { .. }
+            | Output::Gossip(_)
             | Output::Acknowledged { .. }) => {
                 unreachable!("{output:?} in a dialer's handshake")
             }
@@ -271,7 +315,7 @@ async fn handshake(
         .keep_alive_interval(PING_EVERY)
         .keep_alive_timeout(PING_MAX)
         .keep_alive_while_idle(true)
-        .handshake(TokioIo::new(tcp))
+        .handshake(connection.io(tcp))
         .await;
     let (requests, driver) = made.map_err(|_| LinkError::Broke)?;
     executor.run(async move {

@@ -16,14 +16,15 @@ use waxwing_proto::frames::FrameSource;
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::{Shutdown, Task};
 
-use super::super::FRAME_LEN_MAX;
 use super::super::codec;
 use super::super::deframer::Deframer;
 use super::super::error::LinkError;
 use super::super::frame::{Accepted, Frame, Refusal, RefusalCode};
+use super::super::guard::{ConnectionGuard, ProvenCaller};
 use super::super::handshake::{Admission, Handshake, guard_of, response};
-use super::super::links::LinksInner;
-use super::{CallKind, GREET_PATH, SERVICE_NAME, credentials};
+use super::super::links::{LinksInner, is_unreachable};
+use super::super::{FRAME_LEN_MAX, PATHS_VERSION};
+use super::{CallKind, GREET_PATH, RELAY_PATH, SERVICE_NAME, credentials, relay};
 
 #[derive(Clone)]
 pub(crate) struct CallService {
@@ -63,8 +64,9 @@ impl Service<http::Request<Body>> for CallService {
             let answered = match kind {
                 Some(kind) => this.answer(kind, request).await,
                 None if path == GREET_PATH => this.greet(request),
+                None if path == RELAY_PATH => this.relay(request).await,
                 None => Err(Status::unimplemented(
-                    "unknown method: this service has only Greet, Call, History, Status and Removal",
+                    "unknown method: this service has only Greet, Call, History, Status, Removal and Relay",
                 )),
             };
             Ok(answered.unwrap_or_else(Status::into_http))
@@ -83,39 +85,66 @@ impl CallService {
         Ok(response)
     }
 
+    /// Returns the caller of a connection, if it may call.
+    fn caller<'a>(&self, guard: &'a ConnectionGuard) -> Result<&'a ProvenCaller, Status> {
+        let Some(caller) = guard.caller() else {
+            return Err(Status::unauthenticated(
+                "this connection is not authenticated; call Greet first",
+            ));
+        };
+        if !is_current(&self.shared, &caller.name, caller.incarnation) {
+            guard.end();
+            return Err(Status::unauthenticated("the caller is outdated or unreachable"));
+        }
+        Ok(caller)
+    }
+
+    async fn relay(&self, request: http::Request<Body>) -> Result<http::Response<Body>, Status> {
+        self.caller(&guard_of(&request)?)?;
+        relay::serve(&self.shared, request).await
+    }
+
+    /// Acknowledges the bytes of a request while they arrive.
+    async fn report_progress(&self, guard: &ConnectionGuard, caller: &ProvenCaller) -> Infallible {
+        loop {
+            let before = guard.received().count();
+            tokio::time::sleep(self.shared.config.limits.silence / 6).await;
+            let upto = guard.received().count();
+            if let Some(writer) = caller.writer.as_ref().filter(|_| upto > before) {
+                writer.send_or_drop(Frame::Ack { upto });
+            }
+        }
+    }
+
     async fn answer(
         &self,
         kind: CallKind,
         request: http::Request<Body>,
     ) -> Result<http::Response<Body>, Status> {
         let guard = guard_of(&request)?;
-        let caller = guard.caller().cloned();
-        let Some((name, incarnation)) = caller else {
-            return Err(Status::unauthenticated(
-                "this connection is not authenticated; call Greet first",
-            ));
-        };
-        if !is_current(&self.shared, &name, incarnation) {
-            guard.end();
-            return Err(Status::unauthenticated("the caller's incarnation is outdated"));
-        }
+        let caller = self.caller(&guard)?;
         let Some(handler) = self.shared.calls.handler(kind) else {
             return Err(Status::unavailable("this node does not answer calls yet"));
         };
         let mut body = Deframer::new(request.into_body(), FRAME_LEN_MAX);
         let bad = |error: String| Status::invalid_argument(error);
-        let message = body.next().await.map_err(|error| bad(error.to_string()))?;
+        let message = tokio::select! {
+            biased;
+            message = body.next() => message.map_err(|error| bad(error.to_string()))?,
+            never = self.report_progress(&guard, caller) => match never {},
+        };
         let payload = codec::payload(message).map_err(|error| bad(error.to_string()))?;
-        let answer = handler.answer(name, incarnation, payload).await;
+        let answer = handler.answer(caller.name.clone(), caller.incarnation, payload).await;
         Ok(response(Once(Some(codec::encode_payload(answer)))))
     }
 }
 
-/// Whether this is the member's current incarnation.
+/// Whether this is the member's current incarnation, and other members can reach it.
 fn is_current(shared: &LinksInner, name: &NodeName, incarnation: Incarnation) -> bool {
     let members = shared.directory.watch();
     let members = members.borrow();
     members.get(name).is_some_and(|member| !member.me && member.incarnation == incarnation)
+        && !is_unreachable(&members, name)
 }
 
 /// Only the current incarnation of a member may call.
@@ -150,7 +179,9 @@ async fn accept(mut handshake: Handshake) {
         }
     };
     // This must precede the accepted frame, after which the caller may send calls.
-    handshake.ending.guard.proven_caller(up.peer, up.incarnation);
+    let writer = (up.version >= PATHS_VERSION).then(|| handshake.ending.writer.clone());
+    let caller = ProvenCaller { name: up.peer, incarnation: up.incarnation, writer };
+    handshake.ending.guard.proven_caller(caller);
     let accepted = Accepted { position: 0, had_epoch: false, lost: 0 };
     handshake.ending.writer.send_handshake(Frame::Accepted(accepted));
     // The next frame ends the connection, because calls use streams of their own.

@@ -18,11 +18,12 @@ use tokio::sync::mpsc;
 use waxwing_base::types::{Incarnation, NodeName};
 use waxwing_config::Secret;
 
-use super::nodes::{Node, PATIENCE, Plan, member, name, start};
+use super::nodes::{Node, PATIENCE, Plan, eventually, member, name, start};
+use super::proxy::Proxy;
 use crate::codec;
 use crate::deframer::Deframer;
 use crate::frame::{Challenge, Frame, NONCE_LEN, PROOF_LEN, RefusalCode};
-use crate::{CallError, CallHandler};
+use crate::{CallError, CallHandler, Direction};
 
 /// Answers with the caller's name and the payload. A payload that starts with `wait` delays the
 /// answer.
@@ -234,4 +235,47 @@ async fn call_before_handshake_is_unauthenticated() {
         _ = driver => panic!("the connection ended first"),
     }
     a.stop().await;
+}
+
+/// Returns two nodes. The first one reaches the second one through a proxy.
+async fn behind_proxy(byte_time: Duration) -> (Node, Node, Proxy) {
+    let (a, b) = (Plan::new("a").start().await, Plan::new("b").start().await);
+    let proxy = Proxy::narrow(&b, &b.supervisor, byte_time).await;
+    a.directory.dial_at("b", proxy.address);
+    b.links.answer_calls(Arc::new(Echo));
+    b.meet(&a);
+    a.meet(&b);
+    eventually("both links", || a.connected(&b).then_some(())).await;
+    (a, b, proxy)
+}
+
+#[tokio::test]
+async fn large_frames_pass_a_narrow_path() {
+    // A frame takes 3.6 s, and a connection may be silent for 2 s.
+    let (a, b, _proxy) = behind_proxy(Duration::from_micros(4)).await;
+    let large = Bytes::from(vec![7; 900_000]);
+    eventually("a link", || a.recorder.source("b", Direction::Out)).await.content([large.clone()]);
+    assert!(call(&a, "b", &large).await.unwrap().ends_with(&large));
+    assert!(eventually("the item", || b.recorder.items("a").pop()).await == large);
+    assert_eq!(a.report("b", Direction::Out).reconnects, 0);
+}
+
+#[tokio::test]
+async fn call_fails_when_no_bytes_move() {
+    let (a, _b, proxy) = behind_proxy(Duration::ZERO).await;
+    call(&a, "b", b"first").await.unwrap();
+    proxy.hold(true);
+    assert!(matches!(call(&a, "b", b"second").await, Err(CallError::NoAnswer(_))));
+}
+
+#[tokio::test]
+async fn third_restart_of_a_link_is_reported() {
+    let (a, _b, proxy) = behind_proxy(Duration::ZERO).await;
+    for restarts in 0..=3 {
+        let is_new = |it: &crate::LinkReport| it.rtt.is_some() && it.reconnects == restarts;
+        let report =
+            eventually("a new link", || Some(a.report("b", Direction::Out)).filter(is_new));
+        assert_eq!(report.await.is_restarting, restarts == 3);
+        proxy.cut();
+    }
 }

@@ -177,6 +177,7 @@ pub(super) fn member(name: &NodeName, incarnation: u64, address: SocketAddr, me:
         me,
         since: Time::ZERO,
         problem: None,
+        network: Default::default(),
     }
 }
 

@@ -170,7 +170,7 @@ fn content_decodes_in_every_valid_form() {
         (b"\x52\x03\x12\x01a", 0, &["a"]),
         (b"\x52\x05\x12\x01a\x08\x07", 7, &["a"]),
         (b"\x52\x07\x08\x07\x12\x01a\x18\x01", 7, &["a"]),
-        (b"\x52\x05\x08\x07\x12\x01a\x60\x01", 7, &["a"]),
+        (b"\x52\x05\x08\x07\x12\x01a\x78\x01", 7, &["a"]),
     ] {
         let items = items.iter().map(|item| Bytes::from_static(item.as_bytes())).collect();
         let frame = codec::decode(Bytes::from_static(bytes)).unwrap();
@@ -205,15 +205,18 @@ fn late_silence_check_restarts_the_timeout() {
     let ms = Time::from_millis;
     let mut silence = Silence::new(Duration::from_secs(3), ms(0));
     for now in (500..3_000).step_by(500) {
-        assert!(!silence.check(ms(now)), "at {now} ms");
+        assert!(!silence.check(0, Duration::ZERO, ms(now)), "at {now} ms");
     }
-    assert!(silence.check(ms(3_000)));
+    assert!(silence.check(0, Duration::ZERO, ms(3_000)));
 
     let mut stopped = Silence::new(Duration::from_secs(3), ms(0));
-    assert!(!stopped.check(ms(500)));
-    assert!(!stopped.check(ms(10_500)), "this node was paused for ten seconds");
-    assert!(!stopped.check(ms(11_000)));
-    stopped.heard(ms(11_100));
-    assert!(!stopped.check(ms(12_000)) && !stopped.check(ms(13_000)));
-    assert!(stopped.check(ms(14_100)));
+    assert!(!stopped.check(0, Duration::ZERO, ms(500)));
+    assert!(!stopped.check(0, Duration::ZERO, ms(10_500)), "this node was paused for ten seconds");
+    assert!(!stopped.check(0, Duration::ZERO, ms(11_000)));
+    stopped.heard(0, ms(11_100));
+    assert!(
+        !stopped.check(0, Duration::ZERO, ms(12_000))
+            && !stopped.check(0, Duration::ZERO, ms(13_000))
+    );
+    assert!(stopped.check(0, Duration::ZERO, ms(14_100)));
 }

@@ -1,6 +1,7 @@
-//! A TCP proxy that can cut and stall its connections.
+//! A TCP proxy that can cut, stall and slow down its connections.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -20,6 +21,11 @@ pub(super) struct Proxy {
 
 impl Proxy {
     pub(super) async fn before(node: &Node, tasks: &Supervisor) -> Self {
+        Self::narrow(node, tasks, Duration::ZERO).await
+    }
+
+    /// Each byte takes `byte_time`.
+    pub(super) async fn narrow(node: &Node, tasks: &Supervisor, byte_time: Duration) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let to = node.address;
@@ -39,8 +45,8 @@ impl Proxy {
                     let held = held_seen.clone();
                     inner.spawn(Task::Client("proxied".into()), async move {
                         tokio::select! {
-                            () = carry(near_read, far_write, held.clone()) => {}
-                            () = carry(far_read, near_write, held) => {}
+                            () = carry(near_read, far_write, held.clone(), byte_time) => {}
+                            () = carry(far_read, near_write, held, byte_time) => {}
                             _ = cuts.changed() => {}
                         }
                     });
@@ -67,6 +73,7 @@ async fn carry(
     mut from: tokio::net::tcp::OwnedReadHalf,
     mut to: tokio::net::tcp::OwnedWriteHalf,
     mut held: watch::Receiver<bool>,
+    byte_time: Duration,
 ) {
     let mut buffer = vec![0; 64 << 10];
     loop {
@@ -77,6 +84,9 @@ async fn carry(
             Ok(read @ 1..) => {
                 if held.wait_for(|held| !held).await.is_err() {
                     return;
+                }
+                if !byte_time.is_zero() {
+                    tokio::time::sleep(byte_time * read as u32).await;
                 }
                 if to.write_all(&buffer[..read]).await.is_err() {
                     return;

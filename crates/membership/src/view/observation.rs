@@ -8,6 +8,7 @@ use waxwing_base::types::{Incarnation, Time};
 use super::super::LinkEvidence;
 use super::super::member::MemberState;
 use super::super::record::NodeRecord;
+use super::path::Path;
 use super::{GossipEntry, Timing};
 
 /// A member is dead after this silence if its link has ended and its address refuses connections.
@@ -30,6 +31,9 @@ pub(super) struct Observation {
     /// The node has announced that it stops.
     pub(super) departed: bool,
     link: Link,
+    pub(super) path: Path,
+    /// The last pong on a link.
+    pong: Awake,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -47,6 +51,7 @@ pub(super) enum Down {
     NeverHeard,
     Refused,
     Replaced,
+    Unreachable,
 }
 
 impl Down {
@@ -56,12 +61,13 @@ impl Down {
             Self::NeverHeard => "silent since this node first learned of it",
             Self::Refused => "silent; connection refused",
             Self::Replaced => "silent; another incarnation answers at its address",
+            Self::Unreachable => "TCP is blocked between it and all members",
         }
     }
 }
 
 impl Observation {
-    pub(super) const fn new(now: Time, awake: Awake) -> Self {
+    pub(super) fn new(now: Time, awake: Awake) -> Self {
         Self {
             record: None,
             since: now,
@@ -70,7 +76,9 @@ impl Observation {
             first: awake,
             progress: None,
             departed: false,
-            link: Link { ended: None, first_refused: None, last_refused: None, other: None },
+            link: Link::default(),
+            path: Path::default(),
+            pong: Awake::ZERO,
         }
     }
 
@@ -94,10 +102,13 @@ impl Observation {
         self.progress = Some(awake);
     }
 
-    pub(super) fn evidence(&mut self, evidence: LinkEvidence, now: Time) {
+    pub(super) fn evidence(&mut self, evidence: LinkEvidence, awake: Awake, now: Time) {
+        self.path.evidence(evidence, now);
         let link = &mut self.link;
         match evidence {
             LinkEvidence::Up => *link = Link::default(),
+            LinkEvidence::Pong { .. } => self.pong = awake,
+            LinkEvidence::Answered { .. } | LinkEvidence::Unanswered => {}
             LinkEvidence::Ended => {
                 link.ended.get_or_insert(now);
             }
@@ -149,8 +160,15 @@ impl Observation {
         if let Some(early) = self.early_death(awake) {
             return Some(early);
         }
-        let silent = self.silent(awake) >= timing.down_after;
-        silent.then_some(if self.has_been_heard() { Down::Silent } else { Down::NeverHeard })
+        let (silent, limit) = (self.silent(awake), timing.down_after + self.path.margin());
+        // Pongs count only until gossip can use the links. A link outlives the secret that opened
+        // it, and a member without a current secret has to go down.
+        let has_pongs = awake.saturating_sub(self.pong) < limit && silent < limit * 2;
+        if silent < limit || has_pongs {
+            return (self.path.is_unreachable || self.path.reaches_none)
+                .then_some(Down::Unreachable);
+        }
+        Some(if self.has_been_heard() { Down::Silent } else { Down::NeverHeard })
     }
 
     /// Since when every attempt to link has failed.

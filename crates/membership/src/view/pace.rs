@@ -19,7 +19,7 @@ use crate::member::MemberState;
 /// How often `View::tick` is called while gossip is quiet.
 const QUIET_TICK: Duration = Duration::from_millis(500);
 /// Each member sends this node a datagram every second. Its datagram is overdue after this time.
-const OVERDUE: Duration = Duration::from_millis(1_250);
+pub(crate) const OVERDUE: Duration = Duration::from_millis(1_250);
 /// Members that a round of fast gossip chooses at random.
 const PARTNERS: usize = 3;
 

@@ -31,6 +31,8 @@ fn record(state: MemberState) -> NodeRecord {
         rules: None,
         apps: None,
         is_settled: false,
+        failed_paths: None,
+        zone: String::new(),
     }
 }
 

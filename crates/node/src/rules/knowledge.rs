@@ -195,6 +195,7 @@ mod tests {
             me: false,
             since: Time::ZERO,
             problem: None,
+            network: Default::default(),
         };
         (name, member)
     }

@@ -149,6 +149,7 @@ impl TestCluster {
                 me: called == me,
                 since: Time::ZERO,
                 problem: None,
+                network: Default::default(),
             };
             (name(called), member)
         });

@@ -21,6 +21,7 @@ fn members(rows: &[(&str, MemberState, &str)]) -> Members {
             me: index == 0,
             since: Time::ZERO,
             problem: None,
+            network: Default::default(),
         };
         (name, member)
     });

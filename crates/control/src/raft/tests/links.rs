@@ -125,6 +125,7 @@ fn member(letter: char, address: &str, me: bool) -> Member {
         me,
         since: Time::ZERO,
         problem: None,
+        network: Default::default(),
     }
 }
 
