@@ -7,6 +7,7 @@
 //! - `bootstrap` decides when a group begins and ends, and `group_config` decides who votes.
 //! - `leader_tasks` is what the leader does periodically.
 
+mod appends;
 pub mod bootstrap;
 pub mod calls;
 mod confirmed;
@@ -14,9 +15,11 @@ mod disk_check;
 pub mod group;
 pub mod group_config;
 pub mod handler;
+mod lag;
 pub mod leader_tasks;
 mod membership;
 mod network;
+mod pre_vote;
 pub mod store;
 #[cfg(test)]
 mod tests;

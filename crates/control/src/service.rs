@@ -346,7 +346,7 @@ impl ControlHandle {
     /// `QUORUM_WAIT_MAX` for a leader and a quorum.
     pub async fn submit(&self, commands: Vec<Command>) -> Result<Vec<Answer>, ProposalError> {
         let (reply, answer) = oneshot::channel();
-        let until = self.shared.clock.now() + QUORUM_WAIT_MAX;
+        let until = self.shared.clock.now() + QUORUM_WAIT_MAX + self.shared.cluster_view.margin();
         let proposal = PendingProposal { commands, until, reply };
         self.shared.proposal_sender.try_send(proposal).map_err(|refused| match refused {
             mpsc::error::TrySendError::Full(_) => ProposalError::TooMuch(format!(

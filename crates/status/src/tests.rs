@@ -141,6 +141,7 @@ fn group() -> GroupReport {
         applied: 12,
         voters_problem: None,
         stopped: None,
+        lagging: Vec::new(),
     }
 }
 

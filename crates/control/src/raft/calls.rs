@@ -19,6 +19,10 @@ use crate::model::{Answers, Command, GroupId};
 #[async_trait]
 pub trait RpcTransport: fmt::Debug + Send + Sync + 'static {
     async fn send(&self, to: &RaftMember, frame: Vec<u8>) -> Result<Vec<u8>, SendError>;
+    /// Extra time for the distance, added to each time limit.
+    fn margin(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 /// Why a call has no reply.
@@ -57,6 +61,8 @@ pub(super) enum RpcRequest {
     Recall,
     /// Tells the receiver what other members have confirmed to the caller.
     Remember(Vec<(RaftId, Confirmed)>),
+    /// Pre-vote: the receiver reports whether it has a leader.
+    HasLeader,
 }
 
 impl RpcRequest {
@@ -66,7 +72,7 @@ impl RpcRequest {
         match self {
             Self::Append(rpc) => rpc.entries.iter().map(format_of_entry).max().unwrap_or(1),
             Self::Propose(commands) => format_of(commands),
-            Self::Vote(_) | Self::Part(_) | Self::Recall | Self::Remember(_) => 1,
+            Self::Vote(_) | Self::Part(_) | Self::Recall | Self::Remember(_) | Self::HasLeader => 1,
         }
     }
 }
@@ -93,6 +99,7 @@ pub(super) enum Reply {
     Refused(Refused),
     Recalled(Option<Confirmed>),
     Remembered,
+    HasLeader(bool),
 }
 
 /// The result of a proposal that was applied.

@@ -122,9 +122,11 @@ impl Network {
         let since = *progress.since.get_or_insert(started);
         while self.check.result.lock().is_none() {
             let now = self.clock.now();
-            if witnesses.are_enough(&progress.answered, now.since(since)) {
+            if witnesses
+                .are_enough(&progress.answered, now.since(since).saturating_sub(self.margin()))
+            {
                 *self.check.result.lock() = Some(Disk::Current);
-            } else if now.since(started) >= ANSWER_MAX {
+            } else if now.since(started) >= ANSWER_MAX + self.margin() {
                 return Err(Refused::Stopped("it is still checking its disk".to_owned()));
             } else if !self.ask_witnesses(&disk, &witnesses, &mut progress.answered).await {
                 tokio::time::sleep(PAUSE).await;

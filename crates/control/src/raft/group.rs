@@ -17,6 +17,7 @@ use waxwing_runtime::supervise::Clock;
 
 use super::calls::{Done, ProposalError, Reply, RpcRequest, RpcTransport, SendError};
 use super::group_config::VotersProblem;
+use super::lag::Lag;
 use super::network::{Failed, Network};
 use super::store::{Changed, StateReader, Store};
 use super::types::{Ballot, RaftId, RaftMember, TypeConfig};
@@ -27,9 +28,11 @@ use crate::model::{Batch, Command, GroupId};
 
 const HEARTBEAT_MS: u64 = 100;
 /// The heartbeat of a quiet group. A follower starts an election after the leader's lease (1 s) plus
-/// `ELECTION_MS`, so after at least 1.5 s.
+/// `ELECTION_MS`, so after at least 1.7 s.
 pub(crate) const QUIET_HEARTBEAT: Duration = Duration::from_millis(500);
-const ELECTION_MS: (u64, u64) = (500, 1_000);
+/// The lower value is also openraft's time limit for a vote, so it exceeds two round trips of 300
+/// ms.
+pub(super) const ELECTION_MS: (u64, u64) = (700, 1_000);
 /// A leader has lost its quorum if no majority has answered for this long.
 const QUORUM_SILENCE_MS: u64 = 1_000;
 const QUIET_QUORUM_SILENCE_MS: u64 = 1_400;
@@ -75,6 +78,7 @@ pub(super) struct GroupInner {
     is_quiet: AtomicBool,
     /// The current problem with the voters, and since when it exists.
     voters_problem: Mutex<Option<(VotersProblem, Time)>>,
+    lag: Mutex<Lag>,
     /// A snapshot that arrives in parts. There is only one at a time.
     pub(super) incoming: Mutex<Option<Incoming>>,
 }
@@ -101,6 +105,8 @@ pub struct GroupReport {
     pub applied: u64,
     /// A problem with the voters that has lasted for some time.
     pub voters_problem: Option<VotersProblem>,
+    /// The live members whose log lags. Only the leader knows them.
+    pub lagging: Vec<String>,
     /// Why this member has stopped, if it has.
     pub stopped: Option<String>,
 }
@@ -156,6 +162,7 @@ impl Group {
                     heard: AtomicU64::new(0),
                     is_quiet: AtomicBool::new(false),
                     voters_problem: Mutex::default(),
+                    lag: Mutex::default(),
                     incoming,
                 }),
             })
@@ -181,6 +188,18 @@ impl Group {
     /// Stops or continues elections and heartbeats. A leader without other members needs neither.
     pub fn set_ticking(&self, is_ticking: bool) {
         self.shared.raft.runtime_config().tick(is_ticking);
+    }
+
+    /// Sends no appends for the time of an election, so that another member can become the leader.
+    /// openraft 0.9 can't transfer leadership. Only the first call in a term has an effect, because
+    /// all members may be slow.
+    pub(crate) fn yield_leadership(&self) {
+        let (term, network) = (self.report().term, &self.shared.network);
+        let until = network.clock.now() + Duration::from_millis(ELECTED_WITHIN_MS * 2);
+        let mut pause = network.pause.lock();
+        if pause.0 != term {
+            *pause = (term, until);
+        }
     }
 
     /// Stops or continues the heartbeats of openraft's timer. While they are stopped, call
@@ -210,6 +229,9 @@ impl Group {
         let last_ack_ms = metrics.millis_since_quorum_ack;
         let is_quiet = self.shared.is_quiet.load(Ordering::Relaxed);
         let silence_max = if is_quiet { QUIET_QUORUM_SILENCE_MS } else { QUORUM_SILENCE_MS };
+        let name = |id| Some(membership.get_node(&id)?.name.clone());
+        let lagging =
+            self.shared.lag.lock().lagging(self.shared.clock.now()).filter_map(name).collect();
         GroupReport {
             id: me,
             group: self.shared.network.group,
@@ -217,7 +239,8 @@ impl Group {
             leader: leader.and_then(|id| membership.get_node(&id).cloned()),
             leads,
             quorum: if leads {
-                last_ack_ms.is_some_and(|ms| ms <= silence_max) && self.shared.network.may_lead()
+                last_ack_ms.is_some_and(|ms| ms <= silence_max + self.margin_ms())
+                    && self.shared.network.may_lead()
             } else {
                 // A learner never starts an election, so it keeps reporting the last leader it
                 // heard from.
@@ -226,6 +249,7 @@ impl Group {
             voter: self.votes(me),
             applied: self.shared.reader.applied(),
             voters_problem: self.voters_problem(),
+            lagging,
             stopped: metrics.running_state.err().map(|error| error.to_string()),
         }
     }
@@ -243,7 +267,7 @@ impl Group {
 
     /// Whether the leader has sent anything lately.
     fn has_heard(&self) -> bool {
-        self.has_heard_within(LEADER_SILENCE_MS)
+        self.has_heard_within(LEADER_SILENCE_MS + self.margin_ms())
     }
 
     /// Whether the other voters need this member's vote. They do until the change that removes it
@@ -252,11 +276,16 @@ impl Group {
     pub fn needs_this_vote(&self) -> bool {
         let (report, group_config) = (self.report(), self.group_config());
         let votes = group_config.changing || group_config.voters.contains(&report.id);
-        let is_led = report.quorum || self.has_heard_within(ELECTED_WITHIN_MS);
+        let is_led =
+            report.quorum || self.has_heard_within(ELECTED_WITHIN_MS + 2 * self.margin_ms());
         votes && is_led && report.stopped.is_none()
     }
 
-    fn has_heard_within(&self, ms: u64) -> bool {
+    fn margin_ms(&self) -> u64 {
+        self.shared.network.margin().as_millis() as u64
+    }
+
+    pub(super) fn has_heard_within(&self, ms: u64) -> bool {
         let heard = self.shared.heard.load(Ordering::Relaxed);
         heard > 0 && self.now_ms() < heard + ms
     }
@@ -267,6 +296,15 @@ impl Group {
         if noted.map(|(problem, _)| problem) != problem {
             *noted = problem.map(|problem| (problem, self.shared.clock.now()));
         }
+    }
+
+    /// Compares the logs of the live members with this one's, if it leads.
+    pub(super) fn note_lag(&self, is_live: impl Fn(RaftId) -> bool) {
+        let metrics = self.shared.raft.metrics().borrow().clone();
+        let live = metrics.replication.iter().flatten().filter(|(id, _)| is_live(**id));
+        let members = live.map(|(id, at)| (*id, at.map_or(0, |at| at.index)));
+        let last = metrics.last_log_index.unwrap_or_default();
+        self.shared.lag.lock().note(last, members, self.shared.clock.now());
     }
 
     fn voters_problem(&self) -> Option<VotersProblem> {
@@ -323,8 +361,8 @@ impl Group {
         let (Some(id), Some(member)) = (leader, report.leader) else {
             return Err(ProposalError::NoLeader);
         };
-        let called =
-            shared.network.call(id, &member, RpcRequest::Propose(commands), FORWARD_MAX).await;
+        let limit = FORWARD_MAX + shared.network.margin();
+        let called = shared.network.call(id, &member, RpcRequest::Propose(commands), limit).await;
         let done = match called {
             Ok(Reply::Proposed(proposed)) => proposed?,
             // A member that refuses has changed nothing. It leads no longer, or its node has a new
@@ -337,7 +375,7 @@ impl Group {
         };
         let mut applied = shared.reader.watch();
         let wait = applied.wait_for(|index| *index >= done.index);
-        let _ = tokio::time::timeout(APPLIED_MAX, wait).await;
+        let _ = tokio::time::timeout(APPLIED_MAX + shared.network.margin(), wait).await;
         Ok(done)
     }
 
@@ -348,7 +386,7 @@ impl Group {
         }
         let batch = Batch { at_ms: self.shared.clock.unix_ms(), commands };
         let write = self.shared.raft.client_write(batch);
-        match tokio::time::timeout(PROPOSE_MAX, write).await {
+        match tokio::time::timeout(PROPOSE_MAX + self.shared.network.margin(), write).await {
             Ok(Ok(done)) => Ok(Done { index: done.log_id.index, answers: done.data }),
             Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
                 Err(ProposalError::NoLeader)

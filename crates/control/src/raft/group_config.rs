@@ -8,7 +8,8 @@
 //! - The former id of a node is never added.
 //! - When no step is left, the number of voters is odd and at most 5. All of them are ready, unless
 //!   there are too few ready members.
-//! - A live voter keeps its vote, even if another member would be a better one.
+//! - A live voter keeps its vote, even if another member would be a better one. Only a zone
+//!   with two more voters than another zone gives up a vote.
 //! - A voter that is down for `REPLACE_AFTER` loses its vote to a ready member. Without such a
 //!   member it keeps the vote for `DOWN_MAX`.
 //! - A draining voter with a disk keeps its vote if no ready member can take it, and the other
@@ -57,6 +58,7 @@ pub struct ObservedMember {
     pub id: Option<RaftId>,
     pub member: RaftMember,
     pub health: MemberHealth,
+    pub zone: String,
     pub since: Time,
     /// The newest format of the state that the member reads.
     pub format: u16,
@@ -213,7 +215,14 @@ impl Missing {
             let since = *self.0.entry(id).or_insert(now);
             let (member, health) = (member.clone(), MemberHealth::Down { since });
             let format = group_config.format;
-            seen.push(ObservedMember { id: Some(id), member, health, since, format });
+            seen.push(ObservedMember {
+                id: Some(id),
+                member,
+                health,
+                zone: String::new(),
+                since,
+                format,
+            });
         }
     }
 }
@@ -341,7 +350,11 @@ impl<'a> View<'a> {
         };
         // Ready voters come first, then live ones, then by id.
         keep.sort_by_key(|id| (Reverse(self.is_ready(*id)), Reverse(self.is_live(*id)), *id));
-        let ranked: Vec<RaftId> = keep.into_iter().chain(new).chain(dead).collect();
+        // A member without a disk takes no vote from one with a disk.
+        let is_durable = |id: &RaftId| group_config.members[id].durable;
+        let has_disks = keep.iter().chain(&new).any(is_durable);
+        let (equal, others) = new.into_iter().partition(|id| is_durable(id) || !has_disks);
+        let ranked = self.spread_over_zones([[keep, equal].concat(), others, dead]);
         let first = |size: usize| ranked.iter().copied().take(size).collect::<BTreeSet<_>>();
         if !self.is_reachable(&group_config.voters) {
             return first(size);
@@ -349,6 +362,22 @@ impl<'a> View<'a> {
         // Voters that have just stopped must not outnumber the rest when more voters drain.
         let mut smaller = (1..=size).rev().step_by(2).map(first);
         smaller.find(|voters| self.is_reachable(voters)).unwrap_or_else(|| first(size))
+    }
+
+    /// Joins the lists. The next member of a list is its first one from the zones that have the
+    /// fewest members so far.
+    fn spread_over_zones(&self, lists: [Vec<RaftId>; 3]) -> Vec<RaftId> {
+        let zone = |id: &RaftId| self.by_id.get(id).map_or("", |seen| &seen.zone);
+        let mut ranked = Vec::new();
+        for mut list in lists {
+            while ranked.len() < VOTERS_MAX {
+                let taken =
+                    |at: &usize| ranked.iter().filter(|it| zone(it) == zone(&list[*at])).count();
+                let Some(next) = (0..list.len()).min_by_key(taken) else { break };
+                ranked.push(list.remove(next));
+            }
+        }
+        ranked
     }
 
     /// Whether a majority of these voters is live.

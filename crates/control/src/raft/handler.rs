@@ -106,6 +106,7 @@ impl Group {
                 }
                 Ok(Reply::Remembered)
             }
+            RpcRequest::HasLeader => Ok(Reply::HasLeader(self.has_leader())),
             RpcRequest::Recall => Ok(Reply::Recalled(network.memory.of(from))),
         }
     }

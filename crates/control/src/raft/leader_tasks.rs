@@ -105,6 +105,8 @@ impl LeaderTasks {
             (self.group.group_config(), self.members.observed_members(), self.clock.now());
         self.missing.add(&group_config, &mut seen, now);
         self.group.note_voters(problem(&group_config, &seen, now));
+        let is_down = |it: &ObservedMember| matches!(it.health, MemberHealth::Down { .. });
+        self.group.note_lag(|id| seen.iter().any(|it| it.id == Some(id) && !is_down(it)));
         self.voters_at = Some(now);
         seen
     }

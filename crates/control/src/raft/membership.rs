@@ -87,7 +87,9 @@ impl Group {
                 }
             }
         };
-        let changed = tokio::time::timeout(PROPOSE_MAX, changed).await;
+        // A change of the voters has two entries.
+        let limit = PROPOSE_MAX + self.shared.network.margin() * 2;
+        let changed = tokio::time::timeout(limit, changed).await;
         if changes_voters {
             log::debug!("control: voter change ends");
         }

@@ -8,9 +8,11 @@
 //! other voters (`confirmed`).
 
 use std::future::Future;
+use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use openraft::error::{
     Fatal, InstallSnapshotError, PayloadTooLarge, RPCError, RaftError, ReplicationClosed,
     StreamingError, Unreachable,
@@ -22,10 +24,12 @@ use openraft::raft::{
 };
 use openraft::storage::Snapshot;
 use openraft::{OptionalSend, RaftMetrics};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use waxwing_base::types::Time;
 use waxwing_runtime::supervise::Clock;
 
+use super::appends::{Appended, Appends, Span};
 use super::calls::{Call, Refused, Reply, RpcRequest, RpcTransport, SendError, SnapshotPart};
 use super::confirmed::{Confirmed, Memory};
 use super::disk_check::DiskCheck;
@@ -34,11 +38,11 @@ use super::types::{Ballot, RaftId, RaftMember, TypeConfig};
 use crate::codec::{CodecError, Kind, open, seal_as};
 use crate::model::GroupId;
 
-/// Limit for an append or a vote.
-const CALL_MAX: Duration = Duration::from_millis(250);
-/// Limit for a part of a snapshot. The receiver installs the snapshot before it answers the last
-/// part.
-const PART_MAX: Duration = Duration::from_secs(5);
+/// Limit for a small call. Each limit also gets the margin for the distance.
+pub(super) const CALL_MAX: Duration = Duration::from_millis(250);
+/// Limit for an append, or a part of a snapshot. It is for a member that hangs: the transport ends
+/// a call much sooner if no bytes move.
+const TRANSFER_MAX: Duration = Duration::from_secs(300);
 /// Below the frame limit of a link.
 const CALL_BYTES_MAX: usize = 6 << 20;
 const PART_BYTES: usize = 256 << 10;
@@ -72,6 +76,8 @@ pub(super) struct Network {
     pub(super) clock: Clock,
     pub(super) memory: Arc<Memory>,
     pub(super) check: Arc<DiskCheck>,
+    /// The term in which this leader has paused, and the end of the pause.
+    pub(super) pause: Arc<Mutex<(u64, Time)>>,
     /// Set when openraft has started.
     pub(super) metrics: Arc<OnceLock<watch::Receiver<RaftMetrics<RaftId, RaftMember>>>>,
 }
@@ -83,6 +89,7 @@ pub(super) struct Client {
     to: RaftId,
     member: RaftMember,
     shared_at: Time,
+    appends: Appends,
 }
 
 impl Network {
@@ -95,7 +102,11 @@ impl Network {
     ) -> Self {
         let check = Arc::new(DiskCheck::new(disk));
         let (memory, metrics) = (Arc::default(), Arc::default());
-        Self { transport, group, me, clock, memory, check, metrics }
+        Self { transport, group, me, clock, memory, check, pause: Arc::default(), metrics }
+    }
+
+    pub(super) fn margin(&self) -> Duration {
+        self.transport.margin()
     }
 
     pub(super) async fn call(
@@ -111,6 +122,7 @@ impl Network {
         if frame.len() > CALL_BYTES_MAX {
             return Err(Failed::TooLong);
         }
+        let limit = limit + self.margin();
         let carried = tokio::time::timeout(limit, self.transport.send(member, frame)).await;
         let reply = carried.unwrap_or_else(|_| Err(SendError::after(limit)))?;
         match open(Kind::Reply, &reply)? {
@@ -124,7 +136,13 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = Client;
 
     async fn new_client(&mut self, target: RaftId, node: &RaftMember) -> Client {
-        Client { network: self.clone(), to: target, member: node.clone(), shared_at: Time::ZERO }
+        Client {
+            network: self.clone(),
+            to: target,
+            member: node.clone(),
+            shared_at: Time::ZERO,
+            appends: Appends::default(),
+        }
     }
 }
 
@@ -139,33 +157,64 @@ impl Client {
         self.network.memory.note(self.to, confirmed);
     }
 
-    /// Sends a voter what the other voters have confirmed.
-    async fn share(&self) {
-        let (others, voters) = self.network.members();
-        self.network.memory.retain(|id| others.contains_key(&id));
-        let of_others = voters.iter().copied().filter(|id| *id != self.to);
-        let confirmed = self.network.memory.of_all(of_others);
-        if voters.contains(&self.to) && !confirmed.is_empty() {
-            let request = RpcRequest::Remember(confirmed);
-            let _ = self.network.call(self.to, &self.member, request, CALL_MAX).await;
-        }
-    }
-
     /// Sends an append. Once per `SHARE_INTERVAL`, it also shares confirmed positions, but the
     /// append does not wait for that.
-    async fn append(&mut self, rpc: AppendEntriesRequest<TypeConfig>) -> Result<Reply, Failed> {
-        let now = self.network.clock.now();
-        let is_due = now.since(self.shared_at) >= SHARE_INTERVAL;
-        if is_due {
-            self.shared_at = now;
+    async fn append(&mut self, rpc: AppendEntriesRequest<TypeConfig>) -> Appended {
+        self.network.check_disk(None).await.map_err(Failed::Refused)?;
+        let (span, now) = (Span::of(&rpc), self.network.clock.now());
+        let (term, until) = *self.network.pause.lock();
+        if term == span.vote.leader_id.term && now < until {
+            return Err(SendError::NotSent("this leader is slow".to_owned()).into());
         }
-        let append = self.call(RpcRequest::Append(rpc), CALL_MAX);
-        tokio::pin!(append);
-        tokio::select! {
-            appended = &mut append => return appended,
-            () = self.share(), if is_due => {}
+        let call = || {
+            let is_due = now.since(self.shared_at) >= SHARE_INTERVAL;
+            if is_due {
+                self.shared_at = now;
+            }
+            let (network, to, member) = (self.network.clone(), self.to, self.member.clone());
+            async move {
+                let mut append = pin!(network.append(to, &member, rpc));
+                tokio::select! {
+                    appended = &mut append => return appended,
+                    () = network.share(to, &member), if is_due => {}
+                }
+                append.await
+            }
+            .boxed()
+        };
+        self.appends.reply(span, now, call).await
+    }
+}
+
+impl Network {
+    async fn append(
+        &self,
+        to: RaftId,
+        member: &RaftMember,
+        rpc: AppendEntriesRequest<TypeConfig>,
+    ) -> Appended {
+        let (span, committed) = (Span::of(&rpc), rpc.leader_commit);
+        let reply = self.call(to, member, RpcRequest::Append(rpc), TRANSFER_MAX).await?;
+        let Reply::Append(reply) = reply else { return Err(Failed::Other) };
+        let last = match reply {
+            AppendEntriesResponse::Success => span.last,
+            AppendEntriesResponse::PartialSuccess(last) => last,
+            AppendEntriesResponse::Conflict | AppendEntriesResponse::HigherVote(_) => {
+                return Ok(reply);
+            }
+        };
+        self.memory.note(to, &Confirmed::log(span.vote, last, committed));
+        Ok(reply)
+    }
+
+    /// Sends a voter what the other voters have confirmed.
+    async fn share(&self, to: RaftId, member: &RaftMember) {
+        let (others, voters) = self.members();
+        self.memory.retain(|id| others.contains_key(&id));
+        let confirmed = self.memory.of_all(voters.iter().copied().filter(|id| *id != to));
+        if voters.contains(&to) && !confirmed.is_empty() {
+            let _ = self.call(to, member, RpcRequest::Remember(confirmed), CALL_MAX).await;
         }
-        append.await
     }
 }
 
@@ -176,23 +225,8 @@ impl RaftNetwork<TypeConfig> for Client {
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<RaftId>, CallError<openraft::error::Infallible>> {
         let entries = rpc.entries.len() as u64;
-        let (vote, committed) = (rpc.vote, rpc.leader_commit);
-        let last = rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id);
-        let called = self.append(rpc).await;
-        match called {
-            Ok(Reply::Append(reply)) => {
-                match &reply {
-                    AppendEntriesResponse::Success => {
-                        self.note(&Confirmed::log(vote, last, committed));
-                    }
-                    AppendEntriesResponse::PartialSuccess(last) => {
-                        self.note(&Confirmed::log(vote, *last, committed));
-                    }
-                    AppendEntriesResponse::Conflict | AppendEntriesResponse::HigherVote(_) => {}
-                }
-                Ok(reply)
-            }
-            Ok(_) => Err(Unreachable::new(&Failed::Other).into()),
+        match self.append(rpc).await {
+            Ok(reply) => Ok(reply),
             // A single entry always fits.
             Err(Failed::TooLong) if entries > 1 => {
                 Err(PayloadTooLarge::new_entries_hint(entries / 2).into())
@@ -265,7 +299,7 @@ impl Client {
                 bytes: all[from..until].to_vec(),
                 done: until == all.len(),
             });
-            match self.call(request, PART_MAX).await {
+            match self.call(request, TRANSFER_MAX).await {
                 Ok(Reply::Installed(reply)) => {
                     if reply.vote == vote {
                         let last = meta.last_log_id;

@@ -1,5 +1,7 @@
 //! Carries Raft calls over the connections that links keep for calls.
 
+use std::time::Duration;
+
 use async_trait::async_trait;
 use bytes::Bytes;
 use waxwing_base::types::NodeName;
@@ -14,6 +16,10 @@ pub struct LinkTransport(pub LinksHandle);
 
 #[async_trait]
 impl RpcTransport for LinkTransport {
+    fn margin(&self) -> Duration {
+        self.0.margin()
+    }
+
     async fn send(&self, to: &RaftMember, frame: Vec<u8>) -> Result<Vec<u8>, SendError> {
         let name =
             NodeName::parse(&to.name).map_err(|error| SendError::NotSent(error.to_string()))?;

@@ -1,6 +1,7 @@
 //! The members of the cluster, as control needs them.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use waxwing_base::types::{NodeName, Time};
@@ -32,6 +33,10 @@ impl ClusterView {
 
     pub(super) fn watch(&self) -> tokio::sync::watch::Receiver<SharedMembers> {
         self.membership.watch()
+    }
+
+    pub(super) fn margin(&self) -> Duration {
+        self.membership.margin()
     }
 
     pub(super) fn is_quiet(&self) -> bool {
@@ -123,6 +128,7 @@ impl Members for ClusterView {
                 id: row.map(|row| row.id),
                 member: raft_member,
                 health,
+                zone: member.network.zone.clone(),
                 since: member.since,
                 format: row.map_or(1, |row| row.format),
             }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use waxwing_base::types::{NodeName, Time};
+use waxwing_membership::Member;
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::{LazyTicks, Shutdown};
 
@@ -52,6 +53,17 @@ pub(super) async fn run(shared: Arc<ControlInner>, shutdown: Shutdown) {
     tokio::select! {
         () = reconcile_until(shared.clone(), shutdown) => {}
         () = send_quiet_heartbeats(&shared) => {}
+        () = guard_elections(&shared) => {}
+    }
+}
+
+async fn guard_elections(shared: &ControlInner) {
+    let mut ticks = shared.clock.ticks(QUIET_HEARTBEAT);
+    loop {
+        ticks.tick().await;
+        if let Some(group) = shared.group() {
+            group.guard_elections().await;
+        }
     }
 }
 
@@ -142,6 +154,12 @@ impl ReconcileLoop {
         if let (Some(group), Some(own)) = (&group, &own) {
             let members = shared.cluster_view.all_members();
             shared.known_formats.lock().update(&members, &group.group_config());
+            let is_slow = |it: &&Member| {
+                it.network.is_slow && it.control.is_some_and(|it| group.votes(it.id))
+            };
+            if own.leads && members.iter().filter(is_slow).count() * 2 > own.voters.len() {
+                group.yield_leadership();
+            }
             let is_stable =
                 has_quorum && decision == Decision::Stay && self.is_complete(group, now);
             group.set_ticking(!(is_stable && own.leads && self.live.len() == 1));

@@ -80,7 +80,8 @@ impl ControlHandle {
                 }
             }
             let limit = if self.is_led() { CATCH_UP_MAX } else { LEADER_WAIT_MAX };
-            if clock.now().since(began) >= limit {
+            // New connections and an election take about twelve round trips.
+            if clock.now().since(began) >= limit + self.shared.cluster_view.margin() * 3 {
                 return false;
             }
             tokio::time::sleep(TRY_INTERVAL).await;

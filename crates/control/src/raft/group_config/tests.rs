@@ -20,7 +20,14 @@ fn seen(name: char, id: u64, health: MemberHealth) -> ObservedMember {
         address: format!("{name}:1"),
         durable: true,
     };
-    ObservedMember { id: Some(id), member, health, since: Time::from_millis(id), format: 1 }
+    ObservedMember {
+        id: Some(id),
+        member,
+        health,
+        since: Time::from_millis(id),
+        format: 1,
+        zone: String::new(),
+    }
 }
 
 fn apply(group_config: &mut GroupConfig, step: &ConfigStep) {
@@ -400,5 +407,25 @@ proptest! {
             now = now + REPLACE_AFTER;
             settle(&mut group_config, &all, now);
         }
+    }
+}
+
+#[test]
+fn voters_spread_over_zones_also_after_outage() {
+    let in_zone = |(name, id): (char, u64)| ObservedMember {
+        zone: ((id - 1) / 3).to_string(),
+        ..seen(name, id, MemberHealth::Ready)
+    };
+    let mut all: Vec<_> = "abcdefghi".chars().zip(1..).map(in_zone).collect();
+    let mut group_config = GroupConfig::default();
+    let down = MemberHealth::Down { since: LATE };
+    for (health, wanted) in
+        [(MemberHealth::Ready, [1, 2, 2]), (down, [0, 2, 3]), (MemberHealth::Ready, [1, 2, 2])]
+    {
+        all[..3].iter_mut().for_each(|member| member.health = health);
+        settle(&mut group_config, &all, LATE + REPLACE_AFTER);
+        let mut votes = [1..4, 4..7, 7..10].map(|zone| group_config.voters.range(zone).count());
+        votes.sort_unstable();
+        assert_eq!(votes, wanted, "{health:?}");
     }
 }

@@ -195,3 +195,43 @@ async fn new_member_learns_and_replaces_a_draining_voter() {
     }
     assert!(!nodes.groups[&leader].group_config().members.contains_key(&id_of(going)));
 }
+
+#[tokio::test(start_paused = true)]
+async fn far_group_commits_adds_members_and_elects() {
+    let mut nodes = TestNodes::bootstrapped("abc", None).await;
+    nodes.set_round_trip(Duration::from_millis(300));
+    nodes.run_leader_tasks("abc").await;
+    let leader = nodes.leader("abc").await;
+    // More entries than one append carries.
+    let proposals = (0..150).map(|number| nodes.propose(leader, acquire(&number.to_string(), 1)));
+    let last = futures_util::future::join_all(proposals).await.into_iter().map(token).max();
+    while !nodes.groups[&leader].compact().await {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    nodes.start('d').await;
+    nodes.run_leader_tasks("abc").await;
+    nodes.wait_until_equal("abcd").await;
+    assert!(nodes.groups[&'d'].has_snapshot());
+
+    nodes.kill(leader).await;
+    let next = nodes.leader("abc").await;
+    assert!(Some(token(nodes.propose(next, acquire("later", 1)).await)) > last);
+}
+
+#[tokio::test(start_paused = true)]
+async fn voter_that_was_cut_off_deposes_no_leader() {
+    let nodes = TestNodes::bootstrapped("abc", None).await;
+    nodes.run_leader_tasks("abc").await;
+    let leader = nodes.leader("abc").await;
+    let away = "abc".chars().find(|name| *name != leader).unwrap();
+    let (group, term) = (&nodes.groups[&away], nodes.groups[&leader].report().term);
+    group.guard_elections().await;
+    nodes.cut(&away.to_string());
+    nodes.until("the voter lacks a leader", |_| !group.has_leader()).await;
+    let guarded = tokio::time::timeout(Duration::from_secs(20), group.guard_elections()).await;
+    assert!(guarded.is_err());
+    nodes.cut("");
+    group.guard_elections().await;
+    token(nodes.propose(away, acquire("back", 1)).await);
+    assert_eq!((group.report().term, nodes.leader("abc").await), (term, leader));
+}

@@ -31,6 +31,7 @@ struct NetworkState {
     /// How many more frames a member can send.
     frames_left: BTreeMap<String, usize>,
     seen: Vec<ObservedMember>,
+    round_trip: Duration,
 }
 
 #[derive(Debug)]
@@ -46,6 +47,13 @@ impl Network {
         state.groups.get(to).filter(|_| !is_cut).cloned()
     }
 
+    async fn travel(&self) {
+        let round_trip = self.0.lock().round_trip;
+        if !round_trip.is_zero() {
+            tokio::time::sleep(round_trip / 2).await;
+        }
+    }
+
     fn use_frame(&self, from: &str) -> bool {
         let mut state = self.0.lock();
         let Some(left) = state.frames_left.get_mut(from) else { return true };
@@ -57,6 +65,10 @@ impl Network {
 
 #[async_trait]
 impl RpcTransport for Endpoint {
+    fn margin(&self) -> Duration {
+        self.network.0.lock().round_trip * 4
+    }
+
     async fn send(&self, to: &RaftMember, frame: Vec<u8>) -> Result<Vec<u8>, SendError> {
         if !self.network.use_frame(&self.from) {
             return Err(SendError::NotSent("no frames left".to_owned()));
@@ -64,7 +76,9 @@ impl RpcTransport for Endpoint {
         let Some(group) = self.network.find(&self.from, &to.address) else {
             return Err(SendError::NotSent("cut".to_owned()));
         };
+        self.network.travel().await;
         let reply = group.answer(&self.from, &frame).await;
+        self.network.travel().await;
         // The connection may have been cut before the reply.
         let return_path = self.network.find(&self.from, &to.address);
         return_path.map(|_| reply).ok_or_else(|| SendError::NoAnswer("cut".to_owned()))
@@ -154,7 +168,14 @@ impl TestNodes {
         state.seen.retain(|seen| seen.member.name != name.to_string());
         let id = Some(id_of(name));
         let (member, since) = (member(name), Time::ZERO);
-        state.seen.push(ObservedMember { id, member, health, since, format: 2 });
+        state.seen.push(ObservedMember {
+            id,
+            member,
+            health,
+            since,
+            format: 2,
+            zone: String::new(),
+        });
     }
 
     pub(super) fn cut(&self, names: &str) {
@@ -164,6 +185,10 @@ impl TestNodes {
     /// Cuts a member off from the others after it has sent this many more frames.
     pub(super) fn cut_after(&self, name: char, frames: usize) {
         self.network.0.lock().frames_left.insert(name.to_string(), frames);
+    }
+
+    pub(super) fn set_round_trip(&self, round_trip: Duration) {
+        self.network.0.lock().round_trip = round_trip;
     }
 
     pub(super) fn is_cut_off(&self, name: char) -> bool {
