@@ -31,18 +31,13 @@ pub(super) async fn run(args: &MembersArgs, globals: &Globals) -> anyhow::Result
 }
 
 pub(super) fn draw(report: &StatusReport) -> String {
-    let mut table = Table::new(&[
-        "NAME",
-        "STATE",
-        "ADDRESS",
-        "VERSION",
-        "UP",
-        "SESSIONS",
-        "PRESENCES",
-        "LINK",
-        "RTT",
-        "PROBLEMS",
-    ]);
+    // Scripts read the columns by their places, so only a cluster with zones has another one.
+    let has_zones = report.members.iter().any(|member| !member.zone.is_empty());
+    let mut head =
+        vec!["NAME", "STATE", "ADDRESS", "VERSION", "UP", "SESSIONS", "PRESENCES", "LINK", "RTT"];
+    head.extend(has_zones.then_some("ZONE"));
+    head.push("PROBLEMS");
+    let mut table = Table::new(&head);
     for member in &report.members {
         let down = member.state == "down";
         let unless_down = |text: String| if down { none() } else { text };
@@ -51,22 +46,21 @@ pub(super) fn draw(report: &StatusReport) -> String {
             "ready" if member.problems.is_empty() => Mark::Plain,
             _ => Mark::Warn,
         };
-        table.row(
-            [
-                if member.me { format!("{} *", member.name) } else { member.name.clone() },
-                member.state.clone(),
-                or_none(&member.addresses.grpc),
-                or_none(&member.version),
-                unless_down(age(seconds(member.up_s))),
-                unless_down(thousands(member.sessions)),
-                // For a member that is down, this is the number that it had.
-                thousands(member.presences),
-                if member.me { none() } else { link(&member.link) },
-                unless_down(member.link.rtt_ms.map_or_else(none, |ms| format!("{ms:.1} ms"))),
-                or_none(&member.problems.join("; ")),
-            ],
-            mark,
-        );
+        let mut row = vec![
+            if member.me { format!("{} *", member.name) } else { member.name.clone() },
+            member.state.clone(),
+            or_none(&member.addresses.grpc),
+            or_none(&member.version),
+            unless_down(age(seconds(member.up_s))),
+            unless_down(thousands(member.sessions)),
+            // For a member that is down, this is the number that it had.
+            thousands(member.presences),
+            if member.me { none() } else { link(&member.link) },
+            unless_down(member.link.rtt_ms.map_or_else(none, |ms| format!("{ms:.1} ms"))),
+        ];
+        row.extend(has_zones.then(|| or_none(&member.zone)));
+        row.push(or_none(&member.problems.join("; ")));
+        table.row(row, mark);
     }
     table.render()
 }

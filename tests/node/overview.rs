@@ -120,8 +120,9 @@ async fn silent_peer_does_not_delay_documents() {
     documents.until("b answers", answers).await;
     let connections = cluster.connections("a", "b");
     connections.hold();
-    let is_late =
-        |it: &Overview| row(it, "b").is_some_and(|node| node.silence == "no answer within 700 ms");
+    let is_late = |it: &Overview| {
+        row(it, "b").is_some_and(|node| node.silence.starts_with("no answer within"))
+    };
     let (document, _) = documents.until("b is missing", is_late).await;
     assert!(row(&document, "a").is_some_and(|node| node.answers), "{document:#?}");
     connections.heal();

@@ -165,6 +165,7 @@ fn member(inputs: &StatusInputs, member: &Member) -> MemberStatus {
         me: member.me,
         incarnation: member.incarnation.0,
         version: member.version.clone(),
+        zone: member.network.zone.clone(),
         addresses: AddressesStatus {
             grpc: member.addresses.grpc.clone(),
             peer: member.addresses.peer.clone(),

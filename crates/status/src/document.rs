@@ -72,6 +72,8 @@ pub struct MemberStatus {
     pub me: bool,
     pub incarnation: u64,
     pub version: String,
+    /// Its `node.zone`, which can be empty.
+    pub zone: String,
     pub addresses: AddressesStatus,
     /// Seconds since this node first saw this incarnation of the member. 0 while the member is
     /// down.

@@ -118,6 +118,8 @@ impl StatusHandle {
     ) -> Vec<(NodeName, Result<TimedReply, String>)> {
         let payload = encode(call);
         let (members, clock) = (self.shared.deps.membership.members(), self.shared.deps.clock);
+        // A call may need a new connection.
+        let wait = wait + self.shared.deps.links.margin() * 2;
         let began = clock.now();
         let calls = members.live_peers().map(|member| {
             let (peer, payload) = (member.name.clone(), payload.clone());

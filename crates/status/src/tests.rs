@@ -347,3 +347,8 @@ fn json_document_keeps_its_fields() {
     let older: StatusReport = serde_json::from_str("{\"node\":{\"name\":\"a\"}}").unwrap();
     assert_eq!(older.node.name, "a");
 }
+
+/// The path to the member `b`.
+fn network(inputs: &mut StatusInputs) -> &mut waxwing_membership::MemberNetwork {
+    &mut Arc::make_mut(&mut inputs.members).by_name.get_mut(&name("b")).unwrap().network
+}

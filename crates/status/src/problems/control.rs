@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use waxwing_control::raft::VotersProblem;
 use waxwing_control::service::{GroupStatus, WaitReason};
-use waxwing_membership::MemberState;
+use waxwing_membership::{Member, MemberState};
 
 use super::place::place;
 use super::{DetectedProblem, WAIT, codes, problem};
@@ -41,6 +41,10 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     } else if !group.quorum {
         let message = format!("Raft has no quorum: {EFFECT_WITHOUT_QUORUM}");
         let hint = "start the missing voters: waxwing control status lists them; if they are lost for good, see \"Recover from a lost majority\" in docs/operations.md";
+        let is_cut = |it: &Member| it.network.is_slow || it.network.is_unreachable;
+        let network =
+            "check the network to the members that are slow or unreachable: waxwing members";
+        let hint = if inputs.members.iter().any(is_cut) { network } else { hint };
         add(codes::CONTROL_NO_QUORUM, message, hint);
     } else if let Some(problem) = group.voters_problem {
         let name = group.leader.as_ref().map(|leader| leader.name.as_str());
@@ -58,6 +62,14 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
             ),
         };
         add(code, message.to_owned(), &hint);
+    }
+    let lags = |member: &&Member| group.lagging.iter().any(|name| name == member.name.as_str());
+    for member in inputs.members.iter().filter(lags) {
+        let name = member.name.as_str();
+        let message =
+            format!("the Raft log of {name} lags, so it may lack keys, rules and removals");
+        let hint = format!("check the disk on {}, and the network to it", place(member));
+        all.push(problem(codes::CONTROL_LAGGING, name, message, hint));
     }
 }
 

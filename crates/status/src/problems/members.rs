@@ -23,14 +23,22 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     for member in inputs.members.iter().filter(|member| !member.me) {
         if member.state == MemberState::Down {
             let message = format!("{} is down: {}", member.name, why_down(member));
-            let hint = format!(
-                "look at {}: does it run, and what is at the end of its log?",
-                place(member)
-            );
+            let hint = if member.network.is_unreachable {
+                format!(
+                    "allow TCP between all nodes and {}, in both directions",
+                    member.addresses.peer
+                )
+            } else {
+                format!(
+                    "look at {}: does it run, and what is at the end of its log?",
+                    place(member)
+                )
+            };
             all.push(problem(codes::MEMBER_DOWN, member.name.as_str(), message, hint));
         }
         if member.state.is_live() {
             add_link_problem(inputs, member, all);
+            all.extend(path_problem(inputs, member));
             if member.version != inputs.node.version {
                 let message = format!("{} runs version {}", member.name, member.version);
                 let hint = "wait for the end of the upgrade, or upgrade the older node";
@@ -51,6 +59,41 @@ fn why_down(member: &Member) -> &str {
         }
         Some(other) => other,
     }
+}
+
+/// The problem of a path on which links connect.
+fn path_problem(inputs: &StatusInputs, peer: &Member) -> Option<DetectedProblem> {
+    let (name, address) = (&peer.name, &peer.addresses.peer);
+    let links = [Direction::In, Direction::Out].map(|direction| inputs.link(name, direction));
+    let are_up = links.iter().all(|link| link.is_some_and(|link| link.state == LinkState::Up));
+    let (code, message, hint) = if links.iter().flatten().any(|link| link.is_restarting) {
+        (
+            codes::LINK_RESTARTING,
+            format!("the link with {name} connects and breaks again and again"),
+            format!(
+                "check that large packets reach {}: ping -M do -s 1472 HOST; if not, lower the MTU",
+                place(peer)
+            ),
+        )
+    } else if peer.network.is_relayed {
+        (
+            codes::LINK_RELAYED,
+            format!("TCP is blocked from this node to {name}; a third node relays their link"),
+            format!("allow TCP from {} to {address}", place(&inputs.me)),
+        )
+    } else if peer.network.is_slow && are_up {
+        (
+            codes::MEMBER_SLOW,
+            format!("{name} answers late; joins, reads and confirmed publishes don't wait for it"),
+            format!(
+                "check the load on {}, and the bandwidth and loss on the way to it",
+                place(peer)
+            ),
+        )
+    } else {
+        return None;
+    };
+    Some(problem(code, name.as_str(), message, hint))
 }
 
 /// Adds at most one problem per peer: the worse of its two links. If both are equally bad, that is

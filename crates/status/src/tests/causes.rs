@@ -14,7 +14,7 @@ use waxwing_router::HistoryReport;
 use waxwing_runtime::problem_codes::{CLOCK_SKEW, ISOLATED, SEEDS_UNREACHABLE};
 use waxwing_webhook::{HandlerFailure, HandlerReport, RequestError};
 
-use super::{codes, healthy, load, name, report, set_links, set_state};
+use super::{codes, healthy, load, name, network, report, set_links, set_state};
 use crate::inputs::{CertificateInputs, StatusInputs};
 use crate::problems::{self, ProblemLog};
 
@@ -233,6 +233,15 @@ fn each_fault_is_reported_as_its_problem() {
     );
     check(|f| set_links(f, "b", LinkState::Down, None), &["warning link_down"], true, false);
     check(|f| f.links.clear(), &["info link_connecting", "info link_connecting"], true, true);
+}
+
+#[test]
+fn half_broken_paths_name_their_cause() {
+    check(|f| network(f).is_slow = true, &["warning member_slow"], true, true);
+    check(|f| network(f).is_relayed = true, &["warning link_relayed"], true, true);
+    check(|f| f.links[0].is_restarting = true, &["warning link_restarting"], true, true);
+    let lags = |f: &mut StatusInputs| f.control.group.as_mut().unwrap().lagging.push("b".into());
+    check(lags, &["warning control_lagging"], true, true);
 }
 
 #[test]

@@ -18,12 +18,14 @@ use waxwing_runtime::problem_codes::{self as codes, PROBLEM_CODES, ProblemCode};
 use waxwing_runtime::supervise::{TaskReport, TaskState};
 use waxwing_webhook::{HandlerFailure, HandlerReport, RequestError};
 
-use super::{database, healthy, load, name, set_links, set_state};
+use super::{database, healthy, load, name, network, set_links, set_state};
 use crate::inputs::{CertificateInputs, StatusInputs};
 use crate::problems::{self, DetectedProblem};
 
 /// The module `membership` reports these, and tests their hints.
-const OF_MEMBERSHIP: [&ProblemCode; 6] = [
+const OF_MEMBERSHIP: [&ProblemCode; 8] = [
+    codes::UDP_BLOCKED,
+    codes::LOOPBACK_ADDRESS,
     codes::NAME_IN_USE,
     codes::SEEDS_UNREACHABLE,
     codes::UNKNOWN_KEY,
@@ -33,9 +35,9 @@ const OF_MEMBERSHIP: [&ProblemCode; 6] = [
 ];
 
 /// The first words of hints.
-const VERBS: [&str; 14] = [
-    "add", "check", "compare", "correct", "give", "let", "look", "raise", "renew", "run", "save",
-    "start", "upgrade", "wait",
+const VERBS: [&str; 15] = [
+    "add", "allow", "check", "compare", "correct", "give", "let", "look", "raise", "renew", "run",
+    "save", "start", "upgrade", "wait",
 ];
 
 /// Gives each node an address.
@@ -167,6 +169,10 @@ fn all() -> Vec<DetectedProblem> {
         found(|inputs| (inputs.auth.has_cluster_rules, inputs.control.durable) = (true, false)),
         in_group(|group| group.stopped = Some("disk full".to_owned())),
         in_group(|group| group.quorum = false),
+        in_group(|group| group.lagging.push("b".to_owned())),
+        found(|inputs| inputs.links[0].is_restarting = true),
+        found(|inputs| network(inputs).is_slow = true),
+        found(|inputs| network(inputs).is_relayed = true),
         in_group(|group| group.voters_problem = Some(VotersProblem::Unfinished)),
         in_group(|group| group.voters_problem = Some(VotersProblem::NoneToSpare)),
         found(|inputs| inputs.control.status = GroupStatus::Clash(GroupId([1; 16]))),

@@ -243,7 +243,9 @@ impl StatusHandle {
         let reads = names.into_iter().take(KEPT_TOPICS_MAX).map(|name| async move {
             let topic = self.topic(&Namespace::parse(&name.namespace).ok()?, &name.topic)?;
             let read = deps.router.read_history(topic, Since::Last(KEPT_MAX), KEPT_MAX);
-            let page = tokio::time::timeout(HISTORY_MAX, read).await.ok()?;
+            let page = tokio::time::timeout(HISTORY_MAX + self.shared.deps.links.margin(), read)
+                .await
+                .ok()?;
             let now_ms = deps.clock.unix_ms();
             let mut rows = Vec::new();
             for batch in page.batches.iter().rev() {
