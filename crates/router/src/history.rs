@@ -36,7 +36,7 @@ mod stamps;
 mod tests;
 mod upkeep;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -47,6 +47,7 @@ use waxwing_base::history_rules::HistoryRules;
 use waxwing_base::types::Topic;
 use waxwing_link::LinksHandle;
 use waxwing_pubsub::Mailbox;
+use waxwing_pubsub::history::Start;
 use waxwing_pubsub::registry::KeptPublish;
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::Task;
@@ -59,7 +60,9 @@ pub use self::reads::HistoryPage;
 pub use self::report::HistoryReport;
 
 /// How long a confirmed publish waits until a second node has the message.
-pub(crate) const COPY_MAX: Duration = Duration::from_secs(1);
+const COPY_WAIT: Duration = Duration::from_secs(1);
+/// No node confirms a message after this time, at any distance. Readers rely on it.
+const COPY_MAX: Duration = Duration::from_secs(2);
 
 /// State that the tasks of this module share. The registry owns the logs.
 #[derive(Debug, Default)]
@@ -77,7 +80,9 @@ pub(super) struct HistoryTasks {
     /// Set once this node follows the logs of all members. See `learn_ended_starts`.
     learned: OnceCell<()>,
     /// Lets clients that return at the same time wait together. See `Router::settled`.
-    settling: SharedRun<()>,
+    settling: SharedRun<bool>,
+    /// Starts whose node and copy are both silent. Joins don't wait for their ends.
+    missing_ends: Mutex<BTreeSet<Start>>,
     /// Lets confirmed publishes share a request. See `Router::spread_stamp`.
     spreading: SharedRun<()>,
     /// Mailboxes that `catch_up_all` reads for, by their ids.
@@ -129,6 +134,15 @@ impl Router {
                 "dropped the history of this node: the cluster had forgotten the node, so it may have missed deletions"
             );
             history.clear();
+        }
+    }
+
+    /// `COPY_WAIT` with the margin for the distance. Readers of version 0.3.0 allow no margin.
+    pub(crate) fn copy_limit(&self) -> Duration {
+        if self.membership.members().iter().all(|member| member.network.measures_paths) {
+            COPY_MAX.min(COPY_WAIT + self.membership.margin())
+        } else {
+            COPY_WAIT
         }
     }
 

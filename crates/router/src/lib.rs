@@ -21,6 +21,7 @@ mod pending_requests;
 mod publish;
 mod reports;
 mod sessions;
+mod slow_peers;
 mod source;
 mod subscribe;
 mod unkept;
@@ -272,12 +273,13 @@ impl Router {
         for peer in self.peers().iter() {
             if let Some(up) = &peer.state.lock().inward
                 && up.source.send(&codec::Control::Sync { ticket: request.number, stamp })
+                && !peer.is_slow()
             {
                 recipients.push(peer.name.clone());
             }
         }
         let ticket = request.number;
-        request.answers(&recipients, self.limits.get().confirm).await;
+        request.answers(&recipients, self.confirm_limit()).await;
         ticket
     }
 }

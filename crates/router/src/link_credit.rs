@@ -30,6 +30,13 @@ const CREDIT: u32 = 4 * CHECKPOINT_WORK;
 const PATIENCE: Duration = Duration::from_millis(250);
 /// Unused accounts are dropped when there are this many, or twice as many as after the last time.
 const ACCOUNTS_MIN: usize = 1_024;
+/// A namespace gets one more credit for each such interval of the round trip.
+const CREDIT_TIME: Duration = Duration::from_millis(10);
+
+/// Credit returns after a round trip, so work counts less in a cluster with far members.
+pub(super) fn at_distance(work: u32, distance: Duration) -> u32 {
+    work.div_ceil(1 + distance.div_duration_f32(CREDIT_TIME) as u32)
+}
 
 #[derive(Debug, Default)]
 pub(super) struct LinkCredit(Mutex<Accounts>);

@@ -110,12 +110,14 @@ impl RouterHandle {
         for peer in self.0.peers().iter() {
             if let Some(up) = &peer.state.lock().out
                 && up.source.send(&message)
+                && !peer.is_slow()
             {
                 recipients.push(peer.name.clone());
             }
         }
         let own = self.0.local_names(namespace, &wanted.glob);
-        let (own, answers) = tokio::join!(own, request.answers(&recipients, NAMES_WAIT));
+        let wait = NAMES_WAIT + self.0.membership.margin();
+        let (own, answers) = tokio::join!(own, request.answers(&recipients, wait));
         let mut names: BTreeSet<Box<[u8]>> = own.into_iter().collect();
         for (_, answer) in answers {
             if let Some((theirs, _)) = answer {

@@ -42,6 +42,7 @@ pub(super) struct PeerState {
     pub(super) linked: AtomicBool,
     /// The membership reports the peer as down, or doesn't list it. See `may_receive`.
     is_down: AtomicBool,
+    is_slow: AtomicBool,
     pub(super) state: Mutex<PeerInner>,
     pub(super) forwarded: Forwarded,
 }
@@ -186,6 +187,15 @@ impl PeerState {
         self.is_linked() || !self.is_down.load(Ordering::Relaxed)
     }
 
+    /// Whether the membership reports the peer as slow.
+    pub(super) fn is_slow(&self) -> bool {
+        self.is_slow.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_slow(&self, is_slow: bool) {
+        self.is_slow.store(is_slow, Ordering::Relaxed);
+    }
+
     pub(super) fn set_live(&self, is_live: bool) {
         self.is_down.store(!is_live, Ordering::Relaxed);
     }
@@ -204,6 +214,7 @@ impl PeerState {
             send_queue: RwLock::default(),
             linked: AtomicBool::new(false),
             is_down: AtomicBool::new(false),
+            is_slow: AtomicBool::new(false),
             state: Mutex::default(),
             forwarded: Forwarded {
                 peer: metrics::counter!(names::MESSAGES_FORWARDED, "peer" => name.as_str().to_owned()),

@@ -15,8 +15,7 @@ use waxwing_pubsub::registry::{KeptPublish, Targets};
 use waxwing_pubsub::{Batch, Mailbox, Messages};
 use waxwing_runtime::supervise::Task;
 
-use super::history::COPY_MAX;
-use super::link_credit::{Checkpoint, work_of};
+use super::link_credit::{Checkpoint, at_distance, work_of};
 use super::peer::PeerState;
 use super::pending_requests::{Answer, PendingRequest};
 use super::{Router, RouterHandle, busy_topics};
@@ -158,7 +157,7 @@ impl PendingConfirmation {
             match answers {
                 Answers::None => SmallVec::new(),
                 Answers::Requested(request, recipients) => {
-                    request.answers(&recipients, router.limits.get().confirm).await
+                    request.answers(&recipients, router.confirm_limit()).await
                 }
                 Answers::Forwarded(answers) => answers.await.unwrap_or_default(),
             }
@@ -169,6 +168,11 @@ impl PendingConfirmation {
                 let (copied, stamped) = (router.copied(last, since), router.spread_stamp());
                 let (answers, is_copied, ()) = tokio::join!(answers, copied, stamped);
                 published.copies += u32::from(is_copied);
+                // A slow peer may lack the stamp, even if it needs no message.
+                let is_skipped = |peer: &&Arc<PeerState>| {
+                    peer.is_slow() && interested_peers.iter().all(|it| it.peer.name != peer.name)
+                };
+                published.unknown += router.peers().iter().filter(is_skipped).count() as u32;
                 answers
             }
         };
@@ -259,10 +263,11 @@ impl Router {
     /// it. `since` is the time of the publish.
     async fn copied(&self, last: u64, since: Time) -> bool {
         let copied = self.registry.history().acks.acknowledged(last);
-        let is_copied = tokio::time::timeout(COPY_MAX, copied).await.unwrap_or_default();
+        let limit = self.copy_limit();
+        let is_copied = tokio::time::timeout(limit, copied).await.unwrap_or_default();
         // If the process was paused, the others may have taken the message for unconfirmed. See
         // `Answers::recent`.
-        is_copied && self.clock.now() - since <= COPY_MAX
+        is_copied && self.clock.now() - since <= limit
     }
 
     async fn enqueue(
@@ -292,6 +297,7 @@ impl Router {
         };
         let mut checkpoint = None;
         if let Some(work) = subscribers.and_then(|it| work_of(it, messages.payload_bytes())) {
+            let work = at_distance(work, self.membership.distance());
             // Boxed, because each publish copies its future several times.
             checkpoint = Box::pin(self.link_credit.take(&topic.namespace().tenant(), work)).await;
             // Other peers may have subscribed meanwhile.
@@ -369,7 +375,7 @@ impl Router {
             // Without a link, no answer arrives in time. The peer gets the messages or a gap later,
             // or nothing is queued for it.
             let is_sent = one.linked && matches!(pushed, PushOutcome::Queued | PushOutcome::Slow);
-            if is_sent {
+            if is_sent && !one.peer.is_slow() {
                 recipients.push(one.peer.name.clone());
             }
             if confirm != Confirm::Cluster {
@@ -411,7 +417,7 @@ impl Router {
         request: PendingRequest<u64>,
         recipients: Vec<NodeName>,
     ) -> Answers {
-        let (limit, (forward, answers)) = (self.limits.get().confirm, oneshot::channel());
+        let (limit, (forward, answers)) = (self.confirm_limit(), oneshot::channel());
         let confirmed = async move { forward.send(request.answers(&recipients, limit).await) };
         self.supervisor.spawn_unlisted(Task::Checkpoint, checkpoint.wait_for(confirmed, limit));
         Answers::Forwarded(answers)

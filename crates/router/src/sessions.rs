@@ -99,13 +99,15 @@ impl RouterHandle {
         for peer in self.0.peers().iter().filter(|peer| is_recipient(&peer.name)) {
             if let Some(up) = &peer.state.lock().out
                 && up.source.queue(frame.clone())
+                && !peer.is_slow()
             {
                 recipients.push(peer.name.clone());
             }
         }
         self.0.wake_links_soon();
         let Some(request) = request else { return Vec::new() };
-        let answers = request.answers(&recipients, SESSION_LOOKUP_WAIT).await;
+        let answers =
+            request.answers(&recipients, SESSION_LOOKUP_WAIT + self.0.membership.margin()).await;
         answers.into_iter().filter_map(|(_, answer)| Some(answer?.0)).collect()
     }
 }

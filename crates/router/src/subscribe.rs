@@ -91,22 +91,24 @@ impl Router {
                 confirmed.absent.push(member.name.clone());
             } else {
                 confirmed.missing.push(member.name.clone());
-                wait |= state.missed.is_none();
+                wait |= state.missed.is_none() && !member.network.is_slow;
             }
         }
         (confirmed, wait)
     }
 
     /// Waits until all live members have applied this version of this node's interest. With `by`,
-    /// waits for this member only. Also waits for members that missed a limit.
-    pub(super) async fn until_applied(&self, version: u64, by: Option<&NodeName>) {
+    /// waits for this member only. Also waits for members that missed a limit, but without `by`
+    /// not for slow ones. Returns whether all have applied it.
+    pub(super) async fn until_applied(&self, version: u64, by: Option<&NodeName>) -> bool {
         loop {
             let progress = self.progress.notified();
             tokio::pin!(progress);
             progress.as_mut().enable();
             let (Confirmed { missing, .. }, _) = self.confirmations(version);
-            if by.map_or(missing.is_empty(), |peer| !missing.contains(peer)) {
-                return;
+            let is_awaited = |name| by.map_or_else(|| !self.peer(name).is_slow(), |by| by == name);
+            if !missing.iter().any(is_awaited) {
+                return missing.is_empty();
             }
             progress.await;
         }
@@ -116,7 +118,7 @@ impl Router {
         if injected_bugs::is(InjectedBug::AnswerBeforeInterest) {
             return self.confirmations(version).0;
         }
-        let deadline = tokio::time::sleep(self.limits.get().confirm);
+        let deadline = tokio::time::sleep(self.confirm_limit());
         tokio::pin!(deadline);
         loop {
             let progress = self.progress.notified();

@@ -66,6 +66,7 @@ impl Router {
         for peer in self.peers().iter() {
             peer.set_live(view.get(&peer.name).is_some_and(|member| member.state.is_live()));
             if let Some(member) = view.get(&peer.name) {
+                peer.set_slow(member.network.is_slow);
                 let mut state = peer.state.lock();
                 let now = self.clock.now();
                 let is_heard = state.inward.is_some()

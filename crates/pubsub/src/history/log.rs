@@ -418,6 +418,15 @@ pub struct Items {
     pub floor: u64,
 }
 
+impl Items {
+    /// Approximate size of the messages.
+    pub fn bytes(&self) -> usize {
+        let size =
+            |item: &Item| if let Content::Batch(batch) = &item.content { batch.cost() } else { 0 };
+        self.items.iter().map(size).sum()
+    }
+}
+
 /// Topics with messages after a number.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NewerTopics {

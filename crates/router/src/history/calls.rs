@@ -10,10 +10,12 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
 use waxwing_base::types::{Incarnation, NodeName, Topic};
 use waxwing_link::{CallError, CallHandler, HistoryCaller};
+use waxwing_membership::Member;
 use waxwing_pubsub::history::copies::{AppendError, End, Part, Sender, Tail};
 use waxwing_pubsub::history::{LogPart, Since, Start};
 
 use super::super::Router;
+use super::super::slow_peers::is_healthy;
 use super::codec::{self, Call, HeardStart, Read, Reply};
 use super::ends::TOPICS_MAX;
 
@@ -21,6 +23,16 @@ use super::ends::TOPICS_MAX;
 const REPLY_MAX: usize = 7 << 20;
 /// Approximate size of a `LogPart` without batches.
 const PART_OVERHEAD: usize = 100;
+
+/// Limit for a call that may be large. It is for a member that hangs: the connection ends a call
+/// much sooner if no bytes move.
+const TRANSFER_MAX: Duration = Duration::from_secs(120);
+/// Limit for a call without messages. Other members wait for the next round meanwhile.
+const ANSWER_MAX: Duration = Duration::from_secs(2);
+
+pub(super) fn too_late() -> CallError {
+    CallError::NoAnswer("no answer in time".to_owned())
+}
 
 /// The connections to other members. Tests replace them.
 #[async_trait]
@@ -69,6 +81,33 @@ impl Router {
         self.call_encoded(peer, codec::call(call, self.clock.now())).await
     }
 
+    /// Like `call_peer`. The call ends when the member is down.
+    pub(super) async fn call_while_live(
+        &self,
+        peer: &NodeName,
+        call: &Call,
+    ) -> Result<Reply, CallError> {
+        let call = tokio::time::timeout(TRANSFER_MAX, self.call_peer(peer, call));
+        let reply = self.while_member(peer, |member| member.state.is_live(), call).await;
+        reply.and_then(Result::ok).unwrap_or_else(|| Err(too_late()))
+    }
+
+    /// The time for a call without messages. It may need a new connection, and list many topics.
+    pub(super) fn answer_limit(&self) -> Duration {
+        ANSWER_MAX + self.membership.margin() * 4
+    }
+
+    /// Like `call_while_live`, within `answer_limit`.
+    pub(super) async fn call_in_time(
+        &self,
+        peer: &NodeName,
+        call: &Call,
+    ) -> Result<Reply, CallError> {
+        let reply =
+            tokio::time::timeout(self.answer_limit(), self.call_while_live(peer, call)).await;
+        reply.unwrap_or_else(|_| Err(too_late()))
+    }
+
     async fn call_encoded(&self, peer: &NodeName, payload: Bytes) -> Result<Reply, CallError> {
         let no_answer = |why: String| CallError::NoAnswer(why);
         let peers = self.history.peers.get();
@@ -87,13 +126,30 @@ impl Router {
         call: &Call,
         wait: Duration,
     ) -> Vec<(NodeName, Result<Reply, CallError>)> {
+        self.call_awaited(call, wait, |member| member.state.is_live()).await
+    }
+
+    /// Like `call_all`, for a client's request. A slow peer has no answer, and gets no call.
+    pub(super) async fn call_healthy(
+        &self,
+        call: &Call,
+    ) -> Vec<(NodeName, Result<Reply, CallError>)> {
+        self.call_awaited(call, TRANSFER_MAX, is_healthy).await
+    }
+
+    async fn call_awaited(
+        &self,
+        call: &Call,
+        wait: Duration,
+        is_awaited: fn(&Member) -> bool,
+    ) -> Vec<(NodeName, Result<Reply, CallError>)> {
         let payload = codec::call(call, self.clock.now());
         let members = self.membership.members();
         let calls = members.live_peers().map(|member| {
             let call = tokio::time::timeout(wait, self.call_encoded(&member.name, payload.clone()));
             async move {
-                let late = |_| Err(CallError::NoAnswer("no answer in time".to_owned()));
-                (member.name.clone(), call.await.unwrap_or_else(late))
+                let reply = self.while_member(&member.name, is_awaited, call).await;
+                (member.name.clone(), reply.and_then(Result::ok).unwrap_or_else(|| Err(too_late())))
             }
         });
         join_all(calls).await

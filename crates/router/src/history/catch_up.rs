@@ -24,6 +24,7 @@ use waxwing_pubsub::mailbox::Fill;
 use waxwing_runtime::supervise::Shutdown;
 
 use super::super::Router;
+use super::COPY_MAX;
 use super::fill::{OpenHole, Page, gap};
 
 /// Pause between two attempts while a member does not answer.
@@ -39,18 +40,19 @@ type StuckTopics = HashMap<Topic, Time>;
 impl Router {
     /// Waits until this node has everything that live members had published before the call, on all
     /// topics that it had subscribed to. If a member dies meanwhile, the copy of its log replaces
-    /// it. Returns false if that takes too long.
+    /// it. Returns false if that takes too long, and at once if a slow peer or a missing copy
+    /// prevents it.
     pub(super) async fn settled(&self, until: Time) -> bool {
         if injected_bugs::is(InjectedBug::AnswerBeforeInterest) {
             return true;
         }
         let settling = self.history.settling.begin_or_join(self.settle());
-        tokio::time::timeout(until - self.clock.now(), settling).await.is_ok()
+        tokio::time::timeout(until - self.clock.now(), settling).await == Ok(true)
     }
 
-    async fn settle(&self) {
+    async fn settle(&self) -> bool {
         let version = self.interest.lock().version();
-        self.until_applied(version, None).await;
+        let is_applied = self.until_applied(version, None).await;
         loop {
             // After the members have applied the interest. So what they publish behind the marker
             // arrives by itself.
@@ -58,10 +60,19 @@ impl Router {
             let live = self.live_origins();
             let is_settled = self.registry.history().progress.lock().is_settled(ticket, &live);
             if is_settled {
-                return;
+                return is_applied;
+            }
+            if self.has_slow_peer() || self.lacks_copy() {
+                return false;
             }
             tokio::time::sleep(RETRY).await;
         }
+    }
+
+    /// Whether a log and its copy are both silent. A node that is cut off itself waits for them.
+    fn lacks_copy(&self) -> bool {
+        let is_missing = !self.history.missing_ends.lock().is_empty();
+        is_missing && !self.is_cut_off()
     }
 
     /// Reads for mailboxes that fell behind, until the shutdown.
@@ -129,7 +140,9 @@ impl Router {
         let loss = missed.loss.or(has_none.then_some(Loss::NoAnswer));
         if loss == Some(Loss::NoAnswer) {
             let since = *stuck.entry(topic.clone()).or_insert(now);
-            if now - since < PATIENCE {
+            // The copy of a slow peer's log has its confirmed messages after `COPY_MAX`.
+            let patience = if self.has_slow_peer() { COPY_MAX } else { PATIENCE };
+            if now - since < patience {
                 return false;
             }
         }

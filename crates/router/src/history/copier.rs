@@ -1,7 +1,6 @@
 //! Keeps a copy of this node's log on another node, its keeper.
 //!
-//! - The keeper is the next ready member after this node in the order of the names. So each node
-//!   keeps about one log, and a change of the members moves few copies.
+//! - The keeper is a ready member, in another zone if there is one (`keepers`).
 //! - One call carries everything that was published since the last one. The next call starts when
 //!   the answer is there.
 //! - The copy continues behind the last number that the keeper has. A new keeper gets everything
@@ -15,6 +14,7 @@
 mod announce;
 mod ended;
 mod failures;
+mod keepers;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,7 +24,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use waxwing_base::types::{NodeName, Replica};
 use waxwing_link::CallError;
-use waxwing_membership::{Member, MemberState, SharedMembers};
+use waxwing_membership::{Member, MemberState, Members, SharedMembers};
 use waxwing_pubsub::history::copies::{Action, CopyPlan, KeeperCall, Part};
 use waxwing_pubsub::history::log::Items;
 use waxwing_pubsub::history::{SecondCopy, Start};
@@ -35,14 +35,22 @@ use self::announce::Announcement;
 use self::ended::SentCopies;
 use self::failures::KeeperFailures;
 use super::super::{Router, RouterHandle};
+use super::calls::too_late;
 use super::catch_up::RETRY;
 use super::codec::{Call, Reply};
 use super::upkeep::UPKEEP_INTERVAL;
+use crate::slow_peers::is_healthy;
 
 /// Size of one part. A larger item has a part of its own.
 const PART_BYTES: usize = 1 << 20;
-/// How long the keeper may take for one part. Then the next member becomes the keeper.
+/// Confirmed publishes wait while a part goes to the next keeper. Those parts begin with this size,
+/// and double while they take at most `SUCCESSOR_TIME` and two round trips.
+const SUCCESSOR_BYTES_MIN: usize = 16 << 10;
+const SUCCESSOR_TIME: Duration = Duration::from_millis(200);
+/// Base time for one part. After it, a healthy member replaces the keeper if there is one.
 const PART_MAX: Duration = Duration::from_secs(2);
+/// What TCP carries in one round trip with 2% loss. A part gets that much more time.
+const ROUND_TRIP_BYTES: usize = 8 << 10;
 
 /// State that the tasks for copies share.
 #[derive(Debug, Default)]
@@ -77,12 +85,19 @@ impl Router {
         let (mut members, mut ticks) = (self.membership.watch(), self.clock.ticks(UPKEEP_INTERVAL));
         let mut plan = CopyPlan::new(copier.generation.load(Ordering::Relaxed));
         let (mut failures, mut is_check_due) = (KeeperFailures::default(), false);
+        let mut successor_bytes = SUCCESSOR_BYTES_MIN;
         loop {
+            let is_slow = |it: &&Replica| {
+                self.membership.members().get(&it.name).is_some_and(|it| it.network.is_slow)
+            };
+            if let Some(keeper) = plan.keeper().filter(is_slow) {
+                failures.avoid(keeper.clone(), self.clock.now());
+            }
             let step = self.next_step(&mut plan, &failures);
             let check = || plan.check().filter(|_| is_check_due && self.registry.history().is_on());
             if let Some(step) = step.or_else(check) {
                 is_check_due = false;
-                self.take_step(&mut plan, step, &mut failures).await;
+                self.take_step(&mut plan, step, &mut failures, &mut successor_bytes).await;
                 continue;
             }
             tokio::select! {
@@ -104,11 +119,13 @@ impl Router {
         let (me, members) = (&self.config.name, self.membership.members());
         let candidates = self.keepers(me.as_str()).into_iter().filter(|keeper| keeper.name != *me);
         let keeper = failures.choose(candidates, self.clock.now());
-        let is_live = |keeper: &Replica| {
-            let member = members.get(&keeper.name);
-            member.is_some_and(|it| it.state.is_live() && it.incarnation == keeper.incarnation)
+        // A keeper that is slow would delay the calls to its successor.
+        let may_keep = |holder: &Replica| {
+            let member =
+                members.get(&holder.name).filter(|it| it.incarnation == holder.incarnation);
+            keeper.as_ref() == Some(holder) || member.is_some_and(is_healthy)
         };
-        plan.choose(keeper.as_ref(), &is_live);
+        plan.choose(keeper.as_ref(), &may_keep);
         copier.generation.store(plan.generation(), Ordering::Relaxed);
         let newest = history.own.lock().upto();
         let is_known = |generation: u64| self.is_announced(generation);
@@ -124,29 +141,44 @@ impl Router {
         plan: &mut CopyPlan,
         step: KeeperCall,
         failures: &mut KeeperFailures,
+        successor_bytes: &mut usize,
     ) {
         let KeeperCall { keeper, generation, action } = step;
         let (start, node) = (self.registry.history().start(), &self.origin.name);
         let began = self.clock.now();
-        let result = match action {
-            Action::Ask => {
-                let upto = self.ask_for_copy(&keeper, start, node).await;
-                upto.map(|upto| plan.asked(generation, upto))
+        let is_successor = plan.keeper().is_some_and(|counting| *counting != keeper);
+        let bytes_max = if is_successor { *successor_bytes } else { PART_BYTES };
+        let part = matches!(action, Action::Send)
+            .then(|| plan.part(generation, &self.registry.history().own.lock(), bytes_max, began));
+        let part = part.flatten();
+        let bytes = part.as_ref().map_or(0, |part| part.items.bytes());
+        let calling = async {
+            match (action, part) {
+                (Action::Ask, _) => {
+                    plan.asked(generation, self.ask_for_copy(&keeper, start, node).await?);
+                }
+                (Action::Send, Some(part)) => {
+                    plan.sent(generation, self.send_part(&keeper, start, node, part).await?);
+                }
+                (Action::Send, None) => {}
+                (Action::Name, _) => {
+                    self.announce_to_keeper(&keeper, generation).await?;
+                    plan.named(generation);
+                }
             }
-            Action::Send => {
-                let part = {
-                    let log = self.registry.history().own.lock();
-                    plan.part(generation, &log, PART_BYTES, began)
-                };
-                let Some(part) = part else { return };
-                let upto = self.send_part(&keeper, start, node, part).await;
-                upto.map(|upto| plan.sent(generation, upto))
-            }
-            Action::Name => {
-                let named = self.announce_to_keeper(&keeper, generation).await;
-                named.map(|()| plan.named(generation))
-            }
+            Ok(())
         };
+        let result = tokio::select! {
+            biased;
+            result = calling => result,
+            () = self.until_replaced(&keeper, bytes, failures) => Err(too_late()),
+        };
+        if is_successor {
+            let is_fast =
+                self.clock.now() - began <= SUCCESSOR_TIME + self.membership.distance() * 2;
+            let next = if is_fast { bytes * 2 } else { bytes / 2 };
+            *successor_bytes = next.clamp(SUCCESSOR_BYTES_MIN, PART_BYTES);
+        }
         match result {
             Ok(()) => failures.end(&keeper),
             Err(error) => {
@@ -158,20 +190,39 @@ impl Router {
         }
     }
 
+    /// Returns when a call with so many bytes is overdue, and a healthy member can become the
+    /// keeper. Without such a member, the call continues while its bytes move.
+    async fn until_replaced(&self, keeper: &Replica, bytes: usize, failures: &KeeperFailures) {
+        let transfer = self.membership.distance() * (bytes / ROUND_TRIP_BYTES) as u32;
+        let overdue = tokio::time::sleep(PART_MAX + self.membership.margin() + transfer);
+        self.while_member(&keeper.name, is_healthy, overdue).await;
+        let is_better = |it: &&Member| {
+            let is_other = !it.me && it.name != keeper.name;
+            is_other && is_healthy(it) && failures.is_good(&it.replica(), self.clock.now())
+        };
+        let me = self.config.name.as_str();
+        while !self.ranked_keepers(&self.membership.members(), me).iter().any(is_better) {
+            tokio::time::sleep(RETRY).await;
+        }
+    }
+
     /// The ready members that can have a copy of the log of `node`, the first choice first. A
     /// draining node gets no copy. `node` itself comes last, because after a restart it can have
     /// the copy of its former log. Members whose version has no logs are left out.
     pub(super) fn keepers(&self, node: &str) -> Vec<Replica> {
         let members = self.membership.members();
+        self.ranked_keepers(&members, node).into_iter().map(Member::replica).collect()
+    }
+
+    fn ranked_keepers<'a>(&self, members: &'a Members, node: &str) -> Vec<&'a Member> {
         let has_log = |member: &Member| {
             let peer = self.find_peer(&member.name);
             peer.is_none_or(|peer| peer.state.lock().has_log != Some(false))
         };
         let can_keep = |member: &&Member| member.state == MemberState::Ready && has_log(member);
-        let ready = members.iter().filter(can_keep);
-        let (before, after): (Vec<_>, Vec<_>) =
-            ready.map(Member::replica).partition(|member| member.name.as_str() <= node);
-        after.into_iter().chain(before).collect()
+        let origin = members.iter().find(|member| member.name.as_str() == node);
+        let zone = origin.map_or("", |member| &member.network.zone);
+        keepers::ranked(members.iter().filter(can_keep).collect(), node, zone)
     }
 
     /// Returns up to which number a member has a copy of the log. `None` without a copy.
@@ -184,7 +235,7 @@ impl Router {
         let (node, items) = (node.clone(), Items::default());
         let call =
             Call::Append { start, node, after: None, items, generation: None, ended_at: None };
-        match self.call_in_time(member, &call).await? {
+        match self.call_while_live(&member.name, &call).await? {
             Reply::Append(upto) => Ok(upto),
             _ => Err(wrong_reply()),
         }
@@ -201,19 +252,10 @@ impl Router {
         let Part { after, items, generation, ended_at } = part;
         let (node, after) = (node.clone(), Some(after));
         let call = Call::Append { start, node, after, items, generation, ended_at };
-        match self.call_in_time(member, &call).await? {
+        match self.call_while_live(&member.name, &call).await? {
             Reply::Append(Some(upto)) => Ok(upto),
             _ => Err(wrong_reply()),
         }
-    }
-
-    pub(super) async fn call_in_time(
-        &self,
-        member: &Replica,
-        call: &Call,
-    ) -> Result<Reply, CallError> {
-        let reply = tokio::time::timeout(PART_MAX, self.call_peer(&member.name, call)).await;
-        reply.unwrap_or_else(|_| Err(CallError::NoAnswer("no answer in time".to_owned())))
     }
 }
 

@@ -12,7 +12,6 @@ use waxwing_link::CallError;
 use waxwing_pubsub::history::{Deletion, SecondCopy, Start};
 
 use super::super::{Router, RouterHandle};
-use super::COPY_MAX;
 use super::codec::{Call, Reply, ago};
 
 /// How long a node may take. Before it answers, it waits for `ANNOUNCE_MAX` and for its keeper.
@@ -36,7 +35,9 @@ impl Router {
     /// Announces the latest values first. Afterwards, the log may have no item for a deleted value,
     /// and other nodes would keep the value before it.
     pub(super) async fn before_deletion(&self) {
-        let _ = tokio::time::timeout(ANNOUNCE_MAX, self.announce_latest()).await;
+        let _ =
+            tokio::time::timeout(ANNOUNCE_MAX + self.membership.margin(), self.announce_latest())
+                .await;
     }
 
     /// Deletes from the logs of this node.
@@ -62,14 +63,14 @@ impl Router {
             return true;
         }
         let upto = history.own.lock().upto();
-        let copied = tokio::time::timeout(COPY_MAX, history.acks.acknowledged(upto)).await;
+        let copied = tokio::time::timeout(self.copy_limit(), history.acks.acknowledged(upto)).await;
         copied.unwrap_or_default() || history.acks.get() == SecondCopy::Alone
     }
 
     /// Members that are silent, and may come back with their logs. Also nodes that have just ended:
     /// another node may not have noticed it, and then does not delete from its copy.
     fn uncertain_nodes(&self) -> Vec<NodeName> {
-        let since = ago(self.clock.now(), NOTICE_MAX);
+        let since = ago(self.clock.now(), NOTICE_MAX + self.membership.margin());
         let ended: Vec<NodeName> = {
             let copies = self.registry.history().copies.lock();
             copies.ended_since(since).filter_map(|node| NodeName::parse(node).ok()).collect()
@@ -88,7 +89,8 @@ impl RouterHandle {
             let reply = router.delete_here(deletion);
             (reply, router.deletions_are_copied().await)
         };
-        let ((own, is_copied), replies) = tokio::join!(here, router.call_all(&call, ANSWER_MAX));
+        let wait = ANSWER_MAX + router.membership.margin() * 3;
+        let ((own, is_copied), replies) = tokio::join!(here, router.call_all(&call, wait));
         let mut deleted = DeletionResult { messages: 0, missing: router.uncertain_nodes() };
         if !is_copied {
             deleted.missing.push(router.config.name.clone());

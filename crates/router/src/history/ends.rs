@@ -26,7 +26,6 @@ use waxwing_runtime::supervise::YieldBudget;
 
 use super::super::Router;
 use super::codec::{Call, Reply};
-use super::reads::ANSWER_MAX;
 
 /// Number of topics in an answer.
 pub(super) const TOPICS_MAX: usize = 10_000;
@@ -54,6 +53,8 @@ impl Router {
     pub(super) async fn read_ends(self: &Arc<Self>) {
         let live = self.live_origins();
         let ends = self.registry.history().progress.lock().unread_ends(&live);
+        let is_unread = |start: &Start| ends.iter().any(|end| end.start == *start && !end.is_live);
+        self.history.missing_ends.lock().retain(is_unread);
         join_all(ends.iter().map(|end| self.read_end(end, &live))).await;
     }
 
@@ -72,7 +73,11 @@ impl Router {
                     self.report_lost_history(&lost(end, GapReason::MemberLost));
                     Some(end.upto)
                 }
-                CopyLookup::Lost | CopyLookup::Unknown => None,
+                CopyLookup::Lost => {
+                    self.history.missing_ends.lock().insert(end.start);
+                    None
+                }
+                CopyLookup::Unknown => None,
             }
         };
         if let Some(upto) = upto {
@@ -87,7 +92,7 @@ impl Router {
         // What the node publishes after its answer then arrives by itself.
         let version = self.interest.lock().version();
         let applied = self.until_applied(version, Some(&peer.name));
-        tokio::time::timeout(APPLIED_MAX, applied).await.ok()?;
+        tokio::time::timeout(APPLIED_MAX + self.membership.margin(), applied).await.ok()?;
         let tail = self.tail(&peer.name, end.start, end.upto).await?;
         // After a restart, the node may have a copy of its former log, or nothing.
         let is_own = tail.generation.is_none() && tail.topics.upto >= end.upto;
@@ -99,7 +104,7 @@ impl Router {
         let reply = if *node == self.config.name {
             self.answer_call(node, call)
         } else {
-            tokio::time::timeout(ANSWER_MAX, self.call_peer(node, &call)).await.ok()?.ok()?
+            self.call_in_time(node, &call).await.ok()?
         };
         match reply {
             Reply::Tail(tail) => Some(tail),
@@ -109,22 +114,26 @@ impl Router {
 
     async fn find_copy(&self, start: Start, after: u64) -> CopyLookup {
         let call = Call::Tail { start, after };
-        let mut replies = self.call_all(&call, ANSWER_MAX).await;
+        let mut replies = self.call_all(&call, self.answer_limit()).await;
         let me = &self.config.name;
         replies.push((me.clone(), Ok(self.answer_call(me, call))));
-        let mut tails = Vec::new();
+        let (mut tails, mut has_all) = (Vec::new(), true);
         for (node, reply) in replies {
             match reply {
                 Ok(Reply::Tail(tail)) => tails.push((node, tail)),
                 Err(CallError::Unsupported) => {}
+                _ if self.peer(&node).is_slow() => has_all = false,
                 _ => return CopyLookup::Unknown,
             }
         }
         let heard = tails.iter().map(|(_, tail)| tail.heard).max().unwrap_or_default();
         match tails.into_iter().max_by_key(|(_, tail)| tail.generation) {
-            _ if heard == 0 => CopyLookup::Never,
-            Some((node, tail)) if tail.generation >= Some(heard) => CopyLookup::By(node, tail),
-            _ => CopyLookup::Lost,
+            _ if heard == 0 && has_all => CopyLookup::Never,
+            Some((node, tail)) if tail.generation >= Some(heard.max(1)) => {
+                CopyLookup::By(node, tail)
+            }
+            _ if has_all => CopyLookup::Lost,
+            _ => CopyLookup::Unknown,
         }
     }
 

@@ -66,7 +66,7 @@ impl RouterHandle {
         began: Time,
     ) -> Vec<TopicStart> {
         let router = &*self.0;
-        let (now, confirm) = (router.clock.now(), router.limits.get().confirm);
+        let (now, confirm) = (router.clock.now(), router.confirm_limit());
         if !router.knows_all_starts() {
             let _ = tokio::time::timeout(confirm, router.learn_ended_starts()).await;
         }
@@ -127,7 +127,7 @@ impl Router {
                     let wanted = hole.wanted(since.clone());
                     // A new subscriber does not wait for the end of a partition.
                     let is_hurried = !join.is_return && self.is_cut_off();
-                    let soon = self.clock.now() + self.limits.get().confirm;
+                    let soon = self.clock.now() + self.confirm_limit();
                     let until = if is_hurried { until.min(soon) } else { until };
                     self.read_until(until, &join.topic, &wanted, room).await
                 }

@@ -87,7 +87,7 @@ impl Router {
                 self.answer_call(&member.name, call.clone());
                 true
             }
-            Some(call) => self.call_in_time(member, call).await.is_ok(),
+            Some(call) => self.call_in_time(&member.name, call).await.is_ok(),
         }
     }
 

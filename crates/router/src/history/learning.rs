@@ -13,7 +13,6 @@ use waxwing_pubsub::history::{LogPart, Since, Start, StartInfo};
 use super::super::Router;
 use super::catch_up::RETRY;
 use super::codec::{Call, HeardStart, Read, Reply, ago};
-use super::reads::ANSWER_MAX;
 
 /// How long this node waits for members that don't answer.
 const LEARN_MAX: Duration = Duration::from_secs(5);
@@ -31,7 +30,7 @@ impl Router {
     }
 
     async fn learn(&self) {
-        let until = self.clock.now() + LEARN_MAX;
+        let until = self.clock.now() + LEARN_MAX + self.membership.margin();
         while !self.follows_all().await && self.clock.now() < until {
             tokio::time::sleep(RETRY).await;
         }
@@ -77,7 +76,7 @@ impl Router {
     ) -> (Vec<LogPart>, Vec<HeardStart>) {
         let call = Call::Read(Read { topics, ended, bytes_max: 1 });
         let (mut logs, mut starts) = (Vec::new(), Vec::new());
-        for (_, reply) in self.call_all(&call, ANSWER_MAX).await {
+        for (_, reply) in self.call_healthy(&call).await {
             if let Ok(Reply::Read { topics, heard }) = reply {
                 logs.extend(topics.into_iter().flatten());
                 starts.extend(heard);

@@ -1,4 +1,4 @@
-//! Reads topics from all live nodes.
+//! Reads topics from all live nodes that are not slow.
 //!
 //! All requests that arrive while a read is on its way go into the next one together. `sharing`
 //! decides what they have in common. So 10,000 clients of one room that return at the same time
@@ -6,7 +6,6 @@
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
@@ -32,8 +31,6 @@ use super::sharing::{Group, Request, Steps, group};
 const TOPICS_MAX: usize = 1_000;
 /// Size of an answer. It must fit into a frame of a link.
 const ANSWER_BYTES: usize = 4 << 20;
-/// How long a node may take for an answer.
-pub(super) const ANSWER_MAX: Duration = Duration::from_secs(2);
 
 /// Requests for the next read.
 #[derive(Debug, Default)]
@@ -103,7 +100,7 @@ impl Router {
     }
 
     /// Like `read`, but tries again if a node does not answer. It may have just died, and then the
-    /// copy of its log answers.
+    /// copy of its log answers. It does not try again for a slow peer.
     pub(super) async fn read_until(
         &self,
         until: Time,
@@ -113,11 +110,12 @@ impl Router {
     ) -> Arc<MissedMessages> {
         let mut missed = lost(Loss::NoAnswer);
         let reading = async {
-            while missed.loss == Some(Loss::NoAnswer) {
+            loop {
                 missed = self.read(topic.clone(), wanted.clone(), room).await;
-                if missed.loss == Some(Loss::NoAnswer) {
-                    tokio::time::sleep(RETRY).await;
+                if missed.loss != Some(Loss::NoAnswer) || self.has_slow_peer() {
+                    return;
                 }
+                tokio::time::sleep(RETRY).await;
             }
         };
         let _ = tokio::time::timeout(until - self.clock.now(), reading).await;
@@ -140,7 +138,7 @@ impl Router {
                 let next = || groups.iter().take(TOPICS_MAX);
                 let read = Read {
                     topics: next().map(|it| (it.topic.clone(), it.since.clone())).collect(),
-                    ended: self.ended_starts(),
+                    ended: self.starts_read_from_copies(),
                     bytes_max: next().map(|it| it.room).sum::<u64>().min(ANSWER_BYTES as u64),
                 };
                 let (recent, now_ms) = (Arc::new(self.recent_starts()), self.clock.unix_ms());
@@ -171,7 +169,7 @@ impl Router {
         let mut answers =
             LogAnswers { topics: vec![Vec::new(); read.topics.len()], ..LogAnswers::default() };
         let call = Call::Read(read);
-        let others = self.call_all(&call, ANSWER_MAX).await;
+        let others = self.call_healthy(&call).await;
         let own = Ok(self.answer_call(&self.config.name, call));
         for reply in others.into_iter().map(|(_, reply)| reply).chain([own]) {
             match reply {
@@ -235,11 +233,11 @@ impl Router {
         (!hears_all || !self.silent_members().is_empty()).then(|| missed.position.clone())
     }
 
-    /// Starts of other nodes that publish nothing now, as far as this node knows. Nodes that take
-    /// one of them for live then answer from their copies too.
-    fn ended_starts(&self) -> Vec<Start> {
+    /// Starts of other nodes that publish nothing now, as far as this node knows, and those of slow
+    /// peers. Nodes that take one of them for live then answer from their copies too.
+    fn starts_read_from_copies(&self) -> Vec<Start> {
         let members = self.membership.members();
-        let live = members.live_peers().filter_map(|member| {
+        let live = members.live_peers().filter(|it| !it.network.is_slow).filter_map(|member| {
             let peer = self.find_peer(&member.name)?;
             let state = peer.state.lock();
             state.start.filter(|_| state.heard == Some(member.incarnation))

@@ -11,14 +11,14 @@ use super::super::peer::PeerState;
 use super::super::source::Source;
 
 impl Router {
-    /// Waits until all linked peers have observed this node's stamps so far, or until the confirm
-    /// limit. Their later messages then have higher stamps.
+    /// Waits until all linked peers that are not slow have observed this node's stamps so far, or
+    /// until the confirm limit. Their later messages then have higher stamps.
     pub(crate) async fn spread_stamp(&self) {
         let request = async {
             self.request_sync(Some(self.registry.history().stamps.highest())).await;
         };
         let spread = self.history.spreading.begin_or_join(request);
-        let _ = tokio::time::timeout(self.limits.get().confirm, spread).await;
+        let _ = tokio::time::timeout(self.confirm_limit(), spread).await;
     }
 
     /// Answers the request of a peer's `spread_stamp`.

@@ -53,12 +53,16 @@ impl Announcement {
 }
 
 impl Router {
-    /// Whether all live members know that the copy of this generation counts.
+    /// Whether all live members know that the copy of this generation counts. Slow members learn it
+    /// later, like those that are down, if they are a minority.
     pub(super) fn is_announced(&self, generation: u64) -> bool {
         let members = self.membership.members();
         let missing = self.history.copier.announcement.missing(&members);
+        let is_slow = |it: &Replica| members.get(&it.name).is_some_and(|it| it.network.is_slow);
         missing.is_some_and(|(counting, missing)| {
-            counting.generation == generation && missing.is_empty()
+            counting.generation == generation
+                && missing.iter().all(is_slow)
+                && missing.len() * 2 <= members.live_peers().count()
         })
     }
 
@@ -75,7 +79,7 @@ impl Router {
         };
         let history = self.registry.history();
         let call = Call::Counts { start: history.start(), counting: counting.clone() };
-        self.call_in_time(keeper, &call).await?;
+        self.call_in_time(&keeper.name, &call).await?;
         // This node also answers requests for the generation.
         let _ = history.copies.lock().set_counting(history.start(), &counting, false);
         self.history.copier.announcement.begin(counting, keeper.clone());
@@ -110,7 +114,7 @@ impl Router {
         let generation = counting.generation;
         let call = &Call::Counts { start: self.registry.history().start(), counting };
         let calls = missing.into_iter().map(|member| async move {
-            let reply = self.call_in_time(&member, call).await;
+            let reply = self.call_in_time(&member.name, call).await;
             // A version without logs needs no copies.
             let has_heard = matches!(reply, Ok(_) | Err(CallError::Unsupported));
             if has_heard {

@@ -1,7 +1,7 @@
 //! Sends copies of starts that have ended to other nodes, so that two nodes have them again.
 //!
-//! All nodes with a copy that counts do this. The first two ready members after the name of the
-//! start's node get it. If they have it already, that costs one call.
+//! All nodes with a copy that counts do this. Two ready members get it (`keepers::holders`).
+//! If they have it already, that costs one call.
 
 use std::collections::BTreeSet;
 
@@ -17,9 +17,6 @@ use waxwing_runtime::log;
 use super::super::super::Router;
 use super::super::upkeep::UPKEEP_INTERVAL;
 use super::PART_BYTES;
-
-/// Number of nodes that have the log of a start that has ended.
-const HOLDERS: usize = 2;
 
 /// The copies that this node has sent, with their generations and receivers.
 #[derive(Debug, Default)]
@@ -68,8 +65,9 @@ impl Router {
 
     /// Other members that should have the copy of a start that has ended, and do not have it.
     fn members_without(&self, copy: &HeldCopy) -> Vec<Replica> {
-        let mut holders = self.keepers(&copy.node);
-        holders.truncate(HOLDERS);
+        let members = self.membership.members();
+        let holders = super::keepers::holders(&self.ranked_keepers(&members, &copy.node));
+        let mut holders: Vec<_> = holders.iter().map(|member| member.replica()).collect();
         let sent_copies = self.history.copier.sent_copies.0.lock();
         holders.retain(|member| {
             let got = (copy.start, copy.generation, member.clone());

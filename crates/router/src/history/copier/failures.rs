@@ -10,6 +10,8 @@ use super::PART_MAX;
 
 /// How long a member that did not answer is the last choice.
 const AVOIDED_FOR: Duration = Duration::from_secs(10);
+/// The time doubles with each failure, because the copy itself may overload a narrow path.
+const AVOIDED_MAX: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Default)]
 pub(super) struct KeeperFailures {
@@ -17,8 +19,8 @@ pub(super) struct KeeperFailures {
     unsupported: BTreeSet<Replica>,
     /// Members that fail, since when.
     failing: BTreeMap<Replica, Time>,
-    /// Members that have failed for too long, each with the end of its time.
-    avoided: BTreeMap<Replica, Time>,
+    /// Members that have failed for too long, each with the end and the length of its time.
+    avoided: BTreeMap<Replica, (Time, Duration)>,
 }
 
 impl KeeperFailures {
@@ -30,9 +32,12 @@ impl KeeperFailures {
     ) -> Option<Replica> {
         let candidates = candidates.filter(|candidate| !self.unsupported.contains(candidate));
         let candidates: Vec<Replica> = candidates.collect();
-        let is_good =
-            |candidate: &&Replica| self.avoided.get(*candidate).is_none_or(|until| now >= *until);
-        candidates.iter().find(is_good).or(candidates.first()).cloned()
+        candidates.iter().find(|it| self.is_good(it, now)).or(candidates.first()).cloned()
+    }
+
+    pub(super) fn is_good(&self, member: &Replica, now: Time) -> bool {
+        !self.unsupported.contains(member)
+            && self.avoided.get(member).is_none_or(|(until, _)| now >= *until)
     }
 
     /// A call that began at this time has failed.
@@ -41,12 +46,21 @@ impl KeeperFailures {
             self.unsupported.insert(keeper);
             return;
         }
-        self.avoided.retain(|_, until| now < *until);
         let since = *self.failing.entry(keeper.clone()).or_insert(began);
         if now - since >= PART_MAX {
             self.failing.remove(&keeper);
-            self.avoided.insert(keeper, now + AVOIDED_FOR);
+            self.avoid(keeper, now);
         }
+    }
+
+    pub(super) fn avoid(&mut self, keeper: Replica, now: Time) {
+        self.avoided.retain(|_, (until, _)| now < *until + AVOIDED_MAX);
+        let time = match self.avoided.get(&keeper) {
+            None => AVOIDED_FOR,
+            Some((until, time)) if now < *until => *time,
+            Some((_, time)) => AVOIDED_MAX.min(*time * 2),
+        };
+        self.avoided.insert(keeper, (now + time, time));
     }
 
     /// A call has succeeded.
