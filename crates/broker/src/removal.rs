@@ -161,7 +161,9 @@ impl BrokerInner {
         let (true, Ok(node)) = (is_up, NodeName::parse(node)) else { return false };
         let call =
             links.call_removal(&node, serde_json::to_vec(removal).unwrap_or_default().into());
-        matches!(tokio::time::timeout(CONFIRM_MAX, call).await, Ok(Ok(reply)) if reply == CONFIRMED)
+        // The call may need a new connection.
+        let limit = CONFIRM_MAX + links.margin() * 2;
+        matches!(tokio::time::timeout(limit, call).await, Ok(Ok(reply)) if reply == CONFIRMED)
     }
 
     /// Waits until this node has the removal, and ends the user's clients. Returns `false` if the
@@ -175,7 +177,8 @@ impl BrokerInner {
             }
             Some(())
         };
-        let has_arrived = matches!(tokio::time::timeout(CONFIRM_MAX, arrived).await, Ok(Some(())));
+        let limit = CONFIRM_MAX + self.membership.margin();
+        let has_arrived = matches!(tokio::time::timeout(limit, arrived).await, Ok(Some(())));
         if has_arrived {
             self.end_removed(Some((&removal.namespace, &removal.user)));
         }

@@ -72,12 +72,14 @@ impl JoinProgress {
 struct PresenceWait {
     since: Time,
     changed: Time,
+    /// Extra time for each part, for the distance.
+    margin: Duration,
     lacking: MissingState,
 }
 
 impl PresenceWait {
     fn new(now: Time) -> Self {
-        Self { since: now, changed: now, lacking: MissingState::default() }
+        Self { since: now, changed: now, margin: Duration::ZERO, lacking: MissingState::default() }
     }
 
     fn is_over(&mut self, lacking: &MissingState, now: Time) -> bool {
@@ -85,7 +87,8 @@ impl PresenceWait {
             self.lacking = lacking.clone();
             self.changed = now;
         }
-        now - self.changed >= PRESENCES_STALL_MAX || now - self.since >= PRESENCES_TIME_MAX
+        now - self.changed >= PRESENCES_STALL_MAX + self.margin
+            || now - self.since >= PRESENCES_TIME_MAX
     }
 }
 
@@ -165,7 +168,8 @@ async fn until_connected(parts: &Parts, began: Time) -> JoinProgress {
             expect: parts.config.cluster.expect,
             live: 1 + members.live_peers().count(),
             connected: parts.router.connected_to_all(),
-            tried: parts.clock.now() - began,
+            // Gossip, both links and their interest take about twelve round trips.
+            tried: (parts.clock.now() - began).saturating_sub(parts.membership.margin() * 3),
         };
         if seen.verdict() != Verdict::NotYet {
             return seen;
@@ -189,6 +193,7 @@ async fn until_presences(parts: &Parts, connected: bool) -> Vec<NodeName> {
     let mut patience = PresenceWait::new(parts.clock.now());
     loop {
         let lacking = parts.replicator.lacking();
+        patience.margin = parts.membership.margin() * 4;
         let mut awaited = lacking.of.clone();
         if connected {
             awaited.extend(lacking.silent.iter().cloned());

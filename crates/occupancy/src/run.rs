@@ -173,6 +173,7 @@ impl Reporting {
         for _ in 0..STEPS_AT_ONCE {
             let due = self.table.next_due().filter(|(at, _)| *at <= now);
             let Some(subject) = due.map(|(_, subject)| subject.clone()) else { return };
+            self.table.margin = self.shared.deps.membership.margin();
             for action in self.table.step(&subject, self.facts(&subject), now) {
                 self.act(&subject, action);
             }

@@ -8,6 +8,7 @@ mod entry;
 mod tests;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::time::Duration;
 
 use waxwing_base::types::{Namespace, Time};
 
@@ -53,6 +54,8 @@ pub(crate) struct Retry {
 
 #[derive(Debug, Default)]
 pub(crate) struct Table {
+    /// Extra time for the distance, added to the time that a record needs.
+    pub(crate) margin: Duration,
     entries: HashMap<Subject, SubjectEntry>,
     /// By the subject of their topic.
     members: HashMap<Subject, TopicMembers>,
@@ -197,9 +200,10 @@ impl Table {
 
     /// Also makes the subjects due that have waited for this one.
     fn set_progress(&mut self, subject: &Subject, progress: Option<Progress>, now: Time) {
+        let margin = self.margin;
         let entry = self.entry(subject);
         let was_open = entry.is_open();
-        entry.set_progress(progress, now);
+        entry.set_progress(progress, margin, now);
         let is_open = entry.is_open();
         let Some(members) = self.members.get_mut(&subject.of_topic()) else { return };
         if subject.user.is_some() {

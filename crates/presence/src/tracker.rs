@@ -59,6 +59,8 @@ pub struct Tracker {
     work: VecDeque<Work>,
     /// Incomplete full states, by replica and sender.
     stages: BTreeMap<(ReplicaId, NodeName), IncomingFullState>,
+    /// Extra time for the distance, added to the time for a part of a full state.
+    part_margin: std::time::Duration,
     /// Complete full states that are being applied.
     applying: BTreeMap<ReplicaId, ApplyingFullState>,
     /// Details of this node's claims, by slot.
@@ -97,6 +99,7 @@ impl Tracker {
             timers: Timers::default(),
             work: VecDeque::new(),
             stages: BTreeMap::new(),
+            part_margin: std::time::Duration::ZERO,
             applying: BTreeMap::new(),
             local: HashMap::default(),
             touched: Vec::new(),

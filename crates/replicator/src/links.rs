@@ -154,7 +154,9 @@ impl Replicator {
         now: Time,
     ) {
         let mut in_flight = self.deltas_in_flight.lock();
-        let recently = in_flight.get(&log).is_some_and(|delta| now.since(delta.at) < REQUEST_AGAIN);
+        let recently = in_flight
+            .get(&log)
+            .is_some_and(|delta| now.since(delta.at) < REQUEST_AGAIN + self.part_margin());
         if recently || state.requests.len() >= REQUESTS_MAX {
             return;
         }
@@ -168,8 +170,10 @@ impl Replicator {
         if !self.has_room_for(&peer.name, &log, &delta) {
             return;
         }
-        let merged =
-            self.change(shard, |tracker, diff, now| tracker.merge(&peer.name, delta, now, diff));
+        let merged = self.change(shard, |tracker, diff, now| {
+            tracker.set_part_margin(self.part_margin());
+            tracker.merge(&peer.name, delta, now, diff)
+        });
         match merged {
             Ok(merged) => {
                 if merged.more {
@@ -218,9 +222,15 @@ impl Replicator {
         self.change(*shard, |tracker, _, _| tracker.abandon(replica, peer));
     }
 
+    /// Extra time for the distance, for one part. With 2% loss, TCP needs about eight round
+    /// trips for its 64 KiB, and as many for the content before it.
+    pub(super) fn part_margin(&self) -> Duration {
+        self.directory.margin() * 4
+    }
+
     /// Drops transfers of full states that have stopped.
     pub(super) fn expire_partial_transfers(&self) {
-        let stale = self.partial_transfers.lock().sweep(self.now());
+        let stale = self.partial_transfers.lock().sweep(self.part_margin(), self.now());
         for (peer, log) in stale {
             self.drop_partial_transfer(&peer, &log);
         }

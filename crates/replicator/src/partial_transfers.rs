@@ -82,8 +82,9 @@ impl PartialTransfers {
     }
 
     /// Removes stale transfers, and returns them.
-    pub(super) fn sweep(&mut self, now: Time) -> Vec<(NodeName, Log)> {
-        let stale = self.of_peers.iter().filter(|(_, held)| now.since(held.heard) >= STALE_AFTER);
+    pub(super) fn sweep(&mut self, margin: Duration, now: Time) -> Vec<(NodeName, Log)> {
+        let stale =
+            self.of_peers.iter().filter(|(_, held)| now.since(held.heard) >= STALE_AFTER + margin);
         let stale: Vec<NodeName> = stale.map(|(peer, _)| peer.clone()).collect();
         stale.into_iter().filter_map(|peer| Some((peer.clone(), self.remove(&peer)?))).collect()
     }
@@ -165,9 +166,15 @@ mod tests {
         let _ = partial_transfers.part(&name("a"), &log(0), &part(true, false), most, Time::ZERO);
         let later = Time::ZERO + STALE_AFTER / 2;
         let _ = partial_transfers.part(&name("b"), &log(7), &part(true, false), most, later);
-        assert_eq!(partial_transfers.sweep(Time::ZERO + STALE_AFTER), [(name("a"), log(0))]);
+        assert_eq!(
+            partial_transfers.sweep(Duration::ZERO, Time::ZERO + STALE_AFTER),
+            [(name("a"), log(0))]
+        );
         assert_eq!(partial_transfers.bytes(), EACH_PART);
-        assert_eq!(partial_transfers.sweep(later + STALE_AFTER), [(name("b"), log(7))]);
+        assert_eq!(
+            partial_transfers.sweep(Duration::ZERO, later + STALE_AFTER),
+            [(name("b"), log(7))]
+        );
         assert_eq!(partial_transfers.bytes(), 0);
     }
 }

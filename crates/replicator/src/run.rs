@@ -84,8 +84,8 @@ impl Replicator {
     /// progress.
     fn expire_requests(&self) {
         let now = self.now();
-        self.deltas_in_flight
-            .lock()
-            .retain(|_, delta| now.since(delta.at) < super::links::REQUEST_AGAIN);
+        self.deltas_in_flight.lock().retain(|_, delta| {
+            now.since(delta.at) < super::links::REQUEST_AGAIN + self.part_margin()
+        });
     }
 }

@@ -70,9 +70,9 @@ impl SubjectEntry {
         self.progress.is_some_and(|progress| progress.phase != Phase::Ended)
     }
 
-    pub(super) fn set_progress(&mut self, progress: Option<Progress>, now: Time) {
+    pub(super) fn set_progress(&mut self, progress: Option<Progress>, margin: Duration, now: Time) {
         (self.progress, self.changed) = (progress, now);
-        (self.next_attempt, self.pause) = (now + REPLICATION_TIME, Duration::ZERO);
+        (self.next_attempt, self.pause) = (now + REPLICATION_TIME + margin, Duration::ZERO);
     }
 
     pub(super) fn back_off(&mut self, Retry { earliest, was_busy }: Retry, now: Time) {

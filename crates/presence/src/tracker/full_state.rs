@@ -46,9 +46,16 @@ pub(super) struct ApplyingFullState {
 }
 
 impl Tracker {
+    /// Gives each part of a full state more time to arrive.
+    pub const fn set_part_margin(&mut self, margin: Duration) {
+        self.part_margin = margin;
+    }
+
     /// Whether a full state of this replica is being received or applied.
     pub(super) fn awaits_full_state(&self, replica: ReplicaId, now: Time) -> bool {
-        let fresh = |stage: &IncomingFullState| now.since(stage.received_at) < STAGE_KEPT;
+        let fresh = |stage: &IncomingFullState| {
+            now.since(stage.received_at) < STAGE_KEPT + self.part_margin
+        };
         self.applying.contains_key(&replica)
             || self.stages.iter().any(|((of, _), stage)| *of == replica && fresh(stage))
     }
@@ -61,7 +68,7 @@ impl Tracker {
         now: Time,
     ) -> Result<Merged, MergeError> {
         let Kind::FullState { first, last } = delta.kind else { return Ok(Merged::default()) };
-        self.stages.retain(|_, stage| now.since(stage.received_at) < STAGE_KEPT);
+        self.stages.retain(|_, stage| now.since(stage.received_at) < STAGE_KEPT + self.part_margin);
         let key = (id, source.clone());
         if first {
             let stage = IncomingFullState {

@@ -57,8 +57,8 @@ impl Broker {
         let session = parse_token(&request.token)?.session_id(request.auth.namespace());
         shared.until_members_known().await;
         if !shared.membership.is_alone() {
-            let _ =
-                tokio::time::timeout(PRESENCES_TIME_MAX, shared.replicator.until_joined()).await;
+            let limit = PRESENCES_TIME_MAX + shared.membership.margin();
+            let _ = tokio::time::timeout(limit, shared.replicator.until_joined()).await;
         }
         let linger_left = match shared.find_page(session).await {
             PageState::Alive => return Ok(None),
@@ -103,7 +103,8 @@ impl BrokerInner {
         loop {
             let of_peers = self.router.probe_page(probe, last.as_ref()).await;
             let state = of_peers.max(self.probe_page(probe));
-            if state != PageState::Silent || self.clock.now().since(began) >= PING_TIME_MAX {
+            let limit = PING_TIME_MAX + self.membership.distance();
+            if state != PageState::Silent || self.clock.now().since(began) >= limit {
                 return state;
             }
             tokio::time::sleep(pause).await;
