@@ -1,6 +1,6 @@
 //! A node as a host of the simulated network.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::rc::Rc;
@@ -39,6 +39,10 @@ pub(crate) struct NodeObservation {
     /// Another node has everything that this node has confirmed on topics with history. False for a
     /// node that is alone.
     pub(crate) history_is_copied: bool,
+    /// The members that are down.
+    pub(crate) down: Vec<String>,
+    /// The codes of its problems, while `HostContext::wants_problems` is set.
+    pub(crate) problems: Vec<String>,
 }
 
 /// Progress of a drain that the simulation has requested.
@@ -60,6 +64,8 @@ pub(crate) struct HostContext {
     pub(crate) drains: Rc<RefCell<BTreeMap<String, DrainState>>>,
     /// Replaces the rules for history of each node that starts.
     pub(crate) history_rules: Option<HistoryRules>,
+    /// A complete status costs too much for each observation.
+    pub(crate) wants_problems: Rc<Cell<bool>>,
 }
 
 impl HostContext {
@@ -69,6 +75,7 @@ impl HostContext {
             observations: Rc::default(),
             drains: Rc::default(),
             history_rules: None,
+            wants_problems: Rc::default(),
         }
     }
 }
@@ -133,7 +140,7 @@ pub(crate) async fn run(
     shared: HostContext,
     clock_step_ms: u64,
 ) -> turmoil::Result {
-    let HostContext { switchboard, observations, drains, history_rules } = shared;
+    let HostContext { switchboard, observations, drains, history_rules, wants_problems } = shared;
     let name = config.node.name.as_str().to_owned();
     let local = turmoil::lookup(name.as_str());
     let elapsed = turmoil::sim_elapsed().unwrap_or_default();
@@ -149,7 +156,9 @@ pub(crate) async fn run(
         handle.router().set_history_rules(rules);
     }
     loop {
-        observations.borrow_mut().insert(name.clone(), observe(&name, &handle));
+        observations
+            .borrow_mut()
+            .insert(name.clone(), observe(&name, &handle, wants_problems.get()));
         if drains.borrow().get(&name) == Some(&DrainState::Requested) {
             drains.borrow_mut().insert(name.clone(), DrainState::Running);
             handle.drain(GRACE).await;
@@ -166,7 +175,7 @@ pub(crate) async fn run(
     }
 }
 
-fn observe(name: &str, node: &NodeHandle) -> NodeObservation {
+fn observe(name: &str, node: &NodeHandle, wants_problems: bool) -> NodeObservation {
     let members = node.membership().members();
     let is_connected = |member: &&waxwing_membership::Member| {
         member.state == MemberState::Ready
@@ -175,7 +184,11 @@ fn observe(name: &str, node: &NodeHandle) -> NodeObservation {
     };
     let connected =
         members.iter().filter(is_connected).map(|member| member.name.as_str().to_owned());
+    let down = members.iter().filter(|member| member.state == MemberState::Down);
+    let problems = if wants_problems { node.status().report().problems } else { Vec::new() };
     NodeObservation {
+        down: down.map(|member| member.name.to_string()).collect(),
+        problems: problems.into_iter().map(|problem| problem.code).collect(),
         problem: node.status().ready().err(),
         connected: connected.collect(),
         knows_interests: node.router().connected_to_all(),

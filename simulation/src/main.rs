@@ -7,7 +7,7 @@
 //! - `simulation find BUG` proves that the simulation detects an injected bug.
 //!
 //! `run` injects many faults at a time. `recovery` has topics with history, and one fault at a time.
-//! `rules` starts nodes without a Raft quorum.
+//! `rules` starts nodes without a Raft quorum. `progress` has networks that are far or half broken.
 
 mod clients;
 mod cluster;
@@ -15,6 +15,7 @@ mod determinism;
 mod host;
 mod network;
 mod plan;
+mod progress;
 mod recovery;
 mod rules;
 mod run;
@@ -77,6 +78,8 @@ enum Arguments {
 fn first_seed(bug: InjectedBug, from: u64) -> u64 {
     if rules::finds(bug) && from < rules::FIRST_SEED {
         from + rules::FIRST_SEED
+    } else if progress::finds(bug) && from < progress::FIRST_SEED {
+        from + progress::FIRST_SEED
     } else if recovery::finds(bug) && from < recovery::FIRST_SEED {
         from + recovery::FIRST_SEED
     } else if recovery::finds_with_latest(bug) && from < recovery::FIRST_LATEST_SEED {
@@ -118,6 +121,8 @@ fn main() -> ExitCode {
             determinism::seed(seed);
             let verdict = if seed >= rules::FIRST_SEED {
                 rules::run(seed)
+            } else if seed >= progress::FIRST_SEED {
+                progress::run(seed)
             } else if has_history {
                 recovery::run(seed)
             } else {

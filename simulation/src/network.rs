@@ -5,7 +5,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use turmoil::net::{TcpListener, TcpStream, UdpSocket};
 use waxwing_runtime::net::{Accept, DatagramSocket, Datagrams, Listener, Network, Stream};
 
-use crate::switchboard::{ConnectionEnd, Fate, ReadState, Switchboard};
+use crate::switchboard::{ConnectionEnd, Fate, Protocol, ReadState, Switchboard};
 
 /// Pause after which TCP sends an unanswered SYN again.
 const SYN_RETRY: Duration = Duration::from_secs(1);
@@ -39,6 +39,7 @@ impl Network for SimulatedNetwork {
         let socket = UdpSocket::bind(at).await?;
         Ok(Datagrams::Other(Box::new(SimulatedDatagrams {
             socket,
+            local: self.local,
             switchboard: self.switchboard.clone(),
         })))
     }
@@ -52,6 +53,9 @@ impl SimulatedNetwork {
     pub(crate) async fn dial(&self, to: &str) -> io::Result<Connection> {
         let remote: SocketAddr = to.parse().map_err(io::Error::other)?;
         loop {
+            while self.switchboard.is_blocked(Protocol::Tcp, self.local, remote.ip()) {
+                tokio::time::sleep(SYN_RETRY).await;
+            }
             match TcpStream::connect(remote).await {
                 // During a partition, turmoil refuses the connection. A real network doesn't
                 // answer, and TCP tries again.
@@ -60,8 +64,13 @@ impl SimulatedNetwork {
                 }
                 Err(error) => return Err(error),
                 Ok(tcp) => {
-                    let end = self.switchboard.connection_end(self.local, remote.ip());
-                    return Ok(Connection { tcp, end });
+                    let end = self.switchboard.connection_end(self.local, remote.ip(), true);
+                    return Ok(Connection {
+                        tcp,
+                        end,
+                        switchboard: self.switchboard.clone(),
+                        stall: None,
+                    });
                 }
             }
         }
@@ -77,8 +86,10 @@ struct SimulatedListener {
 impl Accept for SimulatedListener {
     async fn accept(&self) -> io::Result<(Stream, SocketAddr)> {
         let (tcp, from) = self.listener.accept().await?;
-        let end = self.switchboard.connection_end(tcp.local_addr()?.ip(), from.ip());
-        Ok((Stream::Other(Box::new(Connection { tcp, end })), from))
+        let end = self.switchboard.connection_end(tcp.local_addr()?.ip(), from.ip(), false);
+        let connection =
+            Connection { tcp, end, switchboard: self.switchboard.clone(), stall: None };
+        Ok((Stream::Other(Box::new(connection)), from))
     }
 
     fn local_addr(&self) -> io::Result<SocketAddr> {
@@ -95,6 +106,7 @@ impl fmt::Debug for SimulatedListener {
 #[derive(Debug)]
 struct SimulatedDatagrams {
     socket: UdpSocket,
+    local: IpAddr,
     switchboard: Switchboard,
 }
 
@@ -102,6 +114,7 @@ struct SimulatedDatagrams {
 impl DatagramSocket for SimulatedDatagrams {
     async fn send_to(&self, datagram: &[u8], to: SocketAddr) -> io::Result<()> {
         let copies = match self.switchboard.fate() {
+            _ if self.switchboard.is_blocked(Protocol::Udp, self.local, to.ip()) => 0,
             Fate::Lost => 0,
             Fate::Once => 1,
             Fate::Twice => 2,
@@ -126,6 +139,9 @@ impl DatagramSocket for SimulatedDatagrams {
 pub(crate) struct Connection {
     tcp: TcpStream,
     end: Arc<ConnectionEnd>,
+    switchboard: Switchboard,
+    /// Runs while TCP sends a lost packet again.
+    stall: Option<Pin<Box<tokio::time::Sleep>>>,
 }
 
 impl AsyncRead for Connection {
@@ -135,7 +151,15 @@ impl AsyncRead for Connection {
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         match self.end.read_state(cx) {
-            ReadState::Open => Pin::new(&mut self.tcp).poll_read(cx, buf),
+            ReadState::Open => {
+                if let Some(stall) = &mut self.stall {
+                    ready!(stall.as_mut().poll(cx));
+                }
+                let read = ready!(Pin::new(&mut self.tcp).poll_read(cx, buf));
+                self.stall =
+                    self.switchboard.stall(&self.end).map(tokio::time::sleep).map(Box::pin);
+                Poll::Ready(read)
+            }
             ReadState::Silent => Poll::Pending,
             ReadState::Broken => Poll::Ready(Err(io::ErrorKind::ConnectionReset.into())),
         }

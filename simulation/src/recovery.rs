@@ -4,7 +4,7 @@
 //! Seeds from `FIRST_SEED` on run these simulations. From `FIRST_LATEST_SEED` on, their topics
 //! keep the latest value.
 
-mod clients;
+pub(crate) mod clients;
 mod latest;
 mod plan;
 

@@ -13,7 +13,7 @@ use serde::Serialize;
 use waxwing_base::injected_bugs::InjectedBug;
 
 use crate::verdict::{RARE, Verdict};
-use crate::{recovery, rules};
+use crate::{progress, recovery, rules};
 
 /// Number of simulations from which a sweep must contain each rare situation.
 const MIN_SIMULATIONS_FOR_RARE: u64 = 100;
@@ -25,6 +25,8 @@ const SEEDS_FOR_HISTORY: u64 = 4;
 const SEEDS_FOR_LATEST: u64 = 30;
 /// A sweep adds one simulation of topic rules for this many seeds.
 const SEEDS_FOR_RULES: u64 = 10;
+/// A sweep adds one simulation of progress for this many seeds.
+const SEEDS_FOR_PROGRESS: u64 = 10;
 /// Limit of lines shown for each failed seed.
 const SHOWN: usize = 5;
 
@@ -54,6 +56,8 @@ pub(crate) fn run(from: u64, count: u64, jobs: usize) -> anyhow::Result<Report> 
     let others = with_history.chain(with_rules(from)..with_rules(from + count));
     let with_latest = |seed: u64| recovery::FIRST_LATEST_SEED + seed / SEEDS_FOR_LATEST;
     let others = others.chain(with_latest(from)..with_latest(from + count));
+    let of_progress = |seed: u64| progress::FIRST_SEED + seed / SEEDS_FOR_PROGRESS;
+    let others = others.chain(of_progress(from)..of_progress(from + count));
     let is_general = from < recovery::FIRST_SEED;
     let seeds: Vec<u64> = (from..from + count).chain(others.filter(|_| is_general)).collect();
     let next = AtomicUsize::new(0);

@@ -1,11 +1,12 @@
-//! Faults that turmoil's network doesn't offer: connections that break at once, and datagrams that
-//! are lost or duplicated. The switchboard also knows which hosts are partitioned. The simulation
-//! controls it, and the sockets obey it.
+//! Faults that turmoil's network doesn't offer: connections that break or stall, datagrams that
+//! are lost or duplicated, and firewalls for one protocol. The switchboard also knows which hosts
+//! are partitioned. The simulation controls it, and the sockets obey it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::{Context, Waker};
+use std::time::Duration;
 
 use cluster_tests::rng::Rng;
 
@@ -18,9 +19,19 @@ struct State {
     rng: Rng,
     /// Pairs of hosts for which the first can't send to the second.
     partitions: BTreeSet<(IpAddr, IpAddr)>,
+    /// The first host can't send datagrams to the second one, or can't connect to it.
+    blocked: BTreeSet<(Protocol, IpAddr, IpAddr)>,
+    /// For two hosts whose TCP loses packets: how long it needs to send a packet again.
+    retransmissions: BTreeMap<(IpAddr, IpAddr), Duration>,
     ends: Vec<Weak<ConnectionEnd>>,
     loss_percent: usize,
     twice_percent: usize,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Protocol {
+    Tcp,
+    Udp,
 }
 
 /// One end of a connection.
@@ -28,6 +39,7 @@ struct State {
 pub(crate) struct ConnectionEnd {
     local: IpAddr,
     remote: IpAddr,
+    is_dialer: bool,
     state: Mutex<EndState>,
 }
 
@@ -64,6 +76,8 @@ impl Switchboard {
         Self(Arc::new(Mutex::new(State {
             rng,
             partitions: BTreeSet::new(),
+            blocked: BTreeSet::new(),
+            retransmissions: BTreeMap::new(),
             ends: Vec::new(),
             loss_percent: 0,
             twice_percent: 0,
@@ -75,9 +89,15 @@ impl Switchboard {
     }
 
     /// Registers one end of a new connection.
-    pub(crate) fn connection_end(&self, local: IpAddr, remote: IpAddr) -> Arc<ConnectionEnd> {
-        let end = Arc::new(ConnectionEnd { local, remote, state: Mutex::default() });
+    pub(crate) fn connection_end(
+        &self,
+        local: IpAddr,
+        remote: IpAddr,
+        is_dialer: bool,
+    ) -> Arc<ConnectionEnd> {
+        let end = Arc::new(ConnectionEnd { local, remote, is_dialer, state: Mutex::default() });
         let mut state = self.state();
+        end.state().silent = state.blocked.contains(&end.firewall_rule());
         state.ends.retain(|end| end.strong_count() > 0);
         state.ends.push(Arc::downgrade(&end));
         end
@@ -120,6 +140,34 @@ impl Switchboard {
         state.partitions.contains(&(a, b)) || state.partitions.contains(&(b, a))
     }
 
+    /// Drops the datagrams that one host sends to another, or the connections that it opens.
+    pub(crate) fn block(&self, protocol: Protocol, from: IpAddr, to: IpAddr) {
+        let mut state = self.state();
+        state.blocked.insert((protocol, from, to));
+        for end in state.ends.iter().filter_map(Weak::upgrade) {
+            end.state().silent |= end.firewall_rule() == (protocol, from, to);
+        }
+    }
+
+    pub(crate) fn unblock_all(&self) {
+        self.state().blocked.clear();
+    }
+
+    pub(crate) fn is_blocked(&self, protocol: Protocol, from: IpAddr, to: IpAddr) -> bool {
+        self.state().blocked.contains(&(protocol, from, to))
+    }
+
+    /// Lets TCP between two hosts lose as many packets as UDP.
+    pub(crate) fn set_retransmission(&self, a: IpAddr, b: IpAddr, after: Duration) {
+        self.state().retransmissions.extend([((a, b), after), ((b, a), after)]);
+    }
+
+    /// Returns how long the next bytes for this end wait, if their packet is lost.
+    pub(crate) fn stall(&self, end: &ConnectionEnd) -> Option<Duration> {
+        let after = *self.state().retransmissions.get(&(end.local, end.remote))?;
+        (self.fate() == Fate::Lost).then_some(after)
+    }
+
     pub(crate) fn set_datagrams(&self, loss_percent: usize, twice_percent: usize) {
         let mut state = self.state();
         (state.loss_percent, state.twice_percent) = (loss_percent, twice_percent);
@@ -142,6 +190,11 @@ impl Switchboard {
 impl ConnectionEnd {
     fn state(&self) -> MutexGuard<'_, EndState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn firewall_rule(&self) -> (Protocol, IpAddr, IpAddr) {
+        let (local, remote) = (self.local, self.remote);
+        if self.is_dialer { (Protocol::Tcp, local, remote) } else { (Protocol::Tcp, remote, local) }
     }
 
     fn cut(&self) {

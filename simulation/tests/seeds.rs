@@ -74,6 +74,14 @@ fn nodes_without_quorum_keep_topics_closed() {
     }
 }
 
+/// A cut pair, and a lost zone between regions. A sweep of 110 seeds has all other faults.
+#[test]
+fn majority_progresses_on_half_broken_networks() {
+    for seed in [3_000_005, 3_000_008] {
+        expect_no_violation(seed, &[]);
+    }
+}
+
 /// Topics with the same hash share their interest. This seed finds the bug `interest-by-topic`.
 #[test]
 fn topics_with_equal_hashes_lose_nothing() {
@@ -107,7 +115,7 @@ seeds_that_find! {
     interest_by_topic: 3,
     window_dropped_at_down: 3,
     end_unreported: 3,
-    move_ends: 1,
+    move_ends: 6,
     ghost_after_restart: 3,
     counted_too_early: 0,
     confirmed_too_early: 3,
@@ -121,5 +129,10 @@ seeds_that_find! {
     open_without_rules: 9_000_000,
     vote_lost_at_restart: 9_000_000,
     postponed_forever: 10,
-    gossip_stays_quiet: 3,
+    gossip_stays_quiet: 3_000_008,
+    no_relay: 3_000_005,
+    gossip_needs_udp: 3_000_000,
+    unreachable_stays_live: 3_000_004,
+    appends_time_out: 3_000_033,
+    waits_for_slow_peer: 3_000_007,
 }

@@ -178,12 +178,17 @@ impl StreamCheck<'_> {
             let missed = self.most_missed(change);
             return (missed > KEPT * 9 / 10).then(|| format!("{missed} messages meanwhile"));
         }
-        if reason != "no_answer" && !reason.starts_with("gap ") {
-            return None;
-        }
-        let stop = self.records.stops.iter().find(|stop| {
-            (stop.from_us..=stop.until_us.saturating_add(AFTER_STOP_US)).contains(&change.at_us)
-        });
+        let mut stops = self.records.stops.iter();
+        let stop = if reason == "unknown_start" {
+            // Only two nodes that are silent together can hide a log and its copy.
+            stops.filter(|stop| (stop.from_us..=stop.until_us).contains(&change.at_us)).nth(1)
+        } else if reason == "no_answer" || reason.starts_with("gap ") {
+            stops.find(|stop| {
+                (stop.from_us..=stop.until_us.saturating_add(AFTER_STOP_US)).contains(&change.at_us)
+            })
+        } else {
+            None
+        };
         stop.map(|stop| format!("{} was stopped at {}", stop.node, seconds(stop.from_us)))
     }
 

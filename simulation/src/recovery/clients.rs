@@ -17,7 +17,7 @@ const PUBLISHERS: usize = 3;
 const BURST: usize = 2;
 const EVERY: Duration = Duration::from_millis(150);
 
-/// What the clients do. Only `recovery.rs` changes it.
+/// What the clients do. Only the simulation changes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Stage {
     /// The nodes have not yet found each other.
@@ -28,7 +28,7 @@ pub(crate) enum Stage {
     Over,
 }
 
-pub(super) async fn run(
+pub(crate) async fn run(
     nodes: Nodes,
     journal: Journal,
     mut rng: Rng,
