@@ -40,6 +40,7 @@ pub struct GroupConfig {
     pub members: BTreeMap<RaftId, RaftMember>,
     /// In a joint configuration, the voters of both sets.
     pub voters: BTreeSet<RaftId>,
+    pub leader: Option<RaftId>,
     /// The last configuration entry is not committed yet, so openraft accepts no other.
     pub changing: bool,
     /// The new voters of a joint configuration. It stays until a leader writes the entry that ends
@@ -348,8 +349,11 @@ impl<'a> View<'a> {
             even if !dead.is_empty() => even + 1,
             even => even.saturating_sub(1),
         };
-        // Ready voters come first, then live ones, then by id.
-        keep.sort_by_key(|id| (Reverse(self.is_ready(*id)), Reverse(self.is_live(*id)), *id));
+        // Ready voters come first, then live ones. The leader keeps its vote before its equals.
+        let is_follower = |id| group_config.leader != Some(id);
+        keep.sort_by_key(|id| {
+            (Reverse(self.is_ready(*id)), Reverse(self.is_live(*id)), is_follower(*id), *id)
+        });
         // A member without a disk takes no vote from one with a disk.
         let is_durable = |id: &RaftId| group_config.members[id].durable;
         let has_disks = keep.iter().chain(&new).any(is_durable);

@@ -57,6 +57,7 @@ impl Group {
         GroupConfig {
             members: membership.nodes().map(|(id, member)| (*id, member.clone())).collect(),
             voters: membership.voter_ids().collect(),
+            leader: metrics.current_leader,
             changing,
             unfinished: configs.last().filter(|_| configs.len() > 1).cloned(),
             behind: behind.collect(),

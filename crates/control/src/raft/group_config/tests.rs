@@ -429,3 +429,18 @@ fn voters_spread_over_zones_also_after_outage() {
         assert_eq!(votes, wanted, "{health:?}");
     }
 }
+
+#[test]
+fn crowded_zone_gives_up_a_followers_vote() {
+    let in_zone = |(name, id, zone): (char, u64, &str)| ObservedMember {
+        zone: zone.to_owned(),
+        ..seen(name, id, MemberHealth::Ready)
+    };
+    let all = [('a', 1, "x"), ('b', 2, "x"), ('c', 3, "y"), ('d', 4, "z")].map(in_zone);
+    for leader in [1, 2] {
+        let mut group_config = GroupConfig { leader: Some(leader), ..GroupConfig::default() };
+        settle(&mut group_config, &all[..3], LATE);
+        settle(&mut group_config, &all, LATE);
+        assert_eq!(group_config.voters, BTreeSet::from([leader, 3, 4]));
+    }
+}
