@@ -212,12 +212,12 @@ fn name_wrong(got: &str) -> InvalidValue {
     format!("is {}; must be 1 to 64 characters of a-z A-Z 0-9 . _ -", quoted(got))
 }
 
-/// A zone has the characters of a node's name.
+/// A zone has the characters of a node's name. `Paris` and `paris` are one zone.
 fn zone(text: &str) -> Result<String, InvalidValue> {
     if !text.is_empty() {
         NodeName::parse(text).map_err(|error| name_wrong(&error.got))?;
     }
-    Ok(text.to_owned())
+    Ok(text.to_ascii_lowercase())
 }
 
 fn advertised(value: &Value) -> Result<Option<String>, InvalidValue> {
