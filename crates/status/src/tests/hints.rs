@@ -35,9 +35,9 @@ const OF_MEMBERSHIP: [&ProblemCode; 8] = [
 ];
 
 /// The first words of hints.
-const VERBS: [&str; 15] = [
+const VERBS: [&str; 16] = [
     "add", "allow", "check", "compare", "correct", "give", "let", "look", "raise", "renew", "run",
-    "save", "start", "upgrade", "wait",
+    "save", "set", "start", "upgrade", "wait",
 ];
 
 /// Gives each node an address.
