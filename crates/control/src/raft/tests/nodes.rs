@@ -77,7 +77,10 @@ impl RpcTransport for Endpoint {
             return Err(SendError::NotSent("cut".to_owned()));
         };
         self.network.travel().await;
-        let reply = group.answer(&self.from, &frame).await;
+        // A real member answers even while the caller does not poll the call.
+        let from = self.from.clone();
+        #[expect(clippy::disallowed_methods, reason = "the test's runtime ends the task")]
+        let reply = tokio::spawn(async move { group.answer(&from, &frame).await }).await.unwrap();
         self.network.travel().await;
         // The connection may have been cut before the reply.
         let return_path = self.network.find(&self.from, &to.address);
@@ -213,7 +216,8 @@ impl TestNodes {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         let reports: Vec<_> = self.groups.values().map(Group::report).collect();
-        panic!("never: {what}: {reports:#?}");
+        let older: Vec<_> = self.groups.values().map(Group::has_older_disk).collect();
+        panic!("never: {what}: older disks: {older:?}, {reports:#?}");
     }
 
     /// The member of `of` that leads and has a quorum.
