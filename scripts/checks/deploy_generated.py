@@ -214,6 +214,12 @@ def check_containers(program: Path, folder: Path, platform: str) -> None:
                 raise Failed("Caddy logs tokens")
 
 
+def last_start(host: Path) -> str:
+    """The line, with its time, that the host's node has logged at its last start."""
+    lines = (host / "log/waxwing.log").read_text().splitlines()
+    return [line for line in lines if " starting name=" in line][-1]
+
+
 @contextmanager
 def hosts(project: Project, names: str = "abc") -> Iterator[None]:
     """Starts a host for each letter."""
@@ -408,7 +414,7 @@ def check_growth(program: Path, folder: Path) -> None:
         stack.enter_context(page(data, shown, f"https://{DOMAIN}"))
         publisher = stack.enter_context(ThreadPoolExecutor(1)).submit(backend.publish)
         stack.callback(backend.stop.set)
-        first_start = (folder / "a/lib/waxwing/incarnation").read_text()
+        first_start = last_start(folder / "a")
 
         def check(count: int) -> None:
             database.sql(f"""SELECT waxwing.publish('room:1', 'login', '{{"user": {-count}}}')""")
@@ -433,7 +439,7 @@ def check_growth(program: Path, folder: Path) -> None:
         publisher.result()
         if backend.failures:
             raise Failed(f"publishes have failed: {backend.failures}")
-        if (folder / "a/lib/waxwing/incarnation").read_text() != first_start:
+        if last_start(folder / "a") != first_start:
             raise Failed("new hosts have restarted the first node")
         print(f"deploy_generated: the page has all {len(backend.confirmed)} confirmed messages")
 
