@@ -64,6 +64,10 @@ pub(super) async fn run(args: StartArgs) -> anyhow::Result<()> {
     let signals = Signals::new(reload)?;
     let _handlers = OwnHandlers::new();
     if args.exit_with_parent {
+        // A stopped node must continue to notice its parent's end. Linux does that by itself only
+        // if the new parent is in another session, which the shell of a container is not.
+        #[cfg(target_os = "linux")]
+        nix::sys::prctl::set_pdeathsig(nix::sys::signal::Signal::SIGCONT)?;
         node.end_with_parent()?;
     }
     node.run(signals).await
