@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("waxwing_client")
 
-CLIENT = "waxwing-python/0.4.0"
+CLIENT = "waxwing-python/0.5.0"
 #: How long the first connection may take, for all addresses together.
 START_MAX = 4.0
 CONNECT_MAX = 2.0
