@@ -10,7 +10,7 @@ import signal
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -39,7 +39,7 @@ name = "default"
 pull = true
 """
 JOBS = """
-import asyncio, ctypes, multiprocessing, os, subprocess, sys, threading, time
+import asyncio, ctypes, json, multiprocessing, os, subprocess, sys, threading, time
 from waxwing_client.handlers import publish
 from waxwing_client.jobs import current_job, done, job
 
@@ -76,6 +76,22 @@ def leak():
     data = b"x" * (200 << 20)
     threading.Event().wait()
 
+@job()
+def stubborn(file):
+    os.write(1, f"stubborn {file} in {os.getpid()}.".encode())
+    while not os.path.exists(file):
+        time.sleep(0.05)
+
+@job()
+async def hog():
+    threading.Event().wait()
+
+@job()
+def odd(name):
+    values = {"deep": json.loads("[" * 200 + "]" * 200), "binary": {"\\0": "\\0\\ud800"}}
+    return (values | {"object": object(), "long": "\\x01" * 2_000_000})[name]
+
+job(kind="define")(lambda: job(kind="lazy")(lambda: None) and None)
 job(kind="crash")(lambda: os._exit(7))
 job(kind="uid")(lambda: [current_job().uid])
 job(kind="stuck")(lambda: threading.Event().wait())
@@ -85,11 +101,23 @@ job(kind="quick")(lambda: None)
 """
 TASKS = """
 from django.db import connection
-from django_tasks import task
+from .tasks import background
 
-@task
+@background
 def create(name):
     connection.cursor().execute(f"CREATE TABLE {name} ()")
+"""
+#: An application that only one process can import at a time, and that finds the nodes itself.
+SINGLE = """
+import fcntl, os, signal
+fcntl.flock(lock := open("lock", "w"), fcntl.LOCK_EX | fcntl.LOCK_NB)
+signal.signal(signal.SIGHUP, lambda *_: os.write(1, b"hung up."))
+os.environ["WAXWING_APP"] = %r
+"""
+IN_THREADS = """
+import jobs, waxwing_client.worker
+waxwing_client.jobs.supervisor.ALONE_SECONDS = %s
+waxwing_client.worker.Worker().run()
 """
 WORKER = "-m", "waxwing_client.worker"
 
@@ -187,7 +215,7 @@ def test_cancellation_frees_room_and_sigterm_hands_back(project: Project) -> Non
 def test_suspect_runs_alone_longer_after_more_crashes(
     project: Project, crashes: int, is_alone: bool
 ) -> None:
-    code = "import jobs, waxwing_client.worker as w; w._ALONE_SECONDS = 0.1; w.Worker().run()"
+    code = IN_THREADS % 0.1
     suspect, other = (project.http.enqueue("default", it) for it in ("wait", "quick"))
     sql = project.postgres.sql
     table = "waxwing.suspects (job_id, runs_alone, crashes)"
@@ -204,7 +232,7 @@ def test_suspect_runs_alone_longer_after_more_crashes(
 
 
 def test_suspects_wait_once_for_a_long_job(project: Project) -> None:
-    code = "import jobs, waxwing_client.worker as w; w._ALONE_SECONDS = 1; w.Worker().run()"
+    code = IN_THREADS % 1
     sql = project.postgres.sql
     with project.start("-c", code):
         project.wait(project.http.enqueue("default", "wait"), "progress", "started")
@@ -220,6 +248,100 @@ def has_ended(pid: str) -> bool:
         return ") Z " in Path(f"/proc/{pid}/stat").read_text()
     except OSError:
         return True
+
+
+@pytest.mark.parametrize("command", [(*WORKER, "single", "jobs"), ("manage.py", "waxwing_worker")])
+def test_only_one_process_has_the_application(
+    project: Project, tmp_path: Path, command: tuple[str, ...]
+) -> None:
+    variable = (project.folder / ".env").read_text().partition("=")[2].strip("'\"\n")
+    settings = 'import single, jobs\nSECRET_KEY, INSTALLED_APPS = "x", ["waxwing_client.django"]'
+    files = {"single.py": SINGLE % variable, "settings.py": settings}
+    for name, it in (files | {"jobs.py": JOBS, "manage.py": MANAGE}).items():
+        (tmp_path / name).write_text(it)
+    project = replace(project, folder=tmp_path)
+    ids = [project.http.enqueue("default", "gated", {"file": "go"}) for _ in range(4)]
+    with project.start(*command) as worker:
+        wait_for(lambda: project.log().count("gated") == 4, "the jobs start")
+        worker.send_signal(signal.SIGHUP)
+        wait_for(lambda: "hung up" in project.log(), "the application receives the signal")
+        (tmp_path / "go").touch()
+        for id in ids:
+            project.wait(id, "status", "done")
+        project.wait(project.http.enqueue("default", "crash"), "error", "code 7")
+        project.wait(project.http.enqueue("default", "quick"), "status", "done")
+    assert len(set(re.findall(r"gated in (\d+)", project.log()))) == 1
+    assert "BlockingIOError" not in project.log()
+
+
+def test_suspects_take_turns_in_the_only_child(project: Project) -> None:
+    neighbour = project.http.enqueue("default", "gated", {"file": "turns"})
+    crash = project.http.enqueue("default", "crash")
+    with project.start(*WORKER, "jobs"):
+        wait_for(lambda: re.search("code 7.*gated", project.log(), re.S), "the neighbour restarts")
+        (project.folder / "turns").touch()
+        project.wait(crash, "error", "code 7")
+        project.wait(neighbour, "status", "done")
+    assert project.http.read_job(neighbour)["attempt"] == 1
+
+
+@pytest.mark.parametrize("flags", [[], ["--processes=1"]])
+def test_cancelled_job_is_killed_after_its_neighbour(project: Project, flags: list[str]) -> None:
+    gate, sql = f"neighbour{len(flags)}", project.postgres.sql
+    ids = [project.http.enqueue("default", "stubborn", {"file": it}) for it in ("never", gate)]
+    with project.start(*WORKER, "jobs", "--grace=0", *flags):
+        wait_for(lambda: project.log().count("stubborn") == 2, "the jobs start")
+        sql(f"DELETE FROM waxwing.jobs WHERE id = {ids[0]}")
+        # The supervisor has found the job stuck when this later one runs.
+        project.wait(project.http.enqueue("default", "quick", after=6), "status", "done")
+        (project.folder / gate).touch()
+        project.wait(ids[1], "status", "done")
+        pid = re.findall(r"never in (\d+)", project.log())[0]
+        wait_for(lambda: has_ended(pid), "the child ends")
+    assert project.log().count(f"stubborn {gate}") == 1
+
+
+def test_late_job_may_return_in_the_grace_period(project: Project) -> None:
+    id = project.http.enqueue("default", "stubborn", {"file": "late"})
+    with project.start(*WORKER, "jobs", "--timeout=0.1", "--grace=600"):
+        wait_for(lambda: "stubborn" in project.log(), "the job starts")
+        project.wait(project.http.enqueue("default", "uid", after=3), "worker", ":")
+        (project.folder / "late").touch()
+        project.wait(id, "status", "done")
+    assert project.log().count("stubborn late") == 1
+
+
+def test_child_that_hangs_at_import_is_replaced(project: Project) -> None:
+    hang = "if (file := open('imports', 'ab', 0)).write(b'.') == file.tell(): time.sleep(600)"
+    (project.folder / "hanging.py").write_text(JOBS + hang)
+    (project.folder / "impatient.py").write_text(
+        "from waxwing_client import jobs, worker\n"
+        "jobs.supervisor._START_SECONDS = 0\nworker._main()"
+    )
+    with project.start("impatient.py", "hanging", "--processes=2"):
+        project.wait(project.http.enqueue("default", "quick"), "status", "done")
+        wait_for(lambda: "killed, because it has not imported" in project.log(), "the child ends")
+
+
+def test_log_names_a_job_that_blocks_the_loop(project: Project) -> None:
+    id = project.http.enqueue("default", "hog")
+    with project.start(*WORKER, "jobs"):
+        wait_for(lambda: f"job_{id} (hog) blocks the event loop" in project.log(), "a warning")
+
+
+def test_no_return_value_repeats_a_job(project: Project) -> None:
+    names = "deep", "binary", "object", "long"
+    ids = [project.http.enqueue("default", "odd", {"name": it}) for it in names]
+    with project.start(*WORKER, "jobs"):
+        for id in ids:
+            project.wait(id, "status", "done")
+            assert project.http.read_job(id)["attempt"] == 1
+
+
+def test_kind_that_a_job_defines_is_taken(project: Project) -> None:
+    ids = [project.http.enqueue("default", it) for it in ("define", "lazy")]
+    with project.start(*WORKER, "jobs", "--concurrency=1"):
+        project.wait(ids[1], "status", "done")
 
 
 @pytest.mark.parametrize(("kind", "error"), [("crash", "code 7"), ("leak", "--memory-max")])
@@ -297,9 +419,9 @@ def test_worker_takes_and_records_known_kinds(project: Project) -> None:
     assert project.http.read_job(new)["attempt"] == 0
 
 
-def test_outage_stops_no_job(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_outage_and_refused_result_stop_no_job(monkeypatch: pytest.MonkeyPatch) -> None:
     row = {"id": 1, "ticket": "t", "namespace": "default", "queue": "outage", "kind": "long"}
-    rows = [row | {"group": "", "attempt": 1, "payload": {}, "timeout": 0.1}]
+    rows = [row | {"uid": "u", "group": "", "attempt": 1, "payload": {}, "timeout": 0.1}]
     failures: list[object] = []
     results: list[object] = []
 
@@ -308,13 +430,13 @@ def test_outage_stops_no_job(monkeypatch: pytest.MonkeyPatch) -> None:
             current_job().sleep(0.01)
         return 7
 
-    def old_node(method: str, path: str, body: bytes, *_: object, **__: object) -> object:
+    def node(method: str, path: str, body: bytes, *_: object, **__: object) -> object:
         request = json.loads(body)
-        if request.keys() & {"worker", "kinds"}:
-            raise WaxwingError("unknown field `worker`", code="bad_json")
+        if any("result" in it for it in request.get("results", ())):
+            raise WaxwingError("the body is too large", code="payload_too_large")
         if rows:
             return {"jobs": [rows.pop()]}
-        if not request["results"]:
+        if not request.get("results"):
             failures.append(request)
             raise WaxwingError("the node is away", code="no_node")
         results.extend(request["results"])
@@ -322,7 +444,7 @@ def test_outage_stops_no_job(monkeypatch: pytest.MonkeyPatch) -> None:
         return {"lost": [], "again": []}
 
     http = Http("http://127.0.0.1:1")
-    monkeypatch.setattr(http._transport, "request", old_node)
+    monkeypatch.setattr(http._transport, "request", node)
     monkeypatch.setitem(registry, ("outage", "long"), Job(long, "outage", "long"))
     worker = Worker("outage", concurrency=1, client=http)
     worker.run()
@@ -379,12 +501,19 @@ def test_django_command_runs_a_task(project: Project) -> None:
     settings = SETTINGS % project.postgres.port + blocks("recipes/django.md", "python")[6]
     settings += 'INSTALLED_APPS += ["waxwing_client.django"]'
     (project.folder / "chat").mkdir()
-    for name, it in {"settings.py": settings, "manage.py": MANAGE, "chat/tasks.py": TASKS}.items():
+    settings += '\nDATABASES["default"]["ATOMIC_REQUESTS"] = True'
+    files = {"chat/tasks.py": "from django_tasks import task as background", "chat/sql.py": TASKS}
+    for name, it in (files | {"settings.py": settings, "manage.py": MANAGE}).items():
         (project.folder / name).write_text(it)
-    code = "from chat.tasks import create; create.enqueue('made')"
+    code = "from chat.sql import create; create.enqueue('made')"
+    unknown = project.http.enqueue("default", "task:chat.later.create")
     with project.start("manage.py", "waxwing_worker") as worker:
+        project.wait(unknown, "status", "scheduled")
+        assert project.http.read_job(unknown)["attempt"] == 0
+        project.postgres.sql("DELETE FROM waxwing.jobs")
         assert run("manage.py", "shell", "-c", code, cwd=project.folder).wait(60) == 0
         wait_for(lambda: project.postgres.sql("SELECT to_regclass('made')"), "the task runs")
         worker.terminate()
         assert worker.wait(15) == 0  # earlier than the end of its waiting take
     assert project.postgres.sql("SELECT status FROM waxwing.jobs") == "done"
+    assert project.log().count("ATOMIC_REQUESTS does not apply") == 1

@@ -18,5 +18,6 @@ if __name__ == "__main__":
     slots = int(os.environ["SLOTS"])
     if os.environ["MODE"] == "supervised":
         arguments = ["-m", "waxwing_client.worker", "worker", f"--concurrency={slots}"]
+        arguments.append(f"--processes={min(len(os.sched_getaffinity(0)), 4, slots)}")
         os.execv(sys.executable, [sys.executable, *arguments])
     Worker(concurrency=slots).run()

@@ -8,6 +8,7 @@ The commands run the functions in the children of a supervisor, and `Worker` in 
 from __future__ import annotations
 
 import asyncio
+import json
 import logging
 import math
 import os
@@ -19,9 +20,10 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import Context
 from importlib import import_module
+from pathlib import Path
 from queue import Empty, SimpleQueue
 from threading import TIMEOUT_MAX, Condition, Thread, Timer
-from typing import Any
+from typing import Any, NoReturn
 from uuid import uuid4
 
 from ._json import dumps, utf8
@@ -31,20 +33,17 @@ from .jobs import child
 from .jobs.attempt import Attempt, Control, log, run, until_stopped
 from .jobs.define import call_function, default_client, registry
 from .jobs.loop import shared_loop
-from .jobs.outcome import answer_of, error_answer, later, without_record
+from .jobs.outcome import answer_of, error_answer, later
 from .jobs.signals import on_termination
 from .jobs.supervisor import RETURN_SECONDS, Held, Supervisor
 
 _WAIT_SECONDS, _EXTEND_SECONDS, _PAUSE_SECONDS = 20, 2.0, 1.0
-#: The suspect of a crash waits for jobs up to this age, and then runs alone for this time.
-_ALONE_SECONDS = 30.0
 #: The time for the last results of a worker that stops.
 _STORE_SECONDS = 3.0
-#: After a node of version 0.3 has refused a request, the worker uses its format for this time.
-_OLD_FORMAT_SECONDS = 60.0
-#: The delay of a job whose kind this worker has only in another queue.
-_OTHER_QUEUE_SECONDS = 15
-_DEFAULT_PROCESSES_MAX = 4
+#: The first jobs wait this long for the other children, which would otherwise get none of them.
+_SIBLINGS_SECONDS = 3.0
+#: The delay of a job that this worker has taken, but has no function for.
+_UNKNOWN_KIND_SECONDS = 15
 _LIST_MAX = 1000
 #: Trying again does not help after these errors.
 _FINAL = {"conflict", "invalid", "forbidden", "other_namespace", "unauthenticated", "no_database"}
@@ -70,27 +69,30 @@ class Worker:
         namespace: str | None = None,
         client: Http | None = None,
     ) -> None:
-        known = self._known_queues()
-        self._queues = sorted({queues} if isinstance(queues, str) else set(queues) or known)
-        if unknown := set(self._queues or ["default"]) - known:
-            text = f'no function has @job(queue="{min(unknown)}")'
-            raise SettingError("queue", f"{text}; check the name, and import the module of the job")
         if not 1 <= concurrency <= _LIST_MAX:
             raise SettingError("concurrency", f"it is {concurrency}; pass 1 to 1,000")
         if not (grace >= 0 and (timeout is None or timeout > 0)):
             raise SettingError("timeout, grace", "pass a positive number of seconds")
         self._concurrency, self._timeout, self._grace = concurrency, timeout or math.inf, grace
-        self._client, self._headers = client or default_client(), _JSON | _tenant(namespace)
+        self._headers = _JSON | _tenant(namespace)
         self._changed = Condition()
         self._held: dict[str, Held] = {}
         self._abandoned: list[str] = []
         self._ready: SimpleQueue[Held | None] = SimpleQueue()
         self._wake: SimpleQueue[None] = SimpleQueue()  # safe in a signal handler
         self._interrupt: Callable[[], None] = lambda: None
-        self._supervisor: Supervisor | None = None
-        self._name, self._old_format_until = "", -math.inf
+        self._name = ""
         self._stop_at, self._warned_at = math.inf, -math.inf
         self._error: Exception | None = None
+        self._load(queues, client)
+
+    def _load(self, queues: Iterable[str], client: Http | None) -> None:
+        known = self._known_queues()
+        self._queues = sorted({queues} if isinstance(queues, str) else set(queues) or known)
+        if unknown := set(self._queues or ["default"]) - known:
+            text = f'no function has @job(queue="{min(unknown)}")'
+            raise SettingError("queue", f"{text}; check the name, and import the module of the job")
+        self._client = client or default_client()
 
     def run(self) -> None:
         """Work until `stop`, SIGTERM or SIGINT. While no node answers, the worker keeps trying.
@@ -99,17 +101,10 @@ class Worker:
         """
         self._name = f"{socket.gethostname()[:200]}:{os.getpid()}"
         with on_termination(self.stop):
-            try:
-                if self._supervisor:
-                    self._supervisor.start()
-                self._run()
-            finally:
-                if self._supervisor:
-                    self._supervisor.close()
+            self._run(self._concurrency)
 
-    def _run(self) -> None:
+    def _run(self, count: int) -> None:
         taker = Thread(target=self._take, daemon=True)
-        count = 0 if self._supervisor else self._concurrency
         threads = [Thread(target=self._work, daemon=True) for _ in range(count)]
         for thread in (*threads, taker):
             thread.start()
@@ -153,8 +148,6 @@ class Worker:
 
     def _take(self) -> None:
         self._interrupt = self._client._transport.interrupter()
-        if self._supervisor:
-            self._wait_for(self._supervisor.is_ready)
         # Results that no node stores must not pile up.
         most = 2 * self._concurrency
         while self._wait_for(lambda: self._busy() < self._concurrency and len(self._held) < most):
@@ -162,12 +155,15 @@ class Worker:
                 take, count = str(uuid4()), self._concurrency - self._busy()
             body = {"take": take, "count": count, "wait": _WAIT_SECONDS}
             try:
-                if len(kinds := self._known_kinds()) <= _LIST_MAX:
+                if (kinds := self._known_kinds()) is not None and len(kinds) <= _LIST_MAX:
                     body["kinds"] = sorted(kinds)
                 answer = self._request(
                     body, repeatable=False, patience=_WAIT_SECONDS + 5, final="database_down"
                 )
-                self._accept([Held(row, self._new_control()) for row in answer["jobs"]])
+                jobs = [Held(row, self._new_control()) for row in answer["jobs"]]
+                with self._changed:
+                    self._held |= {it.row["ticket"]: it for it in jobs}
+                self._accept(jobs)
             except Exception as error:
                 if not isinstance(error, WaxwingError) or error.code in _FINAL:
                     self._fail(error)
@@ -179,13 +175,8 @@ class Worker:
         return Control(lambda: self._client)
 
     def _accept(self, jobs: list[Held]) -> None:
-        with self._changed:
-            self._held |= {it.row["ticket"]: it for it in jobs}
-        if self._supervisor:
-            self._supervisor.add(jobs)
-        else:
-            for job in jobs:
-                self._start(job)
+        for job in jobs:
+            self._start(job)
 
     def _start(self, job: Held) -> None:
         if job.row.get("alone"):
@@ -198,29 +189,27 @@ class Worker:
         job.control.deadline = job.started + self._timeout
         self._ready.put(job)
         if job.row.get("alone"):
-            # The time grows, so that a job which crashes late also ends up alone.
-            growth = 4 ** min(max(job.row.get("crashes", 1) - 1, 0), 10)
-            self._wait_for(lambda: job.answer, min(_ALONE_SECONDS * growth, TIMEOUT_MAX))
+            self._wait_for(lambda: job.answer, min(job.alone_seconds(), TIMEOUT_MAX))
 
     def _wait_for_young_jobs(self) -> None:
         with self._changed:
             while not self._is_stopping():
-                newest = max(it.started for it in self._held.values())
-                if (seconds := newest + _ALONE_SECONDS - time.monotonic()) <= 0:
+                end = max(it.is_old_at() for it in self._held.values())
+                if (seconds := end - time.monotonic()) <= 0:
                     return
                 self._changed.wait(seconds)
 
     def _execute(self, row: dict[str, Any], control: Control) -> dict[str, Any]:
-        queue, kind = row["queue"], row["kind"]
-        if (queue, kind) not in registry and any(kind == it for _, it in list(registry)):
-            # A take names its kinds for all queues together.
-            log.warning("job_%s waits for a worker with %s in the queue %s", row["id"], kind, queue)
-            return later(_OTHER_QUEUE_SECONDS).answer
         names = ("namespace", "queue", "kind", "group", "attempt", "payload", "traceparent", "uid")
         values = {name: row[name] for name in names if name in row}
         values |= {"id": f"job_{row['id']}", "time": int(time.time() * 1000)}
         attempt = Attempt("job", topic="", client="", _control=control, **values)
         try:
+            if (attempt.queue, attempt.kind) not in registry and not self._find(attempt):
+                # A take names its kinds for all queues together, or none.
+                text = "%s waits for a worker with %s in the queue %s"
+                log.warning(text, attempt.id, attempt.kind, attempt.queue)
+                return later(_UNKNOWN_KIND_SECONDS).answer
             return Context().run(run, attempt, self._answer)
         except BaseException as error:  # `sys.exit` in a job must not end the thread.
             log.exception("%s (%s) failed", attempt.id, attempt.kind)
@@ -240,18 +229,19 @@ class Worker:
             for job in (it for it in self._held.values() if it.answer is None):
                 if now > self._stop_at:
                     job.control.reason = "the worker stops"
-                if self._supervisor:
-                    continue
-                stuck = None
-                if now > job.control.deadline + max(self._grace, RETURN_SECONDS):
-                    text = f"the job {job.row['kind']} ignores its timeout, so the worker stops"
-                    hint = "call current_job().raise_if_stopped() between its steps"
-                    self._fail(stuck := WaxwingError(text, hint=hint))
-                if now > self._stop_at + RETURN_SECONDS:
-                    job.answer = error_answer(stuck) if stuck else later(0).answer
+                self._check_function(job, now)
             if self._is_stopping():
                 self._interrupt()
                 self._changed.notify_all()
+
+    def _check_function(self, job: Held, now: float) -> None:
+        stuck = None
+        if now > job.control.deadline + max(self._grace, RETURN_SECONDS):
+            text = f"the job {job.row['kind']} ignores its timeout, so the worker stops"
+            hint = "call current_job().raise_if_stopped() between its steps"
+            self._fail(stuck := WaxwingError(text, hint=hint))
+        if now > self._stop_at + RETURN_SECONDS:
+            job.answer = error_answer(stuck) if stuck else later(0).answer
 
     def _report(self) -> None:
         now = time.monotonic()
@@ -279,7 +269,9 @@ class Worker:
             if error.code not in ("payload_too_large", "invalid", "bad_json") or not ended:
                 raise
             if len(ended) == 1 and not kept:
-                ended[0].answer = error_answer(error)
+                # A job that has done its work must not run again because of its return value.
+                has_result = "result" in results[0]
+                ended[0].answer = {"status": "done"} if has_result else error_answer(error)
                 return
             self._store([], kept)
             for job in ended:
@@ -297,28 +289,14 @@ class Worker:
                     del self._held[job.row["ticket"]]
             self._changed.notify_all()
 
-    def _post(self, members: dict[str, Any], options: dict[str, Any]) -> Any:
-        def send(members: dict[str, Any]) -> Any:
-            body = utf8(dumps({"queues": self._queues, **members}))
-            transport = self._client._transport
-            return transport.request("POST", "/v1/work", body, self._headers, **options)
-
-        if time.monotonic() > self._old_format_until:
-            try:
-                return send({"worker": self._name, **members})
-            except WaxwingError as error:
-                if "unknown field" not in str(error):
-                    raise
-                self._old_format_until = time.monotonic() + _OLD_FORMAT_SECONDS
-        old = {name: it for name, it in members.items() if name != "kinds"}
-        return send(old | {"results": [without_record(it) for it in old.get("results", ())]})
-
     def _request(self, members: dict[str, Any], **options: Any) -> Any:
+        body = utf8(dumps({"queues": self._queues, "worker": self._name, **members}))
+        transport = self._client._transport
         try:
-            return self._post(members, options)
+            return transport.request("POST", "/v1/work", body, self._headers, **options)
         except WaxwingError as error:
             if error.code in ("not_found", "database_down"):
-                self._client._transport.prefer_next()
+                transport.prefer_next()
             is_quiet = self._is_stopping() or ("take" in members and error.code in _FINAL)
             if not is_quiet and time.monotonic() > self._warned_at + 30:
                 self._warned_at = time.monotonic()
@@ -332,8 +310,18 @@ class Worker:
     def _known_queues(self) -> set[str]:
         return {queue for queue, _ in registry}
 
-    def _known_kinds(self) -> set[str]:
+    def _known_kinds(self) -> set[str] | None:
         return {kind for queue, kind in list(registry) if queue in self._queues}
+
+    def _find(self, attempt: Attempt) -> bool:
+        """Return whether a framework has a function for a job that the registry lacks."""
+        return False
+
+    def _describe(self) -> child.Application:
+        return child.Application(self._queues, self._known_kinds(), ([], {}))
+
+    def _announce(self) -> None:
+        print(f"The worker takes jobs from: {', '.join(self._queues)}", flush=True)
 
     def _close_thread(self) -> None:
         """Close the connections that a framework keeps for this thread."""
@@ -345,55 +333,117 @@ class Worker:
         return answer_of(result, attempt.kind)
 
 
+class _SupervisedWorker(Worker):
+    """Takes jobs for its children, which report the queues, the kinds and the client's settings."""
+
+    def __init__(self, flags: dict[str, Any], command: child.Command) -> None:
+        super().__init__(**_options(flags))
+        self._supervisor = Supervisor(
+            command,
+            flags["processes"] or 1,
+            flags["processes"] is None,
+            flags["memory_max"] or math.inf,
+            self._timeout,
+            self._grace,
+            self._changed,
+            answered=lambda: self._wake.put(None),
+            is_stopping=self._is_stopping,
+            fail=self._fail,
+        )
+
+    def _load(self, queues: Iterable[str], client: Http | None) -> None:
+        """The children check the queues."""
+
+    def _run(self, count: int) -> None:
+        try:
+            self._supervisor.start()
+            super()._run(0)
+        finally:
+            self._supervisor.close()
+
+    def _take(self) -> None:
+        self._wait_for(lambda: self._supervisor.application)
+        is_running = self._wait_for(self._supervisor.have_all_started, _SIBLINGS_SECONDS)
+        if is_running and (found := self._supervisor.application):
+            try:
+                os.environ.clear()
+                os.environ.update(found.environment)
+                os.chdir(found.folder)
+                self._queues, self._client = found.queues, Http(*found.client[0], **found.client[1])
+            except Exception as error:
+                return self._fail(error)
+            self._announce()
+            super()._take()
+
+    def _known_kinds(self) -> set[str] | None:
+        return found.kinds if (found := self._supervisor.application) else set()
+
+    def _accept(self, jobs: list[Held]) -> None:
+        self._supervisor.add(jobs)
+
+    def _check_function(self, job: Held, now: float) -> None:
+        """The supervisor kills a function that does not return."""
+
+
 def _add_flags(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("--queue", action="append", default=[], help="may repeat; default: the queues of all jobs")
     add("--concurrency", type=int, default=8, help="jobs that run at a time; default: 8")
-    add("--processes", type=int, help="children that run the jobs; default: the cores, up to 4")
+    add("--processes", type=int, help="children that run the jobs; default: one at a time")
     add("--memory-max", type=int, metavar="MIB", help="replaces a larger child; default: none")
     add("--timeout", type=float, help="seconds after which a job stops; default: none")
     add("--grace", type=float, default=20, help="seconds for jobs after SIGTERM; default: 20")
     add("--namespace", help="one tenant; default: all of the application")
 
 
-def _from_flags(kind: type[Worker], flags: dict[str, Any], client: Http | None = None) -> Worker:
-    """Return the worker of a command. In a child of that worker, run its jobs and exit."""
-    options = {it: flags[it] for it in ("concurrency", "timeout", "grace", "namespace")}
-    worker = kind(flags["queue"], client=client, **options)
-    processes, memory_max = _processes(flags), flags["memory_max"]
-    if memory_max is not None and not (memory_max > 0 and processes and sys.platform == "linux"):
-        raise SettingError(
-            "memory-max", "it needs a positive number, --processes above 0 and Linux"
-        )
-    if child.VARIABLE in os.environ:
-        threads = math.ceil(worker._concurrency / processes)
-        child.serve(threads, worker._new_control, worker._execute, worker._close_thread)
-        sys.exit()
-    if processes:
-        worker._close_thread()
-        worker._supervisor = Supervisor(
-            processes,
-            memory_max or math.inf,
-            worker._timeout,
-            worker._grace,
-            worker._changed,
-            answered=lambda: worker._wake.put(None),
-            is_stopping=worker._is_stopping,
-            fail=worker._fail,
-        )
-    print(f"The worker takes jobs from: {', '.join(worker._queues)}", flush=True)
-    return worker
+def _options(flags: dict[str, Any]) -> dict[str, Any]:
+    return {it: flags[it] for it in ("concurrency", "timeout", "grace", "namespace")}
 
 
-def _processes(flags: dict[str, Any]) -> int:
-    most: int = flags["concurrency"] if os.name == "posix" else 0
-    count: int | None = flags["processes"]
-    if count is None:
-        cores = len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count()
-        return min(cores or 1, _DEFAULT_PROCESSES_MAX, most)
-    if not 0 <= count <= most:
+def _is_supervisor(flags: dict[str, Any]) -> bool:
+    """Check the flags for children, and return whether this process starts them."""
+    count, most = flags["processes"], flags["concurrency"] if os.name == "posix" else 0
+    if count is not None and not 0 <= count <= most:
         raise SettingError("processes", f"it is {count}; pass 0 to --concurrency, or 0 on Windows")
-    return count
+    size, has_children = flags["memory_max"], count != 0 and os.name == "posix"
+    if size is not None and not (size > 0 and has_children and sys.platform == "linux"):
+        text = "it needs a positive number, --processes above 0 and Linux"
+        raise SettingError("memory-max", text)
+    return has_children and child.VARIABLE not in os.environ
+
+
+def _work(worker: Worker, flags: dict[str, Any]) -> None:
+    """Run the jobs of a command in this process, as a child or without a supervisor."""
+    if child.VARIABLE in os.environ:
+        threads = math.ceil(worker._concurrency / (flags["processes"] or 1))
+        child.serve(
+            threads, worker._describe, worker._new_control, worker._execute, worker._close_thread
+        )
+    else:
+        worker._announce()
+        worker.run()
+
+
+def _supervise(flags: dict[str, Any], arguments: list[str]) -> None:
+    logging.basicConfig()
+    with _exiting():
+        _SupervisedWorker(flags, child.Command(arguments)).run()
+
+
+def _exec_supervisor(flags: dict[str, Any]) -> NoReturn:
+    """Become a supervisor, without the ports and threads of the application that is loaded."""
+    environment = dict(os.environb)
+    with suppress(OSError, ValueError):  # A variable may mark that the application has started.
+        lines = Path("/proc/self/environ").read_bytes().removesuffix(b"\0").split(b"\0")
+        environment = dict(it.split(b"=", 1) for it in lines)
+    own = _options(flags) | {it: flags[it] for it in ("processes", "memory_max")}
+    environment[b"_WAXWING_WORKER"] = json.dumps([sys.path, own], default=str).encode()
+    code = (
+        "import json, os, sys; sys.path[:], flags = json.loads(os.environ.pop('_WAXWING_WORKER'));"
+        "from waxwing_client.worker import _supervise; _supervise(flags, sys.argv[1:])"
+    )
+    sys.stdout.flush()
+    os.execve(sys.executable, [sys.executable, "-c", code, *child.own_arguments()], environment)
 
 
 @contextmanager
@@ -414,12 +464,14 @@ def _main() -> None:
     parser = ArgumentParser("python -m waxwing_client.worker", description="Run jobs.")
     parser.add_argument("module", nargs="+", help="has functions with @job, such as shop.jobs")
     _add_flags(parser)
-    flags = parser.parse_args()
-    for module in flags.module:
-        import_module(module)
-    logging.basicConfig()
+    flags = vars(parser.parse_args())
     with _exiting():
-        _from_flags(Worker, vars(flags)).run()
+        if _is_supervisor(flags):
+            return _supervise(flags, child.own_arguments())
+        for module in flags["module"]:
+            import_module(module)
+        logging.basicConfig()
+        _work(Worker(flags["queue"], **_options(flags)), flags)
 
 
 if __name__ == "__main__":

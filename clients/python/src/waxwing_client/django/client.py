@@ -51,6 +51,12 @@ def setting() -> dict[str, Any]:
     return value
 
 
+def client_arguments() -> tuple[list[str], dict[str, Any]]:
+    nodes = (value := setting()).get("NODES", [])
+    arguments = {_ARGUMENTS[name]: it for name, it in value.items() if name in _ARGUMENTS}
+    return [nodes] if isinstance(nodes, str) else list(nodes), arguments
+
+
 def client() -> Http:
     """Return the `Http` client, which all threads share.
 
@@ -64,9 +70,8 @@ def client() -> Http:
     with _current.lock:
         value = setting()
         if _current.client is None or _current.setting != value:
-            arguments = {_ARGUMENTS[name]: it for name, it in value.items() if name in _ARGUMENTS}
-            nodes = value.get("NODES", [])
-            _current.client = Http(*([nodes] if isinstance(nodes, str) else nodes), **arguments)
+            nodes, arguments = client_arguments()
+            _current.client = Http(*nodes, **arguments)
             _current.setting = dict(value)
         return _current.client
 

@@ -16,13 +16,13 @@ from functools import cache
 from importlib import import_module
 from pathlib import Path
 from traceback import format_exc
-from types import ModuleType
 from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
 import django
 from django.apps import apps
 from django.conf import settings
+from django.db import connections
 from django.utils import timezone
 from django.utils.dateparse import parse_datetime
 from django.utils.module_loading import autodiscover_modules
@@ -98,22 +98,32 @@ class WaxwingBackend(BaseTaskBackend):
 def task_queues() -> set[str]:
     """Return the queues of the setting `TASKS`, and of the project's tasks."""
     _import_tasks()
+    _warn_of_atomic_requests()
     own = (it for it in task_backends.all() if isinstance(it, WaxwingBackend))
     return _queues.union(*(it.queues for it in own))
 
 
-def task_kinds() -> set[str]:
-    """Return the kinds of the project's tasks. `using` can move any of them to this backend."""
-    _import_tasks()
-    # `isinstance` would evaluate lazy objects.
-    modules = [it for it in list(sys.modules.values()) if type(it) is ModuleType]
-    values = (it for module in modules for it in list(vars(module).values()))
-    return {TASK + it.module_path for it in values if issubclass(type(it), base.Task)}
+def has_task(kind: str) -> bool:
+    """Import the task of a job. If that fails, a worker with newer code may succeed."""
+    try:
+        return bool(_find_task(kind))
+    except Exception as error:
+        log.warning("%s can't be imported: %r", kind, error)
+        return False
+
+
+@cache
+def _warn_of_atomic_requests() -> None:
+    if any(it["ATOMIC_REQUESTS"] for it in connections.settings.values()):
+        log.warning(
+            "ATOMIC_REQUESTS does not apply to a @task, so a task that fails keeps its writes;"
+            " put @transaction.atomic below @task if it needs a transaction"
+        )
 
 
 @cache
 def _import_tasks() -> None:
-    """Django allows a task in any module, and a worker takes only the kinds that it knows."""
+    """Import the tasks, which name their queues, and may be outside the installed apps."""
     autodiscover_modules("tasks")
     urls = getattr(settings, "ROOT_URLCONF", None)
     names = [urls] if isinstance(urls, str) else []
@@ -156,6 +166,7 @@ def _find_task(kind: str) -> Any:
 
 def run_task(attempt: Attempt) -> Any:
     """Call the task of a job, with Django's signals. Return its value."""
+    _warn_of_atomic_requests()
     task = _find_task(attempt.kind)
     status, now = base.TaskResultStatus, timezone.now()
     result = _result(task, attempt.payload["args"], attempt.payload["kwargs"])

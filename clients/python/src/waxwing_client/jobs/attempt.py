@@ -176,6 +176,8 @@ def _run(attempt: Attempt, function: Callable[[Attempt], dict[str, Any]]) -> dic
 async def until_stopped(pending: Awaitable[Any]) -> Any:
     """Return the result of an asynchronous job. Cancel it if the job should stop."""
     task = asyncio.ensure_future(pending)
+    if isinstance(task, asyncio.Task) and (attempt := current.get()):
+        task.set_name(f"{attempt.id} ({attempt.kind})")
     try:
         while (await asyncio.wait([task], timeout=_CHECK_SECONDS))[1]:
             current_job().raise_if_stopped()

@@ -1,10 +1,11 @@
 """A child process of the supervisor, seen from inside and from outside.
 
-A child runs the supervisor's command again, because a fork would break the application's threads
-and connections. It leads a process group, which ends with the child and with the supervisor.
+A child runs the worker's command again. Only children import the application, which may open a
+port or start a thread. A child leads a process group, which ends with it and with the supervisor.
 
 Both sides send lists of pairs. The supervisor sends a ticket with its job, or with a reason to
-stop. The child sends a ticket with its answer. An empty list is a heartbeat.
+stop. The child sends its `Application`, and then a ticket with each answer. An empty list is a
+heartbeat.
 
 A pipe has one byte, a permit, for each job that is sent and not started. The side that reads the
 permit has the job. So the supervisor can recall jobs from a child that is blocked.
@@ -20,6 +21,7 @@ import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass, field
 from multiprocessing import Pipe
 from multiprocessing.connection import Connection
 from pathlib import Path
@@ -28,6 +30,7 @@ from threading import Semaphore, Thread
 from typing import Any
 
 from .attempt import Control
+from .define import registry
 from .signals import on_termination
 
 #: In a child: the descriptors of its connection and of the permits.
@@ -35,25 +38,54 @@ VARIABLE = "_WAXWING_SUPERVISOR"
 _HEARTBEAT_SECONDS = 0.25
 #: In place of a ticket: the request to exit.
 _EXIT = ""
-#: The application can change the folder while it is imported.
-_FOLDER = Path.cwd()
+#: In place of a ticket: the child's `Application`.
+APPLICATION = "application"
+#: The supervisor passes these signals on if the application handles them.
+SIGNALS = [it for it in signal.Signals if it.name in ("SIGHUP", "SIGUSR1", "SIGUSR2")]
 
 Pairs = list[tuple[str, Any]]
+
+
+@dataclass
+class Application:
+    """The values that the supervisor would otherwise have to import the application for."""
+
+    queues: list[str]
+    #: None: all kinds.
+    kinds: set[str] | None
+    #: The arguments of `Http`, which also reads the environment and relative paths.
+    client: tuple[list[str], dict[str, Any]]
+    environment: dict[str, str] = field(default_factory=os.environ.copy)
+    folder: Path = field(default_factory=Path.cwd)
+    signals: list[signal.Signals] = field(
+        default_factory=lambda: [it for it in SIGNALS if signal.getsignal(it) != signal.SIG_DFL]
+    )
+
+
+@dataclass
+class Command:
+    """The way in which the user has started the worker."""
+
+    arguments: list[str]
+    environment: dict[str, str] = field(default_factory=os.environ.copy)
+    folder: Path = field(default_factory=Path.cwd)
 
 
 class Process:
     """The supervisor's side. A thread calls `receive` for each list, and `ended` with the cause."""
 
-    def __init__(self, receive: Callable[[Pairs], None], ended: Callable[[str], None]) -> None:
+    def __init__(
+        self, command: Command, receive: Callable[[Pairs], None], ended: Callable[[str], None]
+    ) -> None:
         self._connection, theirs = Pipe()
         watched, self._lifeline = Pipe(duplex=False)
         self._permits, self._new_permits = Pipe(duplex=False)
         os.set_blocking(self._permits.fileno(), False)
         with theirs, watched:
             self._process = subprocess.Popen(
-                _command(),
-                cwd=_FOLDER,
-                env=os.environ | {VARIABLE: f"{theirs.fileno()} {self._permits.fileno()}"},
+                [sys.executable, *command.arguments],
+                cwd=command.folder,
+                env=command.environment | {VARIABLE: f"{theirs.fileno()} {self._permits.fileno()}"},
                 pass_fds=(theirs.fileno(), watched.fileno(), self._permits.fileno()),
                 start_new_session=True,
             )
@@ -114,9 +146,10 @@ def _take_permits(pipe: int, most: int) -> int:
     return 0
 
 
-def _command() -> list[str]:
+def own_arguments() -> list[str]:
+    """Return the arguments of this interpreter. The application may have changed the folder."""
     script = getattr(sys.modules["__main__"], "__file__", sys.argv[0])  # an absolute path
-    return [sys.executable, *(script if it == sys.argv[0] else it for it in sys.orig_argv[1:])]
+    return [script if it == sys.argv[0] else it for it in sys.orig_argv[1:]]
 
 
 def _kill_at_close(pipe: int, group: int) -> None:
@@ -148,6 +181,7 @@ def _send(
 
 def serve(
     threads: int,
+    describe: Callable[[], Application],
     new_control: Callable[[], Control],
     execute: Callable[[dict[str, Any], Control], dict[str, Any]],
     close_thread: Callable[[], None],
@@ -163,10 +197,15 @@ def serve(
     ready: SimpleQueue[dict[str, Any]] = SimpleQueue()
     answers: SimpleQueue[tuple[str, Any]] = SimpleQueue()
     controls: dict[str, Control] = {}
-    idle = Semaphore(threads)
+    idle, known = Semaphore(threads), len(registry)
+    connection.send([(APPLICATION, describe())])
 
     def run(row: dict[str, Any], then: Callable[[], None]) -> None:
+        nonlocal known
         answer = execute(row, controls[row["ticket"]])
+        if known != len(registry):  # The job has imported further jobs.
+            known = len(registry)
+            answers.put((APPLICATION, describe()))
         del controls[row["ticket"]]
         try:
             then()

@@ -70,6 +70,6 @@ def answer_of(result: object, kind: str) -> dict[str, Any]:
             is_long = len(text) > _RESULT_LENGTH_MAX
             value = text[:_RESULT_LENGTH_MAX] if is_long else loads(text)
             return {"status": "done", "result": value}
-        except (TypeError, ValueError) as error:
+        except Exception as error:  # The job has done its work, and must not run again.
             log.warning("the result of the job %s is ignored; return JSON: %s", kind, error)
     return {"status": "done"}

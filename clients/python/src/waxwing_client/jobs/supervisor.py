@@ -1,15 +1,20 @@
 """Gives a worker's jobs to child processes, and replaces a child that hangs, grows or dies.
 
 A job has an answer only after its function or its process has ended. The end of a child uses an
-attempt only of the job that caused it. If that job is unknown, each runs again in a child of its
-own, with the same ticket.
+attempt only of the job that caused it. If that job is unknown, each runs again alone, with the same
+ticket.
+
+An exclusive supervisor never has two children, so the application's locks and ports work.
 """
 
 from __future__ import annotations
 
 import math
+import os
+import signal
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from threading import Condition, Event, Thread
@@ -17,15 +22,19 @@ from typing import Any
 
 from ..errors import SettingError, WaxwingError
 from .attempt import Control, log
-from .child import Pairs, Process
+from .child import APPLICATION, SIGNALS, Application, Command, Pairs, Process
 from .outcome import later
 
 #: The time for a function to return after the request to stop, and for a child to exit.
 RETURN_SECONDS = 2.0
+#: The suspect of a crash waits for jobs up to this age, and then runs alone for this time.
+ALONE_SECONDS = 30.0
 #: A child without a heartbeat for this time has a job that holds the GIL.
 _BLOCKED_SECONDS = 1.5
 #: A surplus child exits after this time without a job.
 _IDLE_SECONDS = 5.0
+#: A start hangs after this time, if it also takes four times as long as the previous one.
+_START_SECONDS = 120.0
 _CHECK_SECONDS = 0.1
 _FAILED_STARTS_MAX = 3
 
@@ -43,8 +52,12 @@ class Held:
     #: When the supervisor has sent the reason to stop.
     stopped: float = math.inf
 
-    def stuck_at(self) -> float:
-        return min(self.stopped, self.control.deadline) + RETURN_SECONDS
+    def alone_seconds(self) -> float:
+        """The time grows, so that a job which crashes late also ends up alone."""
+        return ALONE_SECONDS * 4.0 ** min(max(int(self.row.get("crashes", 1)) - 1, 0), 10)
+
+    def is_old_at(self) -> float:
+        return self.started + ALONE_SECONDS
 
 
 @dataclass(eq=False)
@@ -54,7 +67,10 @@ class _Child:
     #: None until the child has imported the application.
     heard: float | None = None
     used: float = field(default_factory=time.monotonic)
-    has_suspect: bool = False
+    is_late: bool = False
+    #: The suspect that the child runs, and the time from which other jobs may join it.
+    suspect: Held | None = None
+    alone_until: float = -math.inf
     has_stuck_job: bool = False
     was_recalled: bool = False
     too_large_at: float = math.inf
@@ -71,14 +87,17 @@ class _Child:
         is_ending = (
             self.cause or self.was_recalled or min(self.too_large_at, self.exit_by) < math.inf
         )
-        return not (is_ending or self.has_suspect or self.has_stuck_job or self.is_blocked(now))
+        is_alone = now < self.alone_until
+        return not (is_ending or is_alone or self.has_stuck_job or self.is_blocked(now))
 
 
 @dataclass
 class Supervisor:
     """Keeps `processes` children open for jobs. The worker's lock `changed` guards all state."""
 
+    command: Command
     processes: int
+    is_exclusive: bool
     memory_max: float
     timeout: float
     grace: float
@@ -88,18 +107,31 @@ class Supervisor:
     fail: Callable[[Exception], None]
 
     def __post_init__(self) -> None:
+        #: None until a child has started.
+        self.application: Application | None = None
         self._children: list[_Child] = []
         self._waiting: list[Held] = []
-        self._failed_starts = 0
+        self._failed_starts, self._next_start, self._start_seconds = 0, -math.inf, 0.0
         self._closed = Event()
 
     def start(self) -> None:
+        for number in SIGNALS:
+            if signal.getsignal(number) == signal.SIG_DFL:
+                signal.signal(number, self._pass_on)
         with self.changed:
             self._resize(time.monotonic())
         Thread(target=self._watch, daemon=True).start()
 
-    def is_ready(self) -> bool:
-        return bool(self._children) and all(it.heard for it in self._children)
+    def _pass_on(self, number: int, _: object) -> None:
+        if not (self.application and number in self.application.signals):
+            signal.signal(number, signal.SIG_DFL)
+            signal.raise_signal(number)
+        for child in [it for it in self._children if it.heard]:
+            with suppress(ProcessLookupError):
+                os.kill(child.process.pid, number)
+
+    def have_all_started(self) -> bool:
+        return all(it.heard for it in self._children)
 
     def add(self, jobs: list[Held]) -> None:
         with self.changed:
@@ -127,15 +159,21 @@ class Supervisor:
                 continue
             is_suspect = bool(job.row.get("alone"))
             # Surplus children stay idle, unless a suspect needs one.
-            choice = children[1:] if is_suspect else children[: self.processes]
+            has_own_child = is_suspect and not self.is_exclusive
+            choice = children[1:] if has_own_child else children[: self.processes]
             child = min(choice, key=lambda it: len(it.jobs), default=None)
-            if not child or (is_suspect and child.jobs) or job.row["id"] in running:
+            if not child or (has_own_child and child.jobs) or job.row["id"] in running:
                 self._waiting.append(job)
                 continue
             if is_suspect:
                 children.remove(child)
-            job.control.deadline = now + self.timeout
-            child.jobs[job.row["ticket"]], child.has_suspect, child.used = job, is_suspect, now
+                if any(now < it.is_old_at() for it in child.jobs.values()):
+                    self._waiting.append(job)
+                    continue
+                child.suspect = job
+                child.alone_until = math.inf if has_own_child else now + job.alone_seconds()
+            job.started, job.control.deadline = now, now + self.timeout
+            child.jobs[job.row["ticket"]], child.used = job, now
             child.process.send(job.row, self.timeout)
 
     def _answer(self, job: Held, answer: dict[str, Any]) -> None:
@@ -146,15 +184,19 @@ class Supervisor:
     def _receive(self, child: _Child, answers: Pairs) -> None:
         with self.changed:
             if not child.heard:
-                self._failed_starts = 0
+                self._failed_starts, self._start_seconds = 0, time.monotonic() - child.used
                 if (size := child.process.mebibytes()) > self.memory_max:
                     text = f"a process needs {size:.0f} MiB without a job; raise --memory-max"
                     self.fail(SettingError("memory-max", text))
                 self.changed.notify_all()
             child.heard = time.monotonic()
             for ticket, answer in answers:
-                child.has_suspect = False
-                self._answer(child.jobs.pop(ticket), answer)
+                if ticket == APPLICATION:
+                    self.application = answer
+                    continue
+                if (job := child.jobs.pop(ticket)) is child.suspect:
+                    child.suspect, child.alone_until = None, -math.inf
+                self._answer(job, answer)
             if self._waiting:
                 self._dispatch()
 
@@ -164,7 +206,7 @@ class Supervisor:
                 now = time.monotonic()
                 for child in self._children:
                     if not child.cause:
-                        self._check_jobs(child, now)
+                        (self._check_jobs if child.heard else self._check_start)(child, now)
                     if not child.cause and child.heard and self.memory_max < math.inf:
                         self._check_memory(child, now)
                     if child.cause or now > child.exit_by:
@@ -173,8 +215,22 @@ class Supervisor:
                 if not (self.is_stopping() or self._closed.is_set()):
                     self._resize(now)
 
+    def _check_start(self, child: _Child, now: float) -> None:
+        if now > child.used + max(_START_SECONDS, 4 * self._start_seconds):
+            text = f"has not imported the application in {now - child.used:.0f} s"
+            if self.application:
+                child.cause = f"was killed, because it {text}"
+            elif not child.is_late:  # The first import may rightly be slow.
+                log.warning("process %d %s, so jobs wait", child.process.pid, text)
+                child.is_late = True
+
     def _check_jobs(self, child: _Child, now: float) -> None:
-        if child.is_blocked(now) and (count := child.process.recall(len(child.jobs))):
+        is_blocked = child.is_blocked(now)
+        if (
+            is_blocked
+            and not self.is_exclusive
+            and (count := child.process.recall(len(child.jobs)))
+        ):
             self._waiting += [child.jobs.pop(it) for it in list(child.jobs)[-count:]]
             child.was_recalled = True
         if child.was_recalled and not child.jobs:
@@ -183,12 +239,26 @@ class Supervisor:
             if job.control.reason and job.stopped == math.inf:
                 job.stopped = now
                 child.process.outbox.put((ticket, job.control.reason))
-        stuck = [it.stuck_at() for it in child.jobs.values() if now > it.stuck_at()]
-        child.has_stuck_job = bool(stuck)
-        if stuck and (len(stuck) == len(child.jobs) or now > min(stuck) + self.grace):
+        times = {ticket: self._stuck_at(job) for ticket, job in child.jobs.items()}
+        stuck = {ticket: it for ticket, it in times.items() if now > it}
+        # The only child continues beside a cancelled job, because no other can take its place.
+        child.has_stuck_job = any(
+            not self.is_exclusive or now > child.jobs[it].control.deadline for it in stuck
+        )
+        if not stuck:
+            return
+        # Healthy jobs may finish, unless they can't run, or delay the only child's replacement.
+        since = max(min(stuck.values()), child.heard or 0) if is_blocked else math.inf
+        if self.is_exclusive and child.has_stuck_job:
+            since = min(stuck.values())
+        if len(stuck) == len(child.jobs) or now > since + self.grace:
             child.cause = "was killed, because a job ignores its timeout or a request to stop"
             # In a blocked child, the neighbours also miss their timeouts.
-            child.knows_culprits = not child.is_blocked(now)
+            child.knows_culprits = not is_blocked
+
+    def _stuck_at(self, job: Held) -> float:
+        late = job.control.deadline + max(self.grace, RETURN_SECONDS)
+        return min(job.stopped + RETURN_SECONDS, late)
 
     def _check_memory(self, child: _Child, now: float) -> None:
         size = child.process.mebibytes()
@@ -201,6 +271,8 @@ class Supervisor:
             child.cause = f"was killed at {size:.0f} MiB; use less memory, or raise --memory-max"
 
     def _resize(self, now: float) -> None:
+        if self.is_exclusive and self._children:
+            return
         children = [it for it in self._children if it.is_open(now)]
         suspects = sum(bool(it.row.get("alone")) for it in self._waiting)
         wanted = self.processes + min(suspects, self.processes)
@@ -209,10 +281,12 @@ class Supervisor:
                 self._retire(child)
         # A suspect needs an idle child, and surplus children may still have long jobs.
         lacks_idle = suspects > 0 and all(it.jobs for it in children[1:])
-        for _ in range(max(wanted - len(children), lacks_idle)):
+        count = 1 if self.is_exclusive else max(wanted - len(children), lacks_idle)
+        for _ in range(count if now > self._next_start else 0):
             child = _Child()
             try:
-                child.process = Process(partial(self._receive, child), partial(self._ended, child))
+                receive, ended = partial(self._receive, child), partial(self._ended, child)
+                child.process = Process(self.command, receive, ended)
                 self._children.append(child)
             except OSError as error:
                 self._start_failed(f"can't be created: {error}")
@@ -226,14 +300,21 @@ class Supervisor:
 
     def _start_failed(self, cause: str) -> None:
         self._failed_starts += 1
-        if self._failed_starts >= _FAILED_STARTS_MAX * self.processes:
-            hint = "each process imports the application; see the log, or pass --processes 0"
+        if any(it.heard for it in self._children):
+            # That child continues. It may have a port that the new one needs.
+            self._next_start = time.monotonic() + min(self._failed_starts**2, 60)
+        elif self._failed_starts >= self.processes * (
+            _FAILED_STARTS_MAX if self.application else 1
+        ):
+            hint = "see its output above, or pass --processes 0"
             self.fail(WaxwingError(f"a new process for jobs {cause}", hint=hint))
 
     def _ended(self, child: _Child, cause: str) -> None:
         with self.changed:
             self._children.remove(child)
             self.changed.notify_all()
+            if child.heard:
+                self._failed_starts, self._next_start = 0, -math.inf
             if child.exit_by < math.inf:
                 return
             now, cause = time.monotonic(), child.cause or cause
@@ -246,12 +327,13 @@ class Supervisor:
             # A job that has returned may have left the memory behind.
             was_alone = len(child.jobs) == 1 and child.too_large_at == math.inf
             error = {"status": "error", "error": f"the job's process {cause}"}
+            suspect = child.suspect if now < child.alone_until else None
             for job in child.jobs.values():
-                is_stuck = now > job.control.deadline + RETURN_SECONDS
+                is_stuck = now > self._stuck_at(job)
                 if job.control.reason or (child.knows_culprits and not is_stuck):
                     self._answer(job, later(0).answer)
-                elif child.knows_culprits or child.has_suspect or was_alone:
+                elif child.knows_culprits or job is suspect or was_alone:
                     self._answer(job, error | {"crashed": True})
                 else:
-                    job.row["alone"] = True
+                    job.row |= {"alone": not suspect, "crashes": job.row.get("crashes", 0) + 1}
                     self._waiting.append(job)

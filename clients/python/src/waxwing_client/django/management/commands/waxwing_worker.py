@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from argparse import ArgumentParser
 from contextlib import ExitStack
 from threading import current_thread, main_thread
@@ -13,28 +14,48 @@ from django.db import close_old_connections, connections, reset_queries
 from django.utils import autoreload
 
 from ....jobs import Attempt
-from ....worker import Worker, _add_flags, _exiting, _from_flags
-from ...client import client
-from ...jobs import answer_attempt, discover
+from ....jobs.child import Application
+from ....worker import (
+    Worker,
+    _add_flags,
+    _exec_supervisor,
+    _exiting,
+    _is_supervisor,
+    _options,
+    _work,
+)
+from ...client import client, client_arguments
+from ...jobs import TASK, answer_attempt, discover
+
+
+def _has_tasks() -> bool:
+    return any("waxwing" in it["BACKEND"].lower() for it in getattr(settings, "TASKS", {}).values())
 
 
 class _DjangoWorker(Worker):
-    _task_kinds: frozenset[str] = frozenset()
-
     def _known_queues(self) -> set[str]:
         discover()
-        queues = super()._known_queues()
-        if any(
-            "waxwing" in it["BACKEND"].lower() for it in getattr(settings, "TASKS", {}).values()
-        ):
-            from ...tasks import task_kinds, task_queues
+        if not _has_tasks():
+            return super()._known_queues()
+        from ...tasks import task_queues
 
-            queues |= task_queues()
-            self._task_kinds = frozenset(task_kinds())
-        return queues
+        return task_queues() | super()._known_queues()
 
-    def _known_kinds(self) -> set[str]:
-        return super()._known_kinds() | self._task_kinds
+    def _known_kinds(self) -> set[str] | None:
+        # Any module of an app can have a task, which only the job's kind leads to.
+        return None if _has_tasks() else super()._known_kinds()
+
+    def _find(self, attempt: Attempt) -> bool:
+        if not (_has_tasks() and attempt.kind.startswith(TASK)):
+            return False
+        from ...tasks import has_task
+
+        return has_task(attempt.kind)
+
+    def _describe(self) -> Application:
+        # The classes of the values may be those of the application.
+        nodes, arguments = json.loads(json.dumps(client_arguments(), default=str))
+        return Application(self._queues, self._known_kinds(), (nodes, arguments))
 
     def _close_thread(self) -> None:
         connections.close_all()
@@ -65,14 +86,16 @@ class Command(BaseCommand):
             flags["processes"] = 0
 
         def work() -> None:
-            worker = _from_flags(_DjangoWorker, flags, client())
+            worker = _DjangoWorker(flags["queue"], client=client(), **_options(flags))
             if current_thread() is not main_thread():  # The reloader ends the main thread.
                 at_exit.callback(current_thread().join)
                 at_exit.callback(worker.stop)
-            worker.run()
+            _work(worker, flags)
 
         with _exiting(), ExitStack() as at_exit:
-            if flags["reload"]:
+            if _is_supervisor(flags):
+                _exec_supervisor(flags)
+            elif flags["reload"]:
                 autoreload.run_with_reloader(work)
             else:
                 work()
