@@ -55,11 +55,16 @@ class Child {
   wasRetired = false;
 
   constructor() {
-    this.process = spawn(process.execPath, [...process.execArgv, ...process.argv.slice(1)], {
+    // In its cluster mode, PM2 starts a wrapper that no child can run, and reads only `process.stdout`.
+    const [main, ...rest] = process.argv.slice(1);
+    const script = /[\\/]ProcessContainer\.js$/.test(main ?? '') ? process.env['pm_exec_path'] : undefined;
+    const output = script ? 'pipe' : 'inherit';
+    this.process = spawn(process.execPath, [...process.execArgv, ...(script ? [script, ...rest] : process.argv.slice(1))], {
       detached: !IS_WINDOWS,
       env: { ...process.env, [CHILD_VARIABLE]: '1' },
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc', 'pipe'],
+      stdio: ['ignore', output, output, 'ipc', 'pipe'],
     });
+    for (const name of ['stdout', 'stderr'] as const) this.process[name]?.on('data', (it: Buffer) => process[name].write(it));
     // Without free descriptors there is no `stdio`, and the event `error` follows.
     this.watchdog = this.process.stdio?.[WATCHDOG_FD] as Duplex | undefined;
   }
@@ -194,9 +199,11 @@ export class Supervisor {
     const isOverdue = (task: Task) => now - (task.stop?.at ?? (isBlocked ? deadline(task) : now)) > CLEAN_UP_MS;
     const hung = tasks.filter(isOverdue);
     const isLost = hung.length === tasks.length;
-    if (isLost || hung.some((it) => it.stop)) {
-      child.retire(isLost ? now : now + grace * 1000, `does not end ${hung.map(nameOf).join(', ')}`);
-    }
+    const stopped = Math.min(...hung.map((it) => it.stop?.at ?? Infinity));
+    if (!isLost && stopped === Infinity) return;
+    // The healthy jobs may finish, unless a blocked event loop keeps them from it.
+    const isFrozen = isBlocked && now - Math.max(stopped + CLEAN_UP_MS, child.lastReport) > grace * 1000;
+    child.retire(isLost || isFrozen ? now : Infinity, `does not end ${hung.map(nameOf).join(', ')}`);
   }
 
   private schedule(): void {

@@ -44,8 +44,6 @@ const RETRY_MS = 1000;
 const SUSPECT_MS = 30_000;
 /** After the grace period: the time for nodes to store the results. */
 const STORE_MS = 5000;
-/** How long requests have the form of 0.3.0 after such a node has refused one. */
-const PLAIN_MS = 60_000;
 /** Jobs start without a pause for `SLICE_MS`. The worker then sends their results. */
 const [SLICE_MS, YIELD_MS] = [500, 10];
 
@@ -68,7 +66,6 @@ class Worker {
   private readonly name = `${hostname()}:${process.pid}`;
   private readonly kinds?: string[];
   private extender?: Extender;
-  private plainUntil = 0;
   private readonly unstarted: Held[] = [];
   private readonly held = new Map<string, Held>();
   private readonly results: Held[] = [];
@@ -225,11 +222,9 @@ class Worker {
     const take = count > 0 ? randomUUID() : undefined;
     const wait = request === this.waiting && this.isAccepted && !this.failures ? WAIT_SECONDS : 0;
     const running = due.map(({ row }) => ticketOf(row));
-    const isPlain = performance.now() < this.plainUntil;
-    const own = isPlain ? {} : { worker: this.name, kinds: take && this.kinds };
-    const head = JSON.stringify({ queues: this.settings.queues, count, wait, take, running, abandoned, ...own });
-    const texts = results.map(({ result }) => (isPlain ? plainResult(result!) : result));
-    const body = `${head.slice(0, -1)},"results":[${texts.join()}]}`;
+    const own = { queues: this.settings.queues, worker: this.name, kinds: take && this.kinds };
+    const head = JSON.stringify({ ...own, count, wait, take, running, abandoned });
+    const body = `${head.slice(0, -1)},"results":[${results.map((it) => it.result).join()}]}`;
     // A silent node must leave time to extend the tickets at another one.
     const seconds = wait + Math.min(ANSWER_SECONDS, ...due.map(({ row }) => Math.max(row.timeout / 3, 1)));
     const sent = performance.now();
@@ -250,11 +245,12 @@ class Worker {
     } else {
       if (status === 413 && results.length > 0) {
         const largest = results.reduce((a, b) => (b.result!.length > a.result!.length ? b : a));
-        largest.result = resultOf(largest, { status: 'error', error: `the result is too large: ${reasonOf(error)}` });
+        // A job that has done its work must not run again because of its record.
+        const bare = JSON.stringify(withoutRecord(JSON.parse(largest.result!) as JobAnswer));
+        const failure = { status: 'error', error: `the result is too large: ${reasonOf(error)}` } as const;
+        largest.result = bare === largest.result ? resultOf(largest, failure) : bare;
       }
-      const isOldNode = !isPlain && status === 400 && error.message.includes('unknown field');
-      if (isOldNode) this.plainUntil = performance.now() + PLAIN_MS;
-      else if (!request.signal.aborted) await this.pause(status, error);
+      if (!request.signal.aborted) await this.pause(status, error);
       this.results.unshift(...results);
       this.abandoned.push(...abandoned);
       if (take && mayHaveCounted && this.abandoned.length < LIST_MAX) this.abandoned.push(take);
@@ -342,10 +338,6 @@ function aloneMs({ crashes = 1 }: Taken): number {
 
 function staysAlone({ row, job, taken }: Held): boolean {
   return !job.isStopped && performance.now() - taken < aloneMs(row);
-}
-
-function plainResult(json: string): string {
-  return JSON.stringify(withoutRecord(JSON.parse(json) as JobAnswer));
 }
 
 function resultOf({ row: { id, ticket } }: Held, answer: JobAnswer): string {

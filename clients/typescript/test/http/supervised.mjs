@@ -12,6 +12,8 @@ const block = (file) => {
 };
 const jobs = {
   mail: ({ uid }) => ({ result: { uid } }),
+  deep: () => ({ result: JSON.parse('['.repeat(200) + ']'.repeat(200)) }),
+  binary: () => ({ result: { '\0': '\0\ud800' } }),
   fail: () => Promise.reject(new Error('outer', { cause: new Error('inner') })),
   follow: async ({ queue }) => ({ result: await http().enqueue(queue, 'mail') }),
   async wait({ payload }) {

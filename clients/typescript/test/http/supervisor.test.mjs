@@ -26,14 +26,15 @@ after(async () => {
 });
 
 /** Enqueues jobs with one attempt, and starts a worker. `open` ends the jobs that wait or block. */
-async function start(t, kinds, options, { flags = '', namespace = 'default' } = {}) {
+async function start(t, kinds, options, { flags = '', namespace = 'default', wrapper } = {}) {
   const [queue, ids, lines] = [`q${++count}`, [], []];
   const gate = join(folder, queue);
   await database.waxwing(`queue set ${queue} --pull --attempts 1 --namespace ${namespace} ${flags}`.trim());
   for (const kind of kinds) ids.push(await waxwing.enqueue(queue, kind, gate, { namespace }));
   const file = fileURLToPath(new URL('supervised.mjs', import.meta.url));
   const all = JSON.stringify({ queues: [queue], processes: 1, grace: 0, ...options });
-  const child = spawn(process.execPath, [file, all], { env: { ...process.env, WAXWING_APP: cluster.variable } });
+  const env = { ...process.env, WAXWING_APP: cluster.variable, pm2_env: JSON.stringify({ pm_exec_path: file }) };
+  const child = spawn(process.execPath, [wrapper ?? file, all], { env });
   t.after(() => child.kill('SIGKILL'));
   for (const input of [child.stdout, child.stderr]) createInterface({ input }).on('line', (it) => lines.push(it));
   let isClosed = false;
@@ -84,6 +85,35 @@ for (const cause of ['timeout', 'cancel', 'SIGKILL']) {
     await closed();
   });
 }
+
+test('cancelled job is killed after its healthy neighbour', async (t) => {
+  const { ids, lines, open, starts } = await start(t, ['hang', 'wait'], {});
+  await until('both jobs start', () => starts('hang') && starts('wait'));
+  await database.waxwing(`job cancel ${ids[0]}`);
+  await until('the child is retired', () => /replaces its process/.test(lines));
+  await ended(await waxwing.enqueue((await waxwing.job(ids[1])).queue, 'mail'));
+  open();
+  await until('the child is killed', () => /does not end.*its jobs/.test(lines));
+  assert.deepEqual([(await ended(ids[1])).status, starts('wait')], ['done', 1]);
+});
+
+test("children start under PM2's cluster mode", async (t) => {
+  // These are the steps of PM2's wrapper that concern a supervisor.
+  const wrapper = join(folder, 'ProcessContainer.js');
+  writeFileSync(wrapper, `
+    Object.assign(process.env, JSON.parse(process.env.pm2_env));
+    delete process.env.pm2_env;
+    process.stdout.write = (text) => require('node:fs').writeSync(1, 'logged ' + text);
+    import(process.env.pm_exec_path);`);
+  const { ids, starts } = await start(t, ['mail'], {}, { wrapper });
+  assert.equal((await ended(ids[0])).status, 'done');
+  await until('the log has the output', () => starts('logged mail'));
+});
+
+test('result that is hard to store repeats no job', async (t) => {
+  const { ids } = await start(t, ['deep', 'binary', 'mail'], {});
+  for (const id of ids) assert.equal((await ended(id)).status, 'done');
+});
 
 test('child that cannot start ends the worker', async (t) => {
   const { child, lines, closed } = await start(t, [], { memoryMax: 1 });

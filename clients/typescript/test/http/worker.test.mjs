@@ -146,7 +146,7 @@ test('suspect runs alone, and a lost result is repeated', async (t) => {
   assert.deepEqual(having('results', 2)[1].abandoned, [lost.take]);
 });
 
-test('result survives an outage and an old node', async (t) => {
+test('result survives an outage and a refused record', async (t) => {
   t.mock.method(console, 'warn', () => {});
   const jobs = [{ id: 1, uid: 'u', ticket: 't', queue: 'q', kind: 'k', attempt: 1, timeout: 0.1 }];
   const results = [];
@@ -155,7 +155,7 @@ test('result survives an outage and an old node', async (t) => {
     const body = await json(request);
     const refuse = (status, message) => response.writeHead(status).end(JSON.stringify({ error: { code: 'x', message } }));
     if (jobs.length === 0 && ++failures <= 3) return refuse(503, 'the database is down');
-    if (jobs.length === 0 && body.worker) return refuse(400, 'unknown field `worker`');
+    if (body.results[0]?.result) return refuse(413, 'the body is too large');
     results.push(...body.results);
     if (!body.wait) response.end(JSON.stringify({ jobs: jobs.splice(0) }));
   }).listen(0, '127.0.0.1');
