@@ -151,6 +151,14 @@ async def test_cancelled_holder_releases_its_lease(cluster: Cluster) -> None:
         assert not lease.lost
 
 
+@scenario
+async def test_loop_of_another_thread_publishes_and_reads(cluster: Cluster) -> None:
+    async with connect(cluster.grpc[0]) as client, client.subscribe(topic := new_topic()) as events:
+        await asyncio.to_thread(asyncio.run, client.publish(topic, "hello", confirm="none"))
+        assert await asyncio.to_thread(asyncio.run, client.who(topic)) == []
+        await take(events, 1)
+
+
 def test_second_event_loop_is_refused(cluster: Cluster) -> None:
     client = asyncio.run(connect(cluster.grpc[0]).__aenter__())
     for call in (publish(client), join(client), client.who("a"), client.request("a")):

@@ -7,7 +7,7 @@ import re
 import ssl
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any
+from typing import Any, SupportsFloat
 
 from ._app import NODE_NAME, App
 from .errors import MissingFileError, SettingError
@@ -41,7 +41,7 @@ def check_publish(confirm: object, exclude_self: object = False) -> None:
 
 
 def check_seconds(name: str, value: object) -> None:
-    if not isinstance(value, int | float) or not value >= 0:
+    if not isinstance(value, SupportsFloat) or not float(value) >= 0:
         raise SettingError(name, f"it is {value!r}; pass a number of seconds, such as 5")
 
 

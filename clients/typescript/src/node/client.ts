@@ -144,7 +144,7 @@ export class Client {
     const publish = {
       ...outgoing(topic, data, options),
       excludeSelf: options.excludeSelf,
-      confirm: CONFIRM[once && confirm === 'none' ? 'node' : confirm],
+      confirm: CONFIRM[once && confirm === 'none' ? 'node' : confirm] ?? CONFIRM.node,
       once,
     };
     if (confirm === 'none' && !once) {

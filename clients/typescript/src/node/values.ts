@@ -1,5 +1,6 @@
 // Checks the values of options, because the encoder would replace a wrong one with a default.
 import { WaxwingError } from '../errors.js';
+import { warnOnce } from '../options.js';
 
 type Rule = [expected: string, accepts: (value: unknown) => boolean];
 
@@ -21,11 +22,15 @@ const RULES: Record<string, Rule> = {
   ttl: SECONDS,
   wait: ['a number of seconds', (it) => !Number.isNaN(Number(it))],
 };
+/** A call works with a wrong value of these, so programs may have one. */
+const TOLERATED = ['confirm', 'linger'];
 
 export function checkValues(options: object | null, names: readonly string[]): void {
   for (const name of names) {
     const [value, rule] = [(options as Record<string, unknown> | null)?.[name], RULES[name]];
     if (value === undefined || value === null || !rule || rule[1](value)) continue;
-    throw new WaxwingError('invalid', `the option '${name}' has a wrong value`, `pass ${rule[0]}`);
+    const [text, hint] = [`the option '${name}' has a wrong value`, `pass ${rule[0]}`];
+    if (!TOLERATED.includes(name)) throw new WaxwingError('invalid', text, hint);
+    warnOnce(`${text}; ${hint}`);
   }
 }

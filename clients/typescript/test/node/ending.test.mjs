@@ -74,11 +74,9 @@ test('wrong value names its option, and sends nothing', async () => {
   const subscription = client.subscribe('values');
   await subscription.ready;
   const cases = [
-    [/confirm/, () => client.publish('values', 1, { confirm: true })],
     [/confirm/, () => http(...cluster.http).publish('values', 1, { confirm: true })],
     [/excludeSelf/, () => client.publish('values', 1, { excludeSelf: 'no' })],
     [/timeout/, () => client.request('values', 1, { timeout: '5s' })],
-    [/linger/, () => connect(...cluster.grpc, { linger: '5s' })],
     [/ttl/, () => client.lease('values', { ttl: '5s' })],
     [/signal/, () => client.join('values', 'ann', {}, { signal: new AbortController() })],
     [/group/, () => client.subscribe('values', { group: '' })],
@@ -89,6 +87,14 @@ test('wrong value names its option, and sends nothing', async () => {
   for (const [message, call] of cases) await assert.rejects(async () => call(), { message }, String(call));
   await client.publish('values', 'end');
   assert.equal((await subscription[Symbol.asyncIterator]().next()).value.text, 'end');
+});
+
+test('wrong confirm and linger only warn', async (t) => {
+  const warn = t.mock.method(console, 'warn', () => {});
+  const other = await connect(...cluster.grpc, { linger: NaN });
+  t.after(() => other.close());
+  assert.ok((await other.publish('tolerated', 1, { confirm: true })).id);
+  assert.match(warn.mock.calls.map((it) => it.arguments).join(), /linger.*confirm/);
 });
 
 test('excludeSelf skips only the publisher', async (t) => {

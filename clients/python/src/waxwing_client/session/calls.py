@@ -75,6 +75,8 @@ class Calls:
 
         Raise NoNodeError if another try may succeed, and otherwise another WaxwingError.
         """
+        if there := self._session.hand_over(lambda: self.call(method, request, answer, seconds)):
+            return await there
         self._session.check_caller()
         failures: dict[str, WaxwingError] = {}
         for address in self._addresses():

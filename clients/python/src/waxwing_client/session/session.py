@@ -13,7 +13,7 @@ import logging
 import random
 import time
 from collections.abc import Callable, Coroutine, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from .. import _proto as pb
 from .._once import ONCE_SECONDS, TEMPORARY_CODES
@@ -31,6 +31,7 @@ from .topics import Topics
 if TYPE_CHECKING:
     from .member import Member
 
+T = TypeVar("T")
 log = logging.getLogger("waxwing_client")
 
 CLIENT = "waxwing-python/0.5.0"
@@ -131,6 +132,13 @@ class Session:
                 hint="call connect() in each loop, or use waxwing_client.http in synchronous code",
             )
 
+    def hand_over(self, call: Callable[[], Coroutine[Any, Any, T]]) -> asyncio.Future[T] | None:
+        """Start a call in the client's event loop, if that runs in another thread."""
+        loop = self._runner and self._runner.get_loop()
+        if not loop or loop is asyncio.get_running_loop() or not loop.is_running() or is_forked():
+            return None
+        return asyncio.wrap_future(asyncio.run_coroutine_threadsafe(call(), loop))
+
     def check_open(self) -> None:
         self.check_caller()
         if not self._runner:
@@ -177,6 +185,8 @@ class Session:
 
     async def publish(self, request: pb.PublishRequest) -> pb.PublishResponse:
         """Publish a message. It is sent twice only if it has a key."""
+        if elsewhere := self.hand_over(lambda: self.publish(request)):
+            return await elsewhere
         if not request.once:
             return await self._publish(request, time.monotonic() + self.settings.timeout)
         if request.confirm == pb.CONFIRM_NONE:
