@@ -142,9 +142,6 @@ def check_hosts(program: Path, released: Path, folder: Path) -> None:
         expect((files / "applied/backend.env").read_text().count("WAXWING_APP="), 1)
 
     with hosts(project):
-        # Release 0.3.0 forms no cluster with this line.
-        for host in "abc":
-            on(host, f"cp '{folder}/hosts' /etc/hosts")
         health.write_text("one")
         project.apply()
         # The released scripts upgrade the nodes, and take them back.
@@ -156,9 +153,6 @@ def check_hosts(program: Path, released: Path, folder: Path) -> None:
         project.program = program
         project.run("init", "--for", "host", "--hosts", "a,b,c", "--domain", DOMAIN, "--update")
         install(program)
-        # The scripts of later releases keep the earlier deployment.
-        if "0.3.0" in run(released, "--version"):
-            fails(project, "no earlier deployment", argument="rollback")
         starts = [last_start(folder / host) for host in "abc"]
         with edited(files / "c.toml", "[tls]", '[limits]\npayload = "5MiB"\n[tls]'):
             fails(project, UNTOUCHED, "limits.frame")

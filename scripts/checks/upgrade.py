@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Replaces the nodes of a cluster one by one, from OLD to NEW and back, while clients use it.
 
-    scripts/checks/upgrade.py OLD NEW [RELEASE] [--seconds N]
+    scripts/checks/upgrade.py OLD NEW RELEASE [--seconds N]
 
-The cluster starts from the data directories of RELEASE, a folder in testdata/released, by default
-the oldest one. Each node stops gracefully and starts again on its data directory. N seconds of load
+The cluster starts from the data directories of RELEASE, a folder in testdata/released.
+Each node stops gracefully and starts again on its data directory. N seconds of load
 follow each start. Publishers send to every node over HTTP and Redis. Needs `zstd`. The script checks:
 
 - Messages: during each restart, gRPC and Redis subscribers stay on the two other nodes. Each must
@@ -17,12 +17,11 @@ follow each start. Publishers send to every node over HTTP and Redis. Needs `zst
   it, with a higher token.
 - Data: after each restart, every node has the namespaces, keys and leases of the released data, and
   all namespaces and keys that were confirmed since.
-- Formats: while a node runs OLD, a node with NEW refuses topic rules that OLD lacks, and names the older nodes.
-  If OLD lacks none, the node stores a rule, and the older nodes list it.
-- Groups, if OLD lacks them: a node with NEW refuses a member and names an older node, until all nodes run NEW.
-- Positions, if OLD has history: in a second cluster, a client with a position of OLD receives exactly
-  the later messages, after each restart.
-- Derived keys, if OLD has them: nodes and commands of OLD and NEW need only the same cluster secret for TLS.
+- Formats: a node with NEW stores a topic rule, and the nodes with OLD list it.
+- Groups: a member of a group on a node with NEW receives messages, whatever the other nodes run.
+- Positions: in a second cluster, a client with a position of OLD receives exactly the later
+  messages, after each restart.
+- Derived keys: nodes and commands of OLD and NEW need only the same cluster secret for TLS.
 - End: all three nodes vote, and no node reports a problem.
 
 Exits with 1 after a violation. Exits with 2 if the cluster did not start with OLD, or if there were
@@ -42,7 +41,7 @@ import tempfile
 import threading
 import time
 from collections import Counter
-from itertools import chain, pairwise
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -51,9 +50,6 @@ from nodes import ENVIRONMENT, Failed, Node, group_flags, is_voter, make_nodes, 
 TOPIC, ROOM, BURST, PAUSE_S = "load", "room", 10, 0.02
 # Fewer confirmed messages during a restart prove nothing.
 MESSAGES_LEAST = 300
-RELEASED = Path(__file__).resolve().parents[2] / "testdata/released"
-# Options of rules that a release lacks, the oldest first.
-RULE_OPTIONS = [("--join", "off"), ("--history-events", "chat")]
 TICKS = 'while :; do echo "$WAXWING_LEASE_TOKEN" >> "$0"; sleep 0.1; done'
 
 
@@ -296,38 +292,20 @@ class Upgrade:
             check(len(self.present(node)) == 3, f"{node.name} lists only {self.present(node)}")
 
     def check_formats(self) -> None:
-        """Checks that nothing is stored that OLD can't read."""
-        new = [node for node in self.nodes if node.program == self.new]
-        old = [node.name for node in self.nodes if node.program != self.new]
-        if not new or not old:
-            return
-        unknown = next((option for option in RULE_OPTIONS if not has_option(self.old, "namespace rule", option[0])), None)
-        if not unknown:
+        """Checks that OLD reads a rule that NEW has stored."""
+        for writer in [node for node in self.nodes if node.program == self.new][:1]:
             pattern = f"after-{self.messages}:*"
-            new[0].run("namespace", "rule", "acme", pattern, "--history", "5 1m", *chain(*RULE_OPTIONS))
+            writer.run("namespace", "rule", "acme", pattern, "--history", "5 1m", "--join", "off", "--history-events", "chat")
             for node in self.nodes:
                 wait_until(f"{node.name} lists the rule", 5, lambda: pattern in node.run("-o", "json", "namespace", "list"))
-            return
-        try:
-            new[0].run("namespace", "rule", "acme", "room:*", *unknown)
-        except Failed as failed:
-            check(f"earlier version: {', '.join(old)}" in str(failed), f"a rule was refused for another reason: {failed}")
-        else:
-            raise Failed(f"{new[0].name} stored a rule that {', '.join(old)} can't read")
 
     def check_groups(self) -> None:
-        """Checks that no group starts while it would miss the messages of an older node."""
-        new = [node for node in self.nodes if node.program == self.new]
-        old = [node.name for node in self.nodes if node.program != self.new]
-        if not new or has_option(self.old, "subscribe", "--group"):
-            return
-        member = self.client(self.new, new[:1], "subscribe", TOPIC, "--group", "workers")
-        if old:
-            member.wait_for(f"node ({'|'.join(old)}) runs a version without groups")
-        else:
-            wait_until("the member of a group receives messages", 15, lambda: member.out.read_text())
-        member.end()
-        self.clients.remove(member)
+        for node in [node for node in self.nodes if node.program == self.new][:1]:
+            member = self.client(self.new, [node], "subscribe", TOPIC, "--group", "workers")
+            wait_until("the member of a group receives messages of all nodes", 15,
+                       lambda: all(f"{other.name}:" in member.out.read_text() for other in self.nodes))
+            member.end()
+            self.clients.remove(member)
 
     def present(self, node: Node) -> list[str]:
         listed = json.loads(node.get(f"/v1/topics/{ROOM}/presence"))
@@ -398,10 +376,6 @@ def check_order(name: str, received: list[str]) -> None:
         last[publisher] = int(number)
 
 
-def has_option(program: Path, command: str, option: str) -> bool:
-    return option in subprocess.run([program, *command.split(), "--help"], capture_output=True, text=True, check=False).stdout.split()
-
-
 def check_derived(old: Path, new: Path) -> None:
     """Checks that OLD and NEW accept the certificates and the admin key that the other one derives."""
     with temporary_nodes(2) as nodes:
@@ -414,15 +388,6 @@ def check_derived(old: Path, new: Path) -> None:
         for node, program in zip(nodes, (new, old)):
             for command in ("wait --members 2 --converged --timeout 40s", "members"):
                 run(program, *command.split(), "--node", node.grpc, "--cluster-secret-file", secret)
-
-
-def check_public_address(old: Path) -> None:
-    """Checks that OLD refuses a public address, or knows that it has TLS."""
-    value = json.loads((RELEASED.parent / "app-variable.json").read_text())["public"]
-    command, environment = [str(old), "app", "show", "--from-env"], {**ENVIRONMENT, "WAXWING_APP": value}
-    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
-    if "the part grpc" not in done.stderr and "public:" not in done.stdout:
-        raise Failed(f"OLD misreads a public address: {done.stdout}{done.stderr}")
 
 
 def check_positions(old: Path, new: Path) -> None:
@@ -455,7 +420,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("old", type=lambda path: Path(path).resolve(), metavar="OLD")
     parser.add_argument("new", type=lambda path: Path(path).resolve(), metavar="NEW")
-    parser.add_argument("release", type=Path, nargs="?", default=min(RELEASED.glob("*-*")), metavar="RELEASE")
+    parser.add_argument("release", type=Path, metavar="RELEASE")
     parser.add_argument("--seconds", type=float, default=1, metavar="N", help="load after each restart")
     options = parser.parse_args()
     began = time.monotonic()
@@ -470,11 +435,8 @@ def main() -> int:
                     upgrade.replace(node, program)
             upgrade.end()
             upgrade.stop()
-            if has_option(options.old, "namespace rule", "--history"):
-                check_positions(options.old, options.new)
-            if (options.release / "app").exists():
-                check_derived(options.old, options.new)
-                check_public_address(options.old)
+            check_positions(options.old, options.new)
+            check_derived(options.old, options.new)
         except Failed as failed:
             print(f"{'violation' if has_begun else 'inconclusive'}: {failed}", file=sys.stderr)
             return 1 if has_begun else 2

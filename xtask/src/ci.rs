@@ -35,7 +35,7 @@ Usage: cargo xtask ci                  the quick steps, and the slow steps that 
        cargo xtask ci --only STEP ...  only these steps
 
 The change is the difference from the upstream main. If there is none, it is the commits of the last
-24 hours. xtask/src/ci/paths.rs lists the paths that each slow step depends on. A slow step does not
+24 hours. xtask/src/ci/paths.rs lists the paths that the slow steps depend on. A slow step does not
 run again if it has passed with the same files and compiler. ~/.cache/waxwing-ci has these records
 and compiled dependencies, and you can delete it.
 
@@ -71,8 +71,8 @@ impl Priority {
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum When {
     Always,
-    /// If a file has changed whose path begins with a word of this list.
-    Changed(&'static str),
+    /// If a file has changed whose path begins with a word of these lists.
+    Changed(&'static [&'static str]),
     /// If a step that runs needs it.
     Needed,
     Never,
@@ -95,7 +95,8 @@ impl CiStep {
     /// Whether this is a slow step that depends on the file.
     fn reads(&self, file: &str) -> bool {
         let When::Changed(own) = self.when else { return false };
-        own.split(' ').chain(paths::ALL_STEPS.split(' ')).any(|path| file.starts_with(path))
+        let lists = own.iter().chain([&paths::ALL_STEPS]);
+        lists.flat_map(|list| list.split(' ')).any(|path| file.starts_with(path))
     }
 
     fn pass_record(&self, cache: &Cache) -> Option<PathBuf> {

@@ -6,8 +6,8 @@ use std::io::{Error, Result};
 use std::path::{Path, PathBuf};
 
 use super::cache::{Cache, write_atomically};
-use super::steps::{node, python_script, script};
-use crate::shell::{Run as _, command, not_run};
+use super::steps::{eslint, node, python_script, script};
+use crate::shell::{Run as _, command, is_not_run, not_run};
 use crate::workspace::{names_in, target};
 
 /// The releases that a step checks.
@@ -15,16 +15,19 @@ use crate::workspace::{names_in, target};
 pub(super) enum Releases {
     Latest,
     Older,
+    /// The releases from this version on.
+    Since([u32; 3]),
 }
 
 impl Releases {
     /// Runs `check` for each release whose commit this clone has.
-    fn each(self, check: impl Fn(&Release) -> Result<()>) -> Result<()> {
+    fn each(self, mut check: impl FnMut(&Release) -> Result<()>) -> Result<()> {
         let all = Release::all()?;
         let (older, latest) = all.split_at(all.len().saturating_sub(1));
         let releases = match self {
             Self::Latest => latest,
             Self::Older => older,
+            Self::Since(version) => &all[all.partition_point(|it| *it.version < version[..])..],
         };
         let mut result = Err(not_run());
         for release in releases {
@@ -77,9 +80,9 @@ impl Release {
     }
 }
 
-pub(super) fn build(releases: Releases) -> Result<()> {
+pub(super) fn build() -> Result<()> {
     let folder = target("ci/released/target");
-    releases.each(|release| {
+    Releases::Latest.each(|release| {
         let cached = Cache::open()?.file(&format!("waxwing-{}", release.commit), ());
         if !cached.exists() {
             let mut cargo = command("cargo build --locked --bin waxwing --target-dir");
@@ -98,8 +101,8 @@ pub(super) fn interface() -> Result<()> {
     })
 }
 
-pub(super) fn upgrade(releases: Releases) -> Result<()> {
-    releases.each(|release| {
+pub(super) fn upgrade() -> Result<()> {
+    Releases::Latest.each(|release| {
         let program = release.program();
         if fs::read(&program)? == fs::read(node())? {
             return Err(Error::other(format!("{} is a released program", node().display())));
@@ -129,4 +132,16 @@ pub(super) fn clients(releases: Releases) -> Result<()> {
         }
         python_script("scripts/checks/released_clients.py").args([node(), sources]).run()
     })
+}
+
+pub(super) fn untidy() -> Result<()> {
+    let mut check = script("scripts/checks/untidy/run.mjs");
+    check.arg(node()).arg(".");
+    let extracted = Releases::Since([0, 3, 0]).each(|release| {
+        check.arg(release.extract("untidy")?);
+        Ok(())
+    });
+    // A shallow clone can still check the current packages.
+    let extracted = extracted.or_else(|error| if is_not_run(&error) { Ok(()) } else { Err(error) });
+    extracted.and(eslint("scripts/checks/untidy")).and(check.run())
 }

@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::cache::Cache;
+use super::paths::{CLIENTS, DEPLOYMENT, SERVER};
 use super::released::Releases::{Latest, Older};
 use super::schedule::{LANES, NodeClient};
-use super::{CiStep, Priority, When, paths, released};
+use super::{CiStep, Priority, When, released};
 use crate::apt::{self, Need, optional, required};
 use crate::check;
 use crate::shell::{Run as _, command, path_with, program};
@@ -53,8 +54,8 @@ impl CiStep {
         self
     }
 
-    const fn if_changed(mut self, paths: &'static str) -> Self {
-        self.when = When::Changed(paths);
+    const fn if_changed(mut self, lists: &'static [&'static str]) -> Self {
+        self.when = When::Changed(lists);
         self
     }
 
@@ -84,9 +85,9 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("npm", "install packages for Node.js", npm).needs(&["apt"]),
     step("deny", "licences, sources and advisories of dependencies", deny),
     step("build", "build the program, the examples and the tests", build),
-    step("proto", "the code that is generated from proto/", proto).if_changed(paths::PROTO).last(),
+    step("proto", "the code that is generated from proto/", proto).if_changed(&[SERVER]).last(),
     step("instructions", "instruction counts of the hot paths", instructions)
-        .if_changed(paths::INSTRUCTIONS)
+        .if_changed(&[SERVER])
         .needs(&["apt"])
         .last(),
     step("script-lints", "format, lints and types of Python scripts", script_lints)
@@ -95,34 +96,28 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("site", "build the manual in target/site, and check its links", site).needs(&["apt"]),
     step("simulation", "simulate 20 clusters", || simulation("120", "20")).needs(&["build"]).last(),
     step("long-simulation", "simulate 120 more clusters", || simulation("0", "120"))
-        .if_changed(paths::SIMULATION)
+        .only_full()
         .needs(&["build"])
         .last(),
-    step("latest-program", "build the latest release", || released::build(Latest))
-        .if_needed()
-        .idle(),
-    step("older-programs", "build the older releases", || released::build(Older))
-        .only_full()
-        .needs(&["latest-program"])
-        .idle(),
+    step("latest-program", "build the latest release", released::build).if_needed().idle(),
     step("lints", "format and clippy", lints).idle(),
     step("docs", "the documentation of the code", docs).needs(&["lints"]).idle(),
     step("tests", "all tests of the workspace", tests).needs(&["build", "apt"]).lanes(LANES),
     step("balancer", "a rolling restart behind haproxy", || python("scripts/checks/balancer.py"))
-        .if_changed(paths::BALANCER)
+        .if_changed(&[SERVER, CLIENTS, DEPLOYMENT])
         .needs(TOOLS)
         .lanes(LANES),
     step("starters", "waxwing new, until the board is in two windows", starters)
-        .if_changed(paths::STARTERS)
+        .if_changed(&[SERVER, CLIENTS])
         .needs(TOOLS)
         .lanes(LANES),
     step("memory", "stalled clients and a crowd in 256 MiB", || python("scripts/checks/memory.py"))
-        .if_changed(paths::MEMORY)
+        .if_changed(&[SERVER])
         .needs(TOOLS)
         .lanes(LANES),
     // In its rush of joins, a node of the debug build needs a processor of its own.
     step("handlers", "handlers in Python, JavaScript and PHP", handlers)
-        .if_changed(paths::HANDLERS)
+        .if_changed(&[SERVER, CLIENTS, DEPLOYMENT])
         .needs(TOOLS)
         .lanes(LANES),
     step("typescript", "the client for Node.js and browsers", typescript)
@@ -133,12 +128,12 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(TOOLS)
         .lanes(1),
     step("go", "the Go client", || run("clients/go/scripts/check.sh"))
-        .if_changed(paths::GO)
+        .if_changed(&[SERVER, CLIENTS])
         .needs(&["build", "apt"])
         .lanes(1),
     step("browsers", "phoenix.js, supabase-js, pages", browsers).needs(TOOLS).lanes(1),
     step("production", "the starters on one host and on a platform", production)
-        .if_changed(paths::PRODUCTION)
+        .only_full()
         .needs(TOOLS)
         .lanes(1),
     step("systemd", "bad releases, a rollback and a reboot under systemd", systemd)
@@ -146,20 +141,25 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(&["build", "pip"])
         .lanes(1),
     step("packages", "build and install all packages", packages)
-        .if_changed(paths::PACKAGES)
+        .only_full()
         .needs(TOOLS)
         .lanes(1)
         .node_client(NodeClient::Built),
     step("clients", "clients of other projects", foreign_clients)
-        .if_changed(paths::FOREIGN_CLIENTS)
+        .if_changed(&[SERVER, CLIENTS])
         .needs(TOOLS)
         .lanes(1),
     step("frameworks", "Laravel, Rails and Pusher's libraries", frameworks)
-        .if_changed(paths::FRAMEWORKS)
+        .if_changed(&[SERVER, CLIENTS])
         .needs(TOOLS)
         .lanes(1),
     step("latest-clients", "the clients of the latest release", || released::clients(Latest))
-        .if_changed(paths::RELEASED_CLIENTS)
+        .if_changed(&[SERVER, CLIENTS])
+        .needs(TOOLS)
+        .lanes(1)
+        .node_client(NodeClient::Read),
+    step("untidy", "applications of 0.3.0 with the packages since then", released::untidy)
+        .if_changed(&[SERVER, CLIENTS])
         .needs(TOOLS)
         .lanes(1)
         .node_client(NodeClient::Read),
@@ -171,87 +171,83 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("jobs", "jobs and the outbox under faults", || {
         python("scripts/checks/database_faults.py")
     })
-    .if_changed(paths::JOBS)
+    .if_changed(&[SERVER, CLIENTS])
     .needs(TOOLS)
     .lanes(1)
     .node_client(NodeClient::Read),
     step("workers", "jobs that compute, hang, leak, fork and crash", || {
         python("scripts/checks/database_workers.py")
     })
-    .if_changed(paths::JOBS)
+    .if_changed(&[SERVER, CLIENTS])
     .needs(TOOLS)
     .lanes(1)
     .node_client(NodeClient::Read),
     step("state", "topics with state under faults", || python("scripts/checks/state_faults.py"))
-        .if_changed(paths::JOBS)
+        .if_changed(&[SERVER, CLIENTS])
         .needs(TOOLS)
         .lanes(1)
         .node_client(NodeClient::Read),
     step("policies", "row policies of changes", || python("scripts/checks/changes_policies.py"))
-        .if_changed(paths::JOBS)
+        .if_changed(&[SERVER])
         .needs(TOOLS)
         .lanes(1),
     step("deployment", "the deployment files", || with_node("scripts/checks/deploy-test.sh"))
-        .if_changed(paths::DEPLOYMENT)
+        .if_changed(&[SERVER, CLIENTS, DEPLOYMENT])
         .needs(TOOLS)
         .lanes(1),
     step("rollback", "bad changes of a deployment", released::rollback)
-        .if_changed(paths::DEPLOYMENT)
+        .only_full()
         .needs(&["latest-program", "build", "pip", "npm"])
         .lanes(1),
     step("alerts", "the alert rules under faults", || python("scripts/checks/alerts.py"))
-        .if_changed(paths::ALERTS)
+        .only_full()
         .needs(TOOLS)
         .lanes(1),
-    step("older-upgrades", "from each older release and back", || released::upgrade(Older))
-        .only_full()
-        .needs(&["older-programs", "build", "apt"])
-        .lanes(1),
-    step("upgrade", "from the latest release and back", || released::upgrade(Latest))
-        .if_changed(paths::UPGRADE)
+    step("upgrade", "from the latest release and back", released::upgrade)
+        .if_changed(&[SERVER])
         .needs(&["latest-program", "build", "apt"])
         .lanes(1),
     step("database-upgrade", "the same with jobs and state", released::database_upgrade)
-        .if_changed(paths::UPGRADE)
+        .if_changed(&[SERVER, CLIENTS])
         .needs(&["latest-program", "build", "pip"])
         .lanes(1)
         .node_client(NodeClient::Read),
     step("overlap", "deployments that overlap, under load", || python("scripts/checks/overlap.py"))
-        .if_changed(paths::OVERLAP)
+        .if_changed(&[SERVER, CLIENTS])
         .needs(&["build", "pip"])
         .lanes(1)
         .node_client(NodeClient::Read),
     step("restarts", "stored topics across stops and kills", restarts)
-        .if_changed(paths::RESTARTS)
+        .if_changed(&[SERVER, CLIENTS])
         .needs(TOOLS)
         .lanes(1),
     step("groups", "a group across restarts and kills", || python("scripts/checks/groups.py"))
-        .if_changed(paths::GROUPS)
+        .if_changed(&[SERVER, CLIENTS])
         .needs(TOOLS)
         .lanes(1)
         .node_client(NodeClient::Read),
     step("openapi", "routes and answers against OpenAPI", || python("scripts/checks/openapi.py"))
-        .if_changed(paths::OPENAPI)
+        .if_changed(&[SERVER])
         .needs(&["build", "pip"])
         .lanes(1),
     step("cluster", "a full disk, two groups, TLS", || python("scripts/checks/cluster_checks.py"))
-        .if_changed(paths::CLUSTER)
+        .if_changed(&[SERVER])
         .needs(TOOLS)
         .lanes(1),
     step("recipes", "the recipes for LLMs, FastAPI, Flask and Yjs", recipes)
-        .if_changed(paths::RECIPES)
+        .if_changed(&[SERVER, CLIENTS])
         .needs(TOOLS)
         .lanes(1),
     step("containers", "docker-compose.yml", || with_node("scripts/checks/compose-test.sh"))
-        .if_changed(paths::CONTAINERS)
+        .if_changed(&[SERVER, DEPLOYMENT])
         .needs(TOOLS)
         .lanes(1),
     step("requests", "instruction counts of complete requests", requests)
-        .if_changed(paths::REQUESTS)
+        .if_changed(&[SERVER])
         .needs(&["build", "pip"])
         .lanes(1),
     step("viewers", "calls and deltas for 300 viewers of a live page", viewers)
-        .if_changed(paths::VIEWERS)
+        .if_changed(&[SERVER])
         .needs(&["build", "pip"])
         .lanes(1),
     step("interface", "released commands, options, routes and metrics", released::interface)
@@ -510,7 +506,7 @@ fn recipes() -> Result<()> {
 }
 
 /// Lints the modules of a folder with the rules of the client for Node.js.
-fn eslint(folder: &str) -> Result<()> {
+pub(super) fn eslint(folder: &str) -> Result<()> {
     script("clients/typescript/node_modules/.bin/eslint -c clients/typescript/eslint.config.mjs")
         .arg(format!("{folder}/*.mjs"))
         .run()

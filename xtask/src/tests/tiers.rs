@@ -16,26 +16,18 @@ fn slow_steps(files: Option<&[String]>) -> Vec<&'static str> {
 #[test]
 fn changed_file_adds_its_slow_steps() {
     let all = slow_steps(None);
-    assert!(all.contains(&"upgrade") && !all.contains(&"older-upgrades"), "{all:?}");
-    assert!(all.contains(&"production") && !all.contains(&"systemd"), "{all:?}");
+    assert!(all.contains(&"upgrade") && !all.contains(&"long-simulation"), "{all:?}");
+    let of_file = |file: &str| slow_steps(Some(&[file.to_owned()]));
     for (file, wanted) in [
         ("docs/cli.md", &[][..]),
-        ("crates/changes/src/lib.rs", &["jobs", "workers", "state", "policies", "requests"]),
-        (
-            "crates/link/src/lib.rs",
-            &[
-                "long-simulation",
-                "latest-program",
-                "upgrade",
-                "database-upgrade",
-                "cluster",
-                "requests",
-            ],
-        ),
+        ("Dockerfile", &["balancer", "handlers", "deployment", "containers"]),
+        ("crates/store/src/lib.rs", &all),
         ("Cargo.lock", &all),
     ] {
-        assert_eq!(slow_steps(Some(&[file.to_owned()])), wanted, "{file}");
+        assert_eq!(of_file(file), wanted, "{file}");
     }
+    let of_client = of_file("clients/python/pyproject.toml");
+    assert!(of_client.contains(&"untidy") && !of_client.contains(&"upgrade"), "{of_client:?}");
 }
 
 #[test]
@@ -50,7 +42,7 @@ fn earlier_pass_skips_only_slow_steps() {
 fn each_path_of_a_step_exists() {
     for step in STEPS {
         let When::Changed(own) = step.when else { continue };
-        for path in own.split(' ').chain(paths::ALL_STEPS.split(' ')) {
+        for path in own.iter().chain([&paths::ALL_STEPS]).flat_map(|list| list.split(' ')) {
             let (folder, start) = path.rsplit_once('/').unwrap_or(("", path));
             let names = names_in(&root().join(folder)).unwrap();
             assert!(names.iter().any(|name| name.starts_with(start)), "{}: {path}", step.name);
