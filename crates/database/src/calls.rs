@@ -131,7 +131,7 @@ pub(crate) fn call_of(row: &Row, now_ms: u64) -> (Ticket, Call) {
     };
     let body = traceparent::with_member(body, trace);
     let id = format!("{label}_{job}").into();
-    let call = Call { id, kind: label, body: body.into(), needs_body: true };
+    let call = Call { id, kind: label, body: body.into(), needs_body: true, goes_alone: false };
     let has_reserved_name = row.get("is_of_page") && is_reserved(row.get("kind"));
     let (text, runs_alone, needs_probe) =
         (row.get("ticket"), row.get("runs_alone"), row.get("needs_probe"));
@@ -151,7 +151,7 @@ pub(crate) fn probe(namespace: &str, now_ms: u64) -> Call {
         "id": id, "type": "probe", "time": now_ms, "namespace": namespace, "topic": "",
         "client": "", "payload": {},
     });
-    Call { id, kind: "probe", body: body.to_string().into(), needs_body: false }
+    Call { id, kind: "probe", body: body.to_string().into(), needs_body: false, goes_alone: false }
 }
 
 const fn status_of(error: &RequestError) -> Option<u16> {

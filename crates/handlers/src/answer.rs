@@ -291,7 +291,13 @@ mod tests {
     use super::{Answer, Call, ClientEffect, PublishEffect, ignored_members, parse};
 
     fn call(kind: &'static str) -> Call {
-        Call { id: kind.into(), kind, body: "{}".into(), needs_body: kind != "leave" }
+        Call {
+            id: kind.into(),
+            kind,
+            body: "{}".into(),
+            needs_body: kind != "leave",
+            goes_alone: false,
+        }
     }
 
     fn one(body: &str) -> Result<Answer, String> {

@@ -104,7 +104,13 @@ impl Participant {
         let envelope = Envelope { id: &id, r#type: kind, time: at_ms, namespace, topic };
         let envelope = serde_json::to_string(&envelope).expect("texts can be encoded");
         let body = merged(&envelope, &self.members(epoch, purpose));
-        Call { id, kind, body: body.into(), needs_body: purpose != Purpose::Leave }
+        Call {
+            id,
+            kind,
+            body: body.into(),
+            needs_body: purpose != Purpose::Leave,
+            goes_alone: false,
+        }
     }
 
     /// A call for a `StateStore`.

@@ -144,7 +144,13 @@ mod tests {
         let backend = backends.of(&namespace, handler.url());
         let channel = Channel { namespace, topic: "room:1".into(), client: SessionId([1; 16]) };
         let [first, second] = ["a", "b"].map(|id| {
-            let call = Call { id: id.into(), kind: "event", body: "{}".into(), needs_body: true };
+            let call = Call {
+                id: id.into(),
+                kind: "event",
+                body: "{}".into(),
+                needs_body: true,
+                goes_alone: false,
+            };
             let answered = backend.call(&handler, channel.clone(), call, None);
             async move { (answered.await.unwrap_err(), clock.now().as_millis() / 1_000) }
         });

@@ -150,7 +150,7 @@ impl Subject<'_> {
             event,
         };
         let body = serde_json::to_string(&members).expect("texts and JSON can be encoded");
-        Call { id, kind, body: body.into(), needs_body: true }
+        Call { id, kind, body: body.into(), needs_body: true, goes_alone: false }
     }
 }
 

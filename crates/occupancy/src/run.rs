@@ -17,7 +17,6 @@ use waxwing_rights::AccessPolicy;
 use waxwing_router::SubscriptionObserver;
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::LogLimit;
-use waxwing_webhook::CallError;
 
 use crate::call::call;
 use crate::record::Recorded;
@@ -243,11 +242,11 @@ impl Reporting {
             return self.finish((subject, progress, Err(Retry::default())));
         };
         let backend = self.shared.backends.of(subject.topic.namespace(), handler.url());
-        let call = call(&subject, progress, self.shared.deps.backend.clock.unix_ms());
+        let mut call = call(&subject, progress, self.shared.deps.backend.clock.unix_ms());
+        call.goes_alone = self.table.has_failed(&subject);
         let answered = backend.call(&handler, subject.clone(), call, None);
         self.calls.push(Box::pin(async move {
-            let retry =
-                |error| Retry { earliest: backend.retry_at(), was_busy: error == CallError::Busy };
+            let retry = |error| Retry { earliest: backend.retry_at(), error: Some(error) };
             (subject, progress, answered.await.map(drop).map_err(retry))
         }));
     }

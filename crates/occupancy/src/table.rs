@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
 use waxwing_base::types::{Namespace, Time};
+use waxwing_webhook::CallError;
 
 use crate::subject::{Phase, Progress, Subject};
 use entry::{SubjectEntry, SubjectStep, Surroundings};
@@ -48,8 +49,8 @@ pub(crate) enum Action {
 pub(crate) struct Retry {
     /// The earliest time for the next attempt.
     pub(crate) earliest: Time,
-    /// Whether the node's queue had no room, so that the node has not sent the event.
-    pub(crate) was_busy: bool,
+    /// `None` if the event has no receiver.
+    pub(crate) error: Option<CallError>,
 }
 
 #[derive(Debug, Default)]
@@ -130,6 +131,11 @@ impl Table {
         };
         self.schedule(subject, due.into_iter().chain(rewrite_at).min());
         actions
+    }
+
+    /// Whether a request with the subject's current event has failed.
+    pub(crate) fn has_failed(&self, subject: &Subject) -> bool {
+        self.entries.get(subject).is_some_and(|entry| entry.has_failed)
     }
 
     /// Notes the result of `Action::Send`.

@@ -97,8 +97,8 @@ struct State<P: Protocol> {
     health: Health,
     /// Number of requests without an answer.
     requests: usize,
-    /// Pusher's webhooks use one request at a time, so that the site's pages find free workers.
-    is_serial: bool,
+    /// A limit of `requests` beside `limits.handler_requests`.
+    requests_max: usize,
     /// The end of the pause that the handler has requested since its last answer.
     retry_at: Time,
 }
@@ -184,7 +184,7 @@ impl<P: Protocol> State<P> {
     /// Takes the calls for the next request, and the calls before them that must not be sent.
     fn take(&mut self, now: Time, requests_max: usize) -> TakenCalls<P> {
         let mut taken = TakenCalls { calls: Vec::new(), refused: Vec::new(), outdated: Vec::new() };
-        let is_full = self.requests >= if self.is_serial { 1 } else { requests_max };
+        let is_full = self.requests >= requests_max.min(self.requests_max);
         if is_full && !self.health.is_down() {
             return taken;
         }
@@ -207,7 +207,9 @@ impl<P: Protocol> State<P> {
 impl<P: Protocol> TakenCalls<P> {
     fn has_room_for(&self, next: &QueuedCall<P>) -> bool {
         self.calls.first().is_none_or(|(_, first)| {
-            self.calls.len() < first.handler.calls() && first.handler == next.handler
+            self.calls.len() < first.handler.calls()
+                && first.handler == next.handler
+                && !(first.call.goes_alone || next.call.goes_alone)
         })
     }
 }
@@ -226,10 +228,19 @@ impl<P: Protocol> Caller<P> {
     }
 }
 
+/// Pusher's webhooks use few requests at a time, so that the site's pages find free workers.
+fn requests_max(handler: &Handler) -> usize {
+    match (handler.is_of_pusher(), handler.calls()) {
+        (false, _) => usize::MAX,
+        (true, 1) => 3,
+        (true, _) => 1,
+    }
+}
+
 impl<P: Protocol> Backend<P> {
     pub(super) fn new(deps: BackendDeps, namespace: &Namespace, url: &str) -> Self {
         let (queue, health) = (Queue::default(), Health::default());
-        let state = State { queue, health, requests: 0, is_serial: false, retry_at: Time::ZERO };
+        let state = State { queue, health, requests: 0, requests_max: 0, retry_at: Time::ZERO };
         Self { deps, state: Mutex::new(state), stats: CallStats::new(namespace, url) }
     }
 
@@ -260,7 +271,7 @@ impl<P: Protocol> Backend<P> {
         // A full queue drops the reply, so the caller receives `Busy`.
         let is_queued = {
             let mut state = self.state.lock();
-            state.is_serial = handler.is_of_pusher();
+            state.requests_max = requests_max(handler);
             state.queue.push(key, bytes, queued, limit)
         };
         if is_queued {

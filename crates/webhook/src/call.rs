@@ -15,6 +15,9 @@ pub struct Call {
     pub body: Box<str>,
     /// Whether the body of the answer has a meaning. If not, a status of 200 to 299 is enough.
     pub needs_body: bool,
+    /// Whether the call needs a request of its own. A repeated call may have made its last request
+    /// fail, and must not harm other calls again.
+    pub goes_alone: bool,
 }
 
 pub fn call_id(kind: &str, bytes: &[u8]) -> Box<str> {

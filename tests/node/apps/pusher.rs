@@ -488,31 +488,44 @@ async fn repeated_batch_with_key_arrives_once() {
 }
 
 #[tokio::test]
-async fn webhooks_of_listed_channels_share_requests() {
+async fn failing_webhook_shares_one_request_at_most() {
     const CHANNELS: usize = 30;
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, (sender, mut bodies)) =
-        (listener.local_addr().unwrap(), tokio::sync::mpsc::channel(CHANNELS));
-    let hook =
-        axum::routing::post(move |body: String| async move { sender.send(body).await.unwrap() });
-    let file = "[[app]]\nname = 'shop'\n[app.pusher]\n";
-    let node = AppNode::start(format!("{file}webhook = 'http://{address}/'\nwebhook_batch = 5\nwebhook_channels = ['private-a*']").as_bytes()).await;
-    let mut page = Page::connect(&node).await;
-    page.subscribe("private-b", None).await;
-    for number in 0..CHANNELS {
-        page.request_channel(&format!("private-a{number}"), None).await;
-    }
-    let receive = async {
-        let mut sizes = Vec::new();
-        while sizes.iter().sum::<usize>() < CHANNELS {
-            let body: String = bodies.recv().await.unwrap();
-            assert!(!body.contains("private-b"), "{body}");
-            sizes.push(body.matches("channel_occupied").count());
+    const FAILING: &str = r#""private-a7""#;
+    for (option, largest) in [("", 1..=1), ("webhook_batch = 5", 2..=5)] {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (address, (sender, mut bodies)) =
+            (listener.local_addr().unwrap(), tokio::sync::mpsc::channel(CHANNELS));
+        let hook = axum::routing::post(move |body: String| async move {
+            let status = if body.contains(FAILING) { 500 } else { 200 };
+            sender.send(body).await.unwrap();
+            axum::http::StatusCode::from_u16(status).unwrap()
+        });
+        let file = format!(
+            "[[app]]\nname = 'shop'\n[app.pusher]\nwebhook = 'http://{address}/'\n{option}\n\
+             webhook_channels = ['private-a*']"
+        );
+        let node = AppNode::start(file.as_bytes()).await;
+        let mut page = Page::connect(&node).await;
+        page.subscribe("private-b", None).await;
+        for number in 0..CHANNELS {
+            page.request_channel(&format!("private-a{number}"), None).await;
         }
-        assert!(matches!(sizes.iter().max(), Some(2..=5)), "{sizes:?}");
-    };
-    tokio::select! {
-        _ = axum::serve(listener, axum::Router::new().route("/", hook)).into_future() => panic!("the backend has ended"),
-        () = within("all webhooks arrive", receive) => {}
+        let receive = async {
+            let (mut handled, mut failed) = (Vec::new(), Vec::new());
+            while handled.iter().sum::<usize>() < CHANNELS - 1 || failed.len() < 3 {
+                let body: String = bodies.recv().await.unwrap();
+                assert!(!body.contains("private-b"), "{body}");
+                let sizes = if body.contains(FAILING) { &mut failed } else { &mut handled };
+                sizes.push(body.matches("channel_occupied").count());
+            }
+            assert_eq!(failed[1..3], [1, 1], "{option}");
+            let most = handled.iter().chain(&failed).max().unwrap();
+            assert!(largest.contains(most), "{option}: {handled:?}");
+        };
+        let backend = axum::serve(listener, axum::Router::new().route("/", hook)).into_future();
+        tokio::select! {
+                _ = backend => panic!("the backend has ended"),
+            () = within("all webhooks arrive", receive) => {}
+        }
     }
 }

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use waxwing_base::types::Time;
+use waxwing_webhook::CallError;
 
 use super::{Facts, Retry};
 use crate::subject::{Phase, Progress};
@@ -40,6 +41,8 @@ pub(super) struct SubjectEntry {
     pause: Duration,
     /// Whether the node's queue had no room for the last attempt.
     was_busy: bool,
+    /// Whether a request with the current event has failed.
+    pub(super) has_failed: bool,
     /// The subject's key in `Table::due`.
     pub(super) due: Option<(Time, u64)>,
 }
@@ -72,12 +75,13 @@ impl SubjectEntry {
     }
 
     pub(super) fn set_progress(&mut self, progress: Option<Progress>, margin: Duration, now: Time) {
-        (self.progress, self.changed) = (progress, now);
+        (self.progress, self.changed, self.has_failed) = (progress, now, false);
         (self.next_attempt, self.pause) = (now + REPLICATION_TIME + margin, Duration::ZERO);
     }
 
-    pub(super) fn back_off(&mut self, Retry { earliest, was_busy }: Retry, now: Time) {
-        self.was_busy = was_busy;
+    pub(super) fn back_off(&mut self, Retry { earliest, error }: Retry, now: Time) {
+        self.was_busy = error == Some(CallError::Busy);
+        self.has_failed |= error == Some(CallError::NoAnswer);
         self.pause = (self.pause * 2).clamp(RETRY_MIN, RETRY_MAX);
         self.next_attempt = earliest.max(now + self.pause);
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use proptest::prelude::*;
 use waxwing_base::types::{ClusterName, Namespace, Time, TopicHasher};
 
-use super::{Action, Facts, Retry, Table};
+use super::{Action, CallError, Facts, Retry, Table};
 use crate::subject::{Phase, Progress, Receiver, Subject};
 
 fn subject(user: Option<&str>) -> Subject {
@@ -95,7 +95,8 @@ impl Model {
                 if !self.is_busy {
                     self.receive(subject, progress);
                 }
-                let retry = Retry { was_busy: self.is_busy, ..Retry::default() };
+                let retry =
+                    Retry { error: self.is_busy.then_some(CallError::Busy), ..Retry::default() };
                 let result = if self.loses_answers || self.is_busy { Err(retry) } else { Ok(()) };
                 if let Some(action) = self.tables[node].sent(subject, progress, result, self.now) {
                     self.act(node, subject, action);

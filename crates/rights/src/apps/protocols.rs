@@ -13,8 +13,6 @@ use crate::handler::{CALLS_MAX, check_url};
 use crate::topic_rules::RawTopicRule;
 
 const PATTERNS_MAX: usize = 100;
-/// A backend has 5 seconds for the events of one request.
-const WEBHOOK_BATCH: u32 = 20;
 const KEY_LEN_MAX: usize = 64;
 /// Pusher and Reverb create secrets of 20 characters.
 const SECRET_LEN_MIN: usize = 16;
@@ -112,7 +110,7 @@ impl Reader<'_> {
             public: self.patterns(&raw.public),
             webhook: self.expanded(raw.webhook.as_ref(), check_webhook),
             webhook_channels: channels.map(|it| self.patterns(it.get_ref())),
-            webhook_batch: batch.map_or(WEBHOOK_BATCH, |it| *it.get_ref()) as usize,
+            webhook_batch: batch.map_or(1, |it| *it.get_ref()) as usize,
             ..self.with_secret(raw.secret.as_ref())
         }
     }

@@ -44,7 +44,7 @@ fn words(body: &[u8]) -> Vec<String> {
 }
 
 fn call(word: &str) -> Call {
-    Call { id: word.into(), kind: "word", body: word.into(), needs_body: true }
+    Call { id: word.into(), kind: "word", body: word.into(), needs_body: true, goes_alone: false }
 }
 
 #[derive(Debug)]

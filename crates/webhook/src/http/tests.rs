@@ -34,7 +34,7 @@ async fn send(transport: &HttpTransport, handler: &Arc<Handler>) -> Result<Bytes
 
 fn request(handler: &Arc<Handler>) -> Request {
     let body = str::from_utf8(BODY).unwrap().into();
-    let call = Call { id: "a_1".into(), kind: "a", body, needs_body: true };
+    let call = Call { id: "a_1".into(), kind: "a", body, needs_body: true, goes_alone: false };
     Request::new(handler.clone(), &[call], 1_700_000_000_000)
 }
 
