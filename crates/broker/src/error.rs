@@ -117,8 +117,6 @@ pub enum BrokerError {
     NoHistory,
     #[error("no group serves this topic")]
     NoResponders,
-    #[error("node {0} runs a version without groups")]
-    OlderNode(waxwing_base::types::NodeName),
     #[error("this node is draining")]
     Draining,
     #[error("this node is short of memory")]
@@ -191,7 +189,6 @@ impl BrokerError {
             Self::Publish(PublishError::NotConnected(_))
             | Self::Draining
             | Self::MemoryShort
-            | Self::OlderNode(_)
             | Self::RulesUnknown => ErrorKind::Unavailable,
         }
     }
@@ -239,7 +236,6 @@ impl BrokerError {
             Self::EventNotAllowed => "event_not_allowed",
             Self::NoHistory => "no_history",
             Self::NoResponders => "no_responders",
-            Self::OlderNode(_) => "older_node",
             Self::Draining => "draining",
             Self::MemoryShort => "memory_short",
             Self::RulesUnknown => "rules_unknown",
@@ -330,7 +326,6 @@ impl BrokerError {
                 "add the event to client_events of this topic's rule in waxwing.app.toml; without that file: waxwing namespace rule --client-events, or the access file"
             }
             Self::NoResponders => "start the service, or check the topic and the namespace",
-            Self::OlderNode(_) => "upgrade all nodes to 0.4.0 or later",
             Self::NoHistory => {
                 "set history of this topic's rule in waxwing.app.toml; without that file: waxwing namespace rule --history, or the access file"
             }

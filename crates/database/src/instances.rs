@@ -130,22 +130,20 @@ async fn heartbeat(shared: &Shared, sent: &mut Sent) -> Result<Row, DatabaseErro
     let mut starts = Vec::new();
     if !row.get::<_, Vec<&str>>("others").is_empty() {
         let rows = shared.database.rows(OTHER_STARTS, &arguments[..1]).await?;
-        starts.extend(rows.iter().map(|row| Start::parse(row.get(0))));
+        starts.extend(rows.iter().filter_map(|row| Start::parse(row.get(0))));
     }
     shared.deps.router.set_other_instances(&starts);
-    update_view(shared, &row, may_grant, starts.contains(&None));
+    update_view(shared, &row, may_grant);
     if let Some(lowest) = lowest.filter(|_| !may_grant) {
         control.raise_tokens(lowest).await;
     }
     Ok(row)
 }
 
-/// `has_older` is true if another instance has version 0.3.0 or older.
-fn update_view(shared: &Shared, row: &Row, may_grant: bool, has_older: bool) {
+fn update_view(shared: &Shared, row: &Row, may_grant: bool) {
     let (epoch, others): (String, Vec<String>) = (row.get("my_epoch"), row.get("others"));
     let mut view = shared.instances.view.lock();
-    // Before the first heartbeat, the other instance has relayed nothing to this node.
-    if view.epoch.as_ref().map_or(has_older, |known| *known != epoch) {
+    if view.epoch.as_ref().is_some_and(|known| *known != epoch) {
         shared.deps.router.report_unlinked_messages();
     }
     match (view.others.is_empty(), others.is_empty()) {

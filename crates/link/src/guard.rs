@@ -52,8 +52,8 @@ struct GuardState {
 pub(super) struct ProvenCaller {
     pub(super) name: NodeName,
     pub(super) incarnation: Incarnation,
-    /// Writes to the handshake's stream. `None` if the caller's version expects no frames there.
-    pub(super) writer: Option<Arc<WriterHandle>>,
+    /// Writes to the handshake's stream.
+    pub(super) writer: Arc<WriterHandle>,
 }
 
 impl ConnectionGuard {

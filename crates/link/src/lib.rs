@@ -65,14 +65,8 @@ pub const FRAME_LEN_MAX: usize = 8 << 20;
 /// A frame has room for the largest message with its topic, names, ids and tags.
 const _: () = assert!(PAYLOAD_CEILING + HEADERS_CEILING + (512 << 10) < FRAME_LEN_MAX);
 
-/// Versions of the link protocol that this program supports. From version 2 on, a node's interest
-/// includes the topics that it watches, and pings compare less of the presences.
-pub const VERSIONS: RangeInclusive<u32> = 1..=3;
-/// From this version on, links carry gossip, and a member reports the progress of a large call.
-const PATHS_VERSION: u32 = 3;
-/// From this version on, the interest includes the sessions of pages, nodes summarize their logs,
-/// and a drain waits for no acknowledgement of markers.
-pub const ROUNDS_VERSION: u32 = 3;
+/// Versions of the link protocol that this program supports: its own, and that of the last release.
+pub const VERSIONS: RangeInclusive<u32> = 3..=3;
 
 const SERVICE_NAME: &str = "waxwing.peer.v1.Link";
 const OPEN_PATH: &str = "/waxwing.peer.v1.Link/Open";

@@ -241,7 +241,8 @@ impl Session {
         let version = hello.version_max.min(*me.versions.end());
         if version < hello.version_min || version < *me.versions.start() {
             let reason = format!(
-                "{} supports versions {} to {}, but {} supports {} to {}",
+                "{} supports link versions {} to {}, but {} supports {} to {}; only nodes of two \
+                 successive releases work together, so upgrade one release at a time",
                 hello.from,
                 hello.version_min,
                 hello.version_max,

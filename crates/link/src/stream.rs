@@ -25,7 +25,7 @@ use super::sequence::Silence;
 use super::session::{Input, Output, Session, Up, Violation};
 use super::window::{BadAck, Resumed};
 use super::writer::{WindowWriter, WriterHandle, WriterSources};
-use super::{Direction, LinkInfo, LinkSource, LinksInner, PATHS_VERSION, Pace, Pause, ResumeState};
+use super::{Direction, LinkInfo, LinkSource, LinksInner, Pace, Pause, ResumeState};
 
 pub(super) struct LinkReader {
     shared: Arc<LinksInner>,
@@ -80,9 +80,7 @@ impl LinkReader {
             accepted
         });
         this.up(source, None, accepted);
-        if this.link.version >= PATHS_VERSION {
-            this.shared.gossip.add(&this.link.peer, &this.writer);
-        }
+        this.shared.gossip.add(&this.link.peer, &this.writer);
         this
     }
 

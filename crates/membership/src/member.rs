@@ -41,8 +41,6 @@ impl Member {
 pub struct MemberNetwork {
     /// Its `node.zone`, which can be empty.
     pub zone: String,
-    /// `false` for version 0.3.0 and older, whose time limits ignore the distance.
-    pub measures_paths: bool,
     /// The member is live, but has answered late or not at all for some seconds. Requests of
     /// clients don't wait for it.
     pub is_slow: bool,

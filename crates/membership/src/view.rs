@@ -604,11 +604,7 @@ pub(crate) fn member(replica: &Replica, record: &NodeRecord, since: Time) -> Mem
         control: record.control,
         rules: record.rules,
         apps: record.apps,
-        network: MemberNetwork {
-            zone: record.zone.clone(),
-            measures_paths: record.failed_paths.is_some(),
-            ..MemberNetwork::default()
-        },
+        network: MemberNetwork { zone: record.zone.clone(), ..MemberNetwork::default() },
         me: false,
         since,
         problem: None,

@@ -48,8 +48,6 @@ pub(super) struct PeerInner {
     /// The links that are up: to the peer, and from the peer.
     out: Option<LinkEpoch>,
     inward: Option<LinkEpoch>,
-    /// The version of the link protocol, from the last link that came up.
-    pub(super) version: u32,
     /// The shards whose operations the link sends when it can write. The others wait (`sending`).
     pub(super) due: ShardSet,
     /// Some operations have waited since the last tick of `send_postponed`.
@@ -144,9 +142,6 @@ impl PeerState {
         }
         let before = state.active();
         *state.link_mut(link.direction) = to;
-        if to.is_some() {
-            state.version = link.version;
-        }
         let restarts = state.active() != before;
         if restarts {
             state.start_over();
@@ -178,7 +173,7 @@ impl PeerInner {
     /// Whether this node learns which topics the peer watches. Interest arrives only over the link
     /// that this node dialed.
     pub(super) fn announces_watches(&self) -> bool {
-        self.version >= 2 && self.out.is_some()
+        self.out.is_some()
     }
 
     /// Whether this node has sent its log of a shard up to this counter, including a full state.
@@ -195,12 +190,11 @@ impl PeerInner {
 
     /// Frames in flight may be lost or outdated, so both ends report their positions again.
     pub(super) fn start_over(&mut self) {
-        let Self { out, inward, version, marks, .. } = *self;
+        let Self { out, inward, marks, .. } = *self;
         let up = self.is_up();
         *self = Self {
             out,
             inward,
-            version,
             marks,
             due: ALL_SHARDS,
             versions_due: up,

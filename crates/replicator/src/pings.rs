@@ -26,8 +26,6 @@ const VERSIONS_EVERY: Duration = Duration::from_millis(600);
 pub(super) enum Ping {
     /// The link does not carry the state.
     Empty,
-    /// Version 1 of the link protocol: a hash of all version vectors.
-    AllVersions(u64),
     Partial {
         /// The shards in which the sender has sent all its operations.
         sent: ShardSet,
@@ -43,7 +41,6 @@ impl Ping {
         let mut bytes = Vec::new();
         match self {
             Self::Empty => {}
-            Self::AllVersions(hash) => bytes.put_u64(hash),
             Self::Partial { sent, own, unlinked } => {
                 bytes.put_u16(sent);
                 bytes.put_u64(own);
@@ -56,7 +53,6 @@ impl Ping {
     pub(super) fn decode(mut bytes: &[u8]) -> Result<Self, CodecError> {
         match bytes.len() {
             0 => Ok(Self::Empty),
-            8 => Ok(Self::AllVersions(bytes.get_u64())),
             18 => Ok(Self::Partial {
                 sent: bytes.get_u16(),
                 own: bytes.get_u64(),
@@ -68,7 +64,7 @@ impl Ping {
 }
 
 impl Replicator {
-    /// The ping for a link that carries the state, in version 2 of the link protocol.
+    /// The ping for a link that carries the state.
     pub(super) fn partial_ping(&self, peer: &PeerInner) -> Ping {
         let (me, mut sent, mut hash) = (self.shards.me(), 0, SipHasher13::new());
         for shard in 0..SHARDS {
@@ -83,18 +79,13 @@ impl Replicator {
 
     /// Starts a comparison if the ping differs from this node's state.
     pub(super) fn on_ping(&self, link: &LinkInfo, ping: Ping) {
-        let (lacks_own, differs) = match ping {
-            Ping::Empty => return,
-            Ping::AllVersions(hash) => (false, hash != self.version_vector_hash()),
-            Ping::Partial { sent, own, unlinked } => {
-                let sender = Replica { name: link.peer.clone(), incarnation: link.incarnation };
-                let mut hash = SipHasher13::new();
-                for shard in (0..SHARDS).filter(|shard| sent & (1 << shard) != 0) {
-                    add_version(&mut hash, self.shards.lock(shard).tracker.version_of(&sender));
-                }
-                (own != hash.finish(), unlinked != self.unlinked_hash())
-            }
-        };
+        let Ping::Partial { sent, own, unlinked } = ping else { return };
+        let sender = Replica { name: link.peer.clone(), incarnation: link.incarnation };
+        let mut hash = SipHasher13::new();
+        for shard in (0..SHARDS).filter(|shard| sent & (1 << shard) != 0) {
+            add_version(&mut hash, self.shards.lock(shard).tracker.version_of(&sender));
+        }
+        let (lacks_own, differs) = (own != hash.finish(), unlinked != self.unlinked_hash());
         if !lacks_own && !differs {
             return;
         }
@@ -107,14 +98,6 @@ impl Replicator {
         }
         state.versions_due |= differs && is_due(state.versions_sent);
         peer.wake(state);
-    }
-
-    /// Hash of all shards' version vectors. Two nodes with the same state have the same hash.
-    pub(super) fn version_vector_hash(&self) -> u64 {
-        (0..SHARDS).fold(0, |all, shard| {
-            let hash = self.shards.lock(shard).tracker.version_vector_hash();
-            all ^ hash.rotate_left(u32::try_from(shard * 4).unwrap_or(0))
-        })
     }
 
     /// Updates the list of the replicas whose operations reach this node only through others. The

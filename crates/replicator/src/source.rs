@@ -37,9 +37,7 @@ impl StateSource for Source {
 
     fn ping(&self) -> Bytes {
         let state = self.peer.state.lock();
-        let ping = if state.version < 2 {
-            Ping::AllVersions(self.replicator.version_vector_hash())
-        } else if state.active() == Some(self.link) {
+        let ping = if state.active() == Some(self.link) {
             self.replicator.partial_ping(&state)
         } else {
             Ping::Empty

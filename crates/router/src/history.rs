@@ -152,13 +152,9 @@ impl Router {
         }
     }
 
-    /// `COPY_WAIT` with the margin for the distance. Readers of version 0.3.0 allow no margin.
+    /// `COPY_WAIT` with the margin for the distance.
     pub(crate) fn copy_limit(&self) -> Duration {
-        if self.membership.members().iter().all(|member| member.network.measures_paths) {
-            COPY_MAX.min(COPY_WAIT + self.membership.margin())
-        } else {
-            COPY_WAIT
-        }
+        COPY_MAX.min(COPY_WAIT + self.membership.margin())
     }
 
     /// Names of the live peers, as batches carry them.

@@ -6,9 +6,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use waxwing_base::types::Topic;
-use waxwing_link::{
-    Direction, LinkHandler, LinkInfo, LinkSource, Pace, ROUNDS_VERSION, ResumeState,
-};
+use waxwing_link::{Direction, LinkHandler, LinkInfo, LinkSource, Pace, ResumeState};
 use waxwing_pubsub::groups::group_of;
 use waxwing_pubsub::{Batch, Gap, GapReason, Mailbox};
 use waxwing_runtime::log;
@@ -167,7 +165,7 @@ impl LinkHandler for Router {
     fn content(&self, link: &LinkInfo, items: Vec<Bytes>) -> Result<Pace, String> {
         let peer = self.peer(&link.peer);
         let mut items = items.into_iter();
-        let (mut slow, mut needs_ack) = (None, link.version < ROUNDS_VERSION);
+        let (mut slow, mut needs_ack) = (None, false);
         while let Some(item) = items.next() {
             let item = codec::parse_item(item, &peer.origin, &self.hasher)
                 .map_err(|error| format!("content: {error}"))?;
@@ -255,10 +253,6 @@ impl Router {
         });
         let source = Arc::new(Source::outgoing(send_queue.clone(), peer.forwarded.clone()));
         state.out = Some(ActiveLink { link: link.clone(), source: source.clone() });
-        state.knows_groups = link.version >= ROUNDS_VERSION;
-        if !state.knows_groups && self.has_groups() {
-            log::warn!(peer = %peer.name, "groups miss the messages of this older peer; upgrade it");
-        }
         state.out_gone_since = None;
         peer.linked.store(true, Ordering::Release);
         source

@@ -49,12 +49,9 @@ pub enum PageState {
 pub struct PageLookup {
     pub state: PageState,
     pub known: SessionKnown,
-    /// The probed peers that announce their sessions.
-    announcing: Vec<NodeName>,
+    probed: Vec<NodeName>,
     /// The peers that have answered in time.
     answered: Vec<NodeName>,
-    /// The probed peers of version 0.3.0 or older. Their answers have no epoch.
-    older: Vec<NodeName>,
 }
 
 /// Keeps a session in this node's interest.
@@ -84,29 +81,18 @@ impl RouterHandle {
     /// Probes the peers that may have the session. `last` is the peer that has its presences.
     pub async fn probe_page(&self, probe: PageProbe, last: Option<&NodeName>) -> PageLookup {
         let found = self.0.peer_topics.find(session_hash(probe.session));
-        let may_have = |peer: &PeerState, _: &ActiveLink| {
+        let may_have = |peer: &PeerState| {
             found.has_peer(peer.number)
                 || Some(&peer.name) == last
                 || peer.interest.read().version().is_none()
         };
-        let lookup = self.0.probe_peers(probe, may_have, PageLookup::default()).await;
-        if lookup.state != PageState::Unknown {
-            return lookup;
-        }
-        let probed = lookup.older.clone();
-        let is_older =
-            |peer: &PeerState, out: &ActiveLink| !out.has_rounds() && !probed.contains(&peer.name);
-        self.0.probe_peers(probe, is_older, lookup).await
+        self.0.probe_peers(probe, may_have).await
     }
 
-    /// Reports to the probed peers that the session is here. Waits only for older versions. The
-    /// others receive the report ahead of the page's subscribes.
-    pub async fn page_resumed(&self, moved: SessionMoved, lookup: &PageLookup) -> SessionKnown {
-        lookup.announcing.iter().for_each(|peer| self.0.report_page(peer, moved));
-        if lookup.older.is_empty() {
-            return lookup.known;
-        }
-        lookup.known.and(self.report_session(moved, true, |peer| lookup.older.contains(peer)).await)
+    /// Reports to the probed peers that the session is here. They receive the report ahead of the
+    /// page's subscribes.
+    pub fn page_resumed(&self, moved: SessionMoved, lookup: &PageLookup) {
+        lookup.probed.iter().for_each(|peer| self.0.report_page(peer, moved));
     }
 
     /// Adds the session of an attached page to the interest. Keep the result while this node has
@@ -132,34 +118,24 @@ impl Router {
         self.directory.get().map(|directory| directory.probe_page(probe)).unwrap_or_default()
     }
 
-    /// Adds answers to `lookup`. `is_recipient` also receives the link that this node has dialed.
     async fn probe_peers(
         &self,
         probe: PageProbe,
-        is_recipient: impl Fn(&PeerState, &ActiveLink) -> bool,
-        mut lookup: PageLookup,
+        is_recipient: impl Fn(&PeerState) -> bool,
     ) -> PageLookup {
-        let (mut request, mut awaited) = (None, Vec::new());
+        let (mut lookup, mut request, mut awaited) = (PageLookup::default(), None, Vec::new());
         for peer in self.peers().iter() {
             let state = peer.state.lock();
-            let Some(out) = state.out.as_ref().filter(|out| is_recipient(peer, out)) else {
+            if state.out.is_none() || !is_recipient(peer) {
                 continue;
-            };
+            }
             let ticket = request.get_or_insert_with(|| self.session_lookups.issue()).number;
             let message = Control::PageProbe { ticket, probe };
-            let is_sent = if out.has_rounds() {
-                lookup.announcing.push(peer.name.clone());
-                link_for_pages(&state).is_some_and(|up| up.source.send(&message))
-            } else {
-                lookup.older.push(peer.name.clone());
-                out.source.queue(codec::control(&message))
-            };
+            let is_sent = link_for_pages(&state).is_some_and(|up| up.source.send(&message));
+            lookup.probed.push(peer.name.clone());
             awaited.extend((is_sent && !peer.is_slow()).then(|| peer.name.clone()));
         }
         let Some(request) = request else { return lookup };
-        if !lookup.older.is_empty() {
-            self.wake_links_soon();
-        }
         let answers =
             request.answers(&awaited, SESSION_LOOKUP_WAIT + self.membership.margin()).await;
         for (peer, answer) in answers {
@@ -202,9 +178,7 @@ impl Router {
         }
         let (router, peer) = (self.me(), peer.clone());
         self.supervisor.spawn_unlisted(Task::SharedSession, async move {
-            let theirs = router
-                .probe_peers(probe, |other, _| other.name == peer, PageLookup::default())
-                .await;
+            let theirs = router.probe_peers(probe, |other| other.name == peer).await;
             let (own, own_state) = router.probe_here(probe);
             if !theirs.known.known || !own.known {
                 return;
@@ -228,5 +202,5 @@ impl Router {
 /// Prefers the link that carries this node's interest. The peer's answers on it also bring the
 /// presences that it has postponed.
 fn link_for_pages(state: &PeerInner) -> Option<&ActiveLink> {
-    state.inward.as_ref().filter(|up| up.has_rounds()).or(state.out.as_ref())
+    state.inward.as_ref().or(state.out.as_ref())
 }

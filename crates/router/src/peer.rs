@@ -9,7 +9,7 @@ use std::time::Duration;
 use metrics::Counter;
 use parking_lot::{Mutex, RwLock};
 use waxwing_base::types::{Incarnation, NodeName, Pattern, Time, Topic};
-use waxwing_link::{Direction, LinkInfo, ROUNDS_VERSION};
+use waxwing_link::{Direction, LinkInfo};
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::interest::{InterestTable, PeerInterest};
 use waxwing_pubsub::mailbox::Closed;
@@ -60,13 +60,6 @@ pub(super) struct Forwarded {
 pub(super) struct ActiveLink {
     pub(super) link: LinkInfo,
     pub(super) source: Arc<Source>,
-}
-
-impl ActiveLink {
-    /// See `ROUNDS_VERSION`.
-    pub(super) const fn has_rounds(&self) -> bool {
-        self.link.version >= ROUNDS_VERSION
-    }
 }
 
 impl std::fmt::Debug for ActiveLink {
@@ -123,8 +116,6 @@ pub(super) struct PeerInner {
     pub(super) loss_reported: bool,
     /// The peer left over a working link, so it had sent all of its messages.
     pub(super) leaving: bool,
-    /// Whether the peer's version had groups at the last link to it.
-    pub(super) knows_groups: bool,
     /// Whether the peer's version has logs of topics. `None` before its first marker.
     pub(super) has_log: Option<bool>,
     /// The start of the incarnation in `heard`, from its last marker.

@@ -33,7 +33,7 @@ impl RouterHandle {
         of_last.and(self.report_session(moved, !is_latest, |peer| peer != last).await)
     }
 
-    pub(super) async fn report_session(
+    async fn report_session(
         &self,
         moved: SessionMoved,
         wait: bool,

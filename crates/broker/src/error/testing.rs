@@ -42,7 +42,6 @@ pub fn statuses() -> impl Iterator<Item = Statuses> {
         (E::Rate { limit, retry_ms: 1 }, "ResourceExhausted", 429, 429, false),
         (E::NotTracked, "NotFound", 404, 400, true),
         (E::NoResponders, "NotFound", 404, 400, true),
-        (E::OlderNode(node()), "Unavailable", 503, 503, false),
         (E::NoHistory, "NotFound", 404, 400, true),
         (E::UnknownSession(String::new()), "NotFound", 404, 400, true),
         (E::Publish(PublishError::UnknownNode(node())), "NotFound", 404, 503, false),

@@ -47,9 +47,8 @@ impl Attachment {
                     "this stream has a group or a subscription; open another stream for the group",
                 ));
             }
-            router
-                .join_group(mailbox, self.info.auth.namespace(), group)
-                .map_err(BrokerError::OlderNode)
+            router.join_group(mailbox, self.info.auth.namespace(), group);
+            Ok(())
         });
         joined.inspect_err(|error| self.refuse(RequestKind::Join, b"", error))
     }

@@ -157,7 +157,8 @@ impl Broker {
                 }
                 Some(Next::QueryPeers(moved)) => {
                     let known = if let SessionOrigin::Page(lookup) = origin {
-                        shared.router.page_resumed(moved, lookup).await
+                        shared.router.page_resumed(moved, lookup);
+                        lookup.known
                     } else {
                         let last = shared.replicator.last_peer(session);
                         shared.router.session_resumed(moved, last.as_ref()).await

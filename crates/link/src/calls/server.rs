@@ -16,6 +16,7 @@ use waxwing_proto::frames::FrameSource;
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::{Shutdown, Task};
 
+use super::super::FRAME_LEN_MAX;
 use super::super::codec;
 use super::super::deframer::Deframer;
 use super::super::error::LinkError;
@@ -23,7 +24,6 @@ use super::super::frame::{Accepted, Frame, Refusal, RefusalCode};
 use super::super::guard::{ConnectionGuard, ProvenCaller};
 use super::super::handshake::{Admission, Handshake, guard_of, response};
 use super::super::links::{LinksInner, is_unreachable};
-use super::super::{FRAME_LEN_MAX, PATHS_VERSION};
 use super::{CallKind, GREET_PATH, RELAY_PATH, SERVICE_NAME, credentials, relay};
 
 #[derive(Clone)]
@@ -110,8 +110,8 @@ impl CallService {
             let before = guard.received().count();
             tokio::time::sleep(self.shared.config.limits.silence / 6).await;
             let upto = guard.received().count();
-            if let Some(writer) = caller.writer.as_ref().filter(|_| upto > before) {
-                writer.send_or_drop(Frame::Ack { upto });
+            if upto > before {
+                caller.writer.send_or_drop(Frame::Ack { upto });
             }
         }
     }
@@ -179,7 +179,7 @@ async fn accept(mut handshake: Handshake) {
         }
     };
     // This must precede the accepted frame, after which the caller may send calls.
-    let writer = (up.version >= PATHS_VERSION).then(|| handshake.ending.writer.clone());
+    let writer = handshake.ending.writer.clone();
     let caller = ProvenCaller { name: up.peer, incarnation: up.incarnation, writer };
     handshake.ending.guard.proven_caller(caller);
     let accepted = Accepted { position: 0, had_epoch: false, lost: 0 };

@@ -99,8 +99,6 @@ pub(super) struct TestCluster {
     members: BTreeMap<String, (u64, MemberState)>,
     attempts: u64,
     pub(super) watches: Arc<TestWatches>,
-    /// The version of the protocol for new links.
-    pub(super) version: u32,
 }
 
 impl TestCluster {
@@ -111,7 +109,6 @@ impl TestCluster {
             members: members.collect(),
             attempts: 0,
             watches: Arc::default(),
-            version: 2,
         };
         for name in names {
             cluster.start(name);
@@ -189,7 +186,7 @@ impl TestCluster {
                 incarnation: incarnation(peer),
                 direction,
                 epoch,
-                version: self.version,
+                version: *waxwing_link::VERSIONS.end(),
                 had_epoch: false,
                 resume_state: ResumeState::Unknown,
             };
@@ -273,8 +270,10 @@ impl TestCluster {
 
     /// Whether all nodes have the same version vectors.
     pub(super) fn agree(&self) -> bool {
-        let hashes: Vec<u64> =
-            self.nodes.values().map(|node| node.replicator.version_vector_hash()).collect();
+        let shards = self.nodes.values().map(|node| &node.replicator.shards);
+        let hashes: Vec<[u64; waxwing_presence::SHARDS]> = shards
+            .map(|shards| std::array::from_fn(|at| shards.lock(at).tracker.version_vector_hash()))
+            .collect();
         hashes.windows(2).all(|pair| pair[0] == pair[1])
     }
 }

@@ -12,9 +12,8 @@ use super::frames::track;
 use super::nodes::{TestCluster, name, owner, session, topic};
 
 /// Node a has dialed b, c and d.
-fn linked(version: u32) -> TestCluster {
+fn linked() -> TestCluster {
     let mut cluster = TestCluster::new(&["a", "b", "c", "d"]);
-    cluster.version = version;
     for peer in ["b", "c", "d"] {
         cluster.link("a", peer);
     }
@@ -40,7 +39,7 @@ fn track_ann(cluster: &TestCluster, node: &str, owner: &Owner) {
 
 #[test]
 fn only_watching_peer_receives_a_change_at_once() {
-    let cluster = linked(2);
+    let cluster = linked();
     cluster.watches.0.lock().insert(name("c"));
     track_ann(&cluster, "a", &owner(1));
     assert_eq!(receivers(&cluster), ["c"]);
@@ -49,7 +48,7 @@ fn only_watching_peer_receives_a_change_at_once() {
 
 #[tokio::test(start_paused = true)]
 async fn postponed_changes_share_a_frame_within_200_ms() {
-    let cluster = linked(2);
+    let cluster = linked();
     let mut timer = pin!(cluster.nodes["a"].replicator.send_postponed());
     let _ = timeout(Duration::from_millis(10), &mut timer).await;
     for number in 0..50 {
@@ -61,15 +60,8 @@ async fn postponed_changes_share_a_frame_within_200_ms() {
 }
 
 #[test]
-fn older_version_receives_every_change_at_once() {
-    let cluster = linked(1);
-    track_ann(&cluster, "a", &owner(1));
-    assert_eq!(receivers(&cluster), ["b", "c", "d"]);
-}
-
-#[test]
 fn one_peer_receives_an_untrack_at_once() {
-    let cluster = linked(2);
+    let cluster = linked();
     track_ann(&cluster, "a", &owner(1));
     assert!(receivers(&cluster).is_empty());
     let untrack = Untrack { topic: topic("room"), key: "ann".into(), id: None, release: None };
@@ -82,7 +74,7 @@ fn one_peer_receives_an_untrack_at_once() {
 
 #[test]
 fn all_peers_receive_what_decides_the_owner_at_once() {
-    let mut cluster = linked(2);
+    let mut cluster = linked();
     let shared = Track { id: Some("desk".into()), ..track(&topic("room"), "bob") };
     cluster.handle("a").track_all(&owner(2), &[shared]);
     assert_eq!(receivers(&cluster), ["b", "c", "d"], "an id that another session can use");
@@ -97,7 +89,7 @@ fn all_peers_receive_what_decides_the_owner_at_once() {
 
 #[test]
 fn move_concerns_only_both_nodes_and_watchers() {
-    let cluster = linked(2);
+    let cluster = linked();
     cluster.watches.0.lock().insert(name("c"));
     track_ann(&cluster, "b", &owner(1));
     cluster.settle(|_, _| false);
@@ -115,7 +107,7 @@ fn move_concerns_only_both_nodes_and_watchers() {
 
 #[test]
 fn records_are_never_postponed() {
-    let cluster = linked(2);
+    let cluster = linked();
     let _records = cluster.handle("a").records(&Namespace::default());
     track_ann(&cluster, "a", &owner(1));
     assert_eq!(receivers(&cluster), ["b", "c", "d"]);
@@ -123,7 +115,7 @@ fn records_are_never_postponed() {
 
 #[test]
 fn draining_node_postpones_nothing() {
-    let mut cluster = linked(2);
+    let mut cluster = linked();
     track_ann(&cluster, "a", &owner(1));
     cluster.set("a", 1, MemberState::Draining);
     assert_eq!(receivers(&cluster), ["b", "c", "d"]);

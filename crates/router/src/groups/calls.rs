@@ -105,8 +105,6 @@ impl RouterHandle {
         if to.node == router.config.name {
             router.receive_reply(namespace.as_str(), to.inbox, event);
         } else if let Some(peer) = router.find_peer(&to.node)
-            // A forged address must not send an unknown item to an older node.
-            && peer.state.lock().knows_groups
             // No group has this name, so no client receives the gap of a lost reply.
             && let Some(topic) = router.gap_topic(namespace, "")
         {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::Notify;
 use waxwing_base::injected_bugs::{self, InjectedBug};
-use waxwing_base::types::{Namespace, NodeName, Pattern, Topic};
+use waxwing_base::types::{Namespace, Pattern, Topic};
 use waxwing_pubsub::groups::{Load, announced, exact_pattern};
 use waxwing_pubsub::interest::Subject;
 use waxwing_pubsub::pattern::PatternMap;
@@ -230,20 +230,8 @@ impl Router {
 }
 
 impl RouterHandle {
-    /// Makes a mailbox without subscriptions a member. Fails with the name of a peer that would send
-    /// nothing to groups.
-    pub fn join_group(
-        &self,
-        mailbox: &Arc<Mailbox>,
-        namespace: &Namespace,
-        group: &str,
-    ) -> Result<(), NodeName> {
-        for peer in self.0.peers().iter() {
-            let state = peer.state.lock();
-            if state.inward.iter().chain(&state.out).any(|link| !link.has_rounds()) {
-                return Err(peer.name.clone());
-            }
-        }
+    /// Makes a mailbox without subscriptions a member.
+    pub fn join_group(&self, mailbox: &Arc<Mailbox>, namespace: &Namespace, group: &str) {
         mailbox.set_member();
         let state = MemberState { rank: Rank::Member(Load::Ready), patterns: BTreeSet::new() };
         let member = Member {
@@ -257,7 +245,6 @@ impl RouterHandle {
         table.by_mailbox.insert(mailbox.id(), Arc::new(member));
         members.has_any.store(true, Ordering::Release);
         members.joined.notify_one();
-        Ok(())
     }
 
     /// Waits for the shares that are on their way to the member. Other members get its backlog if

@@ -158,20 +158,20 @@ impl RouterHandle {
         });
     }
 
-    /// Sets the starts of the unlinked nodes. `None` is a node of version 0.3.0 or older.
-    pub fn set_other_instances(&self, starts: &[Option<Start>]) {
+    /// Sets the starts of the unlinked nodes.
+    pub fn set_other_instances(&self, starts: &[Start]) {
         let overlap = &self.0.history.overlap;
         let mut state = overlap.state.lock();
         if state.relays.is_empty() && !starts.is_empty() {
             state.coverage = None;
         }
-        for start in starts.iter().flatten() {
+        for start in starts {
             state.logs.entry(*start).or_default();
             state.relays.entry(*start).or_default();
             overlap.is_on.store(true, Ordering::Relaxed);
             self.0.history.storing.wake();
         }
-        state.listed = Some(starts.iter().flatten().copied().collect());
+        state.listed = Some(starts.iter().copied().collect());
         overlap.changed.notify_one();
     }
 

@@ -89,15 +89,10 @@ impl Router {
         let read = Call::Read(Read { topics: request, ended: ended.clone(), bytes_max: 0 });
         let payload = codec::call(&read, self.clock.now());
         let with_summary = control(&Control::SummaryWanted { ticket, payload });
-        let sync = control(&Control::Sync { ticket, stamp: None });
         let mut recipients = Vec::new();
         for peer in self.peers().iter().filter(|peer| !peer.is_slow()) {
             if let Some(up) = &peer.state.lock().inward
-                && up.source.queue_after_interest(if up.has_rounds() {
-                    &with_summary
-                } else {
-                    &sync
-                })
+                && up.source.queue_after_interest(&with_summary)
             {
                 markers.expect(&peer.name);
                 recipients.push(peer.name.clone());

@@ -201,12 +201,8 @@ impl Router {
         done: &mut BTreeSet<Replica>,
         is_enough: fn(&StoreNotes) -> bool,
     ) -> bool {
-        let is_older = |it: &Replica| {
-            self.peer(&it.name).state.lock().out.as_ref().is_some_and(|up| !up.has_rounds())
-        };
         let members = self.membership.members();
-        let live: Vec<Replica> =
-            members.live_peers().map(Member::replica).filter(|it| !is_older(it)).collect();
+        let live: Vec<Replica> = members.live_peers().map(Member::replica).collect();
         done.retain(|peer| live.contains(peer));
         let open: Vec<&Replica> = live.iter().filter(|peer| !done.contains(peer)).collect();
         let replies =
