@@ -28,6 +28,8 @@ pub(crate) enum Key {
     Page,
     /// Serves everything in the namespace `other`.
     Other,
+    /// Serves nothing, and has the right `admin`.
+    Admin,
 }
 
 impl Key {
@@ -39,15 +41,17 @@ impl Key {
         let (namespace, serve) = match self {
             Self::Backend => ("default", "'*'"),
             Self::Mailer => ("default", "'jobs:mail'"),
-            Self::Page => ("default", ""),
+            Self::Page | Self::Admin => ("default", ""),
             Self::Other => ("other", "'*'"),
         };
         let (id, text) = self.generate();
         let hash = KeyHash::of(text.as_bytes());
         format!(
             "[[key]]\nid = '{id}'\nnamespace = '{namespace}'\nhash = '{hash}'\n\
-             publish = ['*']\nsubscribe = ['*']\nserve = [{serve}]\nobserve = {}\n",
-            matches!(self, Self::Backend)
+             publish = ['*']\nsubscribe = ['*']\nserve = [{serve}]\nobserve = {}\n\
+             admin = {}\n",
+            matches!(self, Self::Backend | Self::Admin),
+            matches!(self, Self::Admin)
         )
     }
 
@@ -152,7 +156,8 @@ impl Handler {
     /// `game:*` and `table:*` have state, and the handler also receives the joins of `table:*`.
     /// The history of `stored:*` is stored.
     pub(crate) fn config(&self, name: &str, database: &str) -> Config {
-        let keys = [Key::Backend, Key::Mailer, Key::Page, Key::Other].map(Key::entry).concat();
+        let keys =
+            [Key::Backend, Key::Mailer, Key::Page, Key::Other, Key::Admin].map(Key::entry).concat();
         let handler = format!(
             "handler = {{ url = 'http://{}/waxwing', secret_file = 'secret', timeout = '8s' }}",
             self.backend.address()

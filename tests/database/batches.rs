@@ -15,11 +15,11 @@ fn create(jobs: &Value) -> String {
     format!("SELECT waxwing.enqueue_batch('{jobs}', '{THEN}')")
 }
 
-/// Runs a round as a node of release 0.2.0 does. Removes the jobs `then`, and returns their counts.
+/// Runs a round. Removes the jobs `then`, and returns their counts.
 async fn ends(sql: &Sql) -> Vec<String> {
     sql.run(
         "UPDATE waxwing.meta SET dispatcher = 'a', until = now() + '5 s';
-        SELECT waxwing._round('a', '{}', '{}', '{}', '{}', true, 0, '{}', '{}', '{}', '', '', 2)",
+        SELECT waxwing._run_round('a', 5, ('{}', '{}', '{}', '{}'), true, (0, '{}', '{}', '{}'), ('', ''))",
     )
     .await;
     sql.column(

@@ -236,8 +236,56 @@ async fn slow_requests_leave_the_dispatcher_a_connection() {
 #[tokio::test]
 async fn idle_node_only_renews_its_role() {
     let app = App::start().await;
-    let polls = "SELECT max(query_start) FROM pg_stat_activity
-        WHERE application_name = 'waxwing' AND query ~ '_run_round|_next_batch|crons|_request_role'";
+    until_idle(&app, "_run_round|_next_batch|crons|_request_role").await;
+    app.sql.run("SET waxwing.notify = off").await;
+    let id = app.enqueue("q", Value::Null).await;
+    app.job(&id, "done").await;
+}
+
+#[tokio::test]
+async fn jobs_that_cannot_start_leave_node_idle() {
+    let app = App::start().await;
+    // Without notifications, only the node's search can end the idle time.
+    app.sql
+        .run(
+            r#"SET waxwing.notify = off;
+            SELECT waxwing.queue_set('default', name, settings) FROM (VALUES
+              ('paused', '{"paused": true}'), ('mail', '{"pull": true}'), ('fax', '{"pull": true}')
+            ) queues (name, settings);
+            SELECT waxwing.enqueue(queue, 'removed') FROM unnest('{paused,mail,fax}'::text[]) queue;
+            SELECT waxwing.enqueue('q', 'k', namespace => 'without-handler')"#,
+        )
+        .await;
+    let take = json!({"queues": ["mail"], "kinds": ["known"], "count": 1, "wait": 25});
+    let worker = async {
+        loop {
+            let answer = app.http(Key::Mailer, "POST /v1/work", take.clone()).await.1;
+            if let Some(job) = answer["jobs"].get(0) {
+                break job["kind"].clone();
+            }
+        }
+    };
+    let (kind, ()) = tokio::join!(worker, async {
+        app.sql.until("SELECT count(*) > 0 FROM waxwing.recent_takes", "t").await;
+        until_idle(&app, "waxwing._work|_next_batch|crons|_request_role").await;
+        let status = app.http(Key::Backend, "GET /status", Value::Null).await.1;
+        assert_contains(status, &["the queue has no handler"]);
+        app.sql.run("SELECT waxwing.enqueue('mail', 'known')").await;
+        app.sql.until("SELECT status FROM waxwing.jobs WHERE kind = 'known'", "running").await;
+    });
+    assert_eq!(kind, "known");
+    app.sql.run("DELETE FROM waxwing.jobs WHERE status = 'running'").await;
+    until_idle(&app, "_next_batch|crons|_request_role").await;
+    app.set_queue("paused", json!({"paused": false})).await;
+    app.sql.until("SELECT status FROM waxwing.jobs WHERE queue = 'paused'", "done").await;
+}
+
+/// Waits for a time in which the node sends none of these statements.
+async fn until_idle(app: &App, statements: &str) {
+    let polls = format!(
+        "SELECT max(query_start) FROM pg_stat_activity
+        WHERE application_name = 'waxwing' AND query ~ '{statements}'"
+    );
     until("two renewals pass without a poll", async || {
         let (since, end) = (
             app.sql.text("SELECT now()").await,
@@ -254,9 +302,6 @@ async fn idle_node_only_renews_its_role() {
         !has_polled
     })
     .await;
-    app.sql.run("SET waxwing.notify = off").await;
-    let id = app.enqueue("q", Value::Null).await;
-    app.job(&id, "done").await;
 }
 
 #[tokio::test]
@@ -264,7 +309,7 @@ async fn writer_without_notify_keeps_nodes_polling() {
     let postgres = Postgres::start().await;
     let (sql, first, second) =
         (postgres.connect().await, postgres.connect().await, postgres.connect().await);
-    let is_idle = "SELECT waxwing._enter_idle('a', 'c', '{}', 4, true) IS NOT NULL
+    let is_idle = "SELECT waxwing._enter_idle('a', 'c', '{}', 5, true) IS NOT NULL
         FROM waxwing._request_role('a', 'c', '{}', 0)";
     for writer in [&first, &second] {
         writer.run("BEGIN; SELECT waxwing.publish('page', 'e')").await;

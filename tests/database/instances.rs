@@ -14,7 +14,7 @@ use waxwing_rights::development::token;
 
 use crate::app::{App, Handler, Key, assert_contains, request};
 
-pub(crate) async fn until_overlap(node: &NodeHandle) {
+async fn until_overlap(node: &NodeHandle) {
     let is_named = async || json!(node.status().report()).to_string().contains("instances_overlap");
     until("the status names the overlap", is_named).await;
 }

@@ -12,7 +12,7 @@ async fn round(sql: &Sql) -> Vec<String> {
                array_agg('answer'::text) AS outcomes,
                array_agg('{"version": 0, "answer": {}}'::text) AS details
              FROM waxwing.jobs WHERE status = 'running' AND queue = '_state:game'
-           ) r, waxwing._run_round('me', 3, (ids, tickets, outcomes, details), false,
+           ) r, waxwing._run_round('me', 5, (ids, tickets, outcomes, details), false,
              (10, '{default}', '{_state:game}', '{10}'), ('', ''))
            WHERE type = 'event'"#,
     )
@@ -83,20 +83,6 @@ async fn unreadable_error_text_keeps_its_status() {
         SELECT waxwing.finish(id, ticket, '{"status": "done", "effects": ["\u0000"]}')
         FROM waxwing.take('q')"#;
     assert_contains(&sql.error(with_effect).await, &["the member effects", "base64"]);
-}
-
-#[tokio::test]
-async fn old_nodes_store_events_of_all_sources() {
-    let postgres = Postgres::start().await;
-    let sql = postgres.connect().await;
-    let send = r#"SELECT coalesce(error_state, will_reply::text) FROM waxwing._send_all(
-        array_fill('default'::text, '{4}'), '{"",page,leave,request}',
-        array_fill('{"event": "e"}'::text, '{4}'), '{t,f,f,t}', '{NULL,NULL,id,NULL}',
-        '{a 1,a 2,NULL,a 3}', '{NULL,4,NULL,NULL}')"#;
-    assert_eq!(sql.column(send).await, ["WX400", "true", "false", "true"]);
-    let stored =
-        "SELECT concat_ws(' ', grp, once, expires > created) FROM waxwing.jobs ORDER BY id";
-    assert_eq!(sql.column(stored).await, ["page t", "leave id", "request"]);
 }
 
 #[tokio::test]

@@ -8,7 +8,6 @@ use serde_json::json;
 use waxwing_database::{Address, Database, migration_sql};
 
 use crate::app::{App, Handler, assert_contains};
-use crate::instances::until_overlap;
 
 const VERSION: &str = "SELECT version FROM waxwing.meta";
 
@@ -29,14 +28,17 @@ async fn migrate(postgres: &Postgres, released: &str) {
     assert_eq!(database.migrate().await, Ok(false));
 }
 
-/// Runs a round as a node of version 1 does, which offers the queue `mail`. Returns the queue of
-/// each row, with the kind if the row is a job.
+/// The id of a node of the last release.
+const OLD_NODE: &str = "old/0123456789ABCDEFGH";
+
+/// Runs a round as a node of the last release does, which offers the queue `mail`. Returns the queue
+/// of each row, with the kind if the row is a job.
 async fn old_round(sql: &Sql) -> Vec<String> {
-    sql.column(
-        "SELECT concat_ws(' ', of_queue, job_kind) FROM waxwing._lead('old', 'c', 0) leads,
-         waxwing._round(CASE WHEN leads THEN 'old' END, '{}', '{}', '{}', '{}', true, 10,
-           '{default}', '{mail}', '{1}', '', '')",
-    )
+    sql.column(&format!(
+        "SELECT concat_ws(' ', queue, kind) FROM waxwing._request_role('{OLD_NODE}', 'c', '{{}}', 0) leads,
+         waxwing._run_round(CASE WHEN leads THEN '{OLD_NODE}' END, 4, ('{{}}', '{{}}', '{{}}', '{{}}'),
+           true, (10, '{{default}}', '{{mail}}', '{{1}}'), ('', ''))"
+    ))
     .await
 }
 
@@ -83,24 +85,47 @@ async fn migrate_with_jobs(released: &str) {
         SELECT waxwing.enqueue('mail', 'job' || n) FROM generate_series(1, 3) n"#,
     )
     .await;
-    assert_eq!(old_round(&sql).await, ["mail job1", "mail"]);
+    sql.run("SELECT waxwing._take(waxwing._lock_queue('default', 'mail'), 1, '1 h')").await;
     let running =
         sql.text("SELECT format('%s, %L', id, ticket) FROM waxwing.jobs WHERE id = 1").await;
 
     migrate(&postgres, released).await;
-    assert_eq!(sql.text("SELECT lowest FROM waxwing.meta").await, "1");
+    assert_eq!(sql.text("SELECT lowest FROM waxwing.meta").await, "4");
     assert_eq!(sql.text("SELECT attempts FROM waxwing.queues").await, "3");
     sql.run("INSERT INTO orders VALUES (7)").await;
     let messages = sql.json("SELECT json_agg(payload ORDER BY id) FROM waxwing.outbox").await;
     assert_eq!(messages, json!([{"id": 6}, {"id": 7}]));
     sql.run(&format!("SET LOCAL ROLE shop; SELECT waxwing.finish({running})")).await;
     sql.run("SET LOCAL ROLE shop; SELECT waxwing.send('game:1', 'move')").await;
-    assert_eq!(old_round(&sql).await, ["mail job2", "mail"]);
+    assert_eq!(old_round(&sql).await, ["mail job2", "_state:game", "mail"]);
     let jobs = sql.column("SELECT kind || ' ' || status FROM waxwing.jobs ORDER BY id").await;
     assert_eq!(jobs, ["job1 done", "job2 running", "job3 ready", "move ready"]);
     let public = "SELECT proname FROM pg_proc WHERE pronamespace = 'waxwing'::regnamespace \
                   AND has_function_privilege('public', oid, 'EXECUTE')";
     assert_eq!(sql.column(public).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn migration_waits_for_nodes_before_last_release() {
+    for (version, released) in released_schemas().into_iter().filter(|it| it.1 != migration_sql()) {
+        let postgres = Postgres::start_empty().await;
+        let sql = postgres.connect().await;
+        sql.run(&released).await;
+        let database = Database::new(&Address::parse(&postgres.url()).unwrap());
+        let expect_refusal = async |name: &str| {
+            assert_contains(database.migrate().await.unwrap_err(), &[name, "0.4.0 first"]);
+            assert_eq!(sql.text(VERSION).await, version.to_string());
+        };
+        sql.run("UPDATE waxwing.meta SET dispatcher = 'a/start_x', until = now() + '30 s'").await;
+        expect_refusal("the node a ").await;
+        sql.run(&format!("UPDATE waxwing.meta SET dispatcher = '{OLD_NODE}'")).await;
+        if version >= 3 {
+            sql.run("SELECT waxwing._heartbeat('b/start_x', '{}', 30, 0, 0, 0)").await;
+            expect_refusal("the node b ").await;
+            sql.run("UPDATE waxwing.nodes SET until = now()").await;
+        }
+        migrate(&postgres, &released).await;
+    }
 }
 
 /// A topic with a state, a timer and an event whose handler is down, and a table with a policy.
@@ -121,8 +146,9 @@ async fn migration_keeps_states_timers_and_role_watches() {
     let check = r#"SELECT waxwing.changes_check('default', 'reader', '1', '{
         "rows": ["(1)", "(2)", "(3)"], "viewers": [{"claims": "{}", "rows": [1, 2, 3],
         "filters": [[{"column": "id", "operator": "lt", "values": ["3"]}]]}]}')"#;
-    let round = "SELECT '{' || job_payload FROM waxwing._round('old', '{}', '{}', '{}', '{}', true,
-        10, '{default}', '{_state:game}', '{1}', '', '', 2) WHERE state_version = 1";
+    let round = "SELECT json_build_array(kind, state, version) FROM waxwing._run_round('old', 4,
+        ('{}', '{}', '{}', '{}'), true, (10, '{default}', '{_state:game}', '{1}'), ('', ''))
+        WHERE type = 'event'";
     for (version, released) in released_schemas().into_iter().filter(|it| it.0 >= 2) {
         let postgres = Postgres::start_empty().await;
         let sql = postgres.connect().await;
@@ -140,8 +166,7 @@ async fn migration_keeps_states_timers_and_role_watches() {
         migrate(&postgres, &released).await;
         assert_eq!(sql.json(show).await, state);
         assert_eq!(sql.json(check).await["viewers"], checked["viewers"]);
-        let call = sql.json(round).await;
-        assert_eq!(json!([call["event"], call["state"], call["version"]]), json!(["second", 7, 1]));
+        assert_eq!(sql.json(round).await, json!(["second", 7, 1]));
         // PostgreSQL drops only a role that has no rights left.
         sql.run("SELECT waxwing.unwatch('notes'); DROP ROLE reader").await;
     }
@@ -170,9 +195,7 @@ async fn node_finishes_work_from_before_the_migration() {
         migrate(&postgres, &released).await;
         let app = App { node: Box::pin(TestNode::ready(config)).await, handler, sql, postgres };
         let mut events = app.subscribe(&["orders"]).await;
-        until_overlap(&app.node).await;
         app.sql.run("INSERT INTO orders VALUES (7); SELECT waxwing._resign('old')").await;
-        events.expect_event("gap").await;
 
         for (event, payload) in [("note", "kept"), ("insert", r#""id":6"#), ("insert", r#""id":7"#)]
         {

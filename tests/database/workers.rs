@@ -152,6 +152,10 @@ async fn record_keeps_result_and_last_errors() {
     );
     assert!(job["started_at"].is_string() && oldest.to_string().len() < 8_500, "{job}");
     assert_contains(&oldest["traceback"], &["top", "end"]);
+    for (key, traceback) in [(Key::Admin, &oldest["traceback"]), (Key::Backend, &Value::Null)] {
+        let found = app.http(key, "GET /status/jobs/search", Value::Null).await.1;
+        assert_eq!(found["jobs"][0]["errors"][0].get("traceback"), Some(traceback), "{found}");
+    }
 
     // A replica that has missed the job repeats its id.
     app.sql.run("DELETE FROM waxwing.jobs; SELECT setval('waxwing.jobs_id_seq', 1, false)").await;
@@ -164,6 +168,83 @@ async fn record_keeps_result_and_last_errors() {
 
     let pushed = app.enqueue("pushed", json!([done])).await;
     assert_eq!(app.job(&pushed, "done").await["result"], done["result"]);
+}
+
+#[tokio::test]
+async fn results_of_one_request_stay_with_their_jobs() {
+    let app = start().await;
+    let nested = "[".repeat(100) + &"]".repeat(100);
+    let (mut results, mut expected) = (Vec::new(), Vec::new());
+    for (sent, stored) in [
+        (json!(7), json!(7)),
+        (json!(null), json!(null)),
+        (json!({"name": "\"ä'"}), json!({"name": "\"ä'"})),
+        (json!("a\0b"), json!("a\u{fffd}b")),
+        (json!("x".repeat(5_000)), json!("x".repeat(5_000))),
+        (nested.parse().unwrap(), nested.parse().unwrap()),
+    ] {
+        let (id, result) = started(&app, json!({"status": "done", "result": sent})).await;
+        results.push(result);
+        expected.push((id, stored));
+    }
+    // This lock makes the node store the results one by one.
+    let (id, locked) = started(&app, json!({"status": "done", "result": 8})).await;
+    let open = app.postgres.connect().await;
+    open.run(&format!("BEGIN; SELECT id FROM waxwing.jobs WHERE id = {id} FOR UPDATE")).await;
+    let answer = work(&app, Key::Mailer, json!({"results": [results[0], locked]})).await;
+    assert_eq!(answer["again"], json!([locked["ticket"]]));
+    open.run("ROLLBACK").await;
+    results.push(locked);
+    expected.push((id, json!(8)));
+    work(&app, Key::Mailer, json!({"results": results})).await;
+    for (id, stored) in expected {
+        assert_eq!(app.job(&id, "done").await["result"], stored);
+    }
+}
+
+/// Counts the statements, with nested ones, that take and finish 60 jobs. `result` is the detail of
+/// each outcome, and `options` are further arguments of `_work`, with `FIRST` for the first take.
+async fn statements(schema: &str, result: &str, options: &str) -> u64 {
+    let mut postgres = Postgres::start_empty().await;
+    let load = "ALTER SYSTEM SET shared_preload_libraries = pg_stat_statements";
+    postgres.connect().await.run(load).await;
+    postgres.restart().await;
+    let sql = postgres.connect().await;
+    sql.run(schema).await;
+    sql.run(
+        r#"SELECT waxwing.queue_set('default', 'mail', '{"pull": true}');
+        SELECT waxwing.enqueue('mail', 'k') FROM generate_series(1, 1000);
+        CREATE EXTENSION pg_stat_statements; SET pg_stat_statements.track = 'all';
+        SELECT pg_stat_statements_reset()"#,
+    )
+    .await;
+    for round in 0..=20 {
+        // A larger take leaves a bookmark, whose duration would vary the counts.
+        let wanted = if round < 20 { 3 } else { 0 };
+        let options = options.replace("FIRST", &(round == 0).to_string());
+        sql.run(&format!(
+            "SELECT answer FROM (
+               SELECT array_agg(id), array_agg(ticket), array_agg('done'::text), array_agg({result}::text)
+               FROM waxwing.jobs WHERE status = 'running') r (ids, tickets, outcomes, details),
+             waxwing._work(('{{default}}', '{{mail}}', false), (ids, tickets, outcomes, details), '{{}}',
+               {wanted}, 'take-{round}', ('default', 'mail'), false{options})"
+        ))
+        .await;
+    }
+    let statements = sql.text("SELECT sum(calls) FROM pg_stat_statements").await;
+    let done = sql.text("SELECT count(*) FROM waxwing.jobs WHERE status = 'done'").await;
+    assert_eq!(done, "60");
+    statements.parse().unwrap()
+}
+
+#[tokio::test]
+async fn short_jobs_need_few_statements() {
+    let (current, options) = (waxwing_database::migration_sql(), ", 'worker', '{k}', FIRST");
+    let limit = statements(include_str!("../../testdata/schemas/3.sql"), "NULL", "").await;
+    for result in ["NULL", "'7'"] {
+        let count = statements(&current, result, options).await;
+        assert!(count <= limit, "{count} statements with the result {result}, and {limit} before");
+    }
 }
 
 #[tokio::test]

@@ -69,15 +69,17 @@ BEGIN
     mark := NULL;
   END IF;
   LOOP
-    SELECT namespace, queue INTO following FROM waxwing.jobs
-    WHERE status = 'ready' AND namespace = in_namespace AND queue > in_queue
-      AND queue < CASE WHEN in_namespace = mark.namespace THEN mark.queue ELSE last END
-    ORDER BY queue, grp LIMIT 1;
-    EXIT WHEN FOUND OR in_namespace = mark.namespace;
-    SELECT namespace, queue INTO following FROM waxwing.jobs
-    WHERE status = 'ready' AND namespace > in_namespace AND namespace < coalesce(mark.namespace, last)
-    ORDER BY namespace, queue LIMIT 1;
-    EXIT WHEN FOUND OR mark.namespace IS NULL;
+    SELECT * INTO following FROM (
+      (SELECT namespace, queue FROM waxwing.jobs
+        WHERE status = 'ready' AND namespace = in_namespace AND queue > in_queue
+          AND queue < CASE WHEN in_namespace = mark.namespace THEN mark.queue ELSE last END
+        ORDER BY queue, grp LIMIT 1)
+      UNION ALL
+      (SELECT namespace, queue FROM waxwing.jobs
+        WHERE status = 'ready' AND in_namespace IS DISTINCT FROM mark.namespace
+          AND namespace > in_namespace AND namespace < coalesce(mark.namespace, last)
+        ORDER BY namespace, queue LIMIT 1)) queues LIMIT 1;
+    EXIT WHEN FOUND OR mark.namespace IS NULL OR in_namespace = mark.namespace;
     in_namespace := mark.namespace;
     in_queue := '';
   END LOOP;

@@ -49,16 +49,3 @@ BEGIN
       FROM waxwing.jobs WHERE id = s.job_id) IS NOT TRUE
     FOR UPDATE SKIP LOCKED));
 END $$;
-
--- Returns a suspect among the jobs that a worker is taking, and makes the others ready again.
--- Returns NULL and changes nothing if there is no suspect.
-CREATE OR REPLACE FUNCTION waxwing._isolate(ids bigint[]) RETURNS bigint LANGUAGE plpgsql AS $$
-DECLARE
-  suspect bigint := (SELECT min(job_id) FROM waxwing.suspects WHERE job_id = ANY (ids) AND runs_alone);
-BEGIN
-  IF suspect IS NOT NULL THEN
-    PERFORM waxwing._put_back(j, 'unsent', NULL) FROM waxwing.jobs j
-    WHERE id = ANY (ids) AND id <> suspect;
-  END IF;
-  RETURN suspect;
-END $$;

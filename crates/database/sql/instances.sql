@@ -239,15 +239,49 @@ BEGIN
     coalesce(pg_sequence_last_value('waxwing.idle_until'), 0) < date_part('epoch', clock_timestamp());
 END $$;
 
+-- Whether a round or a recent take may start a ready job. Rounds pass over the queues in
+-- `without_handler`, which has 'NAMESPACE QUEUE', or is NULL for a node that runs no rounds. The
+-- answer is also true if the search would exceed 200 queues, or 1,000 jobs of a queue.
+CREATE OR REPLACE FUNCTION waxwing._may_start(without_handler text[])
+RETURNS boolean LANGUAGE plpgsql AS $$
+DECLARE
+  current waxwing.queue_name := ROW('', '');
+  q waxwing.queues;
+BEGIN
+  FOR i IN 1..200 LOOP
+    current := waxwing._next_ready(current.namespace, current.queue);
+    IF current.queue IS NULL THEN
+      RETURN false;
+    END IF;
+    q := waxwing._settings(current.namespace, current.queue);
+    -- The events of pages expire during a pause.
+    CONTINUE WHEN q.paused AND NOT waxwing._is_state(current.queue);
+    IF q.pull THEN
+      EXIT WHEN EXISTS (
+        SELECT FROM (SELECT DISTINCT kinds FROM waxwing.recent_takes WHERE at > now() - interval '1 min'
+          AND waxwing._in_scope(scope, current.namespace, current.queue)) takes
+        WHERE kinds IS NULL OR (SELECT count(*) = 1000 OR bool_or(kind = ANY (kinds)) FROM (
+          SELECT kind FROM waxwing.jobs WHERE queue = current.queue AND namespace = current.namespace
+            AND status = 'ready' ORDER BY due LIMIT 1000) oldest));
+    ELSE
+      EXIT WHEN current.namespace || ' ' || current.queue <> ALL (without_handler);
+    END IF;
+  END LOOP;
+  RETURN true;
+END $$;
+
+DROP FUNCTION IF EXISTS waxwing._has_work(), waxwing._enter_idle(text, text, text[], integer, boolean);
+
 -- Whether a round, the outbox, cron or a worker may have something to do within 2 s.
-CREATE OR REPLACE FUNCTION waxwing._has_work() RETURNS boolean LANGUAGE plpgsql
+CREATE OR REPLACE FUNCTION waxwing._has_work(without_handler text[] DEFAULT '{}')
+RETURNS boolean LANGUAGE plpgsql
 SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
 SET jit = off AS $$
 DECLARE
   soon timestamptz := clock_timestamp() + interval '2 s';
 BEGIN
   RETURN (SELECT min(due) FROM waxwing.jobs WHERE status = 'running') IS NOT NULL
-    OR (waxwing._next_ready('', '')).in_queue IS NOT NULL
+    OR waxwing._may_start(without_handler)
     OR EXISTS (SELECT FROM unnest('{scheduled,held,done,failed}'::text[]) s WHERE soon >= (
       SELECT min(due) FROM waxwing.jobs WHERE status = s COLLATE "C" AND status <> 'ready'))
     OR EXISTS (SELECT FROM waxwing.outbox)
@@ -261,7 +295,8 @@ END $$;
 -- Returns the dispatcher if `me` may be idle, and otherwise NULL. Renews the role if `me` has it.
 -- It follows `_heartbeat`, whose lock keeps nodes from competing for the lock of `_is_polled`.
 CREATE OR REPLACE FUNCTION waxwing._enter_idle(
-  me text, of_cluster text, fingerprints text[], node_version integer, listens boolean
+  me text, of_cluster text, fingerprints text[], node_version integer, listens boolean,
+  without_handler text[] DEFAULT '{}'
 ) RETURNS text LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
   m waxwing.meta := waxwing._meta();
@@ -269,12 +304,12 @@ BEGIN
   PERFORM waxwing._check_cluster(of_cluster, fingerprints);
   IF (m.cluster = of_cluster AND node_version BETWEEN m.lowest AND m.version
     AND m.until > now() + interval '2 s' AND NOT waxwing._is_ahead(m.until)) IS NOT TRUE
-    OR waxwing._has_work()
+    OR waxwing._has_work(without_handler)
   THEN
     RETURN NULL;
   END IF;
   IF listens THEN
-    IF NOT pg_try_advisory_xact_lock(7400, 9) OR waxwing._has_work() THEN
+    IF NOT pg_try_advisory_xact_lock(7400, 9) OR waxwing._has_work(without_handler) THEN
       RETURN NULL;
     END IF;
     PERFORM setval('waxwing.idle_until', extract(epoch FROM clock_timestamp())::bigint + 2);

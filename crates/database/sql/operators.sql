@@ -321,7 +321,7 @@ RETURNS json LANGUAGE sql STABLE AS $$
   ) latest
 $$;
 
--- The queue of each job, for the metrics. NULL if the job has another ticket.
+-- For nodes of version 4: the queue of each job, or NULL if the job has another ticket.
 CREATE OR REPLACE FUNCTION waxwing._queues_of(ids bigint[], tickets uuid[])
 RETURNS text[] LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$

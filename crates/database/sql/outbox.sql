@@ -29,7 +29,7 @@ $$;
 
 -- The first trigger of a watch. It has only the writer's rights, because `to_json` runs the casts
 -- of the table's owner. It reads no JSON, so no value of a row can make the write fail. The
--- argument is the topic. The end of changes.sql adds the settings for the format of values.
+-- argument is the topic. changes/formats.sql adds the settings for the format of values.
 CREATE OR REPLACE FUNCTION waxwing.read_change()
 RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
@@ -134,7 +134,7 @@ END $$;
 DROP FUNCTION IF EXISTS waxwing.watch(regclass, text, text[], text),
   waxwing.watch(regclass, text, text[], text, text[]);
 
--- With `topic`, rows go to topics. With `roles`, they go to `postgres_changes`; see changes.sql.
+-- With `topic`, rows go to topics. With `roles`, they go to `postgres_changes`; see changes/.
 CREATE OR REPLACE FUNCTION waxwing.watch(
   relation regclass, topic text DEFAULT NULL, columns text[] DEFAULT NULL,
   namespace text DEFAULT NULL, roles text[] DEFAULT NULL, leak_hidden_versions boolean DEFAULT false

@@ -109,7 +109,7 @@ END $$;
 -- an open transaction holds the `key` or `once` of an effect.
 --
 -- | outcome  | detail          | meaning                                           |
--- | done     |                 | the answer is {"status":"done"}                   |
+-- | done     | perhaps JSON    | the job is done, with this result and no effects  |
 -- | answer   | the answer      | for an event, see `_answer_event`                 |
 -- | error    | the reason      | a failed attempt                                  |
 -- | oversize | the reason      | a failed attempt; a page learns the cause         |
@@ -121,14 +121,13 @@ END $$;
 CREATE OR REPLACE FUNCTION waxwing._store(ids bigint[], tickets uuid[], outcomes text[], details text[])
 RETURNS SETOF uuid LANGUAGE plpgsql AS $$
 DECLARE
+  done record;
   result record;
   job waxwing.jobs;
   hint text;
   is_final boolean;
 BEGIN
-  UPDATE waxwing.jobs j SET status = 'done', ticket = NULL, error = NULL, due = now() + '24 h'
-  FROM unnest(ids, tickets, outcomes) r (id, ticket, outcome)
-  WHERE r.outcome = 'done' AND j.id = r.id AND j.ticket = r.ticket;
+  done := waxwing._store_done(ROW('{%}', NULL, true), (ids, tickets, outcomes, details));
   FOR result IN SELECT * FROM unnest(ids, tickets, outcomes, details) r (id, ticket, outcome, detail)
     WHERE r.outcome <> 'done'
   LOOP
@@ -229,8 +228,10 @@ BEGIN
   END LOOP;
 END $$;
 
+DROP FUNCTION IF EXISTS waxwing._ready_queues(waxwing.queue_name, boolean);
+
 -- Lists up to 64 queues with ready jobs that follow a given queue.
-CREATE OR REPLACE FUNCTION waxwing._ready_queues(after waxwing.queue_name, with_events boolean)
+CREATE OR REPLACE FUNCTION waxwing._ready_queues(after waxwing.queue_name)
 RETURNS waxwing.queue_name[] LANGUAGE plpgsql AS $$
 DECLARE
   following waxwing.queue_name;
@@ -240,7 +241,6 @@ BEGIN
     following := waxwing._next_ready(after.namespace, after.queue);
     EXIT WHEN following.queue IS NULL;
     after := following;
-    CONTINUE WHEN waxwing._is_state(following.queue) AND NOT with_events;
     IF waxwing._is_dispatched(following.namespace, following.queue) THEN
       listed := listed || following;
     END IF;
@@ -260,8 +260,7 @@ BEGIN
   notice.queue := name.queue;
 END $$;
 
--- Stores results, sweeps, starts jobs, and lists the queues for the next round. A node of version 1
--- knows no events, and needs a NOTIFY to wake its own tasks.
+-- Stores results, sweeps, starts jobs, and lists the queues for the next round.
 CREATE OR REPLACE FUNCTION waxwing._run_round(
   me text, node_version integer, results waxwing.results, sweeps boolean, offers waxwing.offers,
   lists_after waxwing.queue_name, lanes integer[] DEFAULT '{}', rooms integer[] DEFAULT '{}'
@@ -275,16 +274,14 @@ DECLARE
   -- An assignment is faster than PERFORM.
   setting text;
 BEGIN
-  IF node_version > 1 THEN
-    setting := set_config('waxwing.notify', 'off', true);
-  END IF;
+  setting := set_config('waxwing.notify', 'off', true);
   IF cardinality(results.ids) > 0 THEN
     FOR ticket IN
       SELECT waxwing._store(results.ids, results.tickets, results.outcomes, results.details)
     LOOP
       RETURN NEXT waxwing._notice('postponed', ticket => ticket);
     END LOOP;
-    IF node_version > 2 AND 'running' = ANY (results.outcomes) THEN
+    IF 'running' = ANY (results.outcomes) THEN
       RETURN QUERY SELECT n.*
       FROM unnest(results.ids, results.tickets, results.outcomes) r (id, ticket, outcome),
         waxwing._notice('revoked', ticket => r.ticket) n
@@ -304,29 +301,7 @@ BEGIN
     END IF;
   END IF;
   RETURN QUERY SELECT * FROM waxwing._start_offered(offers, lanes, rooms);
-  FOREACH name IN ARRAY waxwing._ready_queues(lists_after, with_events => node_version > 1) LOOP
+  FOREACH name IN ARRAY waxwing._ready_queues(lists_after) LOOP
     RETURN NEXT waxwing._notice('ready_queue', name => name);
   END LOOP;
-END $$;
-
-DROP FUNCTION IF EXISTS waxwing._round(
-  text, bigint[], text[], text[], text[], boolean, integer, text[], text[], integer[], text, text);
-
--- `_run_round` for nodes of the versions 1 and 2. They need the unused columns of a row to be NULL.
-CREATE OR REPLACE FUNCTION waxwing._round(
-  me text, ids bigint[], tickets text[], outcomes text[], details text[], sweeps boolean,
-  slots integer, namespaces text[], names text[], counts integer[],
-  after_namespace text, after_queue text, node_version integer DEFAULT 1
-) RETURNS TABLE (
-  of_namespace text, of_queue text, job_id bigint, job_ticket text, job_kind text, job_group text,
-  job_attempt integer, job_payload text, queue_timeout float8, queue_calls integer,
-  state_version bigint, is_of_page boolean
-) LANGUAGE plpgsql AS $$
-BEGIN
-  RETURN QUERY SELECT r.namespace, r.queue, r.id, r.ticket, r.kind, r.grp, r.attempt,
-    CASE r.type WHEN 'event' THEN format('"time":%s,"state":%s,"version":%s,%s',
-      r.time_ms, r.state, r.version, substr(r.payload::text, 2)) ELSE r.payload::text END,
-    r.timeout, r.calls, r.version, r.is_of_page
-  FROM waxwing._run_round(me, node_version, (ids, tickets::uuid[], outcomes, details), sweeps,
-    (slots, namespaces, names, counts), (after_namespace, after_queue)) r;
 END $$;

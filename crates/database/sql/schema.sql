@@ -1,4 +1,4 @@
--- Version 4 of the schema: the tables, and the checks that all functions share.
+-- Version 5 of the schema: the tables, and the checks that all functions share.
 --
 -- Invariants:
 --
@@ -46,8 +46,25 @@ CREATE TABLE IF NOT EXISTS waxwing.meta (
   dispatcher text,
   until timestamptz
 ) WITH (fillfactor = 20);
-INSERT INTO waxwing.meta (version, lowest) VALUES (4, 1)
-ON CONFLICT (one) DO UPDATE SET version = 4;
+
+-- Nodes before 0.4.0 can't use this schema. Their ids differ; see `_has_relay` and `_is_ahead`.
+DO $$
+DECLARE
+  node text;
+BEGIN
+  EXECUTE format($sql$SELECT min(id) FROM (SELECT dispatcher, until FROM waxwing.meta %s) n (id, until)
+    WHERE id !~ '/[0-9A-Z]{18}$' AND until - clock_timestamp() BETWEEN '0 s' AND '35 s'$sql$,
+    (SELECT 'UNION SELECT id, until FROM waxwing.nodes' WHERE to_regclass('waxwing.nodes') IS NOT NULL))
+  INTO node;
+  IF node IS NOT NULL THEN
+    RAISE EXCEPTION USING ERRCODE = 'WX409',
+      MESSAGE = format('the node %s runs a version before 0.4.0, which cannot use the new schema',
+        split_part(node, '/', 1)),
+      HINT = 'upgrade all nodes to 0.4.0 first, or stop them and wait 5 seconds';
+  END IF;
+END $$;
+INSERT INTO waxwing.meta (version, lowest) VALUES (5, 4)
+ON CONFLICT (one) DO UPDATE SET version = 5, lowest = 4;
 
 CREATE TABLE IF NOT EXISTS waxwing.grants (role name PRIMARY KEY, namespaces text[] NOT NULL);
 

@@ -70,12 +70,15 @@ EXCEPTION WHEN query_canceled THEN
   PERFORM waxwing._refuse(400, 'the search has taken too long', 'add a queue and a status');
 END $$;
 
--- `job_search` for the status page: with the errors, and perhaps the start of each result.
+-- `job_search` for the status page: with the errors, and perhaps their tracebacks and the start of
+-- each result.
 CREATE OR REPLACE FUNCTION waxwing.job_search_records(
   in_namespace text, filter text, most text, with_results text
 ) RETURNS json LANGUAGE sql SET jit = off AS $$
   SELECT to_json(array(
-    SELECT job || jsonb_build_object('errors', coalesce(errors, '[]'),
+    SELECT job || jsonb_build_object('errors', array(
+        SELECT CASE WHEN with_results::boolean THEN error ELSE error || '{"traceback": null}' END
+        FROM jsonb_array_elements(errors) error),
       'result_text', CASE WHEN with_results::boolean THEN left(result::text, 2000)
         || CASE WHEN length(result::text) > 2000 THEN '...' ELSE '' END END)
     FROM jsonb_array_elements(waxwing.job_search(in_namespace, filter, most)::jsonb) job

@@ -158,22 +158,6 @@ BEGIN
   END LOOP;
 END $$;
 
--- `_store_events` for nodes of version 2. They send seconds only for pages, and read each
--- `error_state` as a refusal.
-CREATE OR REPLACE FUNCTION waxwing._send_all(
-  namespaces text[], topics text[], bodies text[], are_requests boolean[], onces text[],
-  replies_to text[], seconds float8[]
-) RETURNS TABLE (
-  event_id bigint, will_reply boolean, earlier_reply text, error_state text, error_text text,
-  error_hint text
-) LANGUAGE sql AS $$
-  SELECT event_id, outcome = 'awaited', earlier_reply,
-    CASE outcome WHEN 'refused' THEN error_state END, error_text, error_hint
-  FROM waxwing._store_events(namespaces, topics, bodies, array(
-    SELECT CASE WHEN is_request THEN 'request' WHEN wait IS NULL THEN 'leave' ELSE 'page' END
-    FROM unnest(are_requests, seconds) e (is_request, wait)), onces, replies_to, seconds)
-$$;
-
 -- Whether an event of this topic waits for its next attempt.
 CREATE OR REPLACE FUNCTION waxwing._is_blocked(in_namespace text, topic text)
 RETURNS boolean LANGUAGE plpgsql AS $$

@@ -61,10 +61,37 @@ BEGIN
   END IF;
 END $$;
 
--- Stores one result. An invalid answer is a failed attempt, as that of a handler is.
+-- These functions return more than in version 4.
+DROP FUNCTION IF EXISTS waxwing._store_answer(waxwing.scope, bigint, uuid, json),
+  waxwing._store_work(waxwing.scope, waxwing.results),
+  waxwing._work(waxwing.scope, waxwing.results, text[], integer, text, waxwing.queue_name, boolean,
+    text, text[], boolean);
+
+-- Stores all results with the outcome `done`. Returns their places in `results`, and their queues.
+CREATE OR REPLACE FUNCTION waxwing._store_done(
+  scope waxwing.scope, results waxwing.results, OUT places integer[], OUT queues text[]
+) LANGUAGE plpgsql AS $$
+BEGIN
+  WITH done AS (
+    UPDATE waxwing.jobs j SET status = 'done', ticket = NULL, error = NULL, due = now() + '24 h'
+    FROM unnest(results.ids, results.tickets, results.outcomes, results.details)
+      WITH ORDINALITY r (id, ticket, outcome, detail, place)
+    WHERE r.outcome = 'done' AND j.id = r.id AND j.ticket = r.ticket
+      AND waxwing._in_scope(scope, j.namespace, j.queue)
+    RETURNING j.id, j.queue, r.detail, r.place
+  ), recorded AS (
+    INSERT INTO waxwing.job_records (job_id, result)
+    SELECT id, detail::json FROM done WHERE detail IS NOT NULL
+    ON CONFLICT (job_id) DO UPDATE SET result = excluded.result
+  )
+  SELECT array_agg(place::integer), array_agg(queue) INTO places, queues FROM done;
+END $$;
+
+-- Stores one result, and returns the job's queue. An invalid answer is a failed attempt, as that of
+-- a handler is.
 CREATE OR REPLACE FUNCTION waxwing._store_answer(
   scope waxwing.scope, job_id bigint, job_ticket uuid, answer json
-) RETURNS void LANGUAGE plpgsql SET lock_timeout = '5ms' AS $$
+) RETURNS text LANGUAGE plpgsql SET lock_timeout = '5ms' AS $$
 DECLARE
   job waxwing.jobs;
   hint text;
@@ -72,7 +99,7 @@ BEGIN
   SELECT * INTO job FROM waxwing.jobs
   WHERE id = job_id AND ticket = job_ticket AND waxwing._in_scope(scope, namespace, queue) FOR UPDATE;
   IF NOT FOUND THEN
-    RETURN;
+    RETURN NULL;
   END IF;
   answer := waxwing._readable(answer);
   PERFORM waxwing._check_members('the result', answer,
@@ -83,40 +110,45 @@ BEGIN
     PERFORM waxwing._answer(job, answer);
     PERFORM waxwing._refuse_send(answer) WHERE NOT scope.may_send;
   END IF;
+  RETURN job.queue;
 EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
   RAISE;
 WHEN OTHERS THEN
   GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
   PERFORM waxwing._store(ARRAY[job.id], ARRAY[job.ticket], '{error}',
     ARRAY[concat_ws('; ', 'the answer is invalid: ' || SQLERRM, nullif(hint, ''))]);
+  RETURN job.queue;
 END $$;
 
--- Stores results with the outcomes `done` and `answer`. Returns the tickets of those that wait for
--- a lock.
-CREATE OR REPLACE FUNCTION waxwing._store_work(scope waxwing.scope, results waxwing.results)
-RETURNS uuid[] LANGUAGE plpgsql AS $$
+-- Like `_store_done`, but also for the outcome `answer`. `again` has the tickets of the results that
+-- wait for a lock.
+CREATE OR REPLACE FUNCTION waxwing._store_work(
+  scope waxwing.scope, results waxwing.results,
+  OUT places integer[], OUT queues text[], OUT again uuid[]
+) LANGUAGE plpgsql AS $$
 DECLARE
   singly integer[] := array_positions(results.outcomes, 'answer');
-  again uuid[] := '{}';
+  done record;
   i integer;
 BEGIN
+  again := '{}';
   BEGIN
-    UPDATE waxwing.jobs j SET status = 'done', ticket = NULL, error = NULL, due = now() + '24 h'
-    FROM unnest(results.ids, results.tickets, results.outcomes) r (id, ticket, outcome)
-    WHERE r.outcome = 'done' AND j.id = r.id AND j.ticket = r.ticket
-      AND waxwing._in_scope(scope, j.namespace, j.queue);
+    done := waxwing._store_done(scope, results);
+    places := done.places;
+    queues := done.queues;
   EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
     singly := singly || array_positions(results.outcomes, 'done');
   END;
   FOREACH i IN ARRAY singly LOOP
     BEGIN
-      PERFORM waxwing._store_answer(scope, results.ids[i], results.tickets[i],
-        coalesce(results.details[i], '{"status":"done"}')::json);
+      queues := array_append(queues, waxwing._store_answer(scope, results.ids[i], results.tickets[i],
+        CASE results.outcomes[i] WHEN 'answer' THEN results.details[i]
+          ELSE concat('{"status":"done"', ',"result":' || results.details[i], '}') END::json));
+      places := places || i;
     EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
       again := again || results.tickets[i];
     END;
   END LOOP;
-  RETURN again;
 END $$;
 
 -- Extends the tickets of running jobs, and of the results in `again`. Returns the invalid ones.
@@ -197,15 +229,16 @@ BEGIN
       CONTINUE;
     END IF;
     CONTINUE WHEN NOT waxwing._in_scope(scope, current.namespace, current.queue);
-    q := waxwing._settings(current.namespace, current.queue);
-    CONTINUE WHEN q.pull IS NOT TRUE OR q.paused;
     -- A backlog of other kinds is searched without the lock. Dead index entries are at the front.
-    IF kinds IS NOT NULL THEN
-      PERFORM FROM waxwing.jobs WHERE namespace = current.namespace AND queue = current.queue
+    PERFORM WHERE coalesce(
+      (SELECT pull AND NOT paused FROM waxwing.queues
+        WHERE namespace = current.namespace AND name = current.queue),
+      (SELECT pull AND NOT paused FROM waxwing._settings(current.namespace, current.queue))
+    ) AND (kinds IS NULL OR (
+      SELECT true FROM waxwing.jobs WHERE namespace = current.namespace AND queue = current.queue
         AND status = 'ready' AND coalesce(kind = ANY (kinds), true)
-      ORDER BY grp DESC, priority DESC, turn DESC LIMIT 1;
-      CONTINUE WHEN NOT FOUND;
-    END IF;
+      ORDER BY grp DESC, priority DESC, turn DESC LIMIT 1));
+    CONTINUE WHEN NOT FOUND;
     BEGIN
       q := waxwing._lock_queue(current.namespace, current.queue);
       -- `row_to_json` would look up the type of each column for each job.
@@ -218,8 +251,9 @@ BEGIN
         to_json(kind), ',"group":', to_json(grp), ',"attempt":', attempt, ',"payload":', payload,
         ',"uid":"', waxwing._uid(id, created), '"',
         (SELECT ',"traceparent":' || to_json(traceparent) FROM waxwing.job_traces WHERE job = id), '}'
-      )) AS jobs INTO STRICT taken
-      FROM unnest(started) HAVING count(*) > 0;
+      )) AS jobs, min((SELECT job_id FROM waxwing.suspects WHERE job_id = id AND runs_alone)) AS suspect
+      INTO STRICT taken FROM unnest(started) HAVING count(*) > 0;
+      suspect := least(suspect, taken.suspect);
       ids := ids || taken.ids;
       jobs := jobs || taken.jobs;
       served := current;
@@ -228,8 +262,10 @@ BEGIN
       NULL;
     END;
   END LOOP;
-  suspect := CASE WHEN ids <> '{}' THEN waxwing._isolate(ids) END;
+  -- A suspect is the only job of its take, so the others become ready again.
   IF suspect IS NOT NULL THEN
+    PERFORM waxwing._put_back(j, 'unsent', NULL) FROM waxwing.jobs j
+    WHERE id = ANY (ids) AND id <> suspect;
     jobs := ARRAY[format('{"alone":true,"crashes":%s,%s',
       (SELECT greatest(max(crashes), 1) FROM waxwing.suspects WHERE job_id = suspect),
       substr(jobs[array_position(ids, suspect)], 2))];
@@ -237,10 +273,12 @@ BEGIN
 END $$;
 
 -- Returns the answer for the worker, and the last queue that has started jobs, if any has.
+-- `stored_places` and `stored_queues` are from `_store_work`, for the metrics.
 CREATE OR REPLACE FUNCTION waxwing._work(
   scope waxwing.scope, results waxwing.results, abandoned text[], wanted integer, take text,
   served waxwing.queue_name, checks boolean, worker text, kinds text[], notes_take boolean,
-  OUT answer text, OUT namespace text, OUT queue text
+  OUT answer text, OUT namespace text, OUT queue text,
+  OUT stored_places integer[], OUT stored_queues text[]
 ) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_mergejoin = off SET enable_hashjoin = off
@@ -248,16 +286,19 @@ SET lock_timeout = '100ms' AS $$
 DECLARE
   again uuid[] := '{}';
   lost uuid[] := '{}';
+  has_results boolean := coalesce(results.outcomes && '{done,answer}', false);
+  stored record;
   taken record;
   setting text;
 BEGIN
   IF checks THEN
     PERFORM waxwing._check_pulled(scope);
   END IF;
-  IF results.outcomes && '{done,answer}' THEN
-    again := waxwing._store_work(scope, results);
-  ELSE
-    setting := set_config('synchronous_commit', 'off', true);
+  IF has_results THEN
+    stored := waxwing._store_work(scope, results);
+    stored_places := stored.places;
+    stored_queues := stored.queues;
+    again := stored.again;
   END IF;
   IF 'running' = ANY (results.outcomes) OR again <> '{}' THEN
     lost := waxwing._extend_work(scope, results, again);
@@ -272,21 +313,12 @@ BEGIN
   answer := format('{"jobs":[%s],"lost":%s,"again":%s}',
     array_to_string(taken.jobs, ','), to_json(lost), to_json(again));
   IF taken.jobs IS NOT NULL THEN
-    -- If a crash lost this commit, the jobs would run twice.
-    SET LOCAL synchronous_commit TO DEFAULT;
     namespace := (taken.served).namespace;
     queue := (taken.served).queue;
+  ELSIF NOT has_results THEN
+    -- No job runs twice if a crash loses this commit.
+    setting := set_config('synchronous_commit', 'off', true);
   END IF;
-END $$;
-
--- For nodes of version 3.
-CREATE OR REPLACE FUNCTION waxwing._work(
-  scope waxwing.scope, results waxwing.results, abandoned text[], wanted integer, take text,
-  served waxwing.queue_name, checks boolean, OUT answer text, OUT namespace text, OUT queue text
-) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-  SELECT * INTO answer, namespace, queue FROM waxwing._work(scope, results, abandoned, wanted, take,
-    served, checks, worker => NULL, kinds => NULL, notes_take => false);
 END $$;
 
 -- The functions behind the routes for single jobs.

@@ -36,7 +36,8 @@ pub(crate) struct Ticket {
 /// A row of the table above `waxwing._store`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    Done,
+    /// Perhaps with a result.
+    Done(Option<String>),
     Answer(String),
     /// The argument of `waxwing._answer_event`.
     Event(String),
@@ -50,9 +51,22 @@ pub(crate) enum Outcome {
 }
 
 impl Outcome {
+    /// The outcome for an answer with the status `done` and without effects.
+    pub(crate) fn done(answer: &str, result: Option<&RawValue>) -> Self {
+        // Results share one statement, which must not fail. A long one may be nested too deeply for
+        // PostgreSQL, and one with these escapes needs `waxwing._readable`.
+        let is_plain = |json: &str| {
+            json.len() <= 4 << 10 && ![r"\u0000", r"\ud", r"\uD"].iter().any(|it| json.contains(it))
+        };
+        match result.map(RawValue::get) {
+            Some(json) if !is_plain(json) => Self::Answer(answer.to_owned()),
+            result => Self::Done(result.map(str::to_owned)),
+        }
+    }
+
     pub(crate) fn columns(&self) -> (&'static str, Option<&str>) {
         match self {
-            Self::Done => ("done", None),
+            Self::Done(result) => ("done", result.as_deref()),
             Self::Answer(answer) | Self::Event(answer) => ("answer", Some(answer)),
             Self::Error(reason) => ("error", Some(reason)),
             Self::Oversize(reason) => ("oversize", Some(reason)),
@@ -67,7 +81,7 @@ impl Outcome {
     /// The label in metrics.
     pub(crate) fn label(&self) -> &'static str {
         match self {
-            Self::Done | Self::Event(_) => "done",
+            Self::Done(_) | Self::Event(_) => "done",
             Self::Answer(answer) => match serde_json::from_str::<Head<'_>>(answer) {
                 Ok(Head { status: "done", .. }) => "done",
                 Ok(Head { status: "failed", .. }) => "failed",
@@ -265,10 +279,10 @@ pub(crate) fn outcomes(
 ) -> Vec<Outcome> {
     let (calls, is_job) = (tickets.len(), tickets.iter().all(|it| it.version.is_none()));
     let of_job = |answer: &RawValue| match serde_json::from_str(answer.get()) {
-        Ok(Head { status: "done", effects, result: None })
+        Ok(Head { status: "done", effects, result })
             if answer.get().starts_with('{') && effects.is_none_or(|it| it.get() == "[]") =>
         {
-            Outcome::Done
+            Outcome::done(answer.get(), result)
         }
         _ => Outcome::Answer(answer.get().to_owned()),
     };

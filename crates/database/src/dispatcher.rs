@@ -42,13 +42,12 @@ const UNSERVED_TIME: Duration = Duration::from_secs(5);
 /// How long a report names a queue whose jobs have crowded its app's handler.
 const CROWDING_TIME: Duration = Duration::from_secs(300);
 const UNSERVED_MAX: usize = 100;
+pub(crate) const NO_HANDLER: &str = "the queue has no handler";
 /// The time between two polls doubles from the first to the second while there is no work.
 pub(crate) const POLL_MIN: Duration = Duration::from_millis(1);
 pub(crate) const POLL_MAX: Duration = Duration::from_millis(100);
 const REQUEST_ROLE: &str = "SELECT waxwing._request_role($1, $2, $3, $4) AS has_role";
-const DISPATCHER: &str = "SELECT split_part(dispatcher, '/', 1) AS name,
-        dispatcher IN (SELECT id FROM waxwing.nodes) OR waxwing._has_relay(dispatcher) AS is_listed
-    FROM waxwing.meta
+const DISPATCHER: &str = "SELECT split_part(dispatcher, '/', 1) AS name FROM waxwing.meta
     WHERE until > now() AND dispatcher NOT IN (SELECT id FROM waxwing._unlinked($1))";
 /// Pause after a failed call to the database.
 pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(250);
@@ -126,8 +125,6 @@ struct State {
     until: Option<Time>,
     /// The name of another node that has the role, unless it relays the outbox to this one.
     other: Option<String>,
-    /// The name of a dispatcher that is no member, and whose version relays nothing.
-    unlisted: Option<String>,
     /// The last error of each task.
     errors: BTreeMap<&'static str, DatabaseError>,
     unserved: BTreeMap<QueueName, (String, Time)>,
@@ -238,7 +235,7 @@ impl Dispatcher {
             crowding: (state.crowding.clone())
                 .filter(|(_, at)| now.since(*at) < CROWDING_TIME)
                 .map(|(name, _)| (name.namespace, name.queue)),
-            unlinked: view.others.iter().chain(&state.unlisted).cloned().collect(),
+            unlinked: view.others.clone(),
             refuses_leases: view.refuses_leases,
             overview: state.overview.clone(),
         }
@@ -312,6 +309,16 @@ impl Shared {
         }
     }
 
+    /// The argument of `waxwing._may_start`.
+    pub(crate) fn without_handler(&self) -> Option<Vec<String>> {
+        let (has_role, now) = (self.has_role(), self.deps.clock.now());
+        let state = self.state.lock();
+        let queues = (state.unserved.iter())
+            .filter(|(_, (reason, at))| reason == NO_HANDLER && now.since(*at) < UNSERVED_TIME)
+            .map(|(name, _)| format!("{} {}", name.namespace, name.queue));
+        has_role.then(|| queues.collect())
+    }
+
     pub(crate) fn note_crowding(&self, name: &QueueName) {
         self.state.lock().crowding = Some((name.clone(), self.deps.clock.now()));
     }
@@ -355,21 +362,8 @@ impl Shared {
         self.state.lock().until = None;
         let arguments: [Argument<'_>; 1] = [(&self.me, Type::TEXT)];
         let row = self.database.rows(DISPATCHER, &arguments).await?.pop();
-        let is_listed = row.as_ref().is_some_and(|row| row.get("is_listed"));
-        self.set_other(row.and_then(|row| row.get("name")), is_listed);
+        self.state.lock().other = row.and_then(|row| row.get("name"));
         Ok(())
-    }
-
-    /// Reports a gap when an unlisted dispatcher has ended.
-    fn set_other(&self, other: Option<String>, is_listed: bool) {
-        let members = self.deps.membership.members();
-        let is_peer = |name: &String| members.iter().any(|it| !it.me && it.name.as_str() == name);
-        let unlisted = other.clone().filter(|name| !is_listed && !is_peer(name));
-        let mut state = self.state.lock();
-        if state.unlisted.is_some() && state.other != other {
-            self.deps.router.report_unlinked_messages();
-        }
-        (state.other, state.unlisted) = (other, unlisted);
     }
 
     /// Keeps the role, or takes it if it has been free for the time `wait`.
@@ -388,7 +382,7 @@ impl Shared {
         if !rows.first().is_some_and(|row| row.get("has_role")) {
             return self.follow().await;
         }
-        self.set_other(None, true);
+        self.state.lock().other = None;
         self.state.lock().until = Some(sent + ROLE_TIME);
         if !had_role {
             log::info!("this node is the dispatcher");

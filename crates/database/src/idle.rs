@@ -14,7 +14,7 @@ use tokio_postgres::{AsyncMessage, Client};
 use waxwing_base::types::Time;
 
 use crate::Address;
-use crate::connection::CALL_TIME_MAX;
+use crate::connection::{Argument, CALL_TIME_MAX};
 use crate::dispatcher::{POLL_MAX, Shared};
 
 /// How long a node polls after work.
@@ -80,7 +80,9 @@ pub(crate) async fn watch(shared: Arc<Shared>) {
                 let _ = shared.database.rows("SELECT waxwing._leave_idle()", &[]).await;
             }
         } else if shared.is_idle() && shared.awaits_work() {
-            let work = shared.database.rows("SELECT WHERE waxwing._has_work()", &[]).await;
+            let without_handler = shared.without_handler();
+            let arguments: [Argument<'_>; 1] = [(&without_handler, Type::TEXT_ARRAY)];
+            let work = shared.database.rows("SELECT WHERE waxwing._has_work($1)", &arguments).await;
             if !work.is_ok_and(|rows| rows.is_empty()) {
                 shared.wake();
             }

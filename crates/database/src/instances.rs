@@ -37,7 +37,7 @@ const OVERLAP_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a lease or a drain waits for a heartbeat.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 const HEARTBEAT: &str = "SELECT *, CASE WHEN $7 AND others = '{}' AND NOT has_relayed
-        THEN waxwing._enter_idle($1, $8, $9, $10, $11) END AS dispatcher
+        THEN waxwing._enter_idle($1, $8, $9, $10, $11, $12) END AS dispatcher
     FROM waxwing._heartbeat($1, $2, $3, $4, $5, $6)";
 const OTHER_STARTS: &str = "SELECT split_part(id, '/', 2) FROM waxwing._unlinked($1)";
 const OTHER_GRANTS: &str = "another instance of this cluster grants the leases; try again when it \
@@ -104,7 +104,8 @@ async fn heartbeat(shared: &Shared, sent: &mut Sent) -> Result<Row, DatabaseErro
         (&shared.deps.cluster, shared.may_become_idle() && shared.is_settled());
     let (name, fingerprints, listens) =
         (cluster.name.as_str(), cluster.fingerprints(), shared.is_listening());
-    let arguments: [Argument<'_>; 11] = [
+    let without_handler = shared.without_handler();
+    let arguments: [Argument<'_>; 12] = [
         (&shared.me, Type::TEXT),
         (&tags, Type::TEXT_ARRAY),
         (&alive, Type::FLOAT8),
@@ -116,6 +117,7 @@ async fn heartbeat(shared: &Shared, sent: &mut Sent) -> Result<Row, DatabaseErro
         (&fingerprints, Type::TEXT_ARRAY),
         (&VERSION, Type::INT4),
         (&listens, Type::BOOL),
+        (&without_handler, Type::TEXT_ARRAY),
     ];
     let row = shared.database.rows(HEARTBEAT, &arguments).await?.pop();
     let row = row.ok_or_else(DatabaseError::no_schema)?;

@@ -26,7 +26,7 @@ use crate::calls::{
     Diagnosis, Outcome, Ticket, call_of, diagnose, outage, outcomes, probe, settings_of,
 };
 use crate::connection::Argument;
-use crate::dispatcher::{POLL_MAX, POLL_MIN, RETRY_PAUSE, Shared};
+use crate::dispatcher::{NO_HANDLER, POLL_MAX, POLL_MIN, RETRY_PAUSE, Shared};
 use crate::schema::VERSION;
 use crate::totals::count_ended;
 use lanes::{Lanes, Place};
@@ -180,7 +180,9 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         while let Ok(ended) = ends.try_recv() {
             rounds.note_end(ended);
         }
-        if shared.dispatches() && !shared.is_idle() || rounds.open() > 0 {
+        // An idle node still checks whether its listed queues have jobs and lack a handler.
+        let checks_queues = !rounds.listed.is_empty() && clock.now() >= rounds.next_extension;
+        if shared.dispatches() && (checks_queues || !shared.is_idle()) || rounds.open() > 0 {
             let began = clock.now();
             let Some(has_more) = shared.note("jobs", rounds.round().await) else {
                 sleep(RETRY_PAUSE).await;
@@ -248,8 +250,7 @@ impl Rounds {
             let handler = if name.is_state() { None } else { self.handler(&name) };
             if handler.is_none() && !name.is_state() {
                 if is_listed {
-                    let reason = "the queue has no handler";
-                    self.shared.note_unserved(&name, reason);
+                    self.shared.note_unserved(&name, NO_HANDLER);
                 }
                 continue;
             }
@@ -299,7 +300,7 @@ impl Rounds {
         let RoundRows { postponed, revoked, sweeps_again, started, listed } =
             self.call(&offers, slots, sweeps, extends).await?;
         // Results can add messages, replies and jobs.
-        if self.results.iter().any(|(_, outcome)| *outcome != Outcome::Done) {
+        if self.results.iter().any(|(_, outcome)| !matches!(outcome, Outcome::Done(_))) {
             self.shared.new_messages.notify_one();
             self.shared.workers.new_jobs.notify_waiters();
         }

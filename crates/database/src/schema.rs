@@ -1,7 +1,7 @@
 //! Creates, checks and removes the schema `waxwing`.
 //!
-//! Invariant: a migration only adds, and never replaces the functions of a newer version. So nodes
-//! of two versions can share a schema.
+//! Invariant: a migration keeps all that the last release calls, and never replaces the functions
+//! of a newer version. So nodes of two versions can share a schema.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use tokio_postgres::error::SqlState;
 
 use crate::{Database, DatabaseError};
 
-pub(crate) const VERSION: i32 = 4;
+pub(crate) const VERSION: i32 = 5;
 const FILES: &[&str] = &[
     include_str!("../sql/schema.sql"),
     include_str!("../sql/binding.sql"),
@@ -27,7 +27,6 @@ const FILES: &[&str] = &[
     include_str!("../sql/state.sql"),
     include_str!("../sql/batches.sql"),
     include_str!("../sql/progress.sql"),
-    // Comments in outbox.sql call this folder changes.sql. They can change only with `VERSION`.
     include_str!("../sql/changes/triggers.sql"),
     include_str!("../sql/changes/checks.sql"),
     include_str!("../sql/changes/roles.sql"),

@@ -11,6 +11,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;
+use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 use waxwing_base::types::Time;
 use waxwing_runtime::supervise::Task;
@@ -32,9 +33,7 @@ const LINES_MAX: usize = 256;
 const LISTEN_TIME: Duration = Duration::from_secs(60);
 /// How often a line adds a row to `waxwing.recent_takes`.
 const NOTE_INTERVAL: Duration = Duration::from_secs(10);
-/// `_queues_of` sees the tickets as they were before `_work`, because it is stable.
-const WORK: &str = "SELECT *, waxwing._queues_of($4, $5::uuid[]) AS queues
-    FROM waxwing._work(scope => ($1, $2, $3),
+const WORK: &str = "SELECT * FROM waxwing._work(scope => ($1, $2, $3),
     results => ($4, $5::uuid[], $6, $7), abandoned => $8, wanted => $9, take => $10,
     served => ($11, $12), checks => $13, worker => $14, kinds => $15, notes_take => $16)";
 
@@ -120,13 +119,15 @@ impl Work {
     }
 }
 
-fn report_of(result: &str) -> Option<(i64, String, Outcome)> {
+fn report_of(answer: &str) -> Option<(i64, String, Outcome)> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Plain<'a> {
         id: i64,
         ticket: String,
         status: &'a str,
+        #[serde(borrow)]
+        result: Option<&'a RawValue>,
         #[serde(rename = "effects")]
         _no_effects: Option<[(); 0]>,
     }
@@ -135,11 +136,11 @@ fn report_of(result: &str) -> Option<(i64, String, Outcome)> {
         id: i64,
         ticket: String,
     }
-    if let Ok(Plain { id, ticket, status: "done", .. }) = serde_json::from_str(result) {
-        return Some((id, ticket, Outcome::Done));
+    if let Ok(Plain { id, ticket, status: "done", result, .. }) = serde_json::from_str(answer) {
+        return Some((id, ticket, Outcome::done(answer, result)));
     }
-    let Any { id, ticket } = serde_json::from_str(result).ok()?;
-    Some((id, ticket, Outcome::Answer(result.to_owned())))
+    let Any { id, ticket } = serde_json::from_str(answer).ok()?;
+    Some((id, ticket, Outcome::Answer(answer.to_owned())))
 }
 
 #[derive(Debug, Default)]
@@ -227,20 +228,32 @@ impl Line {
             (&self.scope.kinds, Type::TEXT_ARRAY),
             (&notes_take, Type::BOOL),
         ];
-        let row = database.rows(WORK, &arguments).await?.pop();
-        let row = row.ok_or_else(DatabaseError::no_schema)?;
-        let queues: Vec<Option<&str>> = row.get("queues");
-        let reports = queues.into_iter().zip(work.reports.iter().map(|(_, _, outcome)| outcome));
-        let ended: Vec<_> = reports.filter(|(_, outcome)| **outcome != Outcome::Running).collect();
-        for equal in ended.chunk_by(PartialEq::eq) {
-            count_ended(equal[0].0, equal[0].1.label(), equal.len() as u64);
+        let rows = database.rows(WORK, &arguments).await;
+        if notes_take && rows.is_err() {
+            // Without the note, an idle node would not look for the jobs of this line.
+            *self.next_note.lock() = now;
         }
+        let row = rows?.pop().ok_or_else(DatabaseError::no_schema)?;
+        count_results(work, &row);
         let queue: Option<String> = row.get("queue");
         let has_jobs = queue.is_some();
         if let Some(queue) = queue {
             *self.served.lock() = QueueName { namespace: row.get("namespace"), queue };
         }
         Ok(Answer { json: row.get("answer"), has_jobs })
+    }
+}
+
+/// Counts the results of a request in the metrics. `row` is from `waxwing._work`.
+fn count_results(work: &Work, row: &Row) {
+    let places = row.get::<_, Option<Vec<i32>>>("stored_places").unwrap_or_default();
+    let queues = row.get::<_, Option<Vec<Option<&str>>>>("stored_queues").unwrap_or_default();
+    let queues: HashMap<_, _> = places.into_iter().zip(queues).collect();
+    let ended = (1..).zip(&work.reports).filter(|(_, it)| it.2 != Outcome::Running);
+    let ended: Vec<_> =
+        ended.map(|(place, it)| (queues.get(&place).copied().flatten(), it.2.label())).collect();
+    for equal in ended.chunk_by(PartialEq::eq) {
+        count_ended(equal[0].0, equal[0].1, equal.len() as u64);
     }
 }
 

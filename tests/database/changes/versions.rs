@@ -145,13 +145,6 @@ async fn migration_makes_watches_with_key_safe() {
     sql.run("ALTER TABLE logs DROP CONSTRAINT logs_pkey; SET ROLE node").await;
     sql.run(&waxwing_database::migration_sql()).await;
 
-    // A node of version 2 requests no look-ups, and sends old rows only with `has_old_rows`.
-    let check = r#"SELECT waxwing.changes_check('default', 'anon', '1',
-        '{"rows": ["(1,,,)"], "viewers": [{"claims": "{}", "rows": [1], "filters": []}]}')"#;
-    let checked = sql.json(check).await;
-    assert_eq!(checked["viewers"], json!([{"rows": [1], "filters": []}]));
-    assert_eq!(checked["table"]["has_old_rows"], false);
-
     let (app, shop) = start_with(postgres).await;
     let mut bob = Page::subscribed(&app, "bob", all_of("*")).await;
     assert_eq!(received(&mut bob, &shop, CLEAN).await, CLEANED);

@@ -258,7 +258,7 @@ END $$;
 --
 -- The policies check a viewer's `rows` as they were written, and its `keys` are looked up. Each
 -- record in `changed` is replaced by the version at the same place of `newer`. The numbers of the
--- versions follow those of the records. Nodes of version 2 request no look-ups.
+-- versions follow those of the records.
 --
 -- `path` is the `search_path` for the policies' functions and the filters' operators.
 CREATE OR REPLACE FUNCTION waxwing._check_rows(

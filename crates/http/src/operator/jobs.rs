@@ -98,7 +98,7 @@ pub(super) async fn search(
     let namespace = filter.remove("namespace").unwrap_or_default();
     let view = view(&auth, named, namespace.as_str().unwrap_or_default())?;
     let filter = Value::Object(filter).to_string();
-    // A result may be as private as a payload.
+    // A result or a traceback may be as private as a payload.
     let with_results = auth.may_admin().is_ok().to_string();
     let arguments =
         [view.namespace().map_or("", Namespace::as_str), &filter, FOUND_MAX, &with_results];
