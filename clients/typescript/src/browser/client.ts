@@ -81,7 +81,7 @@ export class Client {
       options.token,
       (error) => this.tokenFailed(error),
       () => this.channels.size > 0,
-      (wasForgotten) => this.changeUser(wasForgotten),
+      (keepsRooms) => this.changeUser(keepsRooms),
     );
     this.outage = new Outage(addresses, (error) => this.report(error));
     this.socket = new Socket(addresses[0]!, {
@@ -178,8 +178,8 @@ export class Client {
   }
 
   /** All rooms join again on a new connection, so that none keeps the earlier user's rights. */
-  private changeUser(areRoomsNew: boolean): void {
-    const earlier = areRoomsNew ? [] : [...this.channels.values()];
+  private changeUser(keepsRooms: boolean): void {
+    const earlier = keepsRooms ? [] : [...this.channels.values()];
     const listed = earlier.filter((channel) => channel.forgetUser());
     this.socket.triggerChanError();
     this.socket.disconnect(() => this.socket.connect());

@@ -49,7 +49,7 @@ export class Tokens {
     private readonly source: TokenSource | undefined,
     private readonly onError: (error: WaxwingError) => void,
     private readonly isNeeded = () => true,
-    private readonly onOtherUser: (wasForgotten: boolean) => void = () => {},
+    private readonly onOtherUser: (keepsRooms: boolean) => void = () => {},
   ) {}
 
   /** `undefined` if the application gives no tokens. */
@@ -141,7 +141,8 @@ export class Tokens {
     [this.lastUser, this.wasForgotten] = [this.user, false];
     if (this.isStopped) return;
     if (before === this.lastUser) void this.renewals.call(text);
-    else this.onOtherUser(wasForgotten);
+    // A guest who logs in is the same person.
+    else this.onOtherUser(wasForgotten || before === '');
   }
 
   /** A login service may return the same token until it is about to expire. */

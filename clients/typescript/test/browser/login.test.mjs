@@ -68,6 +68,15 @@ test('login', { concurrency: true }, (parent) => Promise.all([
     await enter(pageOf(context, tokenOf('eve')), waiting.topic, { presence: {} });
     await until('only Eve is online', () => waiting.people.map(({ key }) => key).join() === 'eve');
   })),
+  parent.test('of a guest keeps events and presence', async (context) => {
+    const client = pageOf(context, tokenOf(undefined, 3600, { subscribe: ['room:public'] }));
+    await enter(client, 'room:public');
+    client.token = tokenOf('bob');
+    const room = client.join('room:members', { presence: { name: 'Bob' } });
+    await room.send('chat');
+    await until('Bob is online', () => room.people[0]?.key === 'bob');
+    assert.deepEqual(client.problems, []);
+  }),
   parent.test('with a new right reports no refusal', async (context) => {
     const client = pageOf(context, only('room:3'));
     await enter(client, 'room:3');
