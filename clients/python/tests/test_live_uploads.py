@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 from urllib.parse import urlencode
+from uuid import uuid4
 
 import pytest
 from django import forms
@@ -338,3 +339,33 @@ def test_errors_follow_their_rows_after_a_deletion() -> None:
         form |= {f"form-{at}-id": record, f"form-{at}-amount": amount}
     assert page.submit("save", form) == "|This||Ensu"
     assert page.send("delete_first") == "This||Ensu"
+
+
+class NewRowForm(forms.Form):
+    uuid = forms.UUIDField(widget=forms.HiddenInput, initial=uuid4)
+    amount = forms.IntegerField(min_value=1)
+
+
+class NewRows(Live):
+    errors: FormErrors = FormErrors()
+    extra: int = 2
+
+    def render(self) -> str:
+        rows = self.errors.show(forms.formset_factory(NewRowForm, extra=self.extra)())
+        return "|".join(row["amount"].errors.as_text()[2:6] for row in rows)
+
+    @event
+    def save(self, form: FormData) -> None:
+        self.errors.check(form, forms.formset_factory(NewRowForm))
+
+    @event
+    def add(self) -> None:
+        self.extra += 1
+
+
+def test_rows_with_generated_ids_keep_errors() -> None:
+    page, form = LivePage("NewRows"), {"form-TOTAL_FORMS": "2", "form-INITIAL_FORMS": "0"}
+    for at, amount in enumerate("10"):
+        form |= {f"form-{at}-uuid": str(uuid4()), f"form-{at}-amount": amount}
+    assert page.submit("save", form) == "|Ensu"
+    assert page.send("add") == "|Ensu|"

@@ -170,12 +170,17 @@ def _rows_of(form: BaseForm | BaseFormSet[Any]) -> list[BaseForm]:
 def _keyed_rows(form: BaseForm | BaseFormSet[Any]) -> Iterator[tuple[_KeyOf, BaseForm]]:
     """Yield each row with a function that returns the key of a field's errors.
 
-    Errors follow a row's hidden id, as its text does in the browser. New rows have an empty id, and
-    keep their order.
+    Errors follow a row's hidden id, as its text does in the browser. New rows keep their order.
+    Their id is empty, or differs in each render, as with `initial=uuid4`.
     """
     counts: Counter[str] = Counter()
-    for row in _rows_of(form):
-        ids = [it.value() for it in row.hidden_fields() if it.name in ("id", "pk", "uuid")]
+    stored = form.initial_form_count() if isinstance(form, BaseFormSet) else 0
+    for at, row in enumerate(_rows_of(form)):
+        ids = [
+            None if at >= stored and callable(it.field.initial) else it.value()
+            for it in row.hidden_fields()
+            if it.name in ("id", "pk", "uuid")
+        ]
         if row is form or not ids:
             yield row.add_prefix, row
         else:
