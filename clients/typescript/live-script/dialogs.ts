@@ -46,13 +46,13 @@ export function startDialogs(): void {
 
 /** Returns the function that repairs elements which the patch has moved or replaced. */
 function save(container: Element): () => void {
-  const saved = [...keyed<Openable>(container, OPENABLE)].map(([key, old]) => {
+  const saved = [...keyed<Openable>(container, OPENABLE)()].map(([key, old]) => {
     return { key, old, wasModal: old.open && old.matches(':modal') };
   });
   return () => {
     let all: Map<string, Openable> | undefined;
     for (const { key, old, wasModal } of saved) {
-      const element = old.isConnected ? old : (all ??= keyed(container, OPENABLE)).get(key);
+      const element = old.isConnected ? old : (all ??= keyed<Openable>(container, OPENABLE)()).get(key);
       if (!element) continue;
       if (element !== old) {
         const next = renderedOf(element);

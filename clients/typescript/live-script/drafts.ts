@@ -3,7 +3,7 @@
 // Invariant: between patches, only the field has the value. So a script of the page can change it.
 import { defaultOf, FIELDS, isBox, isField, isLiveField, isSame, keyed } from './fields.js';
 import { IGNORED, isHidden, rendered, renderedOf, rowOf, shown, signatureOf } from './fields.js';
-import { valueOf, write, type Field, type Value } from './fields.js';
+import { filesIn, recordOf, valueOf, write, type Field, type Value } from './fields.js';
 import { on, privateOf, rootOf } from './page.js';
 
 /** The last edit of a field. Each edit creates another object. */
@@ -18,7 +18,8 @@ export interface Draft {
 
 export interface OwnAnswer {
   hasNewState: boolean;
-  isForForm: boolean;
+  /** The form of a change or a submit. */
+  source?: HTMLFormElement;
   isKept: boolean;
 }
 
@@ -38,7 +39,7 @@ export const widgetEdits = new WeakMap<Element, number>();
 /** The parts whose newest HTML answers an event of the user. */
 export const ownAnswers = new WeakMap<Element, OwnAnswer>();
 /** Whether a part's HTML answers a kept form. It can repeat values that the next HTML lacks. */
-const isPreview = new WeakMap<Element, boolean>();
+export const isPreview = new WeakMap<Element, boolean>();
 
 /** Restarts the debounce of a field that a patch has replaced. It is no edit. */
 const repeat = new Event('input', { bubbles: true });
@@ -107,7 +108,7 @@ export function startDrafts(): void {
       drafts.set(from, { field: from, base: value });
     }
     rendered.set(from, value).set(privateOf(from)[LOCK] ?? from, value);
-    if (from instanceof HTMLInputElement && from.files) (to as typeof from).files = from.files;
+    if (from.type === 'file') (to as HTMLInputElement).files = filesIn(from);
   });
   on('patching', (container, atEnd) => {
     for (const field of drafts.keys()) if (!field.isConnected) drafts.delete(field);
@@ -141,26 +142,45 @@ function onEdit(field: unknown): void {
   drafts.set(field, { field, base: drafts.get(field)?.base ?? renderedOf(field) });
 }
 
+/** The user's own event can change the signature of a form without an id. Returns the new ones. */
+function followForms(root: Element, forms: Set<HTMLFormElement | null>, { source }: OwnAnswer) {
+  const searches = [...forms].flatMap((form) => {
+    if (!form || form.hasAttribute('id')) return [];
+    const record = recordOf(form, form === source);
+    const find = () => [...root.querySelectorAll('form')].filter((it) => recordOf(it, form === source) === record);
+    return find().length === 1 ? { signature: signatureOf(form), find } : [];
+  });
+  return () => new Map(searches.flatMap(({ signature, find }) => {
+    const [form, other] = find();
+    return form && !other ? [[signature, signatureOf(form)] as const] : [];
+  }));
+}
+
 /** Reads the drafts and the focus in the container, and returns the function that puts them back. */
 function save(container: Element): () => void {
   const focused = document.activeElement;
   const { selectionStart, selectionEnd } = (focused ?? {}) as Partial<HTMLInputElement>;
-  const saved = [...keyed<Field>(container, FIELDS)].flatMap(([key, old]) => {
+  const keysBefore = keyed<Field>(container, FIELDS);
+  const saved = [...container.querySelectorAll(FIELDS), container].filter(isField).flatMap((old) => {
     const draft = drafts.get(old);
     if (!draft && old !== focused) return [];
     const scroll = old instanceof HTMLTextAreaElement ? old.scrollTop : 0;
-    return { key, old, draft, value: valueOf(old), before: renderedOf(old), name: old.name, scroll };
+    return { old, draft, value: valueOf(old), before: renderedOf(old), name: old.name, scroll };
   });
-  const recordOf = () => isField(focused) && focused.form && signatureOf(focused.form);
-  const record = recordOf();
+  const formOfFocus = () => isField(focused) && focused.form && signatureOf(focused.form);
+  const signature = formOfFocus();
+  const root = rootOf(container)!;
+  const answer = ownAnswers.get(root);
+  const renamed = answer && followForms(root, new Set(saved.map(({ old }) => old.form)), answer);
   return () => {
-    const fields = keyed<Field>(container, FIELDS);
-    const isOwn = ownAnswers.get(rootOf(container)!)?.hasNewState;
-    const canStay = record === recordOf() || (isOwn && isField(focused) && !rowOf(focused.name));
+    const keys = new Map([...keysBefore(renamed?.())].map(([key, old]) => [old, key]));
+    const fields = keyed<Field>(container, FIELDS)();
+    const canStay =
+      signature === formOfFocus() || (answer?.hasNewState && isField(focused) && !rowOf(focused.name));
     const moves = saved.map((it) => {
       const { old } = it;
       const isInUse = old === document.activeElement && old.name === it.name && !isBox(old);
-      const field = fields.get(it.key) ?? (isInUse && canStay ? old : undefined);
+      const field = fields.get(keys.get(old)!) ?? (isInUse && canStay ? old : undefined);
       drafts.delete(old);
       // The patch can turn the element into the field of another row.
       if (field !== old && isField(old)) write(old, renderedOf(old));

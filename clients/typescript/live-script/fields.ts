@@ -15,6 +15,13 @@ export const rendered = new WeakMap<object, Value>();
 /** The value after the last patch or `write`. Another value comes from the user or a script. */
 export const shown = new WeakMap<Field, Value>();
 
+/** Ids that two renders had. Any other can be new in each render, as with `initial=uuid4`. */
+export const survivors = new Set<unknown>();
+
+/** Reads `files` without the getter that uploads.ts adds. */
+export const FILES = Object.getOwnPropertyDescriptor(HTMLInputElement.prototype, 'files')!;
+export const filesIn = (input: Element) => FILES.get!.call(input) as FileList;
+
 export const renderedOf = (field: Field) => rendered.get(field) ?? defaultOf(field);
 /** The CSRF token is left out, because it changes at the first join. */
 export const isHidden = ({ type, name }: Field) =>
@@ -22,6 +29,12 @@ export const isHidden = ({ type, name }: Field) =>
 export const isLiveName = (field: Field) => field.name !== '' && !field.closest(IGNORED);
 /** The row of a name such as `form-2-title` or `rows[2][title]`. */
 export const rowOf = (name: string) => /^.*(-\d+-|\[\d+\])/.exec(name)?.[0];
+export const hiddenIn = (form: Element) =>
+  [...form.querySelectorAll('input')].filter(isHidden).filter(isLiveName);
+/** Whether this is the id of a form or of a row. */
+export const isId = (it: Field) => isHidden(it) && RECORD_ID.test(it.name.slice(rowOf(it.name)?.length));
+/** A render invents no numbers. */
+export const isRecord = (id: unknown) => /^\d{0,12}$/.test(id as string) || survivors.has(id);
 /** An input named `elements` hides the property. */
 export const elementsOf = (form: HTMLFormElement): Element[] =>
   [...Reflect.get(HTMLFormElement.prototype, 'elements', form)];
@@ -43,14 +56,14 @@ export const isSame = (one: Value, other: Value) =>
 export function valueOf(field: Field): Value {
   if (field instanceof HTMLSelectElement) return [...field.selectedOptions].map((it) => it.value);
   if (field instanceof HTMLTextAreaElement) return [field.value];
-  return field.files ? [...field.files] : [isBox(field) ? field.checked : field.value];
+  return field.type === 'file' ? [...filesIn(field)] : [isBox(field) ? field.checked : field.value];
 }
 
 /** The value that the field's HTML has. */
 export function defaultOf(field: Field): Value {
   if (field instanceof HTMLTextAreaElement) return [field.defaultValue];
   if (field instanceof HTMLInputElement) {
-    return field.files ? [] : [isBox(field) ? field.defaultChecked : field.defaultValue];
+    return field.type === 'file' ? [] : [isBox(field) ? field.defaultChecked : field.defaultValue];
   }
   const options = [...field.options];
   const selected = options.filter((it) => it.defaultSelected);
@@ -71,7 +84,7 @@ function setValue(field: Field, value: Value): void {
     // If a render has removed the chosen option, the rendered choice stays.
     if (value.length > 0 && !options.some((it) => value.includes(it.value))) return;
     for (const option of options) option.selected = value.includes(option.value);
-  } else if (field instanceof HTMLInputElement && field.files) {
+  } else if (field instanceof HTMLInputElement && field.type === 'file') {
     const transfer = new DataTransfer();
     for (const file of value) transfer.items.add(file as File);
     field.files = transfer.files;
@@ -88,41 +101,55 @@ export function bindingsOf(form: Element, pattern: RegExp): unknown[][] {
 }
 
 /** What tells a form from those of other rows. */
-export function signatureOf(form: HTMLFormElement): string {
+export function signatureOf(form: HTMLFormElement, counts?: (it: Field) => boolean): string {
   const bindings = bindingsOf(form, /^phx-(value|change|submit)/);
-  const hidden = [...form.querySelectorAll('input')].filter(isHidden).filter(isLiveName);
+  const hidden = hiddenIn(form).filter((it) => counts?.(it) ?? true);
   return JSON.stringify([...bindings, ...hidden.map((it) => [it.name, renderedOf(it)])].sort());
 }
 
-/** The matching elements, each with a key that the same element has in the next render. */
+/** The signature without the form's rows. */
+export function recordOf(form: HTMLFormElement, onlyIds: boolean): string {
+  return signatureOf(form, (it) => {
+    if (!onlyIds) return !rowOf(it.name) && !it.name.endsWith('_FORMS');
+    return RECORD_ID.test(it.name) && (!form.hasAttribute('id') || isRecord(renderedOf(it)[0]));
+  });
+}
+
+/**
+ * Reads the matching elements. The returned function gives each a key that the same element has in
+ * the next render. Call it after the patch, which can show that an id names a record.
+ */
 export function keyed<Kind extends Element>(container: Element, selector: string) {
   const all = [...container.querySelectorAll<Kind>(selector)];
   if (container.matches(selector)) all.unshift(container as Kind);
   const forms = new Map<HTMLFormElement | null, string>();
-  const counts = new Map<string, number>();
-  const elements = new Map<string, Kind>();
-  const records = new Map<string, Value>();
-  const placeOf = ({ form, name }: Field) => `${form?.getAttribute('id')} ${rowOf(name)}`;
-  for (const it of all) {
-    if (!isField(it) || !isHidden(it)) continue;
-    const row = rowOf(it.name);
-    if (row && RECORD_ID.test(it.name.slice(row.length))) records.set(placeOf(it), renderedOf(it));
-  }
-  for (const element of all) {
+  const placeOf = ({ form, name }: Field) => {
+    if (form && !forms.has(form)) forms.set(form, form.getAttribute('id') ?? signatureOf(form));
+    return `${forms.get(form)} ${rowOf(name)}`;
+  };
+  const rowIds = (all as Element[]).filter(isField).filter((it) => isId(it) && rowOf(it.name));
+  const ids = new Map(rowIds.map((it) => [placeOf(it), renderedOf(it)[0] as string]));
+  const places = all.map((element) => {
     // An input named `id` hides the property `id` of its form.
     const traits: unknown[] = [element.localName, element.closest('[id]')?.getAttribute('id')];
-    if (isField(element)) {
-      const { form, name, type } = element;
-      if (form && !forms.has(form)) forms.set(form, form.getAttribute('id') ?? signatureOf(form));
-      // The field of a row belongs to the row's record, whose number can change.
-      const record = records.get(placeOf(element));
-      if (record) traits[1] = record;
-      traits.push(record ? name.replace(/-\d+-|\[\d+\]/g, '-') : name, type === 'hidden');
-      traits.push(forms.get(form), type === 'file', isBox(element) && element.value);
+    if (!isField(element)) return { element, traits };
+    const { form, name, type } = element;
+    // The field of a row belongs to the row's record, whose number can change.
+    const id = ids.get(placeOf(element));
+    if (id !== undefined) traits[1] = name.replace(/-\d+-|\[\d+\]/g, '-');
+    traits.push(id ?? name, type === 'hidden', type === 'file', isBox(element) && element.value);
+    return { element, traits, id, form: forms.get(form) };
+  });
+  return (renamed?: Map<string | undefined, string>) => {
+    const counts = new Map<string, number>();
+    const elements = new Map<string, Kind>();
+    for (const { element, traits, id, form } of places) {
+      // Rows without a record keep their order.
+      if (id !== undefined && !isRecord(id)) traits[2] = null;
+      const key = JSON.stringify([traits, renamed?.get(form) ?? form]);
+      counts.set(key, (counts.get(key) ?? 0) + 1);
+      elements.set(`${key}${counts.get(key)}`, element);
     }
-    const key = JSON.stringify(traits);
-    counts.set(key, (counts.get(key) ?? 0) + 1);
-    elements.set(`${key}${counts.get(key)}`, element);
-  }
-  return elements;
+    return elements;
+  };
 }

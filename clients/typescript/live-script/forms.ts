@@ -3,8 +3,8 @@
 // Invariant: an answer never discards an edit that the user has made after its event.
 import { collectDrafts, drafts, isEdited, KEEP_EVENT, ownAnswers } from './drafts.js';
 import { TOUCHED, unsaved, widgetClock, widgetEdits, type Draft } from './drafts.js';
-import { elementsOf, IGNORED, RECORD_ID, renderedOf, shown, type Value } from './fields.js';
-import { FIELDS, isBox, isLiveField, isSame, signatureOf, valueOf, write } from './fields.js';
+import { elementsOf, IGNORED, RECORD_ID, renderedOf, shown, type Field, type Value } from './fields.js';
+import { FIELDS, isBox, isLiveField, isRecord, isSame, signatureOf, valueOf, write } from './fields.js';
 import { held, release } from './held.js';
 import { afterDiff, automatic, emit, ERROR_EVENT, on, onPhx, onRecovery, privateOf } from './page.js';
 import type { Answer, Payload } from './page.js';
@@ -12,7 +12,7 @@ import { report } from './report.js';
 
 /** The node refuses more names. */
 const USED_MAX = 2000;
-const VERSION = /version\]?$/i;
+const VERSION = /(version|revision|etag|updated_?at)\]?$/i;
 const CHANGED = {
   reason: 'form_changed',
   message: 'The form was not saved, and its rows have changed. Check it, or reload the page.',
@@ -35,6 +35,8 @@ let lastKey = 0;
 
 const draftsIn = (root: Element) => [...drafts.values()].filter((it) => root.contains(it.field));
 const isCurrent = (draft: Draft) => drafts.get(draft.field) === draft;
+const isIdOrVersion = ({ name, value }: Field) =>
+  VERSION.test(name) || (RECORD_ID.test(name) && isRecord(value));
 const widgetsEditedAfter = (clock: number, form: Element) =>
   [...form.querySelectorAll(IGNORED)].filter((it) => (widgetEdits.get(it) ?? 0) > clock);
 const fieldsOf = (scope: Element) =>
@@ -107,7 +109,7 @@ function onAnswer(root: HTMLElement, payload: Payload, answer: Answer, hasNewSta
   // With the same state, a new value outside the event's form can be another user's change.
   const replaceable = hasNewState ? sent : (source?.own ?? []);
   const bases = new Map(isByUser ? replaceable.map((draft) => [draft, draft.base]) : []);
-  if (isByUser) ownAnswers.set(root, { hasNewState, isForForm: !!source, isKept: has(KEEP_EVENT) });
+  if (isByUser) ownAnswers.set(root, { hasNewState, source: source?.form, isKept: has(KEEP_EVENT) });
   afterDiff(diff, () => {
     ownAnswers.delete(root);
     // The patch can have replaced the form's element.
@@ -123,6 +125,9 @@ function onAnswer(root: HTMLElement, payload: Payload, answer: Answer, hasNewSta
       if (isAddress && isLiveField(focused) && root.contains(focused) && !drafts.has(focused)) {
         write(focused, renderedOf(focused));
       }
+    }
+    for (const draft of isByUser ? draftsIn(root) : []) {
+      if (draft.isPinned && !isIdOrVersion(draft.field)) settle(draft, []);
     }
     for (const [name, detail] of effects) {
       if (name !== 'waxwing:reset') continue;
@@ -161,7 +166,7 @@ function isTaken({ field }: Draft, sent: Value): boolean {
   return [sent, valueOf(field)].some((it) => isSame(trim(it), trim(renderedOf(field))));
 }
 
-/** Ends the pins that an answer changes, unless edits could get another user's hidden values. */
+/** Ends the pins of ids and versions, unless edits could get those of another user's change. */
 function settlePins(
   form: HTMLFormElement,
   bases: Map<Draft, Value>,
@@ -175,11 +180,7 @@ function settlePins(
   const hasEdits = [...sent].some(isOpen) || widgetsEditedAfter(0, form).length > 0;
   const isOtherRecord = hasNewState &&
     pins.some((it) => RECORD_ID.test(it.field.name) && !isSame(it.base, bases.get(it) ?? it.base));
-  for (const pin of pins) {
-    const isFromState = hasNewState && !VERSION.test(pin.field.name);
-    if (isOtherRecord) settle(pin, []);
-    else if (!hasEdits || isFromState) settle(pin, bases.get(pin));
-  }
+  if (isOtherRecord || !hasEdits) for (const pin of pins) settle(pin, isOtherRecord ? [] : bases.get(pin));
   if (isOtherRecord && !hasEdits && all.length === pins.length) unsaved.delete(form);
 }
 

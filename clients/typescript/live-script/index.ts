@@ -26,6 +26,8 @@ interface Options {
   texts?: Record<string, string>;
   /** `false` turns off the notices of failed events and of a lost connection. */
   notices?: boolean;
+  /** `true` sends clicks and submits that a script has prevented, except after a Cancel. */
+  sendPrevented?: boolean;
 }
 
 declare global {

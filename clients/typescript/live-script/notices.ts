@@ -43,9 +43,8 @@ const isWanted = () => window.waxwing?.notices !== false && !window.liveSocket?.
 export function startNotices(): void {
   onPhx<Failure>(ERROR_EVENT, ({ reason = 'error', message }) => {
     if (!isWanted()) return;
-    const own = !TECHNICAL.has(reason) && typeof message === 'string' && message;
-    const fallback = text('error', 'That did not work. Please try again.');
-    const words = text(reason, own && own !== reason ? own : fallback);
+    const own = !TECHNICAL.has(reason) && typeof message === 'string' && message !== reason && message;
+    const words = text(reason, text('error', own || 'That did not work. Please try again.'));
     const details = reason === 'exception' && message ? ` ${message}` : '';
     remove(error);
     error = flash({ text: words + details, kind: 'error' });

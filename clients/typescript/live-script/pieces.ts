@@ -2,6 +2,7 @@
 //
 // Invariant: an element shows either the pieces 0 to n of one run, or its rendered content.
 import { LOCK } from './drafts.js';
+import { IGNORED } from './fields.js';
 import { emit, ERROR_EVENT, isJoined, on, onPhx, patchElement, privateOf, request } from './page.js';
 import { report, type Failure } from './report.js';
 
@@ -263,7 +264,8 @@ function changeRow(root: HTMLElement, piece: RowPiece): void {
   const list = find(root, listId);
   if (!list) return;
   const isForeign = locale !== undefined && locale !== (root.dataset.waxwingLocale ?? '');
-  if (isForeign) return void renderAgain(root);
+  // No render reaches an ignored list.
+  if (isForeign && !list.closest(IGNORED)) return void renderAgain(root);
   const { children } = parse(html);
   const row = children.length === 1 ? children[0] : undefined;
   const id = remove ?? row?.getAttribute('id');

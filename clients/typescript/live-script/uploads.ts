@@ -1,9 +1,9 @@
 // Posts the files of a form to the backend before its submit, which then carries their references.
 //
-// Invariant: a submit has a reference for each chosen file, or is not sent.
+// Invariant: a submit has a reference for each chosen file that no script handles, or is not sent.
 import { standardType } from '../src/live/file-type.js';
 import { declaredName } from '../src/live/upload-name.js';
-import { elementsOf, isLiveName } from './fields.js';
+import { elementsOf, FILES, filesIn, isLiveName } from './fields.js';
 import { ERROR_EVENT, on, onPhx, rootOf, text } from './page.js';
 import { report, type Failure } from './report.js';
 
@@ -28,6 +28,7 @@ const REUSE_MS = 50 * 60_000;
 /** An upload fails after this time without progress. */
 const STALL_MS = 60_000;
 const FAILED = { reason: 'upload_failed', message: 'The upload has failed. Please try again.' };
+const FORBIDDEN = { reason: 'upload_forbidden', message: 'This field does not accept files.' };
 const TOO_LARGE = { reason: 'file_too_large', message: 'The file is too large.' };
 
 let references = new WeakMap<File, { reference: string; until: number }>();
@@ -35,11 +36,14 @@ const statuses = new WeakMap<HTMLFormElement, Map<string, Status>>();
 const running = new WeakMap<HTMLFormElement, AbortController>();
 /** For each field's name, the form that the user has used last. It gets the event's error. */
 const lastForms = new Map<string, HTMLFormElement>();
+/** Files that a script of the page has read, and may send by itself. */
+const handled = new WeakSet<File>();
 let insertedErrors = 0;
 
 export function startUploads(): void {
   window.addEventListener('submit', onSubmit, true);
   window.addEventListener('change', onChange, true);
+  refuseLostFiles();
   on('submit', (form, fields) => {
     for (const [field, files] of filesOf(form)) {
       lastForms.set(field, form);
@@ -67,11 +71,40 @@ export function startUploads(): void {
   });
 }
 
+/** Stops a submit with an undeclared file, unless a script or the form's `action` can send it. */
+function refuseLostFiles(): void {
+  const note = (input: Element) => [...(filesIn(input) ?? [])].forEach((it) => handled.add(it));
+  Object.defineProperty(HTMLInputElement.prototype, 'files', {
+    ...FILES,
+    get(this: Element) {
+      note(this);
+      return filesIn(this);
+    },
+  });
+  let submit: Event | undefined;
+  addEventListener('submit', (it) => (submit = it), true);
+  addEventListener('formdata', (it) => submit?.eventPhase && inputsOf(it.target as HTMLFormElement).forEach(note), true);
+  addEventListener('submit', (event) => {
+    const form = event.target as HTMLFormElement;
+    if (!form.matches('[phx-submit]:not([action])') || !rootOf(form)) return;
+    for (const input of inputsOf(form)) {
+      const isWidget = !isLiveName(input) || input.matches('[phx-hook], :disabled');
+      if (isWidget || limitsOf(form, input.name)) continue;
+      const isLost = [...filesIn(input)].some((it) => !handled.has(it));
+      setStatus(form, input.name, isLost ? FORBIDDEN : {});
+      if (!isLost) continue;
+      report(`the file in "${input.name}" can't be sent; add the field to the \`uploads\` of the part`);
+      event.preventDefault();
+      event.stopImmediatePropagation();
+    }
+  });
+}
+
 function onChange({ target }: Event): void {
   if (!(target instanceof HTMLInputElement) || target.type !== 'file' || !target.form) return;
   const { form, name } = target;
   const files = filesOf(form).get(name);
-  if (!files || (!form.hasAttribute('phx-submit') && !limitsOf(form, name))) return;
+  if (!files) return;
   running.get(form)?.abort();
   lastForms.set(name, form);
   setStatus(form, name, check(form, name, files));
@@ -173,13 +206,7 @@ function post(
 
 /** The backend checks the same limits. This check saves the user the wait. */
 function check(form: HTMLFormElement, field: string, files: File[]): Failure {
-  if (files.length === 0) return {};
-  const limits = limitsOf(form, field);
-  if (!limits) {
-    report(`the file in "${field}" can't be sent; add the field to the \`uploads\` of the part`);
-    return { reason: 'upload_forbidden', message: 'This field does not accept files.' };
-  }
-  const { max_size: size, max_files: count, types = [] } = limits;
+  const { max_size: size, max_files: count, types = [] } = limitsOf(form, field)!;
   if (files.length > count) {
     const message = `Choose at most ${count} ${count === 1 ? 'file' : 'files'}.`;
     return { reason: 'too_many_files', message };
@@ -236,15 +263,14 @@ function limitsOf(form: HTMLFormElement, field: string): Uploads['fields'][strin
   return name === undefined ? undefined : fields[name];
 }
 
-/** The chosen files of each field. A widget or a hook can send undeclared ones by itself. */
+/** The chosen files of each declared field. */
 function filesOf(form: HTMLFormElement): Map<string, File[]> {
   const fields = new Map<string, File[]>();
   for (const input of inputsOf(form)) {
     // LiveView disables file inputs during a submit, and notes their own state.
     const isOff = input.matches(':disabled') && input.dataset.phxDisabled !== 'false';
-    const isWidget = !isLiveName(input) || input.hasAttribute('phx-hook');
-    if (isOff || (isWidget && !limitsOf(form, input.name))) continue;
-    fields.set(input.name, [...(fields.get(input.name) ?? []), ...(input.files ?? [])]);
+    if (isOff || !limitsOf(form, input.name)) continue;
+    fields.set(input.name, [...(fields.get(input.name) ?? []), ...filesIn(input)]);
   }
   return fields;
 }

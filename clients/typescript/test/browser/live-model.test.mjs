@@ -4,6 +4,7 @@
 // SEED and STEPS choose the run. LIVE_SCRIPT is the path of another live.js.
 /* global document, liveSocket */
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import express from 'express';
@@ -140,11 +141,85 @@ const guarded = live('guarded', {
   },
   render: ({ state }) => html`<output>${renders}</output><input id="follows" value="${renders}">
     <button id="buy" phx-click="buy">${state.count}</button>
-    <button class="asks" phx-click="add" data-confirm="Sure?"></button>
-    <button class="asks" phx-click="add" onclick="return confirm('Sure?')"></button>
-    <form phx-submit="add" data-confirm="Sure?"><button class="asks"></button></form>
-    <form phx-submit="add" onsubmit="return confirm('Sure?')"><button class="asks"></button></form>
     <form phx-submit="add"><input type="file" name="other"><button id="send"></button></form>`,
+});
+
+/** An element, a listener on `document` in the capture phase, and whether its event is sent. */
+const PREVENT = 'event.preventDefault()';
+const PREVENTED = [
+  [html`<a href="#a" phx-click="add" data-bs-toggle="tab" onclick="String()">tab</a>`, PREVENT, true],
+  [html`<p phx-click="add"><a href="#a" data-toggle="tab">tab</a></p>`, PREVENT, true],
+  [html`<a href="#a" phx-click="add" @click.stop.prevent="">Alpine</a>`, PREVENT, true],
+  [html`<a href="#a" phx-click="add" data-action="a#b:prevent">Stimulus</a>`, PREVENT, true],
+  [html`<form phx-submit="add" x-on:submit.prevent=""><button></button></form>`, PREVENT, true],
+  [html`<a href="#a" phx-click="add">bare</a>`, PREVENT, false],
+  [html`<a href="#a" phx-click="add" @keyup.prevent="">other event</a>`, PREVENT, false],
+  [html`<p data-bs-toggle="collapse"><a href="#a" phx-click="add">inner</a></p>`, PREVENT, false],
+  [html`<form phx-submit="add"><button></button></form>`, PREVENT, false],
+  [html`<a href="#a" phx-click="add" data-bs-toggle="tab" onclick="return false">no</a>`, '', false],
+];
+/** The same with the number of dialogs after OK, and whether the event is sent after Cancel. */
+const OWN_HANDLER = `if (!confirm('Sure?')) ${PREVENT}`;
+const QUESTIONS = [
+  [html`<button phx-click="add" data-confirm="Sure?"></button>`, '', 1],
+  [html`<button phx-click="add" onclick="return confirm('Sure?')"></button>`, '', 1],
+  [html`<form phx-submit="add" data-confirm="Sure?"><button></button></form>`, '', 1],
+  [html`<form phx-submit="add" onsubmit="return confirm('Sure?')"><button></button></form>`, '', 1],
+  [html`<button phx-click="add" data-confirm="Sure?"></button>`, OWN_HANDLER, 1],
+  [html`<form phx-submit="add" data-confirm="Sure?"><button></button></form>`, OWN_HANDLER, 1],
+  [html`<form phx-submit="add"><button data-confirm="Sure?"></button></form>`, OWN_HANDLER, 1],
+  [html`<form phx-submit="add" data-confirm="Sure?" @submit.prevent=""><button></button></form>`, PREVENT, 1],
+  [html`<button phx-click="add" @click.prevent=""></button>`, `${PREVENT}; confirm('Sure?')`, 1],
+  [html`<button phx-click="add" data-confirm="Other?"></button>`, OWN_HANDLER, 2],
+  [html`<button phx-click="add"></button>`, "confirm('Also this?')", 1, true],
+];
+const CONTROLS = [...PREVENTED, ...QUESTIONS];
+const controls = live('controls', {
+  state: { count: 0 },
+  events: { add: ({ state }) => void (state.count += 1) },
+  render: ({ state }) => html`<output>${state.count}</output>
+    ${CONTROLS.map(([it], at) => html`<div id="control-${at}">${it}</div>`)}`,
+});
+
+/** A form with hidden values that follow its plan. The test chooses how. */
+let shop;
+const order = live('order', {
+  state: { plan: 's' },
+  topics: () => ['renders'],
+  events: {
+    check({ state, form, keepForm }) {
+      (shop.isStored ? shop : state).plan = form.get('plan');
+      if (!shop.isUnkept) keepForm();
+    },
+  },
+  render: ({ state }) => html`<output>${renders}</output>
+    <form ${!shop.hasNoId && html`id="order"`} phx-change="check" phx-submit="check">
+      <input name="company"><input name="plan" value="s">
+      ${[...(shop.plan ?? state.plan)].map((it) => html`<input type="hidden" name="product" value="${it}">`)}
+      <input type="hidden" name="updated_at" value="${renders}">
+      ${shop.hasUuid && html`<input type="hidden" name="uuid" value="${randomUUID()}">`}</form>`,
+});
+
+/** Rows with the ids of `sheet.stored`, and new ones whose ids come from `sheet.newId`. */
+let sheet;
+const costs = live('costs', {
+  state: { extra: 1, clicks: 0 },
+  topics: () => ['renders'],
+  events: {
+    check: ({ keepForm }) => keepForm(),
+    add: ({ state }) => void (state.extra += 1),
+    click: ({ state }) => void (state.clicks += 1),
+  },
+  render({ state, form }) {
+    const sent = (at) => sheet.repeatsIds && form.get(`form-${at + sheet.stored.length}-uuid`);
+    const ids = [...sheet.stored, ...Array.from({ length: state.extra }, (_, at) => sent(at) || sheet.newId())];
+    return html`<output>${renders}</output><button id="click" phx-click="click">${state.clicks}</button>
+      <form ${!sheet.hasNoId && html`id="costs"`} phx-change="check">
+        <input type="hidden" name="form-TOTAL_FORMS" value="${ids.length}">
+        ${ids.map((id, at) => html`<input type="hidden" name="form-${at}-uuid" value="${id}">
+          <input name="form-${at}-title">`)}
+        <button id="add" type="button" phx-click="add"></button><button type="reset"></button></form>`;
+  },
 });
 
 let stored;
@@ -171,7 +246,7 @@ const card = live('card', {
         <input class="row-${id}" name="a[0][b][${at}][x]">`)}</form>`,
 });
 
-const PARTS = { card, formset, guarded, forms, editor, preview, debounced, record };
+const PARTS = { card, controls, costs, order, formset, guarded, forms, editor, preview, debounced, record };
 let server, cluster, browser, url;
 
 async function start() {
@@ -452,15 +527,124 @@ describe('drafts in live pages', { skip }, () => {
     assert.equal(await tab.inputValue('.row-2'), 'typed');
   });
 
-  test('only confirmed events are sent', async (context) => {
-    const tab = await open(context, 'guarded');
-    for (const [answer, count] of [['dismiss', '0'], ['accept', '4']]) {
-      for (const at of [0, 1, 2, 3]) {
-        tab.once('dialog', (dialog) => dialog[answer]());
-        await press(tab, `.asks >> nth=${at}`);
+  const fill = (tab, name, text) => tab.fill(`[name=${name}]`, text).then(() => settle(tab));
+  const allOf = (tab, selector) => tab.$$eval(selector, (all) => all.map((it) => it.value));
+
+  for (const options of [{}, { isUnkept: true }, { isStored: true }, { hasNoId: true }, { hasUuid: true }]) {
+    test(`hidden values follow only own events [${Object.keys(options)}]`, async (context) => {
+      shop = { ...options };
+      const tab = await open(context, 'order');
+      const read = () => allOf(tab, '[name=company], [name=product], [name=updated_at]');
+      const version = `${renders}`;
+      await fill(tab, 'company', 'Acme');
+      await fill(tab, 'plan', 'l');
+      assert.deepEqual(await read(), ['Acme', 'l', version]);
+      if (!options.isStored) {
+        await fill(tab, 'plan', 'xl');
+        assert.deepEqual(await read(), ['Acme', 'x', 'l', version]);
+        await fill(tab, 'plan', 'l');
       }
-      assert.equal(await tab.textContent('#buy'), count);
+      shop.plan = 'm';
+      await stepsOf(tab).render();
+      assert.deepEqual(await read(), ['Acme', 'l', version]);
+      await fill(tab, 'company', 'Acme 2');
+      assert.deepEqual(await read(), ['Acme 2', options.hasNoId || options.isStored ? 'l' : 'm', version]);
+    });
+  }
+
+  for (const options of [{}, { repeatsIds: true }, { hasNoId: true }, { hasNoId: true, newId: () => '' }]) {
+    test(`new rows keep their text [${Object.keys(options)}]`, async (context) => {
+      sheet = { stored: [randomUUID(), randomUUID()], newId: randomUUID, ...options };
+      const tab = await open(context, 'costs');
+      await fill(tab, 'form-2-title', 'discarded');
+      await stepsOf(tab).render();
+      await press(tab, '[type=reset]');
+      for (const [at, text] of ['Deleted', 'Stored', 'Taxi'].entries()) await fill(tab, `form-${at}-title`, text);
+      await press(tab, '#add');
+      await fill(tab, 'form-3-title', 'Hotel');
+      sheet.stored.shift();
+      await stepsOf(tab).render();
+      await press(tab, '#add');
+      assert.deepEqual(await allOf(tab, '[name$=title]'), ['Stored', 'Taxi', 'Hotel', '']);
+    });
+  }
+
+  for (const [kind, first, ...pages] of [['UUID', randomUUID(), randomUUID()], ['number', 1, 2, 3]]) {
+    test(`text reaches no other record: ${kind}`, async (context) => {
+      sheet = { stored: [first], newId: () => '' };
+      const tab = await open(context, 'costs');
+      for (const id of pages) {
+        await fill(tab, 'form-0-title', 'typed');
+        sheet.stored = [id];
+        await press(tab, '#click');
+        assert.deepEqual(await allOf(tab, '[name^=form-0]'), [`${id}`, '']);
+      }
+    });
+  }
+
+  /** Returns the function that uses a control, and tells whether its event was sent. */
+  async function openControls(context) {
+    const tab = await open(context, 'controls');
+    await tab.evaluate((all) => all.forEach((code, at) => {
+      const control = document.querySelector(`#control-${at}`);
+      const listener = new Function('event', code);
+      const type = control.querySelector('form') ? 'submit' : 'click';
+      document.addEventListener(type, (it) => control.contains(it.target) && listener(it), true);
+    }), CONTROLS.map(([, code]) => code));
+    const use = async (row) => {
+      const before = await tab.textContent('output');
+      await click(tab, `#control-${CONTROLS.indexOf(row)} :is(a, button)`);
+      await settle(tab);
+      return before !== (await tab.textContent('output'));
+    };
+    return { tab, use };
+  }
+
+  test('prevented event is sent or reported', async (context) => {
+    const { tab, use } = await openControls(context);
+    let reports = 0;
+    tab.on('console', (line) => (reports += /"add" is not sent.*sendPrevented/.test(line.text())));
+    for (const row of PREVENTED) assert.equal(await use(row), row[2], `${row[0]}`);
+    await tab.evaluate('window.waxwing = { sendPrevented: true }');
+    for (const row of PREVENTED) assert.ok(await use(row), `${row[0]}`);
+    assert.equal(reports, PREVENTED.filter((row) => !row[2]).length);
+  });
+
+  test('only confirmed events are sent', async (context) => {
+    const { tab, use } = await openControls(context);
+    let answer, dialogs;
+    tab.on('dialog', (dialog) => ((dialogs += 1), dialog[answer]()));
+    for (const sendPrevented of [false, true]) {
+      await tab.evaluate((it) => (globalThis.waxwing = it), { sendPrevented });
+      for (const row of QUESTIONS) {
+        const [element, code, count, isOptional = false] = row;
+        [answer, dialogs] = ['accept', 0];
+        assert.deepEqual([await use(row), dialogs], [true, count], `${element} ${code}`);
+        [answer, dialogs] = ['dismiss', 0];
+        assert.deepEqual([await use(row), dialogs], [isOptional, 1], `${element} ${code}`);
+      }
     }
+  });
+
+  for (const [way, script] of Object.entries({
+    files: "addEventListener('change', (it) => it.target.files[0])",
+    FormData: "document.addEventListener('submit', (it) => new FormData(it.target))",
+    action: "document.forms[0].action = '/upload'",
+  })) {
+    test(`undeclared file can leave by ${way}`, async (context) => {
+      const tab = await open(context, 'guarded');
+      await tab.evaluate(script);
+      await tab.setInputFiles('[type=file]', { name: 'a', mimeType: 'text/plain', buffer: Buffer.from('a') });
+      await press(tab, '#send');
+      assert.deepEqual(await tab.locator('#buy, [role=alert]').allTextContents(), ['1']);
+    });
+  }
+
+  test("text for errors replaces a refusal's message", async (context) => {
+    const tab = await open(context, 'guarded');
+    await tab.evaluate("window.waxwing = { texts: { error: 'Fehler' } }");
+    await press(tab, '#buy');
+    assert.equal(await tab.textContent('[role=alert]'), 'Fehler');
   });
 
   test('undeclared file and refusal show their texts', async (context) => {

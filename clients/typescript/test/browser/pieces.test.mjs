@@ -135,6 +135,14 @@ const WITH_DJANGO = {
     assert.doesNotMatch(JSON.stringify(english.sent), /waxwing:render/);
     assertQuiet(german);
   },
+
+  async 'ignored list takes a row of another language'(context) {
+    const german = await open(context, { language: 'de' });
+    await german.countTo(1);
+    await german.tab.$eval('#rows', (it) => it.setAttribute('phx-update', 'ignore'));
+    await german.tell('put', { id: 3, text: 'Yes' });
+    await german.shows('#row-3', 'Yes');
+  },
 };
 
 const file = (name, size = 5, mimeType = 'text/plain') => ({
