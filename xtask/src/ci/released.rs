@@ -143,5 +143,5 @@ pub(super) fn untidy() -> Result<()> {
     });
     // A shallow clone can still check the current packages.
     let extracted = extracted.or_else(|error| if is_not_run(&error) { Ok(()) } else { Err(error) });
-    extracted.and(eslint("scripts/checks/untidy")).and(check.run())
+    extracted.and(eslint("scripts/checks/untidy/**")).and(check.run())
 }

@@ -440,6 +440,9 @@ fn script_lints() -> Result<()> {
             .env("RUFF_CACHE_DIR", target("ci/ruff"))
             .run()?;
     }
+    for verb in ["format --check", "check"] {
+        python_script(&format!("{} --no-cache scripts/checks/untidy/django", ruff(verb))).run()?;
+    }
     python_script("-m doctest scripts/bench/chart.py scripts/bench/measurements/compare.py")
         .env("PYTHONPATH", "scripts/checks:scripts/bench")
         .run()
