@@ -26,16 +26,14 @@ async fn name_and_one_secret_must_match() {
     for (before, call, expected) in [
         // Only a dispatcher binds.
         ("", "_check_cluster('other', '{x}')", ""),
-        ("", "_lead('a', 'other', NULL)", "f"),
-        ("", "_lead('a', 'shop', 0)", "t"),
+        ("", "_request_role('a', 'shop', '{}', 0)", "t"),
         ("", "_request_role('a', 'shop', '{old}', 0)", "t"),
         ("", "_request_role('b', 'shop', '{old,new}', 0)", "f"),
         ("", "_check_cluster('shop', '{new}')", "WXCLU"),
         ("", "_check_cluster('other', '{old}')", "WXCLU"),
-        ("", "_lead('b', 'other', NULL)", "WXCLU"),
         // A node without a secret needs only the name, and keeps the fingerprints.
         (expire, "_request_role('b', 'shop', '{}', 0)", "t"),
-        (expire, "_lead('a', 'shop', 0)", "t"),
+        (expire, "_request_role('a', 'shop', '{}', 0)", "t"),
         (expire, "_request_role('b', 'shop', '{new}', 0)", "WXCLU"),
         // The secret is replaced.
         ("", "_request_role('a', 'shop', '{new,old}', 0)", "t"),
@@ -43,7 +41,7 @@ async fn name_and_one_secret_must_match() {
         ("", "_request_role('a', 'shop', '{new}', 0)", "t"),
         ("", "_check_cluster('shop', '{old}')", "WXCLU"),
         (release, "_request_role('a', 'shop', '{x}', 0)", "t"),
-        (release, "_lead('a', 'other', 0)", "t"),
+        (release, "_request_role('a', 'other', '{}', 0)", "t"),
         ("", "_request_role('a', 'other', '{y}', 0)", "t"),
         ("", "claim('shop')", "WX409"),
         (expire, "claim('shop')->>'jobs'", "0"),

@@ -106,7 +106,7 @@ async fn migrate_with_jobs(released: &str) {
 }
 
 #[tokio::test]
-async fn migration_waits_for_nodes_before_last_release() {
+async fn migration_refuses_nodes_before_last_release() {
     for (version, released) in released_schemas().into_iter().filter(|it| it.1 != migration_sql()) {
         let postgres = Postgres::start_empty().await;
         let sql = postgres.connect().await;

@@ -260,7 +260,7 @@ async fn tickets_get_time_after_an_outage() {
     for (role, before, after) in [(4, 1, "1"), (-1, -1, "15"), (-60, 6, "15"), (-60, 20, "20")] {
         let left = format!(
             "UPDATE waxwing.meta SET dispatcher = 'a', until = now() + '{role} s';
-            UPDATE waxwing.jobs SET due = now() + '{before} s'; SELECT waxwing._lead('a', 'c', 0)"
+            UPDATE waxwing.jobs SET due = now() + '{before} s'; SELECT waxwing._request_role('a', 'c', '{{}}', 0)"
         );
         sql.run(&left).await;
         let seconds = sql.text("SELECT date_part('epoch', due - now()) FROM waxwing.jobs").await;

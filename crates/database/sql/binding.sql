@@ -61,17 +61,6 @@ BEGIN
   RETURN true;
 END $$;
 
--- Both functions above, for nodes of the versions 1 and 2. Without `wait`, it only checks.
-CREATE OR REPLACE FUNCTION waxwing._lead(me text, of_cluster text, wait float8)
-RETURNS boolean LANGUAGE plpgsql AS $$
-BEGIN
-  IF wait IS NULL THEN
-    PERFORM waxwing._check_cluster(of_cluster, '{}');
-    RETURN false;
-  END IF;
-  RETURN waxwing._request_role(me, of_cluster, '{}', wait);
-END $$;
-
 CREATE OR REPLACE FUNCTION waxwing._leads(me text) RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
   RETURN EXISTS (SELECT FROM waxwing.meta WHERE one AND dispatcher = me AND until > now());

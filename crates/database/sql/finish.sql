@@ -1,16 +1,8 @@
 -- The last steps of each migration, which need all functions.
 
 -- No node that can use this schema calls these functions of earlier versions.
-DO $$
-DECLARE
-  old regprocedure;
-BEGIN
-  FOR old IN SELECT oid FROM pg_proc WHERE pronamespace = 'waxwing'::regnamespace
-    AND (proname IN ('_round', '_send_all', '_isolate') OR proname = '_work' AND pronargs = 7)
-  LOOP
-    EXECUTE format('DROP FUNCTION %s', old);
-  END LOOP;
-END $$;
+DROP FUNCTION IF EXISTS waxwing._lead, waxwing._round, waxwing._send_all, waxwing._isolate,
+  waxwing._work(waxwing.scope, waxwing.results, text[], integer, text, waxwing.queue_name, boolean);
 
 -- Nodes call these functions with the owner's rights. A role that may create functions in the schema
 -- public could otherwise overload the built-in ones that they use.
@@ -20,7 +12,7 @@ DECLARE
 BEGIN
   FOR entry IN SELECT oid FROM pg_proc
     WHERE pronamespace = 'waxwing'::regnamespace AND proname <> 'changes_check'
-      AND (proname !~ '^_' OR proname IN ('_next_messages', '_lead', '_resign',
+      AND (proname !~ '^_' OR proname IN ('_next_messages', '_resign',
         '_advance_cron', '_run_round', '_check_cluster', '_request_role', '_heartbeat',
         '_next_batch', '_store_removals', '_unlinked', '_read_history', '_write_history'))
   LOOP

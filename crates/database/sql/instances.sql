@@ -63,8 +63,7 @@ RETURNS SETOF waxwing.nodes LANGUAGE sql STABLE AS $$
   WHERE own.id = me AND waxwing._are_unlinked(own.tags, other.tags)
 $$;
 
--- Whether the node relays direct publishes, and reports the gaps of that relay. Its id then ends
--- with its start.
+-- For nodes of version 4: whether a node's id ends with its start, as all do since that version.
 CREATE OR REPLACE FUNCTION waxwing._has_relay(node text)
 RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
   SELECT node ~ '/[0-9A-Z]{18}$'
@@ -80,9 +79,7 @@ BEGIN
     OR until < now() AND waxwing._are_unlinked(tags, my_tags) RETURNING *
   LOOP
     UPDATE waxwing.nodes SET epoch = DEFAULT
-    WHERE since < gone.until AND waxwing._are_unlinked(tags, gone.tags)
-        AND NOT (waxwing._has_relay(id) AND waxwing._has_relay(gone.id))
-      OR tags && gone.tags AND EXISTS (SELECT FROM waxwing.relayed WHERE reader = gone.id);
+    WHERE tags && gone.tags AND EXISTS (SELECT FROM waxwing.relayed WHERE reader = gone.id);
     DELETE FROM waxwing.relayed WHERE reader NOT IN (SELECT id FROM waxwing.nodes);
   END LOOP;
 END $$;

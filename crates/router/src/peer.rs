@@ -116,8 +116,7 @@ pub(super) struct PeerInner {
     pub(super) loss_reported: bool,
     /// The peer left over a working link, so it had sent all of its messages.
     pub(super) leaving: bool,
-    /// Whether the peer's version has logs of topics. `None` before its first marker.
-    pub(super) has_log: Option<bool>,
+    pub(super) has_sent_marker: bool,
     /// The start of the incarnation in `heard`, from its last marker.
     pub(super) start: Option<Start>,
 }

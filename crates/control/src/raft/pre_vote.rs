@@ -69,7 +69,7 @@ impl Group {
         let sets = config.membership().get_joint_config();
         while !sets.iter().all(|set| set.intersection(&agreed).count() * 2 > set.len()) {
             match answers.next().await {
-                // Members of version 0.3.0 refuse this request, and so do those without a group.
+                // Members without a group refuse this request.
                 Some((id, Ok(Reply::HasLeader(false)) | Err(Failed::Refused(_)))) => {
                     agreed.insert(id);
                 }

@@ -184,7 +184,7 @@ impl Router {
             Err(error) => {
                 log::debug!(keeper = %keeper.name, %error, "the copy of the log was interrupted");
                 plan.failed(generation);
-                failures.note(keeper, &error, began, self.clock.now());
+                failures.note(keeper, began, self.clock.now());
                 tokio::time::sleep(RETRY).await;
             }
         }
@@ -201,25 +201,21 @@ impl Router {
             is_other && is_healthy(it) && failures.is_good(&it.replica(), self.clock.now())
         };
         let me = self.config.name.as_str();
-        while !self.ranked_keepers(&self.membership.members(), me).iter().any(is_better) {
+        while !Self::ranked_keepers(&self.membership.members(), me).iter().any(is_better) {
             tokio::time::sleep(RETRY).await;
         }
     }
 
     /// The ready members that can have a copy of the log of `node`, the first choice first. A
     /// draining node gets no copy. `node` itself comes last, because after a restart it can have
-    /// the copy of its former log. Members whose version has no logs are left out.
+    /// the copy of its former log.
     pub(super) fn keepers(&self, node: &str) -> Vec<Replica> {
         let members = self.membership.members();
-        self.ranked_keepers(&members, node).into_iter().map(Member::replica).collect()
+        Self::ranked_keepers(&members, node).into_iter().map(Member::replica).collect()
     }
 
-    fn ranked_keepers<'a>(&self, members: &'a Members, node: &str) -> Vec<&'a Member> {
-        let has_log = |member: &Member| {
-            let peer = self.find_peer(&member.name);
-            peer.is_none_or(|peer| peer.state.lock().has_log != Some(false))
-        };
-        let can_keep = |member: &&Member| member.state == MemberState::Ready && has_log(member);
+    fn ranked_keepers<'a>(members: &'a Members, node: &str) -> Vec<&'a Member> {
+        let can_keep = |member: &&Member| member.state == MemberState::Ready;
         let origin = members.iter().find(|member| member.name.as_str() == node);
         let zone = origin.map_or("", |member| &member.network.zone);
         keepers::ranked(members.iter().filter(can_keep).collect(), node, zone)

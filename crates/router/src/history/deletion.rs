@@ -8,7 +8,6 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use waxwing_base::types::NodeName;
-use waxwing_link::CallError;
 use waxwing_pubsub::history::{Deletion, SecondCopy, Stamp, Start};
 
 use super::super::{Router, RouterHandle};
@@ -124,8 +123,6 @@ impl RouterHandle {
                         *most = messages.max(*most);
                     }
                 }
-                // The node's version has no logs.
-                Err(CallError::Unsupported) => {}
                 Ok(_) | Err(_) => deleted.missing.push(node),
             }
         }

@@ -16,7 +16,6 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use waxwing_base::types::NodeName;
-use waxwing_link::CallError;
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::history::copies::Tail;
 use waxwing_pubsub::history::log::NewerTopics;
@@ -142,7 +141,6 @@ impl Router {
         for (node, reply) in replies {
             match reply {
                 Ok(Reply::Tail(tail)) => tails.push((node, tail)),
-                Err(CallError::Unsupported) => {}
                 _ if self.peer(&node).is_slow() => has_all = false,
                 _ => return CopyLookup::Unknown,
             }

@@ -144,8 +144,7 @@ impl Router {
         is_settled: bool,
         until: Time,
     ) -> Vec<TopicStart> {
-        let is_whole = is_settled && !self.has_peer_without_log();
-        let unsure = (!is_whole).then_some(Loss::NoAnswer);
+        let unsure = (!is_settled).then_some(Loss::NoAnswer);
         let mut page = Page::new(mailbox);
         let room = page.room;
         let reads = joins.into_iter().map(|join| async move {
@@ -194,12 +193,5 @@ impl Router {
             starts.push(TopicStart { topic, position: position.unwrap_or_default(), recovered });
         }
         starts
-    }
-
-    /// Whether a live member's version has no logs. No client can read its messages later.
-    pub(super) fn has_peer_without_log(&self) -> bool {
-        let members = self.membership.members();
-        let mut peers = members.live_peers().filter_map(|member| self.find_peer(&member.name));
-        peers.any(|peer| peer.state.lock().has_log == Some(false))
     }
 }

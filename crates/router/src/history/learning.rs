@@ -101,7 +101,7 @@ impl Router {
         let members = self.membership.members();
         members.live_peers().all(|member| {
             let peer = self.find_peer(&member.name);
-            peer.is_some_and(|peer| peer.state.lock().has_log.is_some())
+            peer.is_some_and(|peer| peer.state.lock().has_sent_marker)
         })
     }
 }

@@ -55,12 +55,11 @@ impl Router {
         }
         let peers = self.peers();
         let peer = peers.iter().find(|peer| peer.origin == *origin);
-        let has_log = peer.and_then(|peer| peer.state.lock().has_log);
-        let is_followed = has_log.is_some() || self.history.learned.initialized();
-        if has_log != Some(false) && is_followed {
+        let has_marker = peer.is_some_and(|peer| peer.state.lock().has_sent_marker);
+        if has_marker || self.history.learned.initialized() {
             history.progress.lock().doubt(origin);
         }
-        has_log != Some(false)
+        true
     }
 
     /// Messages of the gap's origin may have been lost, on any topic. Every attachment with a
@@ -136,20 +135,12 @@ impl Router {
     }
 
     pub(crate) fn on_marker(&self, peer: &PeerState, ticket: u64, start: Option<Start>, next: u64) {
-        if next > 0 || start.is_none() {
-            let had_log = {
-                let mut state = peer.state.lock();
-                state.start = start;
-                state.has_log.replace(start.is_some())
-            };
-            let history = self.registry.history();
-            let now = self.clock.now();
+        if next > 0 {
+            let mut state = peer.state.lock();
+            (state.start, state.has_sent_marker) = (start, true);
+            drop(state);
+            let (history, now) = (self.registry.history(), self.clock.now());
             history.progress.lock().on_marker(&peer.origin, start, next, ticket, now);
-            let is_first = had_log.is_none() && self.history.learned.initialized();
-            if is_first && start.is_none() && history.is_on() {
-                // `doubt` expected that the peer has a log.
-                self.report_lost_history(&peer.possible_gap(&[]));
-            }
         }
         let barrier = peer.state.lock().barrier.filter(|_| next > 0);
         self.syncs.answer(ticket, &peer.name, barrier, self.clock.now());

@@ -12,7 +12,6 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use waxwing_base::history_rules::Keep;
 use waxwing_base::types::{NodeName, Time, Topic};
-use waxwing_link::CallError;
 use waxwing_membership::{Member, MemberState};
 use waxwing_pubsub::Batch;
 use waxwing_pubsub::history::copies::OMITTED_AFTER;
@@ -231,8 +230,6 @@ impl Router {
                     }
                     heard.into_iter().for_each(|heard| heard.add_to(&mut answers.heard));
                 }
-                // The member has no logs. Clients learn that from `has_peer_without_log`.
-                Err(CallError::Unsupported) => {}
                 _ => answers.is_incomplete = true,
             }
         }
@@ -328,7 +325,6 @@ impl RouterHandle {
         let until = router.clock.now() + JOIN_MAX;
         let missed = router.read_until(until, &topic, &wanted, ANSWER_BYTES, None).await;
         let MissedMessages { batches, position, more, loss, .. } = (*missed).clone();
-        let unsure = router.has_peer_without_log().then_some(Loss::NoAnswer);
-        HistoryPage { batches, position, more, loss: loss.or(unsure) }
+        HistoryPage { batches, position, more, loss }
     }
 }

@@ -270,21 +270,6 @@ async fn subscriber_waits_for_copy_of_recent_message() {
     assert!(matches!(&entry, MailboxEntry::Batch(it) if it.last() == 7), "{entry:?}");
 }
 
-/// The other member has an earlier version.
-#[tokio::test]
-async fn member_without_logs_gets_no_copy() {
-    let node = Node::start(OtherMember::new(&[])).await;
-    let router = &node.router;
-    let mut members = router.membership.watch();
-    let are_ready =
-        members.wait_for(|it| it.iter().all(|member| member.state == MemberState::Ready));
-    tokio::time::timeout(PATIENCE, are_ready).await.unwrap().unwrap();
-    let keepers = || router.keepers("a").into_iter().map(|it| it.name.to_string());
-    assert!(keepers().eq(["b", "a"]));
-    router.peer(&NodeName::parse("b").unwrap()).state.lock().has_log = Some(false);
-    assert!(keepers().eq(["a"]));
-}
-
 #[tokio::test]
 async fn deletion_before_the_rules_hides_no_message() {
     let node = Node::start(OtherMember::new(&[5, 7])).await;

@@ -115,8 +115,7 @@ impl Router {
         let call = &Call::Counts { start: self.registry.history().start(), counting };
         let calls = missing.into_iter().map(|member| async move {
             let reply = self.call_in_time(&member.name, call).await;
-            // A version without logs needs no copies.
-            let has_heard = matches!(reply, Ok(_) | Err(CallError::Unsupported));
+            let has_heard = reply.is_ok();
             if has_heard {
                 copier.announcement.note(generation, member);
                 copier.appended.notify_one();

@@ -65,7 +65,7 @@ impl Router {
     /// Other members that should have the copy of a start that has ended, and do not have it.
     fn members_without(&self, copy: &HeldCopy) -> Vec<Replica> {
         let members = self.membership.members();
-        let holders = super::keepers::holders(&self.ranked_keepers(&members, &copy.node));
+        let holders = super::keepers::holders(&Self::ranked_keepers(&members, &copy.node));
         let mut holders: Vec<_> = holders.iter().map(|member| member.replica()).collect();
         let sent_copies = self.history.copier.sent_copies.0.lock();
         holders.retain(|member| {

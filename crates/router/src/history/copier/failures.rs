@@ -1,10 +1,9 @@
 //! Members that failed as keepers, and are avoided for some time.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use waxwing_base::types::{Replica, Time};
-use waxwing_link::CallError;
 
 use super::PART_MAX;
 
@@ -15,8 +14,6 @@ const AVOIDED_MAX: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Default)]
 pub(super) struct KeeperFailures {
-    /// Their versions have no logs.
-    unsupported: BTreeSet<Replica>,
     /// Members that fail, since when.
     failing: BTreeMap<Replica, Time>,
     /// Members that have failed for too long, each with the end and the length of its time.
@@ -30,22 +27,16 @@ impl KeeperFailures {
         candidates: impl Iterator<Item = Replica>,
         now: Time,
     ) -> Option<Replica> {
-        let candidates = candidates.filter(|candidate| !self.unsupported.contains(candidate));
         let candidates: Vec<Replica> = candidates.collect();
         candidates.iter().find(|it| self.is_good(it, now)).or(candidates.first()).cloned()
     }
 
     pub(super) fn is_good(&self, member: &Replica, now: Time) -> bool {
-        !self.unsupported.contains(member)
-            && self.avoided.get(member).is_none_or(|(until, _)| now >= *until)
+        self.avoided.get(member).is_none_or(|(until, _)| now >= *until)
     }
 
     /// A call that began at this time has failed.
-    pub(super) fn note(&mut self, keeper: Replica, error: &CallError, began: Time, now: Time) {
-        if *error == CallError::Unsupported {
-            self.unsupported.insert(keeper);
-            return;
-        }
+    pub(super) fn note(&mut self, keeper: Replica, began: Time, now: Time) {
         let since = *self.failing.entry(keeper.clone()).or_insert(began);
         if now - since >= PART_MAX {
             self.failing.remove(&keeper);
@@ -72,7 +63,6 @@ impl KeeperFailures {
 #[cfg(test)]
 mod tests {
     use waxwing_base::types::{Incarnation, NodeName, Replica, Time};
-    use waxwing_link::CallError;
 
     use super::KeeperFailures;
 
@@ -87,19 +77,17 @@ mod tests {
             let candidates = [&b, &c, &d].into_iter().cloned();
             failures.choose(candidates, at(ms)).unwrap().name.to_string()
         };
-        let silent = CallError::NoAnswer("late".to_owned());
         let mut failures = KeeperFailures::default();
-        failures.note(b.clone(), &silent, at(0), at(100));
+        failures.note(b.clone(), at(0), at(100));
         assert_eq!(choose(&failures, 100), "b", "a short interruption changes nothing");
         failures.end(&b);
-        failures.note(b.clone(), &silent, at(1_000), at(2_500));
+        failures.note(b.clone(), at(1_000), at(2_500));
         assert_eq!(choose(&failures, 2_500), "b");
-        failures.note(b.clone(), &silent, at(2_600), at(3_000));
-        failures.note(c.clone(), &CallError::Unsupported, at(3_000), at(3_000));
-        assert_eq!(choose(&failures, 3_000), "d");
+        failures.note(b.clone(), at(2_600), at(3_000));
+        assert_eq!(choose(&failures, 3_000), "c");
         assert_eq!(choose(&failures, 13_000), "b");
-        assert_eq!(failures.choose([c.clone()].into_iter(), at(13_000)), None);
-        failures.note(d.clone(), &silent, at(3_000), at(5_000));
+        failures.note(c.clone(), at(3_000), at(5_000));
+        failures.note(d.clone(), at(3_000), at(5_000));
         assert_eq!(choose(&failures, 5_000), "b", "no other member is better");
     }
 }
