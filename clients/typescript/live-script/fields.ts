@@ -33,7 +33,7 @@ export const hiddenIn = (form: Element) =>
   [...form.querySelectorAll('input')].filter(isHidden).filter(isLiveName);
 /** Whether this is the id of a form or of a row. */
 export const isId = (it: Field) => isHidden(it) && RECORD_ID.test(it.name.slice(rowOf(it.name)?.length));
-/** A render invents no numbers. */
+/** Whether the id names a stored record: it is empty, a number, or has survived a render. */
 export const isRecord = (id: unknown) => /^\d{0,12}$/.test(id as string) || survivors.has(id);
 /** An input named `elements` hides the property. */
 export const elementsOf = (form: HTMLFormElement): Element[] =>

@@ -12,7 +12,9 @@ import { report } from './report.js';
 
 /** The node refuses more names. */
 const USED_MAX = 2000;
-const VERSION = /(version|revision|etag|updated_?at)\]?$/i;
+const VERSION = /version\]?$/i;
+/** These may be versions too. They follow a new state, unless the form is kept. */
+const REVISION = /(revision|etag|updated_?at)\]?$/i;
 const CHANGED = {
   reason: 'form_changed',
   message: 'The form was not saved, and its rows have changed. Check it, or reload the page.',
@@ -36,7 +38,7 @@ let lastKey = 0;
 const draftsIn = (root: Element) => [...drafts.values()].filter((it) => root.contains(it.field));
 const isCurrent = (draft: Draft) => drafts.get(draft.field) === draft;
 const isIdOrVersion = ({ name, value }: Field) =>
-  VERSION.test(name) || (RECORD_ID.test(name) && isRecord(value));
+  VERSION.test(name) || REVISION.test(name) || (RECORD_ID.test(name) && isRecord(value));
 const widgetsEditedAfter = (clock: number, form: Element) =>
   [...form.querySelectorAll(IGNORED)].filter((it) => (widgetEdits.get(it) ?? 0) > clock);
 const fieldsOf = (scope: Element) =>
@@ -180,7 +182,11 @@ function settlePins(
   const hasEdits = [...sent].some(isOpen) || widgetsEditedAfter(0, form).length > 0;
   const isOtherRecord = hasNewState &&
     pins.some((it) => RECORD_ID.test(it.field.name) && !isSame(it.base, bases.get(it) ?? it.base));
-  if (isOtherRecord || !hasEdits) for (const pin of pins) settle(pin, isOtherRecord ? [] : bases.get(pin));
+  for (const pin of pins) {
+    const isFromState = hasNewState && !VERSION.test(pin.field.name);
+    if (isOtherRecord) settle(pin, []);
+    else if (!hasEdits || isFromState) settle(pin, bases.get(pin));
+  }
   if (isOtherRecord && !hasEdits && all.length === pins.length) unsaved.delete(form);
 }
 

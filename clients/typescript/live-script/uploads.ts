@@ -83,10 +83,12 @@ function refuseLostFiles(): void {
   });
   let submit: Event | undefined;
   addEventListener('submit', (it) => (submit = it), true);
-  addEventListener('formdata', (it) => submit?.eventPhase && inputsOf(it.target as HTMLFormElement).forEach(note), true);
+  addEventListener('formdata', ({ target }) => {
+    if (submit?.eventPhase) inputsOf(target as HTMLFormElement).forEach(note);
+  }, true);
   addEventListener('submit', (event) => {
     const form = event.target as HTMLFormElement;
-    if (!form.matches('[phx-submit]:not([action])') || !rootOf(form)) return;
+    if (!form.matches('[phx-submit]:not([action]:not([action=""]))') || !rootOf(form)) return;
     for (const input of inputsOf(form)) {
       const isWidget = !isLiveName(input) || input.matches('[phx-hook], :disabled');
       if (isWidget || limitsOf(form, input.name)) continue;
