@@ -161,7 +161,7 @@ export async function runJob(call: RunningJob, run: RunJob<unknown, RunningJob>)
   return call.uid === call.id ? withoutRecord(answer) : answer;
 }
 
-/** Removes the members that nodes of 0.3.0 refuse. */
+/** Removes the members that only the job's record needs. */
 export function withoutRecord(answer: JobAnswer): JobAnswer {
   const members = Object.entries(answer).filter(([name]) => !['result', 'traceback', 'crashed'].includes(name));
   return Object.fromEntries(members);

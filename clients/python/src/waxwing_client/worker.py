@@ -389,7 +389,7 @@ def _add_flags(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("--queue", action="append", default=[], help="may repeat; default: the queues of all jobs")
     add("--concurrency", type=int, default=8, help="jobs that run at a time; default: 8")
-    add("--processes", type=int, help="children that run the jobs; default: one at a time")
+    add("--processes", type=int, help="children that run the jobs; default: 1, and never a second")
     add("--memory-max", type=int, metavar="MIB", help="replaces a larger child; default: none")
     add("--timeout", type=float, help="seconds after which a job stops; default: none")
     add("--grace", type=float, default=20, help="seconds for jobs after SIGTERM; default: 20")

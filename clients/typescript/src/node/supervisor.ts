@@ -59,7 +59,8 @@ class Child {
     const [main, ...rest] = process.argv.slice(1);
     const script = /[\\/]ProcessContainer\.js$/.test(main ?? '') ? process.env['pm_exec_path'] : undefined;
     const output = script ? 'pipe' : 'inherit';
-    this.process = spawn(process.execPath, [...process.execArgv, ...(script ? [script, ...rest] : process.argv.slice(1))], {
+    const command = script ? [script, ...rest] : process.argv.slice(1);
+    this.process = spawn(process.execPath, [...process.execArgv, ...command], {
       detached: !IS_WINDOWS,
       env: { ...process.env, [CHILD_VARIABLE]: '1' },
       stdio: ['ignore', output, output, 'ipc', 'pipe'],

@@ -110,7 +110,7 @@ test("children start under PM2's cluster mode", async (t) => {
   await until('the log has the output', () => starts('logged mail'));
 });
 
-test('result that is hard to store repeats no job', async (t) => {
+test('unstorable result repeats no job', async (t) => {
   const { ids } = await start(t, ['deep', 'binary', 'mail'], {});
   for (const id of ids) assert.equal((await ended(id)).status, 'done');
 });

@@ -220,7 +220,7 @@ class Supervisor:
             text = f"has not imported the application in {now - child.used:.0f} s"
             if self.application:
                 child.cause = f"was killed, because it {text}"
-            elif not child.is_late:  # The first import may rightly be slow.
+            elif not child.is_late:  # The first import has no time limit.
                 log.warning("process %d %s, so jobs wait", child.process.pid, text)
                 child.is_late = True
 
