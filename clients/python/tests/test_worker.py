@@ -508,12 +508,10 @@ def test_django_command_runs_a_task(project: Project) -> None:
     code = "from chat.sql import create; create.enqueue('made')"
     unknown = project.http.enqueue("default", "task:chat.later.create")
     with project.start("manage.py", "waxwing_worker") as worker:
-        project.wait(unknown, "status", "scheduled")
-        assert project.http.read_job(unknown)["attempt"] == 0
-        project.postgres.sql("DELETE FROM waxwing.jobs")
         assert run("manage.py", "shell", "-c", code, cwd=project.folder).wait(60) == 0
         wait_for(lambda: project.postgres.sql("SELECT to_regclass('made')"), "the task runs")
         worker.terminate()
         assert worker.wait(15) == 0  # earlier than the end of its waiting take
-    assert project.postgres.sql("SELECT status FROM waxwing.jobs") == "done"
+    assert project.postgres.sql(f"SELECT status FROM waxwing.jobs WHERE id <> {unknown}") == "done"
+    assert project.http.read_job(unknown)["started_at"] is None
     assert project.log().count("ATOMIC_REQUESTS does not apply") == 1

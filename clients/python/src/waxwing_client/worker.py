@@ -155,7 +155,7 @@ class Worker:
                 take, count = str(uuid4()), self._concurrency - self._busy()
             body = {"take": take, "count": count, "wait": _WAIT_SECONDS}
             try:
-                if (kinds := self._known_kinds()) is not None and len(kinds) <= _LIST_MAX:
+                if len(kinds := self._known_kinds()) <= _LIST_MAX:
                     body["kinds"] = sorted(kinds)
                 answer = self._request(
                     body, repeatable=False, patience=_WAIT_SECONDS + 5, final="database_down"
@@ -310,7 +310,7 @@ class Worker:
     def _known_queues(self) -> set[str]:
         return {queue for queue, _ in registry}
 
-    def _known_kinds(self) -> set[str] | None:
+    def _known_kinds(self) -> set[str]:
         return {kind for queue, kind in list(registry) if queue in self._queues}
 
     def _find(self, attempt: Attempt) -> bool:
@@ -375,7 +375,7 @@ class _SupervisedWorker(Worker):
             self._announce()
             super()._take()
 
-    def _known_kinds(self) -> set[str] | None:
+    def _known_kinds(self) -> set[str]:
         return found.kinds if (found := self._supervisor.application) else set()
 
     def _accept(self, jobs: list[Held]) -> None:
@@ -389,7 +389,7 @@ def _add_flags(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("--queue", action="append", default=[], help="may repeat; default: the queues of all jobs")
     add("--concurrency", type=int, default=8, help="jobs that run at a time; default: 8")
-    add("--processes", type=int, help="children that run the jobs; default: 1, and never a second")
+    add("--processes", type=int, help="children that run the jobs; default: never more than 1")
     add("--memory-max", type=int, metavar="MIB", help="replaces a larger child; default: none")
     add("--timeout", type=float, help="seconds after which a job stops; default: none")
     add("--grace", type=float, default=20, help="seconds for jobs after SIGTERM; default: 20")

@@ -16,6 +16,7 @@ from functools import cache
 from importlib import import_module
 from pathlib import Path
 from traceback import format_exc
+from types import ModuleType
 from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
@@ -46,6 +47,7 @@ else:
 _STATUSES = {"running": "RUNNING", "done": "SUCCESSFUL", "failed": "FAILED"}
 _DEFINES_TASK = re.compile(rb"^(@|\w+ = )([\w.]+[._])?task\b", re.MULTILINE)
 _IMPORTS_TASKS = re.compile(rb"django(\.|_| import )tasks")
+_DECORATED = re.compile(rb"^[@)].*\n(?:async )?def (\w+)", re.MULTILINE)
 
 _queues: set[str] = set()
 
@@ -103,6 +105,22 @@ def task_queues() -> set[str]:
     return _queues.union(*(it.queues for it in own))
 
 
+def task_kinds() -> set[str]:
+    """Return the kinds of the project's tasks. `using` can move any of them to this backend."""
+    _import_tasks()
+    # `isinstance` would evaluate lazy objects.
+    modules = [it for it in list(sys.modules.values()) if type(it) is ModuleType]
+    values = (it for module in modules for it in list(vars(module).values()))
+    kinds = {TASK + it.module_path for it in values if issubclass(type(it), base.Task)}
+    # In the other modules, any decorator may be `task` under another name.
+    others = (it for it in _sources() if it[0] not in sys.modules)
+    return kinds | {
+        f"{TASK}{module}.{name.decode()}"
+        for module, source in others
+        for name in _DECORATED.findall(source)
+    }
+
+
 def has_task(kind: str) -> bool:
     """Import the task of a job. If that fails, a worker with newer code may succeed."""
     try:
@@ -127,11 +145,9 @@ def _import_tasks() -> None:
     autodiscover_modules("tasks")
     urls = getattr(settings, "ROOT_URLCONF", None)
     names = [urls] if isinstance(urls, str) else []
-    project = (settings.SETTINGS_MODULE or "").partition(".")[0]
-    for package in sorted({project, *(it.name for it in apps.get_app_configs())}):
-        if not package.startswith("django."):
-            for folder in getattr(sys.modules.get(package), "__path__", ()):
-                names += _modules_with_tasks(Path(folder), package)
+    for module, source in _sources():
+        if _IMPORTS_TASKS.search(source) and _DEFINES_TASK.search(source):
+            names.append(module)
     for name in names:
         try:
             import_module(name)
@@ -139,17 +155,24 @@ def _import_tasks() -> None:
             log.exception("%s can't be imported, so this process runs none of its tasks", name)
 
 
-def _modules_with_tasks(folder: Path, package: str) -> Iterator[str]:
+def _sources() -> Iterator[tuple[str, bytes]]:
+    """Yield the name and the code of each module of the project and its apps."""
+    project = (settings.SETTINGS_MODULE or "").partition(".")[0]
+    for package in sorted({project, *(it.name for it in apps.get_app_configs())}):
+        if not package.startswith("django."):
+            for folder in getattr(sys.modules.get(package), "__path__", ()):
+                yield from _sources_in(Path(folder), package)
+
+
+def _sources_in(folder: Path, package: str) -> Iterator[tuple[str, bytes]]:
     for path in folder.glob("*"):
         if not path.stem.isidentifier() or re.match("tests?$|test_|node_modules$", path.stem):
             continue
         if path.suffix == ".py":
             with suppress(OSError):
-                source = path.read_bytes()
-                if _IMPORTS_TASKS.search(source) and _DEFINES_TASK.search(source):
-                    yield f"{package}.{path.stem}".removesuffix(".__init__")
+                yield f"{package}.{path.stem}".removesuffix(".__init__"), path.read_bytes()
         elif not path.suffix and path.stem not in ("locale", "media", "static", "templates"):
-            yield from _modules_with_tasks(path, f"{package}.{path.stem}")
+            yield from _sources_in(path, f"{package}.{path.stem}")
 
 
 def _find_task(kind: str) -> Any:

@@ -51,8 +51,7 @@ class Application:
     """The values that the supervisor would otherwise have to import the application for."""
 
     queues: list[str]
-    #: None: all kinds.
-    kinds: set[str] | None
+    kinds: set[str]
     #: The arguments of `Http`, which also reads the environment and relative paths.
     client: tuple[list[str], dict[str, Any]]
     environment: dict[str, str] = field(default_factory=os.environ.copy)

@@ -33,17 +33,19 @@ def _has_tasks() -> bool:
 
 
 class _DjangoWorker(Worker):
+    _task_kinds: frozenset[str] = frozenset()
+
     def _known_queues(self) -> set[str]:
         discover()
         if not _has_tasks():
             return super()._known_queues()
-        from ...tasks import task_queues
+        from ...tasks import task_kinds, task_queues
 
+        self._task_kinds = frozenset(task_kinds())
         return task_queues() | super()._known_queues()
 
-    def _known_kinds(self) -> set[str] | None:
-        # Any module of an app can have a task, which only the job's kind leads to.
-        return None if _has_tasks() else super()._known_kinds()
+    def _known_kinds(self) -> set[str]:
+        return super()._known_kinds() | self._task_kinds
 
     def _find(self, attempt: Attempt) -> bool:
         if not (_has_tasks() and attempt.kind.startswith(TASK)):
