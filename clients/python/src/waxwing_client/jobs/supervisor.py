@@ -116,19 +116,22 @@ class Supervisor:
 
     def start(self) -> None:
         for number in SIGNALS:
-            if signal.getsignal(number) == signal.SIG_DFL:
-                signal.signal(number, self._pass_on)
+            # `nohup` ignores SIGHUP, but the application can still handle it.
+            signal.signal(
+                number, partial(self._pass_on, signal.getsignal(number) == signal.SIG_IGN)
+            )
         with self.changed:
             self._resize(time.monotonic())
         Thread(target=self._watch, daemon=True).start()
 
-    def _pass_on(self, number: int, _: object) -> None:
-        if not (self.application and number in self.application.signals):
+    def _pass_on(self, was_ignored: bool, number: int, _: object) -> None:
+        if self.application and number in self.application.signals:
+            for child in [it for it in self._children if it.heard]:
+                with suppress(ProcessLookupError):
+                    os.kill(child.process.pid, number)
+        elif not was_ignored:
             signal.signal(number, signal.SIG_DFL)
             signal.raise_signal(number)
-        for child in [it for it in self._children if it.heard]:
-            with suppress(ProcessLookupError):
-                os.kill(child.process.pid, number)
 
     def have_all_started(self) -> bool:
         return all(it.heard for it in self._children)
