@@ -57,7 +57,7 @@ BATCH_BUGS = {
     "batch without an end": ("cancelled + sums.cancelled", "cancelled"),
 }
 POISON_BUGS = {
-    "neighbour of a poison job failed": ("ANY (ids) AND runs_alone", "ANY (ids) AND false"),
+    "neighbour of a poison job failed": ("= id AND runs_alone", "= id AND false"),
     "crash without an attempt": (
         "waxwing._fail_attempt(job, reason)",
         "waxwing._put_back(job, 'unsent', reason)",

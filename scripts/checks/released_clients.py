@@ -24,7 +24,12 @@ import griffe
 
 ROOT = Path(__file__).resolve().parents[2]
 # Applications import none of these modules.
-INTERNAL = ("waxwing_client.session.", "waxwing_client.testing.memory.")
+INTERNAL = (
+    "waxwing_client.jobs.child.",
+    "waxwing_client.jobs.supervisor.",
+    "waxwing_client.session.",
+    "waxwing_client.testing.memory.",
+)
 # The tests that use a node through each protocol. The others test only the client.
 PYTHON_TESTS = ("client", "client_history", "client_presence", "http", "handlers", "tokens")
 TYPESCRIPT_TESTS = (

@@ -97,7 +97,8 @@ async fn crash_behind_proxy_counts_unlike_outage() {
 async fn suspects_of_dead_worker_are_taken_alone() {
     let postgres = Postgres::start().await;
     let sql = postgres.connect().await;
-    let take = "SELECT waxwing._isolate(array(SELECT id FROM waxwing.take('q', 9)))";
+    let take =
+        "SELECT waxwing._take_work(('{default}', '{q}', false), 9, NULL, NULL, NULL, ('', ''))";
     let die =
         "UPDATE waxwing.jobs SET due = now() WHERE status = 'running'; SELECT waxwing._sweep()";
     sql.run(r#"SELECT waxwing.queue_set('default', 'q', '{"attempts": 1, "pull": true}')"#).await;

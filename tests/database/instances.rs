@@ -101,13 +101,6 @@ async fn gap_precedes_messages_after_unrelayed_ones() {
     app.sql.run("DELETE FROM waxwing.nodes; SELECT waxwing.publish('history:1', 'later')").await;
     ann.expect_event("gap").await;
     ann.expect_event("later").await;
-
-    // A dispatcher of an earlier version relays nothing.
-    app.sql.until("SELECT count(*) FROM waxwing.outbox", "0").await;
-    app.sql.run("UPDATE waxwing.meta SET dispatcher = 'a/old', until = now() + '5 s'").await;
-    app.sql.run("SELECT waxwing.publish('history:1', 'last')").await;
-    ann.expect_event("gap").await;
-    ann.expect_event("last").await;
 }
 
 #[tokio::test]

@@ -70,8 +70,8 @@ fn hello(from: &str) -> Frame {
         from: name(from),
         to: name("b"),
         nonce: [0; NONCE_LEN],
-        version_min: 1,
-        version_max: 1,
+        version_min: *crate::VERSIONS.start(),
+        version_max: *crate::VERSIONS.end(),
     })
 }
 
