@@ -108,11 +108,11 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(TOOLS)
         .lanes(LANES),
     step("starters", "waxwing new, until the board is in two windows", starters)
-        .if_changed(&[SERVER, CLIENTS])
+        .only_full()
         .needs(TOOLS)
         .lanes(LANES),
     step("memory", "stalled clients and a crowd in 256 MiB", || python("scripts/checks/memory.py"))
-        .if_changed(&[SERVER])
+        .only_full()
         .needs(TOOLS)
         .lanes(LANES),
     // In its rush of joins, a node of the debug build needs a processor of its own.
@@ -188,7 +188,7 @@ pub(crate) const STEPS: &[CiStep] = &[
         .lanes(1)
         .node_client(NodeClient::Read),
     step("policies", "row policies of changes", || python("scripts/checks/changes_policies.py"))
-        .if_changed(&[SERVER])
+        .only_full()
         .needs(TOOLS)
         .lanes(1),
     step("deployment", "the deployment files", || with_node("scripts/checks/deploy-test.sh"))
@@ -235,7 +235,7 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(TOOLS)
         .lanes(1),
     step("recipes", "the recipes for LLMs, FastAPI, Flask and Yjs", recipes)
-        .if_changed(&[SERVER, CLIENTS])
+        .only_full()
         .needs(TOOLS)
         .lanes(1),
     step("containers", "docker-compose.yml", || with_node("scripts/checks/compose-test.sh"))
@@ -247,7 +247,7 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(&["build", "pip"])
         .lanes(1),
     step("viewers", "calls and deltas for 300 viewers of a live page", viewers)
-        .if_changed(&[SERVER])
+        .only_full()
         .needs(&["build", "pip"])
         .lanes(1),
     step("interface", "released commands, options, routes and metrics", released::interface)
