@@ -13,6 +13,13 @@ tests:
       - { series: 'waxwing_probe_seconds_bucket{instance="a",peer="b",le="0.1"}', values: "0x40" }
       - { series: 'waxwing_probe_seconds_bucket{instance="a",peer="b",le="0.5"}', values: "0+10x40" }
       - { series: 'waxwing_probe_seconds_bucket{instance="a",peer="b",le="+Inf"}', values: "0+10x40" }
+      - { series: 'waxwing_link_rtt_seconds{instance="a",peer="b"}', values: "0.001 0.2x40" }
+      # The peer c is 300 ms away, and some of its probes need a retransmission.
+      - { series: 'waxwing_link_rtt_seconds{instance="a",peer="c"}', values: "0.3x40" }
+      - { series: 'waxwing_probe_seconds_bucket{instance="a",peer="c",le="0.25"}', values: "0x40" }
+      - { series: 'waxwing_probe_seconds_bucket{instance="a",peer="c",le="0.5"}', values: "0+9x40" }
+      - { series: 'waxwing_probe_seconds_bucket{instance="a",peer="c",le="1"}', values: "0+10x40" }
+      - { series: 'waxwing_probe_seconds_bucket{instance="a",peer="c",le="+Inf"}', values: "0+10x40" }
       - { series: 'waxwing_members{instance="a",state="ready"}', values: "3x40" }
       - { series: 'waxwing_members{instance="b",state="ready"}', values: "2x40" }
       - { series: 'waxwing_certificate_expiry_timestamp_seconds{instance="a",front="grpc"}', values: "864000x300" }
@@ -121,7 +128,7 @@ tests:
           - exp_labels: { severity: warning, instance: a, front: grpc }
             exp_annotations:
               summary: "the certificate of a (grpc) expires in 9d 22h 0m 0s"
-              description: "Run waxwing certs node NAME --replace, and copy both files to the node. The node reloads them by itself."
+              description: "Run waxwing certs node NAME --replace, and copy both files to the node. The node reloads them by itself. For the authority, see docs/tls.md."
   - name: single node with a short restart, beside other jobs
     interval: 1m
     input_series:

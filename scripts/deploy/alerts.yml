@@ -130,8 +130,9 @@ groups:
         annotations:
           summary: "{{ $value }} mailboxes of {{ $labels.instance }} are more than half full"
           description: "Their sessions will receive gaps, or end after limits.mailbox_stall. Run waxwing sessions list --slow."
+      # The limit grows with the distance, as the time limits of the nodes do.
       - alert: WaxwingProbeSlow
-        expr: histogram_quantile(0.99, sum by (instance, peer, le) (rate(waxwing_probe_seconds_bucket[5m]))) > 0.25
+        expr: histogram_quantile(0.99, sum by (instance, peer, le) (rate(waxwing_probe_seconds_bucket[5m]))) > on (instance, peer) max by (instance, peer) (0.25 + 4 * min_over_time(waxwing_link_rtt_seconds[1h]))
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -150,7 +151,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "the certificate of {{ $labels.instance }} ({{ $labels.front }}) expires in {{ $value | humanizeDuration }}"
-          description: "Run waxwing certs node NAME --replace, and copy both files to the node. The node reloads them by itself."
+          description: "Run waxwing certs node NAME --replace, and copy both files to the node. The node reloads them by itself. For the authority, see docs/tls.md."
       - alert: WaxwingOpenFilesHigh
         expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) waxwing_build_info
         for: 1m

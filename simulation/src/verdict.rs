@@ -82,7 +82,7 @@ pub(crate) const RARE: &[(&str, Evidence)] = &[
 
 /// The metrics page of all nodes together.
 pub(crate) fn metrics() -> String {
-    Exporter::install().render(|| {})
+    Exporter::install().render(|| {}, |_| true)
 }
 
 /// Violations that the metrics and this process show.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tonic::{Code, Response, Status, Streaming};
 use waxwing_base::types::Namespace;
+use waxwing_membership::MemberState;
 use waxwing_proto::v1;
 use waxwing_proto::v1::admin_client::AdminClient;
 use waxwing_status::{Answer, Overview, Question, StatusReport, UsageReport};
@@ -12,7 +13,7 @@ use waxwing_status::{Answer, Overview, Question, StatusReport, UsageReport};
 use super::Globals;
 use super::connect::connect_any;
 use super::failure::Hinted;
-use super::service::{Service, Transport, status_error, within};
+use super::service::{Service, Transport, error_code, status_error, within};
 
 /// Room for the status of a large cluster with many problems.
 const ANSWER_LEN_MAX: usize = 64 << 20;
@@ -49,26 +50,40 @@ impl Admin {
         })
     }
 
-    /// Connects to the member with this name, at the address that it advertises.
-    pub(super) async fn of_member(name: &str, globals: &Globals) -> anyhow::Result<Self> {
-        let first = Self::connect(globals).await?;
-        let report = first.status().await?;
+    /// Connects to the member with this name, at the address that it advertises. Returns `None` if
+    /// the member is down or lost, because another node may have its address.
+    pub(super) async fn member(
+        &self,
+        name: &str,
+        globals: &Globals,
+    ) -> anyhow::Result<Option<Self>> {
+        let report = self.status().await?;
         let Some(member) = report.members.iter().find(|member| member.name == name) else {
-            let names: Vec<&str> =
-                report.members.iter().map(|member| member.name.as_str()).collect();
-            let hint = match waxwing_config::unknown::closest(name, names.iter().copied()) {
-                Some(meant) => format!("did you mean {meant}?"),
-                None => format!("it knows {}", names.join(", ")),
-            };
-            let what = format!("{} knows no member named {name:?}", first.address);
-            return Err(Hinted { what, hint }.into());
+            return Ok(None);
         };
-        if member.me {
-            return Ok(first);
+        if member.me || member.state == MemberState::Down.as_str() {
+            return Ok(member.me.then(|| self.clone()));
         }
-        Self::at(&member.addresses.grpc, globals)
+        let mut admin = Self::at(&member.addresses.grpc, globals)
             .await
-            .with_context(|| format!("connect to {name} at its advertised address"))
+            .with_context(|| format!("connect to {name} at its advertised address"))?;
+        admin.explain = other_node_error;
+        Ok(Some(admin))
+    }
+
+    /// The error for a name that no running member has.
+    pub(super) async fn not_running(&self, name: &str) -> anyhow::Error {
+        let members = self.status().await.map(|report| report.members).unwrap_or_default();
+        let names: Vec<&str> = members.iter().map(|member| member.name.as_str()).collect();
+        if names.contains(&name) {
+            let hint = format!("start it; if it is gone for good, run: waxwing leave {name}");
+            return Hinted { what: format!("{name} is down"), hint }.into();
+        }
+        let hint = match waxwing_config::unknown::closest(name, names.iter().copied()) {
+            Some(meant) => format!("did you mean {meant}?"),
+            None => format!("it knows {}", names.join(", ")),
+        };
+        Hinted { what: format!("{} knows no member named {name:?}", self.address), hint }.into()
     }
 
     pub(super) async fn status(&self) -> anyhow::Result<StatusReport> {
@@ -135,4 +150,14 @@ impl Admin {
         let hint = format!("upgrade the node to {own}, or use another one: --node ADDR");
         Hinted { what, hint }.into()
     }
+}
+
+/// Explains the refusal of a node that is not the named one.
+fn other_node_error(status: Status) -> anyhow::Error {
+    if !matches!(error_code(&status), "other_node" | "unknown_node") {
+        return status_error(status);
+    }
+    let hint = "the advertised address leads to another node, as behind a load balancer; give the \
+                member's own address with --node";
+    Hinted { what: status.message().to_owned(), hint: hint.to_owned() }.into()
 }

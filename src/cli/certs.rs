@@ -138,6 +138,7 @@ pub(super) fn run(args: CertsArgs, globals: &Globals) -> anyhow::Result<()> {
             for line in notices {
                 print_notice(globals, &escape_line(&line));
             }
+            args.output.warn_of_authority(days, globals);
             Ok(())
         }
         CertsCommand::Client(args) => {
@@ -145,7 +146,9 @@ pub(super) fn run(args: CertsArgs, globals: &Globals) -> anyhow::Result<()> {
             let replaced = args.output.replaced(args.name.as_str())?;
             let days = args.days.or_else(|| replaced.as_ref().map(days_of)).unwrap_or(DAYS);
             let made = signer.client(args.name.as_str(), validity(days));
-            args.output.write(args.name.as_str(), &made.map_err(anyhow::Error::msg)?, globals)
+            args.output.write(args.name.as_str(), &made.map_err(anyhow::Error::msg)?, globals)?;
+            args.output.warn_of_authority(days, globals);
+            Ok(())
         }
         CertsCommand::Show(args) => show(&args.files, globals),
     }
@@ -256,6 +259,20 @@ impl OutputDir {
         let cert = read_public(&cert).map_err(anyhow::Error::msg)?;
         let key = read_private(&key).map_err(anyhow::Error::msg)?;
         Authority::read(&cert, &key).map_err(anyhow::Error::msg)
+    }
+
+    /// Warns if the authority expires a day or more before a new certificate.
+    fn warn_of_authority(&self, days: u32, globals: &Globals) {
+        let authority = read_certificates(&self.dir.join("ca.pem")).unwrap_or_default();
+        let needed = now() + (i64::from(days) - 1) * 86_400;
+        if let Some(authority) = authority.first().filter(|it| it.not_after < needed) {
+            let warning = format!(
+                "warning: the authority expires {}, and clients then refuse this certificate; \
+                 replace the authority before that, as in docs/tls.md",
+                date(authority.not_after)
+            );
+            print_notice(globals, &warning);
+        }
     }
 
     /// Writes the key first, so that a node that reads the new certificate finds its key.

@@ -5,11 +5,14 @@ use std::time::Duration;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::service::Interceptor;
 use tonic::transport::{Channel, Endpoint};
+use tonic_health::pb::HealthCheckRequest;
+use tonic_health::pb::health_client::HealthClient;
 use waxwing_client::ClientTls;
 use waxwing_client::connect::channel;
 use waxwing_config::secrets::reason;
 
 use super::Globals;
+use super::service::is_transport_error;
 use super::unreachable::unreachable;
 
 /// A channel to the first node that answered.
@@ -82,12 +85,28 @@ pub async fn connect_any(addresses: &[String], globals: &Globals) -> anyhow::Res
     globals.warn_of_plaintext(addresses);
     let mut tried = String::new();
     for address in addresses {
-        match dial(address, tls.as_ref(), globals.timeout).await {
+        let connect = async {
+            let channel = dial(address, tls.as_ref(), globals.timeout).await?;
+            expect_answer(channel.clone(), Some(address) == addresses.last()).await?;
+            Ok(channel)
+        };
+        let connected = tokio::time::timeout(globals.timeout, connect).await;
+        match connected.unwrap_or_else(|_| Err(timed_out(globals.timeout))) {
             Ok(channel) => return Ok(Connection { channel, address: address.clone() }),
             Err(why) => tried += &format!("\n  {address}: {why}"),
         }
     }
     Err(unreachable(&tried))
+}
+
+/// The kernel of a frozen node accepts connections, and the node would carry out a command after
+/// its timeout. So a harmless call comes first. A connection that breaks counts as an answer at the
+/// last address, where the command's own call explains it.
+async fn expect_answer(channel: Channel, is_last: bool) -> Result<(), String> {
+    match HealthClient::new(channel).check(HealthCheckRequest::default()).await {
+        Err(status) if is_transport_error(&status) && !is_last => Err(root_cause(&status)),
+        _ => Ok(()),
+    }
 }
 
 async fn dial(
@@ -101,11 +120,7 @@ async fn dial(
         .tcp_nodelay(true)
         .http2_keep_alive_interval(Duration::from_secs(5))
         .keep_alive_timeout(Duration::from_secs(5));
-    match tokio::time::timeout(timeout, channel(&endpoint, tls)).await {
-        Ok(Ok(channel)) => Ok(channel),
-        Ok(Err(error)) => Err(root_cause(&error)),
-        Err(_) => Err(timed_out(timeout)),
-    }
+    channel(&endpoint, tls).await.map_err(|error| root_cause(&error))
 }
 
 pub(super) fn timed_out(timeout: Duration) -> String {

@@ -2,9 +2,11 @@
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;
+use std::time::{Duration, UNIX_EPOCH};
 
 use anstyle::{AnsiColor, Style};
 use waxwing_config::Faults;
+use waxwing_runtime::supervise::Clock;
 
 use super::output::escape;
 
@@ -40,8 +42,29 @@ pub(super) fn tell(error: &anyhow::Error) -> ExitCode {
     }
     // If stderr is closed, the error can't be reported.
     let _ = print_error(error);
-    let usage = error.is::<Usage>() || error.is::<Faults>();
-    ExitCode::from(if usage { USAGE } else { FAILED })
+    ExitCode::from(exit_code(error))
+}
+
+/// Prints the error like an event of the JSON log. Returns an error that prints nothing.
+pub(super) fn tell_as_log_line(error: anyhow::Error) -> anyhow::Error {
+    if error.is::<Ended>() {
+        return error;
+    }
+    let hinted = error.chain().find_map(|cause| cause.downcast_ref::<Hinted>());
+    let now = UNIX_EPOCH + Duration::from_millis(Clock::new().unix_ms());
+    let line = serde_json::json!({
+        "timestamp": humantime::format_rfc3339_micros(now).to_string(),
+        "level": "ERROR",
+        "message": format!("{error:#}"),
+        "hint": hinted.map(|hinted| &hinted.hint),
+        "target": "waxwing",
+    });
+    let _ = writeln!(io::stderr(), "{line}");
+    Ended(exit_code(&error)).into()
+}
+
+fn exit_code(error: &anyhow::Error) -> u8 {
+    if error.is::<Usage>() || error.is::<Faults>() { USAGE } else { FAILED }
 }
 
 fn print_error(error: &anyhow::Error) -> io::Result<()> {

@@ -4,12 +4,16 @@ use std::time::Duration;
 
 use waxwing_config::{address, level};
 use waxwing_proto::v1;
+use waxwing_runtime::problem_codes::CONTROL_TWO_GROUPS;
 
 use super::Globals;
 use super::admin::Admin;
 use super::globals::duration;
 use super::output::{json, line, object, print_notice};
-use super::service::status_error;
+use super::service::{error_code, status_error, within};
+
+/// The minimum timeout of a join and a leave, in which the node waits for other nodes.
+const ANSWER_TIME_MIN: Duration = Duration::from_secs(15);
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  waxwing join 10.0.0.5:7401 10.0.0.6:7401")]
@@ -36,7 +40,7 @@ pub struct DrainArgs {
 
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "This disconnects the node's clients. `waxwing drain` moves them to other nodes first.\n\nExamples:\n  waxwing leave\n  waxwing leave b"
+    after_help = "This disconnects the node's clients. `waxwing drain` moves them to other nodes first. If NODE is down, the cluster forgets it.\n\nExamples:\n  waxwing leave\n  waxwing leave b"
 )]
 pub struct LeaveArgs {
     #[command(flatten)]
@@ -68,10 +72,16 @@ pub struct LogLevelArgs {
 }
 
 impl TargetNode {
-    async fn admin(&self, globals: &Globals) -> anyhow::Result<Admin> {
+    /// The name for the request. Any other node refuses it.
+    fn name(&self) -> String {
+        self.member.clone().unwrap_or_default()
+    }
+
+    /// The node to stop, or `None` if it does not run. `first` is the node of `--node`.
+    async fn admin(&self, first: &Admin, globals: &Globals) -> anyhow::Result<Option<Admin>> {
         match &self.member {
-            Some(name) => Admin::of_member(name, globals).await,
-            None => Admin::connect(globals).await,
+            Some(name) => first.member(name, globals).await,
+            None => Ok(Some(first.clone())),
         }
     }
 
@@ -83,7 +93,13 @@ impl TargetNode {
 pub(super) async fn join(args: JoinArgs, globals: &Globals) -> anyhow::Result<()> {
     let admin = Admin::connect(globals).await?;
     let request = v1::JoinRequest { seeds: args.seeds };
-    let names = admin.call("join", admin.client().join(request)).await?.joined;
+    let patient = admin.with_min_timeout(ANSWER_TIME_MIN);
+    let names = patient.call("join", patient.client().join(request)).await?.joined;
+    let problems = admin.status().await.map(|report| report.problems).unwrap_or_default();
+    if let Some(problem) = problems.iter().find(|it| it.code == CONTROL_TWO_GROUPS.name) {
+        let text = format!("warning: {}\nhint: {}", problem.message, problem.hint);
+        print_notice(globals, &super::output::escape(&text));
+    }
     if globals.wants_json() {
         return json(&serde_json::json!({ "members": names }));
     }
@@ -92,9 +108,12 @@ pub(super) async fn join(args: JoinArgs, globals: &Globals) -> anyhow::Result<()
 }
 
 pub(super) async fn drain(args: DrainArgs, globals: &Globals) -> anyhow::Result<()> {
-    let admin = args.target.admin(globals).await?;
+    let first = Admin::connect(globals).await?;
+    let Some(admin) = args.target.admin(&first, globals).await? else {
+        return Err(first.not_running(&args.target.name()).await);
+    };
     let name = args.target.shown(&admin);
-    let request = v1::DrainRequest { node: String::new(), grace: args.grace.try_into().ok() };
+    let request = v1::DrainRequest { node: args.target.name(), grace: args.grace.try_into().ok() };
     let mut steps = admin.call("drain", admin.client().drain(request)).await?;
     let mut leaves = false;
     loop {
@@ -124,9 +143,20 @@ pub(super) async fn drain(args: DrainArgs, globals: &Globals) -> anyhow::Result<
 }
 
 pub(super) async fn leave(args: LeaveArgs, globals: &Globals) -> anyhow::Result<()> {
-    let admin = args.target.admin(globals).await?;
-    admin.call("leave", admin.client().leave(v1::LeaveRequest::default())).await?;
-    print_notice(globals, &format!("{} is leaving", args.target.shown(&admin)));
+    let first = Admin::connect(globals).await?;
+    let running = args.target.admin(&first, globals).await?;
+    let admin = running.as_ref().unwrap_or(&first).with_min_timeout(ANSWER_TIME_MIN);
+    let request = v1::LeaveRequest { node: args.target.name() };
+    let mut client = admin.client();
+    let outcome = match within(admin.timeout, &admin.address, client.leave(request)).await? {
+        Ok(_) if running.is_some() => "is leaving",
+        Ok(_) => "does not run; the cluster has forgotten it",
+        Err(status) if error_code(&status) == "unknown_node" && running.is_none() => {
+            return Err(first.not_running(&args.target.name()).await);
+        }
+        Err(status) => return Err((admin.explain)(status).context("leave")),
+    };
+    print_notice(globals, &format!("{} {outcome}", args.target.shown(&admin)));
     Ok(())
 }
 

@@ -73,9 +73,14 @@ pub(super) async fn within<T>(
     }
 }
 
+/// The node's error code, or an empty text.
+pub(super) fn error_code(status: &Status) -> &str {
+    status.metadata().get("waxwing-code").and_then(|code| code.to_str().ok()).unwrap_or_default()
+}
+
 /// Whether this error comes from the connection and not from a node. The connection broke, or the
 /// server does not speak gRPC.
-fn is_transport_error(status: &Status) -> bool {
+pub(super) fn is_transport_error(status: &Status) -> bool {
     std::error::Error::source(status).is_some()
 }
 

@@ -3,15 +3,15 @@
 mod platform;
 
 use anyhow::Context as _;
-use waxwing_config::{Config, Loaded};
+use waxwing_config::{Config, Loaded, LogFormat};
 use waxwing_node::{Node, ReloadSignal, Signals, memory, telemetry};
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::descriptors::{Descriptors, raise_file_limit};
 
-use super::NOT_OPTIMIZED;
 use super::dev::open;
 use super::settings::SettingArgs;
 use super::signals::OwnHandlers;
+use super::{NOT_OPTIMIZED, failure};
 
 #[derive(Debug, clap::Args)]
 #[command(
@@ -31,14 +31,22 @@ pub struct StartArgs {
 }
 
 pub(super) async fn run(args: StartArgs) -> anyhow::Result<()> {
+    let Err(error) = run_node(&args).await else { return Ok(()) };
+    match Config::log_format(&args.settings.clone().sources()) {
+        LogFormat::Json => Err(failure::tell_as_log_line(error)),
+        LogFormat::Text => Err(error),
+    }
+}
+
+async fn run_node(args: &StartArgs) -> anyhow::Result<()> {
     if open::is_requested()? {
         return open::run_in_place_of(&args.settings.given()).await;
     }
     let reload = ReloadSignal::new()?;
-    let Loaded { config, warnings, origins } = Config::load(args.settings.sources())?;
+    let Loaded { config, warnings, origins } = Config::load(args.settings.clone().sources())?;
     let stderr = std::io::stderr();
     let colours = anstream::AutoStream::choice(&stderr) != anstream::ColorChoice::Never;
-    let log = telemetry::init(config.log.format, &config.log.level, colours)?;
+    let (log, _queued_lines) = telemetry::init(config.log.format, &config.log.level, colours)?;
     for warning in warnings {
         log::warn!("{warning}");
     }

@@ -99,7 +99,11 @@ pub(super) fn draw(report: &StatusReport) -> String {
 fn head(out: &mut String, report: &StatusReport) -> std::fmt::Result {
     let StatusReport { node, cluster, sessions, pubsub, presence, .. } = report;
     let insecure = if node.insecure { ", insecure" } else { "" };
-    let converged = if cluster.converged { "converged" } else { "not converged" };
+    let converged = match (cluster.converged, cluster.awaited.as_str()) {
+        (true, _) => "converged".to_owned(),
+        (false, "") => "not converged".to_owned(),
+        (false, awaited) => format!("not converged: {}", escape(awaited)),
+    };
     writeln!(
         out,
         "node      {} {}, version {}, up {}{insecure}",

@@ -1,5 +1,8 @@
 //! Explains why no node accepted this client, and what to do.
 
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::time::Duration;
+
 use waxwing_client::tls::OTHER_AUTHORITY;
 
 use super::failure::Hinted;
@@ -10,6 +13,11 @@ const REFUSED: &str = "no node accepts this client";
 const BAD_CERTIFICATE: &str = "no node has a valid certificate for this client";
 const WRONG_PROTOCOL: &str = "the answer does not come from a node's gRPC port";
 const SILENT: &str = "no node answers";
+
+const DEFAULT_TRIED: &str = "\n  127.0.0.1:7400:";
+/// The gRPC ports of the nodes `b` and `c` of `waxwing dev`.
+const DEMO_PORTS: [u16; 2] = [7410, 7420];
+const CONNECT_WITHIN: Duration = Duration::from_millis(100);
 
 /// Error codes of nodes, the problem that they indicate, and a hint.
 const REFUSALS: &[(&str, &str, &str)] = &[
@@ -87,7 +95,16 @@ const KNOWN_ANSWERS: &[(&[&str], &str, &str)] = &[
 /// The error for the user. `tried` has one line for each address, with the reason.
 pub(super) fn unreachable(tried: &str) -> anyhow::Error {
     let (problem, hint) = diagnose(tried);
-    Hinted { what: format!("{problem}{tried}"), hint: hint.to_owned() }.into()
+    let is_default = problem == SILENT && tried.starts_with(DEFAULT_TRIED);
+    let hint = is_default.then(|| hint_of_neighbours(&DEMO_PORTS)).flatten().unwrap_or(hint.into());
+    Hinted { what: format!("{problem}{tried}"), hint }.into()
+}
+
+/// Names the first of these loopback ports that accepts a connection.
+fn hint_of_neighbours(ports: &[u16]) -> Option<String> {
+    let mut addresses = ports.iter().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, *port)));
+    let open = addresses.find(|it| TcpStream::connect_timeout(it, CONNECT_WITHIN).is_ok())?;
+    Some(format!("another node of `waxwing dev` seems to run; add --node {open}"))
 }
 
 pub(super) fn hint_of_code(code: &str) -> Option<&'static str> {
@@ -130,6 +147,17 @@ mod tests {
         ] {
             assert_ne!(diagnose(&format!("any text ({})", error.code())).0, SILENT, "{error}");
         }
+    }
+
+    #[test]
+    fn hint_names_the_node_that_still_runs() {
+        let listeners = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+        let ports = listeners.each_ref().map(|it| it.local_addr().unwrap().port());
+        let [stopped, _running] = listeners;
+        drop(stopped);
+        let hint = hint_of_neighbours(&ports).unwrap();
+        assert!(hint.ends_with(&format!("--node 127.0.0.1:{}", ports[1])), "{hint}");
+        assert_eq!(hint_of_neighbours(&ports[..1]), None);
     }
 
     #[test]

@@ -24,7 +24,7 @@ pub struct WaitArgs {
     /// Wait until the node is ready for clients.
     #[arg(long)]
     ready: bool,
-    /// Wait until every live member is ready and has links with the node in both directions.
+    /// Wait until every live member is ready and linked, and has its copies and its vote.
     #[arg(long)]
     converged: bool,
 }
@@ -40,7 +40,11 @@ impl WaitArgs {
         }
         if self.converged && !report.cluster.converged {
             let (ready, live) = (report.cluster.ready, report.cluster.members);
-            return Some(format!("{ready} of {live} members ready, not converged"));
+            let counts = format!("{ready} of {live} members ready, not converged");
+            return Some(match report.cluster.awaited.as_str() {
+                "" => counts,
+                awaited => format!("{counts}: {awaited}"),
+            });
         }
         None
     }

@@ -25,6 +25,7 @@ mod lists;
 mod live;
 mod many_subscriptions;
 mod messages;
+mod operators;
 mod overview;
 mod presence;
 mod presence_stream;

@@ -18,10 +18,10 @@ async fn node_without_seeds_becomes_ready() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_nodes_find_each_other() {
     let cluster = Cluster::start(&["a", "b", "c"]).await;
+    cluster.eventually("they converge", |node| node.status().report().cluster.converged).await;
     for name in ["a", "b", "c"] {
         let report = cluster.node(name).status().report();
         assert_eq!((report.cluster.members, report.cluster.ready), (3, 3), "{name}");
-        assert!(report.cluster.converged, "{name}");
     }
 }
 

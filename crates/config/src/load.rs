@@ -22,7 +22,7 @@ use super::secrets::reason;
 use super::sources::{RUST_LOG, Sources};
 use super::unknown::{self, PREFIX};
 use super::value::{Value, quoted};
-use super::{Config, Secret, document, text, validate};
+use super::{Config, LogFormat, Secret, document, text, validate};
 pub use reload::Reloaded;
 
 const FILE_LEN_MAX: u64 = 1 << 20;
@@ -54,6 +54,15 @@ impl Origins {
 impl Config {
     pub fn load(sources: Sources) -> Result<Loaded, Faults> {
         load(sources, &Host::detect())
+    }
+
+    /// The format of the log, also if other settings are invalid.
+    pub fn log_format(sources: &Sources) -> LogFormat {
+        let mut loading = Loading::new(Self::defaults(Self::fallback_name()));
+        sources.file.iter().for_each(|path| loading.file(path));
+        loading.environment(&sources.env);
+        loading.flags(sources);
+        loading.config.log.format
     }
 }
 

@@ -12,24 +12,29 @@ pub(crate) fn of_host() -> Option<u64> {
     Some(group_limit(&groups, Path::new("/sys/fs/cgroup")).unwrap_or(u64::MAX).min(kib << 10))
 }
 
-/// Returns the lowest limit of the process's control group and of the groups above it.
+/// Returns the lowest limit of the process's control group and of the groups above it. Version 1
+/// of cgroup also states that of groups that a container can't see.
 ///
 /// A line of `groups` is `ID:CONTROLLERS:PATH`, and version 2 of cgroup names no controllers. A
 /// container may have its own group at `mount`, although `PATH` is that of the host.
 fn group_limit(groups: &str, mount: &Path) -> Option<u64> {
     let of_line = |line: &str| {
         let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
-        let (root, file) = match controllers {
-            "" => (mount.to_owned(), "memory.max"),
-            _ if controllers.split(',').any(|name| name == "memory") => {
-                (mount.join("memory"), "memory.limit_in_bytes")
-            }
+        let (root, files) = match controllers {
+            "" => (mount.to_owned(), [("memory.max", ""), ("memory.high", "")]),
+            _ if controllers.split(',').any(|name| name == "memory") => (
+                mount.join("memory"),
+                [("memory.limit_in_bytes", ""), ("memory.stat", "hierarchical_memory_limit ")],
+            ),
             _ => return None,
         };
-        // Without a limit, the file contains `max`, or a number that no settings reach.
-        let read =
-            |group| fs::read_to_string(root.join(group).join(file)).ok()?.trim().parse().ok();
-        Path::new(path.trim_start_matches('/')).ancestors().filter_map(read).min()
+        // Without a limit, a file contains `max`, or a number that no settings reach.
+        let read = |group: &Path, (file, label): (&str, &str)| {
+            let text = fs::read_to_string(root.join(group).join(file)).ok()?;
+            text.lines().find_map(|line| line.strip_prefix(label))?.trim().parse().ok()
+        };
+        let groups = Path::new(path.trim_start_matches('/')).ancestors();
+        groups.flat_map(|group| files.map(|file| read(group, file))).flatten().min()
     };
     groups.lines().filter_map(of_line).min()
 }
@@ -49,6 +54,12 @@ mod tests {
             ("0::/a:b", &[("a:b/memory.max", "5"), ("other/memory.max", "1")], Some(5)),
             ("4:memory:/a/b\n0::/", &[(v1, "5"), (v1_parent, "9223372036854771712")], Some(5)),
             ("4:cpu,memory:/docker/0abc", &[(v1_parent, "512")], Some(512)),
+            ("0::/a", &[("a/memory.max", "7"), ("a/memory.high", "5\n")], Some(5)),
+            (
+                "4:memory:/ecs/1",
+                &[("memory/memory.stat", "rss 1\nhierarchical_memory_limit 6\n")],
+                Some(6),
+            ),
             ("4:cpu:/a/b", &[(v1, "5")], None),
             ("junk\n\n0::/", &[], None),
         ] {

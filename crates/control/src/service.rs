@@ -4,6 +4,8 @@
 //! - `reconcile` repeatedly starts, joins or leaves a group, and runs the leader's tasks.
 //! - `writer` joins waiting changes into one log entry.
 //! - `cluster_view` provides the members of the cluster.
+//! - `convergence` decides whether a copy or a vote is on its way.
+//! - `rivals` lets only one of two groups grant leases.
 //! - `formats` changes the format of the state, once all members read the new one.
 //! - `removals` stores which users are removed.
 //! - `rpc_handler` answers other members.
@@ -12,15 +14,18 @@
 //! lock. Reading the state never waits for that lock.
 
 mod cluster_view;
+mod convergence;
 mod formats;
 mod init;
 mod reconcile;
 mod removals;
 mod reopen;
+mod rivals;
 mod rpc_handler;
 mod view;
 mod writer;
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -96,6 +101,8 @@ struct ControlInner {
     changed: Changed,
     status: Mutex<GroupStatus>,
     known_formats: Mutex<KnownFormats>,
+    /// The other written groups that this node has seen with a live member.
+    rival_groups: Mutex<BTreeSet<GroupId>>,
     /// An operator has requested `control init`.
     init: AtomicBool,
     /// The node has dropped its store, and has not joined a group since.
@@ -128,6 +135,8 @@ pub struct ControlReport {
     pub namespaces: u64,
     pub keys: u64,
     pub leases: u64,
+    /// The copy or vote that is on its way, as text for people.
+    pub awaited: Option<String>,
 }
 
 impl fmt::Debug for ControlInner {
@@ -185,6 +194,7 @@ impl Control {
             changed: Changed::default(),
             status: Mutex::new(GroupStatus::Waiting(WaitReason::Settling)),
             known_formats: Mutex::default(),
+            rival_groups: Mutex::default(),
             init: AtomicBool::new(false),
             rejoins: AtomicBool::new(false),
             wake: tokio::sync::Notify::new(),
@@ -307,7 +317,8 @@ impl ControlInner {
     fn publish(&self) {
         let current = self.current.read().clone();
         let group = current.group.as_ref().map(reconcile::group_info);
-        self.cluster_view.publish(current.id, self.is_durable(), group);
+        let has_copy = current.group.is_some_and(|group| group.reader().has_joined());
+        self.cluster_view.publish(current.id, self.is_durable(), group, has_copy);
     }
 
     const fn is_durable(&self) -> bool {
@@ -374,15 +385,17 @@ impl ControlHandle {
         let current = shared.current.read().clone();
         let state = self.state();
         let count = |all: usize| all as u64;
+        let rival = shared.rivals().groups.into_keys().next();
         ControlReport {
             id: current.id,
             durable: shared.is_durable(),
-            status: *shared.status.lock(),
+            status: rival.map_or_else(|| *shared.status.lock(), GroupStatus::Clash),
             group: current.group.as_ref().map(Group::report),
             format: state.format(),
             namespaces: count(state.namespace_count()),
             keys: count(state.key_count()),
             leases: count(state.lease_count()),
+            awaited: shared.awaited(),
         }
     }
 

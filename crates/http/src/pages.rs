@@ -105,7 +105,7 @@ pub(super) async fn metrics(
 ) -> Result<Response, ApiError> {
     let view = auth.view()?;
     let kind = "text/plain; version=0.0.4; charset=utf-8";
-    let mut metrics = context.exporter.render(|| context.status.set_gauges());
+    let mut metrics = context.status.render_metrics(&context.exporter);
     // A key that is created without a namespace, as for Prometheus, has the default one.
     if let Some(tenant) = view.namespace().filter(|it| **it != Namespace::default()) {
         metrics = of_tenant(&metrics, tenant);

@@ -11,6 +11,7 @@ use waxwing_config::{Config, Secret};
 
 use super::member::Addresses;
 use super::record;
+use super::remembered::RememberedMembers;
 
 /// Stores the highest incarnation that this node has used.
 pub trait IncarnationStore: Send + Sync + fmt::Debug {
@@ -28,6 +29,8 @@ pub struct MembershipConfig {
     pub cluster: ClusterName,
     /// Peer addresses of the seeds, as `host:port`.
     pub seeds: Vec<String>,
+    /// The members that this node remembered before its start.
+    pub remembered: RememberedMembers,
     /// The first secret seals, and every secret opens. Without secrets, the key is derived from the
     /// cluster's name.
     pub secrets: Vec<Secret>,
@@ -60,6 +63,7 @@ impl MembershipConfig {
             zone: config.node.zone.clone(),
             cluster: config.cluster.name.clone(),
             seeds: config.cluster.seeds.clone(),
+            remembered: RememberedMembers::new(),
             secrets: config.cluster.secrets.clone(),
             dial: config.cluster.dial.iter().cloned().collect(),
             gossip_interval: config.cluster.gossip_interval,
@@ -70,6 +74,12 @@ impl MembershipConfig {
             message_max: config.limits.gossip_message,
             incarnations,
         }
+    }
+
+    /// The seeds, and the addresses of the remembered members.
+    pub(super) fn seeds_at_start(&self) -> Vec<String> {
+        let remembered = self.remembered.values().map(|member| &member.address);
+        self.seeds.iter().chain(remembered).cloned().collect()
     }
 
     pub(super) fn check(&self) -> Result<(), MembershipError> {

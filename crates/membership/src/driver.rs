@@ -1,5 +1,6 @@
 //! The task that runs chitchat and keeps the view current.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -133,8 +134,8 @@ pub(super) async fn send_to_all(shared: &MembershipInner, control: &Control) {
     }
 }
 
-/// Gossips with seeds that are not live members, at first often and then every few seconds. This
-/// reunites the parts of a partition that have forgotten each other.
+/// Gossips with lost members and with seeds that are not live, at first often and then every few
+/// seconds. This reunites the parts of a partition that have forgotten each other.
 async fn seek(shared: &MembershipInner, gossip: &Gossip) -> RunEnd {
     let mut backoff = Backoff::new(SEEK_FIRST, SEEK_MOST);
     loop {
@@ -144,8 +145,8 @@ async fn seek(shared: &MembershipInner, gossip: &Gossip) -> RunEnd {
             let live = core.view.link_statuses(now).filter(|status| status.live);
             (core.seeds.clone(), live.map(|status| status.address).collect::<Vec<_>>())
         };
-        let found = shared.look_up_seeds(&seeds).await;
-        found
+        let (found, lost) = tokio::join!(shared.look_up_seeds(&seeds), shared.resolve_lost());
+        BTreeSet::from_iter([found, lost].concat())
             .into_iter()
             .filter(|seed| !live.contains(seed))
             .for_each(|seed| gossip.exchange_with(seed));

@@ -5,6 +5,7 @@
 //! - `gossip` runs chitchat. `view` decides who is a member and in which state.
 //! - `isolation` decides whether this node is cut off. `own_address` finds the address that others
 //!   use for this node, and decides whether it is wrong.
+//! - `remembered` lists former members, which serve as further seeds.
 //! - `start` chooses this node's incarnation, and `driver` keeps gossip and view running.
 //! - `MembershipHandle` is the interface for the rest of the node.
 
@@ -28,6 +29,7 @@ mod problems;
 mod receiver;
 mod record;
 mod rejected;
+mod remembered;
 mod replay;
 mod seal;
 mod seeds;
@@ -54,6 +56,7 @@ pub use member::{
     SharedMembers,
 };
 pub use problems::Problem;
+pub use remembered::{RememberedMember, RememberedMembers};
 pub use start::Membership;
 
 /// Time for the first seed to answer, and then for its members to become visible.
@@ -120,6 +123,31 @@ impl MembershipHandle {
         self.shared.core.lock().has_other_seeds()
     }
 
+    /// The members that this node has seen, and that have not left.
+    pub fn remembered(&self) -> RememberedMembers {
+        self.shared.core.lock().remembered.clone()
+    }
+
+    /// The names and peer addresses of the remembered members that the view lacks.
+    pub fn lost(&self) -> Vec<(NodeName, String)> {
+        self.shared.lost()
+    }
+
+    /// Forgets a member that is down or lost. Returns `false` for any other name.
+    pub fn forget(&self, name: &NodeName) -> bool {
+        let (members, now) = (self.members(), self.shared.clock.now());
+        let member = members.get(name);
+        if member.is_some_and(|member| member.state != MemberState::Down) {
+            return false;
+        }
+        let mut core = self.shared.core.lock();
+        if let Some(member) = member {
+            core.view.forget(name, member.incarnation, now);
+            self.shared.wake.notify_one();
+        }
+        core.remembered.remove(name).is_some() || member.is_some()
+    }
+
     /// Notifies at every change of the view. Clone the borrowed value, and release the borrow
     /// before any other call. A change holds `core` while it waits for the borrow, so another call
     /// would deadlock.
@@ -159,6 +187,14 @@ impl MembershipHandle {
         if (core.me.record.rules, core.me.record.apps) != (rules, apps) {
             core.me.record.rules = rules;
             core.me.record.apps = apps;
+            self.shared.wake.notify_one();
+        }
+    }
+
+    /// Sets `MemberNetwork::copied_for`.
+    pub fn set_copied_for(&self, digest: Option<u64>) {
+        let mut core = self.shared.core.lock();
+        if std::mem::replace(&mut core.me.record.copied_for, digest) != digest {
             self.shared.wake.notify_one();
         }
     }
@@ -242,7 +278,7 @@ impl MembershipHandle {
     }
 
     /// Gossips with these seeds at once. Returns when one has answered, with the names of the
-    /// members that are then visible.
+    /// members that are then visible. After an error, the node does not try these seeds again.
     pub async fn join(&self, seeds: Vec<String>) -> anyhow::Result<Vec<NodeName>> {
         let shared = &self.shared;
         let found = shared.resolve(&seeds).await;
@@ -251,15 +287,7 @@ impl MembershipHandle {
             "{} has no address other than this node's own",
             seeds.join(", ")
         );
-        {
-            let mut core = shared.core.lock();
-            anyhow::ensure!(!core.left, "this node has left the cluster");
-            let new = |seed: &String| !core.seeds.contains(seed);
-            let new: Vec<_> = seeds.iter().filter(|seed| new(seed)).cloned().collect();
-            let room = SEEDS_MAX.saturating_sub(core.seeds.len());
-            core.seeds.extend(new.into_iter().take(room));
-        }
-        shared.seek.notify_one();
+        anyhow::ensure!(!shared.core.lock().left, "this node has left the cluster");
         let replies = shared.query(&found, JOIN_WITHIN, 1).await;
         let Some(reply) = replies.first() else {
             if let Some(why) = self.isolated() {
@@ -275,7 +303,19 @@ impl MembershipHandle {
         {
             return Err(error.into());
         }
-        self.see(reply).await
+        let mut added = seeds;
+        {
+            let mut core = shared.core.lock();
+            added.retain(|seed| !core.seeds.contains(seed));
+            added.truncate(SEEDS_MAX.saturating_sub(core.seeds.len()));
+            core.seeds.extend_from_slice(&added);
+        }
+        shared.seek.notify_one();
+        let seen = self.see(reply).await;
+        if seen.is_err() {
+            shared.core.lock().seeds.retain(|seed| !added.contains(seed));
+        }
+        seen
     }
 
     /// Waits until the node that answered, and the members that it sees, are members here too.

@@ -36,7 +36,7 @@ impl Member {
     }
 }
 
-/// Where a member is, and how well this node reaches it.
+/// Where a member is, and how well it is connected.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MemberNetwork {
     /// Its `node.zone`, which can be empty.
@@ -49,6 +49,9 @@ pub struct MemberNetwork {
     pub is_unreachable: bool,
     /// This node's link to the member passes through a third one.
     pub is_relayed: bool,
+    /// The `Members::digest` at which other nodes had copies of its history, or 0 while they lack
+    /// some. `None` without history, and for version 0.4.0.
+    pub copied_for: Option<u64>,
 }
 
 /// Addresses that the member advertises, as `host:port`.
@@ -116,6 +119,8 @@ pub struct ControlGroup {
     pub written: bool,
     /// The lost group that this one continues.
     pub continues: Option<[u8; 16]>,
+    /// The member still receives its copy of the state. Always `false` for version 0.4.0.
+    pub lacks_copy: bool,
 }
 
 /// Rounded, and updated every few seconds at most, because every update goes to all members.
@@ -138,6 +143,12 @@ impl Members {
         let live = self.iter().filter(|member| member.state.is_live()).count();
         let lost = self.iter().filter(|member| member.state == MemberState::Down).count();
         lost > live
+    }
+
+    /// A number that is the same on all nodes that see the same incarnations as ready.
+    pub fn digest(&self) -> u64 {
+        let ready = self.iter().filter(|member| member.state == MemberState::Ready);
+        ready.fold(1, |sum, member| sum.wrapping_mul(1_000_003).wrapping_add(member.incarnation.0))
     }
 
     pub fn get(&self, name: &NodeName) -> Option<&Member> {

@@ -109,6 +109,7 @@ mod tests {
                 rules: None,
                 apps: None,
                 is_settled: false,
+                copied_for: None,
                 failed_paths: None,
                 zone: String::new(),
             };

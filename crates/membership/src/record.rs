@@ -28,6 +28,7 @@ const APPS: &str = "apps";
 const SETTLED: &str = "settled";
 const ZONE: &str = "zone";
 const FAILED_PATHS: &str = "failed";
+const COPIED_FOR: &str = "copied";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct NodeRecord {
@@ -41,6 +42,7 @@ pub(super) struct NodeRecord {
     /// The member needs no fast gossip. Always `false` for version 0.2.0 and older.
     pub(super) is_settled: bool,
     pub(super) zone: String,
+    pub(super) copied_for: Option<u64>,
     /// `None` for version 0.3.0 and older, which relay no connections.
     pub(super) failed_paths: Option<FailedPaths>,
 }
@@ -80,7 +82,7 @@ impl NodeRecord {
         self != earlier && *self != Self { load: self.load, ..earlier.clone() }
     }
 
-    pub(super) fn to_keys(&self) -> [(&'static str, String); 14] {
+    pub(super) fn to_keys(&self) -> [(&'static str, String); 15] {
         let control_format = self.control.map(|control| control.format.to_string());
         [
             (GRPC, self.addresses.grpc.clone()),
@@ -96,6 +98,7 @@ impl NodeRecord {
             (SETTLED, self.is_settled.to_string()),
             (ZONE, self.zone.clone()),
             (FAILED_PATHS, self.failed_paths.clone().map(|it| it.0).unwrap_or_default()),
+            (COPIED_FOR, self.copied_for.map(|it| format!("{it:x}")).unwrap_or_default()),
             (STATUS, self.state.as_str().to_owned()),
         ]
     }
@@ -119,6 +122,7 @@ impl NodeRecord {
             apps: get(APPS).and_then(|text| u64::from_str_radix(text, 16).ok()),
             is_settled: get(SETTLED) == Some("true"),
             zone: text(ZONE),
+            copied_for: get(COPIED_FOR).and_then(|text| u64::from_str_radix(text, 16).ok()),
             failed_paths: Some(FailedPaths(text(FAILED_PATHS))).filter(|it| !it.0.is_empty()),
         })
     }
@@ -135,14 +139,15 @@ fn load(text: &str) -> Option<Load> {
     Some(Load { sessions: sessions.parse().ok()?, presences: presences.parse().ok()? })
 }
 
-/// Format: `id durable group written continues`. A `-` stands for a missing value.
+/// Format: `id durable group written continues lacks_copy`. A `-` stands for a missing value.
 fn control_text(membership: &RaftMembership) -> String {
     let hex = |id: [u8; 16]| format!("{:032x}", u128::from_be_bytes(id));
     let group = membership.group.map_or_else(
         || "-".to_owned(),
         |group| {
             let continues = group.continues.map_or_else(|| "-".to_owned(), hex);
-            format!("{} {} {continues}", hex(group.id), sign(group.written, "w"))
+            let (written, lacks_copy) = (sign(group.written, "w"), sign(group.lacks_copy, "l"));
+            format!("{} {written} {continues} {lacks_copy}", hex(group.id))
         },
     );
     format!("{:016x} {} {group}", membership.id, sign(membership.durable, "d"))
@@ -164,6 +169,7 @@ fn control(text: &str, format: Option<&str>) -> Option<RaftMembership> {
             id: group_id(group)?,
             written: fields.next()? == "w",
             continues: fields.next().and_then(group_id),
+            lacks_copy: fields.next() == Some("l"),
         }),
     };
     let format = format.and_then(|format| format.parse().ok()).unwrap_or(1);
@@ -199,7 +205,12 @@ mod tests {
             control: Some(RaftMembership {
                 id: 0x9f,
                 durable: true,
-                group: Some(ControlGroup { id: [7; 16], written: false, continues: Some([8; 16]) }),
+                group: Some(ControlGroup {
+                    id: [7; 16],
+                    written: false,
+                    continues: Some([8; 16]),
+                    lacks_copy: true,
+                }),
                 format: 3,
             }),
             rules: Some(0xa1),
@@ -207,6 +218,7 @@ mod tests {
             is_settled: true,
             failed_paths: None,
             zone: String::new(),
+            copied_for: Some(0xc3),
         }
     }
 

@@ -26,6 +26,7 @@ use super::own_address::ProbeReplies;
 use super::partitions::Partitions;
 use super::problems::{self, Findings, Problem};
 use super::record::{self, NodeRecord};
+use super::remembered::{self, RememberedMembers};
 use super::seeds::Lookup;
 use super::view::{GossipEntry, LocalNode, PeerLinkStatus, View};
 use super::{Load, own_address, seeds};
@@ -66,6 +67,7 @@ pub(super) struct Core {
     pub(super) me: LocalNode,
     pub(super) view: View,
     pub(super) seeds: Vec<String>,
+    pub(super) remembered: RememberedMembers,
     pub(super) load: Load,
     load_published: Option<Time>,
     /// This node's record as chitchat has it.
@@ -153,6 +155,7 @@ impl MembershipInner {
             me,
             view,
             seeds,
+            remembered: config.remembered.clone(),
             load: Load::default(),
             load_published: None,
             announced: None,
@@ -239,6 +242,7 @@ impl MembershipInner {
             changed
         });
         if changed {
+            remembered::update(&mut core.remembered, &merged.members, |it| core.view.has_left(it));
             self.gossip_socket.set_names(core.view.addresses());
         }
         if changed && before > 0 && self.live_peers() == 0 {
@@ -475,6 +479,17 @@ impl MembershipInner {
         let found = seeds::addresses(&lookups);
         self.core.lock().lookups = lookups;
         found
+    }
+
+    pub(super) fn lost(&self) -> Vec<(NodeName, String)> {
+        let members = self.members.borrow().clone();
+        remembered::lost(&self.core.lock().remembered, &members)
+    }
+
+    /// Resolves the addresses of the remembered members that the view lacks.
+    pub(super) async fn resolve_lost(&self) -> Vec<SocketAddr> {
+        let lost: Vec<_> = self.lost().into_iter().map(|(_, address)| address).collect();
+        self.resolve(&lost).await
     }
 
     pub(super) async fn resolve(&self, seeds: &[String]) -> Vec<SocketAddr> {

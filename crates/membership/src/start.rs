@@ -85,7 +85,7 @@ async fn prepare(
     let mut advertised = own_address::resolve(&config.advertised.peer, bound).await?;
     let own = OwnAddresses { bound, advertised };
     if own_address::is_loopback_name(&config.advertised.peer, own) {
-        let seeds = seeds::resolve(&config.seeds, own).await;
+        let seeds = seeds::resolve(&config.seeds_at_start(), own).await;
         advertised = own_address::towards(&seeds, own).unwrap_or(advertised);
     }
     let boot = getrandom::u64().map_err(|error| MembershipError::Random(error.to_string()))?;
@@ -112,6 +112,7 @@ async fn prepare(
             rules: None,
             apps: None,
             is_settled: false,
+            copied_for: None,
             zone: config.zone.clone(),
             failed_paths: Some(FailedPaths::of([])),
         },
@@ -152,7 +153,7 @@ struct SeedReport {
 async fn query_seeds(shared: &MembershipInner) -> Result<SeedReport, MembershipError> {
     let mut found = SeedReport::default();
     for left in (0..QUERIES).rev() {
-        let seeds = shared.resolve(&shared.config.seeds).await;
+        let seeds = shared.resolve(&shared.config.seeds_at_start()).await;
         let replies = shared.query(&seeds, QUERY_WITHIN, seeds.len()).await;
         let heard = replies.iter().map(|reply| reply.answer.highest);
         let highest = heard.filter(|heard| *heard < INCARNATION_MAX).max().unwrap_or(0);

@@ -100,6 +100,7 @@ impl Setting {
             members_max: 16,
             message_max: 64 << 10,
             incarnations: self.incarnations,
+            remembered: Default::default(),
             zone: String::new(),
         };
         let supervisor = Supervisor::new(Shutdown::new());
@@ -287,6 +288,22 @@ async fn member_down_for_long_is_forgotten() {
 }
 
 #[tokio::test]
+async fn forgotten_member_is_found_without_seeds() {
+    let a = Setting { forget_after: Duration::from_secs(1), ..node("a") }.start().await;
+    let b = node("b").seeds(&[a.address]).start().await;
+    all_see(&[&a, &b], "a ready, b ready").await;
+    let address = b.kill().await;
+    all_see(&[&a], "a ready").await;
+    assert_eq!(a.handle.lost(), [(name("b"), address.to_string())]);
+    let renamed = Setting { address: Some(address), ..node("c") }.start().await;
+    all_see(&[&a, &renamed], "a ready, c ready").await;
+    assert_eq!(a.handle.lost(), [], "another member has its address");
+    renamed.handle.leave().await;
+    all_see(&[&a], "a ready").await;
+    assert_eq!(a.handle.lost(), [], "it has left");
+}
+
+#[tokio::test]
 async fn name_in_use_is_refused_at_another_address() {
     let (a, b, c) = three().await;
     let error = node("b").seeds(&[a.address]).try_start().await.unwrap_err().to_string();
@@ -296,6 +313,9 @@ async fn name_in_use_is_refused_at_another_address() {
     let newcomer = node("b").start().await;
     let joined = newcomer.handle.join(vec![c.address.to_string()]).await.unwrap_err();
     assert!(joined.to_string().contains("is in use by"), "{joined}");
+    assert!(!newcomer.handle.has_other_seeds(), "the failed join has left a seed");
+    newcomer.handle.shared.core.lock().seeds.push(c.address.to_string());
+    newcomer.handle.shared.seek.notify_one();
     until("all nodes report the conflict", || {
         let newcomer_knows = newcomer.handle.isolated().is_some_and(|why| why.contains("in use"));
         newcomer_knows

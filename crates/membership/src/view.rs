@@ -151,7 +151,7 @@ impl View {
         self.floors.get(name).map_or(Incarnation(0), |(floor, _)| *floor)
     }
 
-    fn forget(&mut self, name: &NodeName, incarnation: Incarnation, now: Time) {
+    pub(super) fn forget(&mut self, name: &NodeName, incarnation: Incarnation, now: Time) {
         if self.floors.len() >= FLOORS_MAX && !self.floors.contains_key(name) {
             let oldest = self.floors.iter().min_by_key(|(_, (_, at))| *at);
             if let Some(oldest) = oldest.map(|(name, _)| name.clone()) {
@@ -604,7 +604,11 @@ pub(crate) fn member(replica: &Replica, record: &NodeRecord, since: Time) -> Mem
         control: record.control,
         rules: record.rules,
         apps: record.apps,
-        network: MemberNetwork { zone: record.zone.clone(), ..MemberNetwork::default() },
+        network: MemberNetwork {
+            zone: record.zone.clone(),
+            copied_for: record.copied_for,
+            ..MemberNetwork::default()
+        },
         me: false,
         since,
         problem: None,

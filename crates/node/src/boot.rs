@@ -40,6 +40,7 @@ use super::commands::Commands;
 use super::drain::DrainRun;
 use super::identity::IncarnationFile;
 use super::log_level::LogLevels;
+use super::members_file::MembersFile;
 use super::memory::watch::limit_unsent;
 use super::ports::{Bound, Ports};
 use super::rules::RulesGuard;
@@ -79,7 +80,10 @@ pub(super) async fn start(
     };
     // Opened before other nodes learn of this one, because an error here must be fixed first.
     let control_store = service::open_store(&control_config)?;
-    let membership = MembershipConfig::new(&config, addresses.clone(), store);
+    let mut membership = MembershipConfig::new(&config, addresses.clone(), store);
+    if let Some(data_dir) = &config.node.data_dir {
+        membership.remembered = MembersFile::new(data_dir).read(&control_store);
+    }
     let membership = Membership::start(membership, gossip, &supervisor, clock)
         .await
         .context("cannot start gossip")?
@@ -128,7 +132,7 @@ pub(super) async fn start(
     let control = Control::start(
         control_config,
         control_store,
-        Arc::new(LinkTransport(links.handle())),
+        Arc::new(LinkTransport { links: links.handle(), members: membership.watch() }),
         ClusterView::new(membership.clone(), clock),
         clock,
     )

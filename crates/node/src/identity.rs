@@ -89,7 +89,7 @@ fn read(path: &Path) -> Result<Incarnation, IdentityError> {
 }
 
 /// Replaces the file atomically. After a crash it has either the old or the new text.
-fn replace(path: &Path, text: &str) -> io::Result<()> {
+pub(super) fn replace(path: &Path, text: &str) -> io::Result<()> {
     let temporary = path.with_extension("tmp");
     let mut file = File::create(&temporary)?;
     file.write_all(text.as_bytes())?;

@@ -13,6 +13,7 @@ pub mod identity;
 mod issuer_keys;
 mod load;
 mod log_level;
+mod members_file;
 pub mod memory;
 mod notices;
 mod parent;

@@ -1,5 +1,5 @@
-//! Reports the number of this node's sessions and presences to the members. Membership rounds the
-//! numbers and limits how often they are sent.
+//! Reports this node's load to the members, and whether they have copies of its history. It also
+//! stores the members. Membership rounds the load, and limits how often it is sent.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,19 +8,38 @@ use waxwing_membership::Load;
 use waxwing_occupancy::Occupancy;
 
 use super::Parts;
+use super::members_file::MembersFile;
 
 const INTERVAL: Duration = Duration::from_secs(1);
+/// The interval while history is being copied.
+const COPYING_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs until the shutdown.
 pub(super) async fn report(parts: Arc<Parts>) {
+    let mut file = parts.config.node.data_dir.as_deref().map(MembersFile::new);
+    let (mut members, mut copied_for) = (parts.membership.watch(), None);
     loop {
         let sessions = parts.broker.session_counts().attached;
         let all = parts.replicator.own_presences();
         let of_occupancy = parts.occupancy.as_ref().map_or(0, Occupancy::records);
         let presences = all.saturating_sub(parts.handlers.records() + of_occupancy);
         parts.membership.set_load(Load { sessions, presences });
+
+        let digest = members.borrow_and_update().digest();
+        if copied_for != Some(digest) {
+            let is_copied = parts.router.confirmed_history_is_copied();
+            copied_for = is_copied.map(|is_copied| if is_copied { digest } else { 0 });
+            parts.membership.set_copied_for(copied_for);
+        }
+        if let Some(file) = &mut file {
+            file.write(parts.membership.remembered());
+        }
+        let interval = if copied_for == Some(0) { COPYING_INTERVAL } else { INTERVAL };
         tokio::select! {
-            () = tokio::time::sleep(INTERVAL) => {}
+            () = tokio::time::sleep(interval) => {}
+            // The pause lets the copier see the change first.
+            () = async { _ = members.changed().await; tokio::time::sleep(COPYING_INTERVAL).await },
+                if file.is_some() || copied_for.is_some() => {}
             () = parts.supervisor.shutdown().cancelled() => return,
         }
     }

@@ -35,7 +35,7 @@ const REMOVALS_TIME_MAX: Duration = Duration::from_secs(10);
 /// The progress of a joining node.
 #[derive(Debug, Clone, Copy)]
 struct JoinProgress {
-    /// The configuration names other nodes.
+    /// The configuration names other nodes, or this node remembers some.
     has_seeds: bool,
     /// The configured number of nodes, or 0.
     expect: usize,
@@ -178,7 +178,8 @@ async fn until_connected(parts: &Parts, began: Time) -> JoinProgress {
         // borrow, it would block both.
         let members = view.borrow_and_update().clone();
         let seen = JoinProgress {
-            has_seeds: !parts.config.cluster.seeds.is_empty(),
+            has_seeds: !parts.config.cluster.seeds.is_empty()
+                || !parts.membership.lost().is_empty(),
             expect: parts.config.cluster.expect,
             live: 1 + members.live_peers().count(),
             connected: parts.router.connected_to_all(),

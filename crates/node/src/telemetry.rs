@@ -2,17 +2,22 @@
 //!
 //! Each event is one line, whatever its fields contain. Log text from clients with `?`: that
 //! escapes control characters, which could otherwise change the terminal.
+//!
+//! Invariant: an event never waits for stderr. A thread writes the lines, and a full queue drops
+//! and counts them.
 
 use std::io::{self, Write};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Registry, reload};
 use waxwing_config::LogFormat;
 use waxwing_config::level::parse_level;
+use waxwing_runtime::metrics::names;
 
 /// Why the log or its level could not be set. The earlier setting stays.
 #[derive(Debug, thiserror::Error)]
@@ -53,12 +58,19 @@ impl LogLevel {
     }
 }
 
-/// Installs the process's logger. Fails if one is installed already.
-pub fn init(format: LogFormat, level: &str, colours: bool) -> Result<LogLevel, LogError> {
+/// Installs the process's logger. Fails if one is installed already. Dropping the guard writes the
+/// queued lines, for about a second at most.
+pub fn init(
+    format: LogFormat,
+    level: &str,
+    colours: bool,
+) -> Result<(LogLevel, WorkerGuard), LogError> {
     let filter = parse_level(level).map_err(LogError::BadLevel)?;
     let (filter, handle) = reload::Layer::new(filter);
     let registry = tracing_subscriber::registry().with(filter);
-    let to_stderr = |len_max| OneLine { inner: io::stderr as fn() -> io::Stderr, len_max };
+    let queue = NonBlockingBuilder::default().buffered_lines_limit(QUEUED_LINES_MAX);
+    let (queue, guard) = queue.thread_name("log").finish(io::stderr());
+    let to_stderr = |len_max| OneLine { queue: queue.clone(), len_max };
     let layer = tracing_subscriber::fmt::layer();
     match format {
         LogFormat::Text => {
@@ -71,43 +83,41 @@ pub fn init(format: LogFormat, level: &str, colours: bool) -> Result<LogLevel, L
         }
     }
     .map_err(|_| LogError::AlreadySet)?;
-    Ok(LogLevel { current: Arc::new(Mutex::new(level.to_owned())), filter: Some(handle) })
+    Ok((LogLevel { current: Arc::new(Mutex::new(level.to_owned())), filter: Some(handle) }, guard))
 }
 
 /// Writes each event as one bounded line.
-#[derive(Debug, Clone, Copy)]
-struct OneLine<M> {
-    inner: M,
+#[derive(Debug, Clone)]
+struct OneLine {
+    queue: NonBlocking,
     /// No limit for JSON, which would be invalid if truncated. The code that logs a field bounds
     /// it.
     len_max: usize,
 }
 
-impl<'a, M: MakeWriter<'a>> MakeWriter<'a> for OneLine<M> {
-    type Writer = OneLineWriter<M::Writer>;
+impl MakeWriter<'_> for OneLine {
+    type Writer = Self;
 
-    fn make_writer(&'a self) -> Self::Writer {
-        OneLineWriter { inner: self.inner.make_writer(), len_max: self.len_max }
+    fn make_writer(&self) -> Self {
+        self.clone()
     }
 }
 
-struct OneLineWriter<W> {
-    inner: W,
-    len_max: usize,
-}
-
 const TEXT_LINE_LEN_MAX: usize = 16 * 1024;
+const QUEUED_LINES_MAX: usize = 4_096;
 
-impl<W: Write> Write for OneLineWriter<W> {
+impl Write for OneLine {
     /// The formatter passes one complete event per call.
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
-        // There is no other place to report that the log can't be written.
-        let _ = self.inner.write_all(&one_line(event, self.len_max));
+        self.queue.write_all(&one_line(event, self.len_max))?;
+        let dropped = self.queue.error_counter().dropped_lines();
+        if dropped > 0 {
+            metrics::counter!(names::LOG_DROPPED).absolute(dropped as u64);
+        }
         Ok(event.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        let _ = self.inner.flush();
         Ok(())
     }
 }

@@ -2009,7 +2009,8 @@ pub struct DrainEvent {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaveRequest {
-    /// must be the node that receives the request, or empty
+    /// The node that receives the request, or empty. If it names a member that is down or lost, the
+    /// cluster forgets that member.
     #[prost(string, tag = "1")]
     pub node: ::prost::alloc::string::String,
 }

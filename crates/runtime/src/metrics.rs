@@ -89,6 +89,7 @@ pub mod names {
     pub const LIMIT_REJECTIONS: &str = "waxwing_limit_rejections_total";
     pub const AUTH_FAILURES: &str = "waxwing_auth_failures_total";
     pub const TASK_RESTARTS: &str = "waxwing_task_restarts_total";
+    pub const LOG_DROPPED: &str = "waxwing_log_lines_dropped_total";
     pub const INSECURE: &str = "waxwing_insecure";
     pub const CERTIFICATE_EXPIRY: &str = "waxwing_certificate_expiry_timestamp_seconds";
 }
@@ -458,12 +459,13 @@ pub const TABLE: &[Metric] = {
         row(n::LIMIT_REJECTIONS, Counter, &["limit"], "Requests refused because of a limit."),
         row(n::AUTH_FAILURES, Counter, &["front", "reason"], "Rejected credentials."),
         row(n::TASK_RESTARTS, Counter, &["task"], "Tasks restarted after they ended."),
+        row(n::LOG_DROPPED, Counter, &[], "Log lines dropped because stderr was not read in time."),
         row(n::INSECURE, Gauge, &[], "1 if clients can connect without TLS or without a key."),
         row(
             n::CERTIFICATE_EXPIRY,
             Gauge,
             &["front"],
-            "Expiry of the certificate that a port presents, in seconds since 1970.",
+            "Expiry of the certificate that a port presents, in seconds since 1970. The front `authority` is the authority in `tls.peer_ca` or `tls.client_ca`.",
         ),
     ]
 };

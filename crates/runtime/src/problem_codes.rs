@@ -78,13 +78,13 @@ problem_codes! {
         "This node has no copy of the Raft state, so it may lack topic rules. It refuses the clients of namespaces that its access file does not name.",
         "Start the missing nodes. If they are lost for good, see [A node without the rules](../operations.md#a-node-without-the-rules).";
     CERTIFICATE_EXPIRED = Error "certificate_expired",
-        "The node's certificate has expired, or the one for browsers.",
+        "The node's certificate has expired, or its authority, or the certificate for browsers.",
         "Run `waxwing certs node NAME --replace`, and install the new certificate. Renew the one for browsers at its authority.";
     CONTROL_STOPPED = Error "control_stopped",
         "Raft has stopped on this node.",
         "Look at this node's log and its free disk space, then restart the node.";
     CONTROL_TWO_GROUPS = Error "control_two_groups",
-        "The cluster has two Raft groups. Both have data, so they can't be merged.",
+        "The cluster has two Raft groups. Both have data, so they can't be merged. Only one of them grants leases.",
         "Save the data of both groups with `waxwing control backup FILE`. Then see [Merge two clusters](../operations.md#merge-two-clusters).";
     DATABASE_FAILING = Error "database_failing",
         "The node can't reach the database, or can't use it. The message has the reason. Jobs and the outbox wait unless another node can. Other messages are not affected.",
@@ -131,6 +131,12 @@ problem_codes! {
     MEMBER_DOWN = Warning "member_down",
         "A member does not respond.",
         "Look at its host: does the node run, and what is at the end of its log?";
+    MEMBER_LOST = Warning "member_lost",
+        "A former member has not left, and has been down for `cluster.forget_after` or since this node started. This node keeps searching for it.",
+        "Start the node, or repair the network to it. If it is gone for good, run `waxwing leave NAME`.";
+    DISK_FULL = Warning "disk_full",
+        "The disk of the data directory is full, so this node can't store namespaces, keys, leases or history.",
+        "Add space to the disk, or delete other files. The node needs no restart.";
     SEEDS_UNREACHABLE = Warning "seeds_unreachable",
         "This node is alone, and none of its seeds answers.",
         "Look at the hosts of the seeds: do they run, with the same cluster name and secret, and does UDP reach their peer addresses?";
@@ -179,6 +185,9 @@ problem_codes! {
     CONTROL_VOTERS_MISSING = Warning "control_voters_missing",
         "Raft loses its quorum if one more voter fails. Ready nodes are not voters yet.",
         "Look at the end of the Raft leader's log.";
+    CONTROL_ZONE_MAJORITY = Warning "control_zone_majority",
+        "The cluster has three or more zones, and one of them has most Raft votes. Its loss would end the quorum.",
+        "Give a node in each zone a `node.data_dir`, and run this version on all nodes.";
     CONTROL_OLD_MEMBER = Warning "control_old_member",
         "A member runs an earlier version that can't read the Raft state. It misses changes of namespaces, keys and leases.",
         "Upgrade this member.";
@@ -216,7 +225,7 @@ problem_codes! {
         "The access file and the cluster have keys with the same ids. This node ignores those of the cluster.",
         "Run `waxwing key list`, and revoke one of each two keys with the same id.";
     CERTIFICATE_EXPIRING = Warning "certificate_expiring",
-        "The node's certificate expires within 14 days, or the one for browsers.",
+        "The node's certificate expires within 14 days, or its authority, or the certificate for browsers.",
         "Run `waxwing certs node NAME --replace`, and install the new certificate. Renew the one for browsers at its authority.";
     INSECURE = Warning "insecure",
         "Clients can connect without TLS or without a key.",

@@ -1,5 +1,5 @@
-//! Actions of an operator: send a test message, and disconnect a client. The front has checked that
-//! no foreign web page sent the request.
+//! Actions of an operator: send a test message, disconnect a client, and forget a member. The front
+//! has checked that no foreign web page sent the request.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use waxwing_base::types::{NodeName, SessionId};
 use waxwing_broker::{AuthContext, BrokerError};
+use waxwing_membership::MemberState;
 use waxwing_pubsub::MessagesBuilder;
 use waxwing_router::{Confirm, DeliveryScope, MemberTrace};
 
@@ -92,6 +93,18 @@ impl StatusHandle {
         };
         let following = replies.into_iter().chain([own]).filter(|(_, reply)| follows(reply));
         following.map(|(node, _)| node).collect()
+    }
+
+    /// Makes all nodes forget a member that is down or lost. Returns whether any node had it. A
+    /// member that this node sees running stays.
+    pub async fn forget(&self, node: &str) -> bool {
+        let Ok(name) = NodeName::parse(node) else { return false };
+        let membership = &self.shared.deps.membership;
+        if membership.members().get(&name).is_some_and(|it| it.state != MemberState::Down) {
+            return false;
+        }
+        let replies = self.call_peers(&Call::Forget { node: node.to_owned() }, ANSWER_MAX).await;
+        membership.forget(&name) || replies.iter().any(|it| it.1 == Ok(Reply::Forgotten(true)))
     }
 
     /// Ends a session on any node. The client can connect again.

@@ -7,7 +7,6 @@ use waxwing_broker::SessionCounts;
 use waxwing_link::{Direction, LinkState};
 use waxwing_membership::{Member, MemberState};
 use waxwing_pubsub::history::Loss;
-use waxwing_runtime::problem_codes::SEEDS_UNREACHABLE;
 use waxwing_runtime::supervise::{NamespaceLoad, TaskReport, TaskState};
 use waxwing_runtime::tls::certificate::date;
 
@@ -119,14 +118,13 @@ fn cluster(inputs: &StatusInputs) -> ClusterStatus {
     let ready_peers = peers.filter(|peer| peer.state == MemberState::Ready).count();
     let me_ready = inputs.not_ready().is_none();
     let ready = ready_peers + usize::from(me_ready);
-    let no_seed_answers =
-        inputs.membership_problems.iter().any(|problem| problem.code == SEEDS_UNREACHABLE);
-    let linked = inputs.members.live_peers().all(|peer| inputs.linked.contains(&peer.name));
+    let awaited = inputs.awaited();
     ClusterStatus {
         name: inputs.node.cluster.to_string(),
         members: live,
         ready,
-        converged: !no_seed_answers && ready == live && linked && inputs.interests_exchanged,
+        converged: awaited.is_none(),
+        awaited: awaited.unwrap_or_default(),
     }
 }
 

@@ -59,9 +59,12 @@ pub struct ClusterStatus {
     /// Number of live members, including this node.
     pub members: usize,
     pub ready: usize,
-    /// Every live member is ready, is linked with this node in both directions and has exchanged
-    /// its interest with this node. Always false while none of the configured seeds answers.
+    /// Every live member is ready and linked with this node, and no copy of the Raft state, vote
+    /// or copy of history is on its way. Always false while none of the configured seeds answers.
     pub converged: bool,
+    /// Why the cluster has not converged, as text for people.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub awaited: String,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

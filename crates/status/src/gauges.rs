@@ -2,10 +2,8 @@
 //! already counts messages, so the hot path updates no metrics.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use metrics::{counter, gauge};
-use nix::sys::statvfs::statvfs;
 use waxwing_link::Direction;
 use waxwing_membership::MemberState;
 use waxwing_pubsub::GapReason;
@@ -13,7 +11,7 @@ use waxwing_runtime::metrics::names;
 use waxwing_runtime::problem_codes::PROBLEM_CODES;
 
 use super::document::{HistoryStatus, StatusReport};
-use super::inputs::StatusInputs;
+use super::inputs::{DiskInputs, StatusInputs};
 
 /// Every state has a gauge, even if it is 0, so that alerts work before the first member goes down.
 const STATES: [MemberState; 5] = [
@@ -23,9 +21,6 @@ const STATES: [MemberState; 5] = [
     MemberState::Leaving,
     MemberState::Down,
 ];
-
-/// The free space that the store of Raft needs for a change.
-const WRITE_BYTES: f64 = 65_536.0;
 
 pub(super) fn set(inputs: &StatusInputs, report: &StatusReport) {
     gauge!(names::BUILD_INFO, "version" => inputs.node.version.clone()).set(1.0);
@@ -42,6 +37,9 @@ pub(super) fn set(inputs: &StatusInputs, report: &StatusReport) {
         for front in ["grpc", "http", "redis"].into_iter().chain(peer) {
             let expiry = certificate.not_after as f64;
             gauge!(names::CERTIFICATE_EXPIRY, "front" => front).set(expiry);
+        }
+        if let Some(not_after) = certificate.authority_not_after {
+            gauge!(names::CERTIFICATE_EXPIRY, "front" => "authority").set(not_after as f64);
         }
     }
 
@@ -79,7 +77,15 @@ pub(super) fn set(inputs: &StatusInputs, report: &StatusReport) {
     gauge!(names::PRESENCES).set(report.presence.presences as f64);
     gauge!(names::PRESENCES_ORPHANED).set(report.presence.orphaned as f64);
 
-    gauge!(names::CONTROL_QUORUM).set(f64::from(u8::from(report.control.quorum)));
+    gauge!(names::MEMORY_LIMIT).set(inputs.node.memory_budget.unwrap_or(0) as f64);
+    if let Some(disk) = inputs.disk {
+        gauge!(names::DISK_FREE).set(disk.free);
+        gauge!(names::DISK_SIZE).set(disk.size);
+    }
+
+    // Raft notices a full disk only when it writes, and then reopens its store.
+    let has_quorum = report.control.quorum && !inputs.disk.is_some_and(DiskInputs::is_full);
+    gauge!(names::CONTROL_QUORUM).set(f64::from(u8::from(has_quorum)));
     gauge!(names::CONTROL_APPLIED).set(report.control.applied as f64);
 
     // The other fronts count their own publishes, and the remaining ones came over gRPC. Only Redis
@@ -112,19 +118,6 @@ pub(super) fn set(inputs: &StatusInputs, report: &StatusReport) {
             gauge!(names::LINK_RTT, "peer" => peer).set(rtt.as_secs_f64());
         }
     }
-}
-
-/// Must follow `set`. Raft notices a full disk only when it writes, and then reopens its store.
-pub(super) fn set_disk(data_dir: Option<&Path>) {
-    let Some(Ok(disk)) = data_dir.map(statvfs) else { return };
-    let block = disk.fragment_size() as f64;
-    let free = disk.blocks_available() as f64 * block;
-    // Some network file systems report no size.
-    if free < WRITE_BYTES && disk.blocks() > 0 {
-        gauge!(names::CONTROL_QUORUM).set(0.0);
-    }
-    gauge!(names::DISK_FREE).set(free);
-    gauge!(names::DISK_SIZE).set(disk.blocks() as f64 * block);
 }
 
 fn set_history(history: &HistoryStatus) {

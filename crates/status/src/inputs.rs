@@ -1,9 +1,11 @@
 //! Plain data from which the status report is built, collected at one moment.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use nix::sys::statvfs::statvfs;
 use waxwing_base::types::{ClusterName, NodeName, Time};
 use waxwing_broker::{AuthReport, SessionCounts};
 use waxwing_config::{Config, Faults, Limits};
@@ -16,6 +18,7 @@ use waxwing_replicator::PresenceReport;
 use waxwing_rights::cluster::MissingRules;
 use waxwing_rights::key::KeyHash;
 use waxwing_router::{HistoryReport, RouterReport};
+use waxwing_runtime::problem_codes::SEEDS_UNREACHABLE;
 use waxwing_runtime::supervise::{NamespaceLoad, TaskReport};
 
 use super::database::DatabaseInputs;
@@ -74,6 +77,8 @@ pub(super) struct StatusInputs {
     pub interests_exchanged: bool,
     pub isolated: Option<String>,
     pub membership_problems: Vec<Problem>,
+    /// Names and peer addresses of former members that have not left.
+    pub lost: Vec<(NodeName, String)>,
     pub router: RouterReport,
     pub history: HistoryReport,
     pub presence: PresenceReport,
@@ -102,6 +107,8 @@ pub(super) struct StatusInputs {
     /// Why the node has to stop.
     pub fatal: Option<String>,
     pub process: ProcessInputs,
+    /// `None` without a data directory.
+    pub disk: Option<DiskInputs>,
     /// `None` without TLS.
     pub certificate: Option<CertificateInputs>,
     /// Expiry of the certificate for browsers, in seconds since 1970. `None` without one.
@@ -114,6 +121,7 @@ pub(super) struct StatusInputs {
 pub(super) struct CertificateInputs {
     /// Seconds since 1970.
     pub not_after: i64,
+    pub authority_not_after: Option<i64>,
     /// Whether links to peers present it, too.
     pub is_for_peers: bool,
 }
@@ -137,7 +145,55 @@ pub(super) struct ProcessInputs {
     pub is_memory_short: bool,
 }
 
+/// The disk of the data directory, in bytes.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct DiskInputs {
+    pub free: f64,
+    pub size: f64,
+}
+
+impl DiskInputs {
+    /// The free space that the store of Raft needs for a change.
+    const WRITE_BYTES: f64 = 65_536.0;
+
+    pub(super) fn of(data_dir: &Path) -> Option<Self> {
+        let disk = statvfs(data_dir).ok()?;
+        let bytes = |blocks| blocks as f64 * disk.fragment_size() as f64;
+        Some(Self { free: bytes(disk.blocks_available()), size: bytes(disk.blocks()) })
+    }
+
+    /// Some network file systems report no size.
+    pub(super) fn is_full(self) -> bool {
+        self.free < Self::WRITE_BYTES && self.size > 0.0
+    }
+}
+
 impl StatusInputs {
+    /// Returns what the next step of a rolling change must wait for, or `None` if the cluster has
+    /// converged.
+    pub(super) fn awaited(&self) -> Option<String> {
+        let peers = || self.members.live_peers();
+        let has_quorum = self.control.group.as_ref().is_some_and(|group| group.quorum);
+        let is_left_alone = self.live() == 1 && !self.lost.is_empty() && !has_quorum;
+        if is_left_alone || self.membership_problems.iter().any(|it| it.code == SEEDS_UNREACHABLE) {
+            return Some("no other node answers".to_owned());
+        }
+        if let Some(why) = self.not_ready() {
+            return Some(why);
+        }
+        if let Some(peer) = peers().find(|peer| peer.state != MemberState::Ready) {
+            return Some(format!("{} is {}", peer.name, peer.state));
+        }
+        if !self.interests_exchanged || peers().any(|peer| !self.linked.contains(&peer.name)) {
+            return Some("a link is not up".to_owned());
+        }
+        let digest = self.members.digest();
+        let is_copying = |it: &&Member| it.network.copied_for.is_some_and(|of| of != digest);
+        let copying = peers().chain([&self.me]).find(is_copying).filter(|_| self.live() > 1);
+        let copying = copying.map(|member| format!("{} still copies its history", member.name));
+        self.control.awaited.clone().or(copying)
+    }
+
     /// Returns the number of live members, including this node.
     pub(super) fn live(&self) -> usize {
         1 + self.members.live_peers().count()

@@ -45,7 +45,7 @@ pub use follow::FOLLOW;
 use follow::FollowedTopics;
 pub use handlers::{HandlerStatus, HandlersStatus, LiveStatus};
 pub use inputs::NodeInputs;
-use inputs::{CertificateInputs, ProcessInputs, Readiness, StatusInputs};
+use inputs::{CertificateInputs, DiskInputs, ProcessInputs, Readiness, StatusInputs};
 pub use overview::OverviewStream;
 pub use overview::document::{
     Figures, HandlerRow, Headline, HistoryRow, LeasesRow, LinkRow, NodeRow, Overview, ProblemRow,
@@ -70,6 +70,7 @@ use waxwing_membership::MembershipHandle;
 use waxwing_occupancy::Occupancy;
 use waxwing_replicator::ReplicatorHandle;
 use waxwing_router::RouterHandle;
+use waxwing_runtime::metrics::Exporter;
 use waxwing_runtime::supervise::descriptors::Descriptors;
 use waxwing_runtime::supervise::{Clock, Supervisor, TaskState};
 use waxwing_runtime::tls::{Tls, WebTls};
@@ -183,12 +184,15 @@ impl StatusHandle {
         reason.map_or(Ok(()), Err)
     }
 
-    /// Sets the gauges of `/metrics`.
-    pub fn set_gauges(&self) {
-        let inputs = self.gather();
-        gauges::set(&inputs, &self.report_of(&inputs));
-        gauges::set_disk(self.shared.deps.control.data_dir());
-        self.set_usage_metrics();
+    /// Renders the page `/metrics`, with current gauges and the series of the current members.
+    pub fn render_metrics(&self, exporter: &Exporter) -> String {
+        let members = self.shared.deps.membership.members();
+        let refresh = || {
+            let inputs = self.gather();
+            gauges::set(&inputs, &self.report_of(&inputs));
+            self.set_usage_metrics();
+        };
+        exporter.render(refresh, |peer| members.iter().any(|it| it.name.as_str() == peer))
     }
 
     /// Notes the errors of a reload. They are a problem until a reload has none.
@@ -272,6 +276,7 @@ impl StatusHandle {
             interests_exchanged: deps.router.connected_to_all(),
             isolated: deps.membership.isolated(),
             membership_problems: deps.membership.problems(),
+            lost: deps.membership.lost(),
             // Read before the router's counts: a probe sent in between is briefly counted as a
             // client's message, but the difference can't become negative.
             probes: self.shared.probes.traffic(),
@@ -303,8 +308,10 @@ impl StatusHandle {
             load: deps.supervisor.load(),
             fatal: deps.supervisor.fatal(),
             process: latest.map_or_else(process, |latest| latest.process),
+            disk: latest.map_or_else(|| DiskInputs::of(deps.control.data_dir()?), |it| it.disk),
             certificate: deps.tls.as_ref().map(|tls| CertificateInputs {
                 not_after: tls.material().not_after(),
+                authority_not_after: tls.material().authority_not_after(),
                 is_for_peers: tls.material().is_for_peers(),
             }),
             web_certificate: deps.web_tls.as_ref().map(|tls| tls.material().not_after()),

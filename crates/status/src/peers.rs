@@ -34,6 +34,8 @@ pub(super) enum Call {
     Directory,
     /// The totals of one namespace, or of all.
     Usage { namespace: Option<String> },
+    /// Forget a member that is down or lost.
+    Forget { node: String },
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -46,6 +48,8 @@ pub(super) enum Reply {
     Disconnected(bool),
     Directory(Directory),
     Usage(NodeUsage),
+    /// Whether the node knew the member as down or lost.
+    Forgotten(bool),
     Refused(String),
 }
 
@@ -95,6 +99,9 @@ impl StatusHandle {
             Call::Clients(query) => Reply::Clients(Box::new(self.clients_here(&query).await)),
             Call::Topics(topics) => Reply::Topics(self.topics_here(&topics)),
             Call::Usage { namespace } => Reply::Usage(self.usage_here(namespace.as_deref())),
+            Call::Forget { node } => Reply::Forgotten(
+                NodeName::parse(&node).is_ok_and(|it| self.shared.deps.membership.forget(&it)),
+            ),
             Call::Directory if self.shared.deps.node.development_token.is_none() => {
                 Reply::Refused("waxwing dev has not started it".to_owned())
             }

@@ -309,11 +309,11 @@ impl Deployment {
     fn backend_variables(&self, record: &Record, globals: &Globals) -> anyhow::Result<String> {
         let path = self.file(BACKEND);
         let text = read_private(&path).map_err(anyhow::Error::msg)?;
-        if record.option("--for") != Some("host") {
-            return Ok(text);
-        }
-        let (text, warnings) = backend_env::for_systemd(&text)
-            .map_err(|what| anyhow::anyhow!("{}:{what}", path.display()))?;
+        let (text, warnings) = match record.option("--for") {
+            Some("host") => backend_env::for_systemd(&text)
+                .map_err(|what| anyhow::anyhow!("{}:{what}", path.display()))?,
+            _ => backend_env::for_platform(&text),
+        };
         for warning in warnings {
             print_notice(globals, &format!("warning: {}:{warning}", path.display()));
         }

@@ -6,7 +6,7 @@ use waxwing_proto::v1::control_client::ControlClient;
 use crate::cli::Globals;
 use crate::cli::connect::connect;
 use crate::cli::failure::Hinted;
-use crate::cli::service::{Service, Transport, status_error};
+use crate::cli::service::{Service, Transport, error_code, status_error};
 
 /// Room for a list of 100,000 keys. Older nodes send lists without pages.
 const ANSWER_LEN_MAX: usize = 128 << 20;
@@ -46,8 +46,10 @@ impl Control {
 }
 
 pub(super) fn control_error(status: Status) -> anyhow::Error {
-    let code = status.metadata().get("waxwing-code").and_then(|code| code.to_str().ok());
-    let hint = HINTS.iter().find(|(of, _)| Some(*of) == code);
+    // Only the error about a second group names its own next step.
+    let has_step =
+        status.message().contains("docs/operations.md") && error_code(&status) == "no_quorum";
+    let hint = HINTS.iter().find(|(of, _)| *of == error_code(&status) && !has_step);
     match hint {
         Some((_, hint)) => {
             Hinted { what: status.message().to_owned(), hint: (*hint).to_owned() }.into()

@@ -181,7 +181,7 @@ async fn subscribe_over_limit_is_rejected_and_counted() {
     let node = TestNode::with_config(|config| config.limits.subscriptions = 2).await;
     let metrics = Exporter::install();
     let counted = || {
-        let page = metrics.render(|| ());
+        let page = metrics.render(|| (), |_| true);
         let name = "waxwing_limit_rejections_total{limit=\"subscriptions\"} ";
         let value = page.lines().find_map(|line| line.strip_prefix(name));
         value.map_or(0, |value| value.parse::<u64>().expect("a number"))

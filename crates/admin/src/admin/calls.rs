@@ -110,7 +110,12 @@ pub(super) async fn leave(
 ) -> Result<Response<LeaveResponse>, Status> {
     RequestContext::require_admin(&request)?;
     let by = author(&request);
-    admin.only_me(&request.into_inner().node)?;
+    let node = request.into_inner().node;
+    if admin.deps.status.forget(&node).await {
+        log::audit(Some(&by), &format!("requested that the cluster forgets {node}"));
+        return Ok(Response::new(LeaveResponse {}));
+    }
+    admin.only_me(&node)?;
     let commands = admin.deps.commands.clone();
     let task = Task::Session("admin leave".to_owned());
     log::audit(Some(&by), "requested that the node leaves");

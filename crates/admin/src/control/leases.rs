@@ -84,7 +84,7 @@ pub(super) async fn acquire_lease(
         let token = match deps.control.change(&by, Change::Acquire(acquire)).await {
             Ok(Answer::Granted { token, .. }) => {
                 let unknown = |why: &str| holder.acquire_error(&ProposalError::Unknown(why.into()));
-                deps.broker.allow_lease(&lease).await.map_err(unknown)?;
+                is_only_grantor(deps, &lease).await.map_err(|why| unknown(&why))?;
                 let owner = holder.proof();
                 let granted = AcquireLeaseResponse { granted: true, token, owner, held: None };
                 return Ok(Response::new(granted));
@@ -219,9 +219,15 @@ pub(super) async fn watch_leases(
     Ok(Response::new(Box::pin(ReceiverStream::new(events))))
 }
 
-/// Fails if another instance could grant the lease. Clients of all versions retry after this code.
+/// Fails if another instance or Raft group could grant the lease. Clients of all versions retry
+/// after this code.
 async fn allow(deps: &GrpcDeps, lease: &LeaseKey) -> Result<(), Status> {
-    deps.broker.allow_lease(lease).await.map_err(|why| status(Code::Unavailable, "no_quorum", why))
+    is_only_grantor(deps, lease).await.map_err(|why| status(Code::Unavailable, "no_quorum", why))
+}
+
+async fn is_only_grantor(deps: &GrpcDeps, lease: &LeaseKey) -> Result<(), String> {
+    deps.broker.allow_lease(lease).await?;
+    deps.control.allow_lease(lease).await
 }
 
 /// A client changes leases only in the namespace of its key.

@@ -66,7 +66,7 @@ pub struct OwnGroup {
     pub dissolved: Option<GroupId>,
     /// Names and ids of the voters.
     pub voters: Vec<(NodeName, RaftId)>,
-    /// The disk is older than what this node has confirmed to other members.
+    /// The disk is older than what this node has confirmed, or is a copy of another member's.
     pub has_older_disk: bool,
 }
 
@@ -156,7 +156,9 @@ fn is_lost(live: &[LiveMember], own: &OwnGroup) -> bool {
         let is_other = |member: &LiveMember| member.id.is_some_and(|now| now != *id);
         let has_other =
             |member: &LiveMember| member.group.is_some_and(|group| group.id != own.group.id);
-        live.iter().any(|member| member.name == *name && (is_other(member) || has_other(member)))
+        let is_renamed = |member: &LiveMember| member.id == Some(*id) && member.name != *name;
+        !live.iter().any(is_renamed)
+            && live.iter().any(|it| it.name == *name && (is_other(it) || has_other(it)))
     };
     let gone = own.voters.iter().filter(is_another).count();
     gone * 2 >= own.voters.len() && gone > 0

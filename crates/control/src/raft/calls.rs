@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::confirmed::Confirmed;
 use super::types::{Ballot, RaftId, RaftMember, SnapshotMeta, TypeConfig, format_of_entry};
 use crate::model::command::format_of;
-use crate::model::{Answers, Command, GroupId};
+use crate::model::{Answers, Command, GroupId, LeaseKey};
 
 /// Sends a frame to a member and returns the reply. The transport has authenticated the member as
 /// part of the cluster, but the reply must still be validated.
@@ -22,6 +22,12 @@ pub trait RpcTransport: fmt::Debug + Send + Sync + 'static {
     /// Extra time for the distance, added to each time limit.
     fn margin(&self) -> Duration {
         Duration::ZERO
+    }
+
+    /// The names of the linked members that announce this id. A renamed member has another name
+    /// than the group's configuration, and a copied data directory gives an id two names.
+    fn names_of(&self, _id: RaftId) -> Vec<String> {
+        Vec::new()
     }
 }
 
@@ -63,6 +69,8 @@ pub(super) enum RpcRequest {
     Remember(Vec<(RaftId, Confirmed)>),
     /// Pre-vote: the receiver reports whether it has a leader.
     HasLeader,
+    /// Requests whether a lease is held, from a group that grants none. Since version 0.5.0.
+    IsHeld(LeaseKey),
 }
 
 impl RpcRequest {
@@ -72,7 +80,12 @@ impl RpcRequest {
         match self {
             Self::Append(rpc) => rpc.entries.iter().map(format_of_entry).max().unwrap_or(1),
             Self::Propose(commands) => format_of(commands),
-            Self::Vote(_) | Self::Part(_) | Self::Recall | Self::Remember(_) | Self::HasLeader => 1,
+            Self::Vote(_)
+            | Self::Part(_)
+            | Self::Recall
+            | Self::Remember(_)
+            | Self::HasLeader
+            | Self::IsHeld(_) => 1,
         }
     }
 }
@@ -100,6 +113,7 @@ pub(super) enum Reply {
     Recalled(Option<Confirmed>),
     Remembered,
     HasLeader(bool),
+    IsHeld(bool),
 }
 
 /// The result of a proposal that was applied.

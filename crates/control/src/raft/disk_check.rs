@@ -92,6 +92,16 @@ impl Group {
         *self.shared.network.check.result.lock() == Some(Disk::Older)
     }
 
+    /// Whether this member runs with a copy of the data directory of a linked member. The name in
+    /// the configuration is the original. If neither has it, `is_newer_than` decides.
+    pub fn is_copy(&self, own_name: &str, is_newer_than: impl Fn(&str) -> bool) -> bool {
+        let Network { transport, me, .. } = &self.shared.network;
+        transport.names_of(*me).iter().any(|other| {
+            let known = self.group_config().members.remove(me).unwrap_or_default().name;
+            known == *other || known != own_name && is_newer_than(other)
+        })
+    }
+
     /// Whether this member knows that another one has confirmed the log up to `index`.
     #[cfg(test)]
     pub(super) fn remembers(&self, id: RaftId, index: u64) -> bool {
@@ -136,7 +146,7 @@ impl Network {
     }
 
     /// Requests what this member has confirmed from the witnesses that have not answered yet.
-    /// Returns whether all have answered.
+    /// Returns whether there is a new answer.
     async fn ask_witnesses(
         &self,
         disk: &DurableProgress,
@@ -149,7 +159,7 @@ impl Network {
                 (*id, self.call(*id, member, RpcRequest::Recall, ANSWER_MAX).await)
             })
             .collect();
-        let mut all = true;
+        let before = answered.len();
         while let Some((id, answer)) = answers.next().await {
             match answer {
                 Ok(Reply::Recalled(Some(confirmed))) if confirmed.is_newer_than(disk) => {
@@ -165,13 +175,14 @@ impl Network {
                     *self.check.result.lock() = Some(Disk::Older);
                     return true;
                 }
-                // Members of version 0.1.0 refuse this request. So do members without a group or in
-                // another one.
+                // A member of version 0.4.0 refuses a renamed one until the leader has stored its name.
+                Err(Failed::Refused(Refused::OtherMember)) => {}
+                // Members without a group or in another one refuse this request.
                 Ok(_) | Err(Failed::Refused(_)) => drop(answered.insert(id)),
-                Err(_) => all = false,
+                Err(_) => {}
             }
         }
-        all
+        answered.len() > before
     }
 
     fn checked(&self) -> Result<(), Refused> {

@@ -76,6 +76,8 @@ pub(super) struct GroupInner {
     /// Time of the last message from the leader, in milliseconds plus one. 0 means never.
     pub(super) heard: AtomicU64,
     is_quiet: AtomicBool,
+    /// Another group of this cluster grants the leases.
+    pub(super) yields: AtomicBool,
     /// The current problem with the voters, and since when it exists.
     voters_problem: Mutex<Option<(VotersProblem, Time)>>,
     lag: Mutex<Lag>,
@@ -161,6 +163,7 @@ impl Group {
                     clock,
                     heard: AtomicU64::new(0),
                     is_quiet: AtomicBool::new(false),
+                    yields: AtomicBool::new(false),
                     voters_problem: Mutex::default(),
                     lag: Mutex::default(),
                     incoming,
@@ -207,6 +210,11 @@ impl Group {
     pub(crate) fn set_quiet(&self, is_quiet: bool) {
         self.shared.is_quiet.store(is_quiet, Ordering::Relaxed);
         self.shared.raft.runtime_config().heartbeat(!is_quiet);
+    }
+
+    /// Sets whether another group of this cluster grants the leases.
+    pub(crate) fn set_yields(&self, yields: bool) {
+        self.shared.yields.store(yields, Ordering::Release);
     }
 
     pub(crate) async fn send_quiet_heartbeat(&self) {

@@ -10,6 +10,7 @@
 //!   there are too few ready members.
 //! - A live voter keeps its vote, even if another member would be a better one. Only a zone
 //!   with two more voters than another zone gives up a vote.
+//! - Three voters replace five if that leaves no zone a majority.
 //! - A voter that is down for `REPLACE_AFTER` loses its vote to a ready member. Without such a
 //!   member it keeps the vote for `DOWN_MAX`.
 //! - A draining voter with a disk keeps its vote if no ready member can take it, and the other
@@ -108,6 +109,8 @@ pub enum VotersProblem {
     Unfinished,
     /// The loss of one more voter would cost the quorum, although ready members could vote.
     NoneToSpare,
+    /// The live members are in three or more named zones, and one has a majority of the votes.
+    ZoneMajority,
 }
 
 /// The next step, or `None` if nothing is due or possible. `seen` must list every member of the
@@ -191,7 +194,36 @@ pub fn problem(
         able.members.extend(seen.id.map(|id| (id, seen.member.clone())));
     }
     let (spare, best) = (view.to_spare(&group_config.voters), view.to_spare(&view.voters(&able)));
-    (spare == Some(0) && best > spare).then_some(VotersProblem::NoneToSpare)
+    if spare == Some(0) && best > spare {
+        return Some(VotersProblem::NoneToSpare);
+    }
+    let live = seen.iter().filter(|seen| seen.id.is_some_and(|id| view.is_live(id)));
+    let zones: BTreeSet<_> = live.map(|seen| &seen.zone).filter(|zone| !zone.is_empty()).collect();
+    (zones.len() >= 3 && view.has_zone_majority(&group_config.voters))
+        .then_some(VotersProblem::ZoneMajority)
+}
+
+/// Whether a majority of the voters is live.
+pub fn has_live_majority(group_config: &GroupConfig, seen: &[ObservedMember], now: Time) -> bool {
+    View::of(seen, group_config.format, now).is_reachable(&group_config.voters)
+}
+
+/// Whether a member is about to gain a vote, or a dead one to lose it. That includes the changes
+/// that wait for `REPLACE_AFTER`. All members give the same answer, whenever they have started.
+pub fn is_vote_due(group_config: &GroupConfig, mut seen: Vec<ObservedMember>, now: Time) -> bool {
+    Missing::default().add(group_config, &mut seen, now);
+    for member in &mut seen {
+        if let MemberHealth::Down { since } = &mut member.health {
+            *since = now;
+        }
+    }
+    let view = View::of(&seen, group_config.format, now + REPLACE_AFTER);
+    let target = view.voters(&GroupConfig { behind: BTreeSet::new(), ..group_config.clone() });
+    let is_due = |id: &RaftId| target.contains(id) || !view.is_live(*id);
+    group_config.changing
+        || group_config.unfinished.is_some()
+        || view.is_reachable(&target)
+            && target.symmetric_difference(&group_config.voters).any(is_due)
 }
 
 /// Members of the group that gossip does not list. A node that started after a member had died
@@ -360,6 +392,12 @@ impl<'a> View<'a> {
         let (equal, others) = new.into_iter().partition(|id| is_durable(id) || !has_disks);
         let ranked = self.spread_over_zones([[keep, equal].concat(), others, dead]);
         let first = |size: usize| ranked.iter().copied().take(size).collect::<BTreeSet<_>>();
+        let (all, three) = (first(size), first(3));
+        let is_better = self.has_zone_majority(&all)
+            && !self.has_zone_majority(&three)
+            && all.iter().all(|id| self.is_live(*id))
+            && three.iter().all(|id| is_durable(id) || !has_disks);
+        let size = if is_better { size.min(3) } else { size };
         if !self.is_reachable(&group_config.voters) {
             return first(size);
         }
@@ -371,7 +409,7 @@ impl<'a> View<'a> {
     /// Joins the lists. The next member of a list is its first one from the zones that have the
     /// fewest members so far.
     fn spread_over_zones(&self, lists: [Vec<RaftId>; 3]) -> Vec<RaftId> {
-        let zone = |id: &RaftId| self.by_id.get(id).map_or("", |seen| &seen.zone);
+        let zone = |id: &RaftId| self.zone(*id);
         let mut ranked = Vec::new();
         for mut list in lists {
             while ranked.len() < VOTERS_MAX {
@@ -382,6 +420,15 @@ impl<'a> View<'a> {
             }
         }
         ranked
+    }
+
+    fn zone(&self, id: RaftId) -> &str {
+        self.by_id.get(&id).map_or("", |seen| &seen.zone)
+    }
+
+    fn has_zone_majority(&self, voters: &BTreeSet<RaftId>) -> bool {
+        let votes = |zone| voters.iter().filter(|id| self.zone(**id) == zone).count();
+        voters.iter().any(|id| votes(self.zone(*id)) * 2 > voters.len())
     }
 
     /// Whether a majority of these voters is live.

@@ -14,12 +14,14 @@ use super::calls::{Call, ProposalError, Refused, Reply, RpcRequest, SnapshotPart
 use super::confirmed::Confirmed;
 use super::group::{Group, Incoming};
 use super::network::Network;
-use super::types::{Ballot, RaftId, TypeConfig};
+use super::types::{Ballot, RaftId, RaftMember, TypeConfig};
 use crate::codec::{CodecError, FRAME_LEN_MAX, Kind, open, seal};
-use crate::model::{ControlState, GroupId};
+use crate::model::{ControlState, GroupId, LeaseKey};
 
 /// Terms further ahead are invalid: no group has held so many elections.
 const TERMS_AHEAD_MAX: u64 = 1 << 40;
+/// The call may need a new connection.
+const IS_HELD_MAX: Duration = Duration::from_secs(1);
 /// The leader calls several times per second.
 static TOO_OLD_LOG: LogLimit = LogLimit::new(Duration::from_secs(60));
 
@@ -27,7 +29,7 @@ impl Group {
     /// Answers a frame from another member. `caller` is the authenticated name of the sender.
     pub async fn answer(&self, caller: &str, frame: &[u8]) -> Vec<u8> {
         let reply = match open::<Call>(Kind::Call, frame) {
-            Ok(call) if !self.may_be(call.from, caller) => Reply::Refused(Refused::OtherMember),
+            Ok(call) if !self.may_call(&call, caller) => Reply::Refused(Refused::OtherMember),
             Ok(call) => self.answer_call(caller, call).await.unwrap_or_else(Reply::Refused),
             Err(error) => Reply::Refused(unreadable(&error, self.shared.clock.now())),
         };
@@ -36,13 +38,30 @@ impl Group {
         seal(Kind::Reply, &reply).unwrap_or_default()
     }
 
-    /// Whether the caller's name fits its id. An unknown id is accepted, because this member may
-    /// lack the configuration that added it.
-    fn may_be(&self, id: RaftId, caller: &str) -> bool {
-        let metrics = self.shared.raft.metrics();
-        let metrics = metrics.borrow();
-        let node = metrics.membership_config.membership().get_node(&id);
-        node.is_none_or(|node| node.name == caller)
+    /// Whether the caller's name fits its id, in the configuration or as the only one in gossip. An
+    /// unknown id is accepted, because this member may lack the configuration that added it. Any
+    /// name may check its disk.
+    fn may_call(&self, call: &Call, caller: &str) -> bool {
+        let config = self.shared.raft.metrics().borrow().membership_config.clone();
+        config.membership().get_node(&call.from).is_none_or(|node| node.name == caller)
+            || matches!(call.request, RpcRequest::Recall)
+            || self.shared.network.transport.names_of(call.from) == [caller]
+    }
+
+    /// Requests from a member of another group whether a lease is held there. `None` unless that
+    /// member confirms that its group grants no leases.
+    pub async fn is_held_in(
+        &self,
+        (group, to, name): (GroupId, RaftId, &str),
+        lease: &LeaseKey,
+    ) -> Option<bool> {
+        let network = &self.shared.network;
+        let member = RaftMember { name: name.to_owned(), ..RaftMember::default() };
+        let call = Call { group, from: network.me, to, request: RpcRequest::IsHeld(lease.clone()) };
+        match network.send(&member, call, IS_HELD_MAX).await {
+            Ok(Reply::IsHeld(is_held)) => Some(is_held),
+            _ => None,
+        }
     }
 
     async fn answer_call(&self, caller: &str, call: Call) -> Result<Reply, Refused> {
@@ -107,6 +126,15 @@ impl Group {
                 Ok(Reply::Remembered)
             }
             RpcRequest::HasLeader => Ok(Reply::HasLeader(self.has_leader())),
+            RpcRequest::IsHeld(lease) => {
+                if !self.shared.yields.load(Ordering::Acquire) {
+                    return Err(Refused::Invalid("this group still grants leases".to_owned()));
+                }
+                // An empty entry comes after all leases that the group has granted.
+                let done = self.propose(Vec::new()).await.map_err(|it| stopped(it.to_string()))?;
+                let is_behind = self.reader().applied() < done.index;
+                Ok(Reply::IsHeld(is_behind || self.reader().read(|it| it.lease(&lease).is_some())))
+            }
             RpcRequest::Recall => Ok(Reply::Recalled(network.memory.of(from))),
         }
     }

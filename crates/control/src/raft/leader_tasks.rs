@@ -89,7 +89,11 @@ impl LeaderTasks {
                 log::debug!(%error, "control could not propose its changes");
             }
         }
-        if let Some(step) = next(&self.group.group_config(), &seen, self.clock.now()) {
+        let group_config = self.group.group_config();
+        // A leader that has removed itself still leads for a moment, but openraft allows no change.
+        if group_config.members.contains_key(&report.id)
+            && let Some(step) = next(&group_config, &seen, self.clock.now())
+        {
             log::info!(%step, "control changes the Raft configuration");
             if let Err(error) = self.group.change_config(step).await {
                 log::debug!(%error, "control could not change the Raft configuration");

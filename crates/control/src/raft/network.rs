@@ -116,8 +116,22 @@ impl Network {
         request: RpcRequest,
         limit: Duration,
     ) -> Result<Reply, Failed> {
-        let format = request.format();
         let call = Call { group: self.group, from: self.me, to, request };
+        match self.transport.names_of(to).as_slice() {
+            [name] if *name != member.name => {
+                self.send(&RaftMember { name: name.clone(), ..member.clone() }, call, limit).await
+            }
+            _ => self.send(member, call, limit).await,
+        }
+    }
+
+    pub(super) async fn send(
+        &self,
+        member: &RaftMember,
+        call: Call,
+        limit: Duration,
+    ) -> Result<Reply, Failed> {
+        let format = call.request.format();
         let frame = seal_as(Kind::Call, format, &call)?;
         if frame.len() > CALL_BYTES_MAX {
             return Err(Failed::TooLong);

@@ -161,6 +161,11 @@ impl Store {
         &self.identity
     }
 
+    /// The other members in the last known configuration. Read them before `split`.
+    pub fn other_members(&self) -> impl Iterator<Item = (&RaftId, &RaftMember)> {
+        self.contents.membership.nodes().filter(|(id, _)| **id != self.identity.raft_id)
+    }
+
     /// Binds the store to this group.
     pub fn join(&mut self, group: GroupId) -> Result<(), StoreIoError> {
         let identity = Identity { group: Some(group), ..self.identity.clone() };

@@ -1,5 +1,6 @@
 //! The members of the cluster, as control needs them.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -43,6 +44,10 @@ impl ClusterView {
         self.membership.is_quiet()
     }
 
+    pub(super) fn members(&self) -> SharedMembers {
+        self.membership.members()
+    }
+
     /// All members. This node's own entry is the current one.
     pub(super) fn all_members(&self) -> Vec<Member> {
         let members = self.membership.members();
@@ -56,8 +61,15 @@ impl ClusterView {
     }
 
     /// Publishes this node's control state through gossip.
-    pub(super) fn publish(&self, id: RaftId, durable: bool, group: Option<GroupInfo>) {
+    pub(super) fn publish(
+        &self,
+        id: RaftId,
+        durable: bool,
+        group: Option<GroupInfo>,
+        has_copy: bool,
+    ) {
         let group = group.map(|group| ControlGroup {
+            lacks_copy: !has_copy,
             id: group.id.0,
             written: group.written,
             continues: group.continues.map(|continues| continues.0),
@@ -86,7 +98,17 @@ impl ClusterView {
     }
 }
 
-fn live_member(member: &Member) -> LiveMember {
+/// The member that each Raft id belongs to. After a rename, the old name is down and has the same
+/// id. Of two live members with one id, the later one has a copy of the data directory.
+pub(super) fn owners<'a>(
+    members: impl Iterator<Item = &'a Member>,
+) -> BTreeMap<RaftId, &'a NodeName> {
+    let mut members: Vec<_> = members.collect();
+    members.sort_by_key(|it| Reverse((it.state == MemberState::Down, it.incarnation)));
+    members.into_iter().filter_map(|it| Some((it.control?.id, &it.name))).collect()
+}
+
+pub(super) fn live_member(member: &Member) -> LiveMember {
     let row = member.control;
     let group = row.and_then(|row| row.group);
     let group = group.map(|group| GroupInfo {
@@ -106,7 +128,8 @@ impl Members for ClusterView {
             members.get(name).is_some_and(|member| member.state == MemberState::Down)
         });
         let own = self.membership.me();
-        let others = members.iter().filter(|member| !member.me);
+        let all = || members.iter().filter(|member| !member.me).chain([&own]);
+        let owners = owners(all());
         let seen = |member: &Member| {
             let health = match member.state {
                 MemberState::Joining => MemberHealth::Joining,
@@ -125,7 +148,7 @@ impl Members for ClusterView {
                 durable: row.is_some_and(|row| row.durable),
             };
             ObservedMember {
-                id: row.map(|row| row.id),
+                id: row.map(|row| row.id).filter(|id| owners[id] == &member.name),
                 member: raft_member,
                 health,
                 zone: member.network.zone.clone(),
@@ -133,6 +156,6 @@ impl Members for ClusterView {
                 format: row.map_or(1, |row| row.format),
             }
         };
-        others.chain([&own]).map(seen).collect()
+        all().map(seen).collect()
     }
 }

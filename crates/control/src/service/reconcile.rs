@@ -140,7 +140,7 @@ impl ReconcileLoop {
         self.no_quorum_since =
             if has_quorum { None } else { Some(self.no_quorum_since.unwrap_or(now)) };
         let without_quorum = self.no_quorum_since.map_or(Duration::ZERO, |since| now.since(since));
-        let own = group.as_ref().map(|group| own_group(group, without_quorum));
+        let own = group.as_ref().map(|group| own_group(&shared, group, without_quorum));
         if group.is_some() {
             shared.init.store(false, Ordering::Release);
         }
@@ -152,6 +152,7 @@ impl ReconcileLoop {
         let decision = decide(config, &self.live, own.as_ref(), self.settled, now);
         self.set_status(&decision);
         if let (Some(group), Some(own)) = (&group, &own) {
+            group.set_yields(shared.rivals().yields);
             let members = shared.cluster_view.all_members();
             shared.known_formats.lock().update(&members, &group.group_config());
             let is_slow = |it: &&Member| {
@@ -252,7 +253,7 @@ impl ReconcileLoop {
             }
             Decision::Rejoin => {
                 log::warn!(
-                    "control: this node drops its outdated control.redb and rejoins as a new member"
+                    "control: this node drops its outdated or copied control.redb and rejoins as a new member"
                 );
                 self.leader_tasks = None;
                 let Some(outdated) = group.map(Group::id) else { return Ok(()) };
@@ -321,11 +322,15 @@ pub(super) fn group_info(group: &Group) -> GroupInfo {
     GroupInfo { id: group.id(), written, continues }
 }
 
-fn own_group(group: &Group, without_quorum: Duration) -> OwnGroup {
+fn own_group(shared: &ControlInner, group: &Group, without_quorum: Duration) -> OwnGroup {
     let group_config = group.group_config();
     let voter = |id: &RaftId| {
         let member = group_config.members.get(id)?;
         Some((NodeName::parse(&member.name).ok()?, *id))
+    };
+    let is_newer_than = |name: &str| {
+        let (members, me) = (shared.cluster_view.all_members(), shared.cluster_view.me());
+        members.iter().any(|it| it.name.as_str() == name && it.incarnation.0 < me.incarnation)
     };
     OwnGroup {
         group: group_info(group),
@@ -333,6 +338,7 @@ fn own_group(group: &Group, without_quorum: Duration) -> OwnGroup {
         without_quorum,
         dissolved: group.reader().read(ControlState::dissolved),
         voters: group_config.voters.iter().filter_map(voter).collect(),
-        has_older_disk: group.has_older_disk(),
+        has_older_disk: group.has_older_disk()
+            || group.is_copy(shared.config.name.as_str(), is_newer_than),
     }
 }

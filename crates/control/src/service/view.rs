@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use waxwing_membership::MemberState;
+use waxwing_membership::{Member, MemberState};
 use waxwing_rights::Quota;
 use waxwing_rights::cluster::{ClusterAccess, ClusterKey, ClusterKeys, ClusterQuotas, KeyVersion};
 use waxwing_rights::key::KeyHash;
@@ -11,6 +11,7 @@ use waxwing_rights::key::KeyHash;
 use super::super::model::records::{KeyEntry, NamespaceEntry};
 use super::super::model::{AccessChange, ControlState, LeaseKey};
 use super::super::raft::types::RaftId;
+use super::cluster_view::owners;
 use super::{ChangeCursor, ControlHandle};
 
 /// A member of the Raft group, or of the cluster only.
@@ -99,29 +100,25 @@ impl ControlHandle {
             return report.leads && report.quorum && report.stopped.is_none();
         }
         // A learner never starts an election, so it keeps reporting the last leader it heard from.
-        let Some(leader) = report.leader else { return false };
         let group_config = group.group_config();
+        let Some(leader) = group_config.leader else { return false };
         let all_members = self.shared.cluster_view.all_members();
-        let is_live = |name: &str| {
-            let member = all_members.iter().find(|member| member.name.as_str() == name);
-            member.is_some_and(|member| member.state.is_live())
+        let is_live = |id: &RaftId| {
+            let has_id = |member: &&Member| member.control.is_some_and(|row| row.id == *id);
+            all_members.iter().filter(has_id).any(|member| member.state.is_live())
         };
-        let voters = group_config.voters.iter().filter_map(|id| group_config.members.get(id));
-        let live = voters.filter(|voter| is_live(&voter.name)).count();
-        is_live(&leader.name) && live * 2 > group_config.voters.len()
+        let live = group_config.voters.iter().filter(|id| is_live(id)).count();
+        is_live(&leader) && live * 2 > group_config.voters.len()
     }
 
     /// Members of the Raft group, the leader first, then all others.
     pub fn members(&self) -> Vec<MemberView> {
         let all_members = self.shared.cluster_view.all_members();
-        let mut views = Vec::new();
+        let (owners, mut views) = (owners(all_members.iter()), Vec::new());
         if let Some(group) = self.shared.group() {
             let (group_config, leader) = (group.group_config(), group.report().leader);
             for (id, member) in &group_config.members {
-                let has_id = |member: &&waxwing_membership::Member| {
-                    member.control.is_some_and(|row| row.id == *id)
-                };
-                let observed = all_members.iter().find(has_id);
+                let observed = all_members.iter().find(|it| owners.get(id) == Some(&&it.name));
                 let role = if leader.as_ref() == Some(member) {
                     Role::Leader
                 } else if group.votes(*id) {
@@ -130,7 +127,7 @@ impl ControlHandle {
                     Role::Learner
                 };
                 views.push(MemberView {
-                    name: member.name.clone(),
+                    name: observed.map_or_else(|| member.name.clone(), |it| it.name.to_string()),
                     id: Some(*id),
                     role,
                     durable: member.durable,

@@ -5,8 +5,8 @@
 //! wait until the peers have all messages and presences and copies of all logs, leave, close.
 //!
 //! Only a request to leave at once skips steps. Each wait has a deadline, so a drain ends
-//! within its grace period. Another member takes over the node's Raft vote meanwhile, and the node
-//! waits for that before it leaves.
+//! within its grace period. Another member takes over the node's Raft vote meanwhile. The node
+//! waits for that before it leaves, also if it skips the other steps.
 
 use std::time::Duration;
 
@@ -138,14 +138,16 @@ impl Steps {
     #[must_use]
     pub(super) fn next(&mut self, status: DrainStatus, now: Time) -> Action {
         if status.hurry && !matches!(self.stage, Stage::Leaving | Stage::Closing) {
+            if status.has_raft_vote && self.stage == Stage::Announcing {
+                return self.announce();
+            }
+            if self.awaits_vote(status, false, now) {
+                return Action::Wait;
+            }
             return self.leave(status);
         }
         match self.stage {
-            Stage::Announcing => {
-                self.stage = Stage::SendingGoAway;
-                self.report("draining", "no longer ready for clients".to_owned(), true);
-                Action::Announce
-            }
+            Stage::Announcing => self.announce(),
             Stage::SendingGoAway => {
                 self.stage = Stage::Attachments;
                 self.note_others(status.others, now);
@@ -174,6 +176,27 @@ impl Steps {
             }
             Stage::Closing => Action::Close,
         }
+    }
+
+    fn announce(&mut self) -> Action {
+        self.stage = Stage::SendingGoAway;
+        self.report("draining", "no longer ready for clients".to_owned(), true);
+        Action::Announce
+    }
+
+    /// Whether the node still waits for another member to take over its vote.
+    fn awaits_vote(&mut self, status: DrainStatus, is_late: bool, now: Time) -> bool {
+        let vote_until = *self.vote_until.get_or_insert(now + VOTE_HANDOVER_TIME);
+        if status.has_raft_vote && !is_late && now < vote_until {
+            let progress = "another member takes over the Raft vote".to_owned();
+            self.report_progress("control", progress, now);
+            return true;
+        }
+        if status.has_raft_vote {
+            let outcome = "no other member has taken over the Raft vote in time";
+            self.report("control", outcome.to_owned(), true);
+        }
+        false
     }
 
     /// The other members may drain, too, as when an operator stops the complete cluster.
@@ -296,18 +319,8 @@ impl Steps {
             }
             return Action::Wait;
         }
-        let vote_until = *self.vote_until.get_or_insert(now + VOTE_HANDOVER_TIME);
-        if status.has_raft_vote && !is_late && now < vote_until {
-            let progress = "another member takes over the Raft vote".to_owned();
-            self.report_progress("control", progress, now);
+        if self.awaits_vote(status, is_late, now) {
             return Action::Wait;
-        }
-        if status.has_raft_vote {
-            self.report(
-                "control",
-                "no other member has taken over the Raft vote in time".to_owned(),
-                true,
-            );
         }
         let outcome = match status.unacked_bytes {
             0 => "all acknowledged".to_owned(),

@@ -40,7 +40,6 @@ pub(crate) fn limit_unsent(listener: &TcpListener, budget: u64) {
 
 /// Runs until the shutdown.
 pub(crate) async fn run(parts: Arc<Parts>, limit: u64) {
-    metrics::gauge!(names::MEMORY_LIMIT).set(limit as f64);
     // Prometheus sees no increase in the first value of a counter.
     for action in ["closed", "refused"] {
         metrics::counter!(names::MEMORY_SHED, "action" => action).increment(0);

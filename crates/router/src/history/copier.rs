@@ -264,18 +264,28 @@ impl RouterHandle {
     /// copies that count. A drain waits for it. Always true without history, and without other
     /// nodes.
     pub fn history_is_copied(&self) -> bool {
+        self.is_copied(|| self.0.registry.history().own.lock().upto()).unwrap_or(true)
+    }
+
+    /// Like `history_is_copied`, but only for confirmed messages, so it also holds under load.
+    /// `None` without history.
+    pub fn confirmed_history_is_copied(&self) -> Option<bool> {
+        self.is_copied(|| 0)
+    }
+
+    fn is_copied(&self, needed: impl FnOnce() -> u64) -> Option<bool> {
         let router = &self.0;
         let history = router.registry.history();
         if !history.is_on() {
-            return true;
+            return None;
         }
         let members = router.history.copier.members.lock().clone();
         let is_own_copied = match history.acks.get() {
             SecondCopy::Alone => true,
             SecondCopy::Incomplete => false,
-            SecondCopy::Upto(upto) => upto >= history.own.lock().upto(),
+            SecondCopy::Upto(upto) => upto >= needed(),
         };
         let is_current = members == router.membership.members();
-        is_own_copied && is_current && router.copies_are_elsewhere()
+        Some(is_own_copied && is_current && router.copies_are_elsewhere())
     }
 }

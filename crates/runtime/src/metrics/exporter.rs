@@ -7,10 +7,8 @@
 use std::fmt::Write as _;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
-use metrics_util::MetricKindMask;
 use parking_lot::Mutex;
 
 use super::{Kind, ProcessUsage, TABLE};
@@ -20,9 +18,6 @@ use crate::log;
 const BUCKETS_S: [f64; 15] = [
     0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0,
 ];
-
-/// A gauge disappears from the page if it was not set for this long, as that of a removed peer.
-const GAUGE_IDLE: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
 struct Recorder {
@@ -54,8 +49,9 @@ impl Exporter {
         Self { recorder }
     }
 
-    /// Renders the page in the Prometheus text format. `refresh` sets the gauges first.
-    pub fn render(&self, refresh: impl FnOnce()) -> String {
+    /// Renders the page in the Prometheus text format. `refresh` sets the gauges first. The page
+    /// has the series of a peer only while `is_member` holds for its name.
+    pub fn render(&self, refresh: impl FnOnce(), is_member: impl Fn(&str) -> bool) -> String {
         let _one_at_a_time = self.recorder.scrape.lock();
         refresh();
         let mut page = String::new();
@@ -67,7 +63,10 @@ impl Exporter {
             );
         }
         match &self.recorder.handle {
-            Some(handle) => page.push_str(&handle.render()),
+            Some(handle) => {
+                let is_shown = |line: &&str| peer_of(line).is_none_or(&is_member);
+                page.extend(handle.render().split_inclusive('\n').filter(is_shown));
+            }
             None => page.push_str(
                 "# Another metrics recorder in this process has the counters and gauges.\n",
             ),
@@ -92,9 +91,13 @@ impl Drop for Exporter {
     }
 }
 
+/// The label `peer` of a series. It comes first, and names need no escapes.
+fn peer_of(line: &str) -> Option<&str> {
+    line.split_once('{')?.1.strip_prefix("peer=\"")?.split('"').next()
+}
+
 fn install_recorder() -> Option<PrometheusHandle> {
     let recorder = PrometheusBuilder::new()
-        .idle_timeout(MetricKindMask::GAUGE, Some(GAUGE_IDLE))
         .set_buckets_for_metric(Matcher::Suffix("_seconds".to_owned()), &BUCKETS_S)
         .expect("the list of buckets is not empty")
         .build_recorder();

@@ -49,7 +49,7 @@ fn names_labels_and_help_follow_conventions() {
 #[test]
 fn page_shows_each_metric_once() {
     let exporter = Exporter::install();
-    let page = exporter.render(|| metrics::gauge!(names::TOPICS).set(3.0));
+    let page = exporter.render(|| metrics::gauge!(names::TOPICS).set(3.0), |_| true);
     for metric in TABLE {
         let head = format!("# TYPE {} {}\n", metric.name, metric.kind.as_str());
         assert_eq!(page.matches(&head).count(), 1, "{head}\n{page}");
@@ -69,7 +69,7 @@ fn nodes_in_one_process_share_counters() {
     let counter = "waxwing_test_of_sharing_total";
     metrics::counter!(counter).increment(2);
     for exporter in [&first, &second] {
-        let page = exporter.render(|| ());
+        let page = exporter.render(|| (), |_| true);
         assert!(page.contains(&format!("{counter} 2\n")), "{page}");
         assert!(page.contains("nodes share this process"), "{page}");
     }
@@ -80,6 +80,22 @@ fn histograms_have_the_configured_buckets() {
     let exporter = Exporter::install();
     metrics::histogram!(names::SUBSCRIBE_CONFIRM).record(0.003);
     exporter.upkeep();
-    let page = exporter.render(|| ());
+    let page = exporter.render(|| (), |_| true);
     assert!(page.contains("waxwing_subscribe_confirm_seconds_bucket{le=\"0.005\"}"), "{page}");
+}
+
+#[test]
+fn series_of_departed_peers_vanish() {
+    let exporter = Exporter::install();
+    for peer in ["here", "gone"] {
+        metrics::counter!(names::LINK_BYTES, "peer" => peer, "direction" => "in").increment(1);
+        metrics::histogram!(names::PROBE, "peer" => peer).record(0.003);
+        metrics::gauge!(names::LINK_UP, "peer" => peer).set(1.0);
+    }
+    let page = exporter.render(|| (), |peer| peer == "here");
+    assert!(page.contains("waxwing_link_up{peer=\"here\"} 1\n"), "{page}");
+    assert!(!page.contains("\"gone\""), "{page}");
+    for metric in TABLE {
+        assert!(!metric.labels.iter().skip(1).any(|label| *label == "peer"), "{metric:?}");
+    }
 }

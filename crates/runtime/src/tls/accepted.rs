@@ -19,6 +19,8 @@ use crate::net::Stream;
 
 /// Limit for the bytes that a client may send during the handshake.
 pub const HANDSHAKE_BYTES_MAX: usize = 16 << 10;
+/// rustls reads on to the end of the first record of data. This is room for it, and for one read.
+const READ_AHEAD_BYTES_MAX: usize = 22 << 10;
 
 pub(super) struct ServerStream {
     state: State,
@@ -60,7 +62,8 @@ impl ServerStream {
         name: Option<CallerName>,
         port: &'static str,
     ) -> Self {
-        let stream = LimitedStream { stream, left: Some(HANDSHAKE_BYTES_MAX) };
+        let stream =
+            LimitedStream { stream, left: Some(HANDSHAKE_BYTES_MAX + READ_AHEAD_BYTES_MAX) };
         let accept = TlsAcceptor::from(config).accept(stream);
         Self { state: State::Handshake(Box::new(accept)), name, port }
     }

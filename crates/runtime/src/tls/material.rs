@@ -60,6 +60,7 @@ pub struct Material {
     pub(super) own: Arc<SingleCertAndKey>,
     requires_client_cert: bool,
     not_after: i64,
+    authority_not_after: Option<i64>,
     pub(super) digest: [u8; 32],
 }
 
@@ -102,6 +103,11 @@ impl Material {
     /// expire counts.
     pub const fn not_after(&self) -> i64 {
         self.not_after
+    }
+
+    /// Expiry of the authority for peers or for clients, whichever is earlier.
+    pub const fn authority_not_after(&self) -> Option<i64> {
+        self.authority_not_after
     }
 
     /// Hash of all files. Equal files have equal hashes.
@@ -195,6 +201,7 @@ impl Validation {
                     own,
                     requires_client_cert,
                     not_after,
+                    authority_not_after: authority_not_after(pems, &certificates),
                     digest: digest(pems),
                 })
             }
@@ -262,6 +269,17 @@ impl Validation {
         )?;
         Some(Arc::new(certified.into()))
     }
+}
+
+/// A file has two authorities while one replaces the other. Then the issuer of the node's chain
+/// applies, and among equals the later one.
+fn authority_not_after(pems: Pems<'_>, chain: &[Certificate]) -> Option<i64> {
+    let is_issuer = |it: &Certificate| chain.last().is_some_and(|last| last.issuer == it.subject);
+    let of_file = |pem| {
+        let authorities = Certificate::read_pem(pem).ok()?;
+        Some(authorities.iter().map(|it| (is_issuer(it), it.not_after)).max()?.1)
+    };
+    [pems.peer_ca, pems.client_ca].into_iter().flatten().filter_map(of_file).min()
 }
 
 pub(super) fn digest(pems: Pems<'_>) -> [u8; 32] {

@@ -299,7 +299,7 @@ async fn handshake_bytes_are_limited() {
     endless.extend(std::iter::repeat_n(0, 40 << 10));
     // Handshake messages that announce the largest size and never end.
     let mut large = Vec::new();
-    for _ in 0..8 {
+    for _ in 0..12 {
         large.extend([0x16, 0x03, 0x01, 0x10, 0x00]);
         if large.len() == 5 {
             large.extend([0x01, 0x00, 0xff, 0xff]);
@@ -321,6 +321,37 @@ async fn handshake_bytes_are_limited() {
             assert!(read.is_err());
             assert!(accepted.write_all(b"x").await.is_err(), "a failed stream stays failed");
         }
+    }
+}
+
+#[tokio::test]
+async fn large_request_may_arrive_with_the_handshake() {
+    let b = tls("b", &for_node("b"), &AUTHORITIES.authority);
+    let config = Arc::new(forged(&for_node("a"), &node("b")));
+    let (near, far) = duplex(64 << 10);
+    let mut accepted = b.accept_peer(Stream::Other(Box::new(far))).unwrap().0;
+    let (request, mut received) = (vec![7; 30_000], vec![0; 30_000]);
+    // The client does not yield between the end of its handshake and the request.
+    let calling = async {
+        let connector = tokio_rustls::TlsConnector::from(config);
+        let mut stream = connector.connect("b".try_into().unwrap(), near).await.unwrap();
+        stream.write_all(&request).await.unwrap();
+        stream.flush().await.unwrap();
+        stream
+    };
+    tokio::join!(calling, accepted.read_exact(&mut received)).1.unwrap();
+    assert_eq!(received, request);
+}
+
+#[test]
+fn expiry_of_the_issuing_authority_applies() {
+    let old = authority("ours", Validity { days: 1, ..valid() }).unwrap();
+    let own = signer(&old).node(&cluster("c"), &node("a"), &[], valid()).unwrap();
+    for (other, days) in [(&AUTHORITIES.foreign, 1), (&AUTHORITIES.authority, 30)] {
+        let both = format!("{}{}", old.cert, other.cert);
+        let material = Material::validate(pems(&own, Some(&both)), &cluster("c"), &node("a"));
+        let left = material.unwrap().authority_not_after().unwrap() - now();
+        assert_eq!((left + DAY_S / 2) / DAY_S, days);
     }
 }
 

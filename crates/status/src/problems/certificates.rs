@@ -15,6 +15,12 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     for (subject, what, not_after, renew) in [
         ("", "the certificate", of_node, format!("run waxwing certs node {name} --replace")),
         (
+            "authority",
+            "the certificate authority",
+            inputs.certificate.and_then(|certificate| certificate.authority_not_after),
+            format!("run waxwing certs ca and waxwing certs node {name} as in docs/tls.md"),
+        ),
+        (
             "web",
             "the certificate for browsers",
             inputs.web_certificate,

@@ -22,7 +22,7 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     };
     if let GroupStatus::Clash(other) = inputs.control.status {
         let message = format!(
-            "the cluster has a second Raft group, {other}; both have data, so they can't be merged"
+            "the cluster has a second Raft group, {other}; both have data, so they can't be merged, and only one grants leases"
         );
         let hint = "save the data of both groups, on a node of each: waxwing control backup FILE; then see \"Merge two clusters\" in docs/operations.md";
         add(codes::CONTROL_TWO_GROUPS, message, hint);
@@ -50,8 +50,16 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         let name = group.leader.as_ref().map(|leader| leader.name.as_str());
         let leader = inputs.members.iter().find(|member| Some(member.name.as_str()) == name);
         let leader = leader.map_or_else(|| "the host of the Raft leader".to_owned(), place);
-        let hint = format!("look at the end of the log on {leader}");
+        let mut hint = format!("look at the end of the log on {leader}");
         let (code, message) = match problem {
+            VotersProblem::ZoneMajority => {
+                "give a node in each zone a data directory, and run this version on all nodes"
+                    .clone_into(&mut hint);
+                (
+                    codes::CONTROL_ZONE_MAJORITY,
+                    "one zone has most Raft votes; its loss ends the quorum",
+                )
+            }
             VotersProblem::Unfinished => (
                 codes::CONTROL_VOTERS_CHANGING,
                 "Raft can't finish a change of its voters; new nodes don't become voters",

@@ -20,6 +20,13 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         );
         all.push(problem(codes::MEMBERS_MISSING, "", message, hint));
     }
+    for (name, address) in &inputs.lost {
+        let message = format!("the former member {name} does not answer at {address}");
+        let hint = format!(
+            "start it, or check the network; if it is gone for good, run: waxwing leave {name}"
+        );
+        all.push(problem(codes::MEMBER_LOST, name.as_str(), message, hint));
+    }
     for member in inputs.members.iter().filter(|member| !member.me) {
         if member.state == MemberState::Down {
             let message = format!("{} is down: {}", member.name, why_down(member));

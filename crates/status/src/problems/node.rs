@@ -7,7 +7,7 @@ use waxwing_runtime::supervise::TaskState;
 
 use super::place::place;
 use super::{DetectedProblem, WAIT, codes, problem};
-use crate::inputs::StatusInputs;
+use crate::inputs::{DiskInputs, StatusInputs};
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     let me = place(&inputs.me);
@@ -29,6 +29,11 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         && let Some(reason) = inputs.not_ready()
     {
         all.push(unready(inputs, reason));
+    }
+    if inputs.disk.is_some_and(DiskInputs::is_full) {
+        let message = "the disk of this node is full, so it can't store changes".to_owned();
+        let hint = format!("add space to the disk of node.data_dir on {me}; no restart is needed");
+        all.push(problem(codes::DISK_FULL, "", message, hint));
     }
     if inputs.node.insecure() {
         let missing = match (inputs.node.allow_plaintext, inputs.node.allow_anonymous) {

@@ -15,7 +15,7 @@ use waxwing_runtime::problem_codes::{CLOCK_SKEW, ISOLATED, SEEDS_UNREACHABLE};
 use waxwing_webhook::{HandlerFailure, HandlerReport, RequestError};
 
 use super::{codes, healthy, load, name, network, report, set_links, set_state};
-use crate::inputs::{CertificateInputs, StatusInputs};
+use crate::inputs::{CertificateInputs, DiskInputs, StatusInputs};
 use crate::problems::{self, ProblemLog};
 
 /// Applies `change` to the inputs of a healthy cluster, and checks the problems, readiness and
@@ -205,7 +205,8 @@ fn each_fault_is_reported_as_its_problem() {
         (-1, &["error certificate_expired"]),
     ] {
         let not_after = 1_800_000_000 + days_left * 86_400;
-        let certificate = CertificateInputs { not_after, is_for_peers: true };
+        let certificate =
+            CertificateInputs { not_after, authority_not_after: None, is_for_peers: true };
         check(|f| f.certificate = Some(certificate), wanted, true, true);
         check(|f| f.web_certificate = Some(not_after), wanted, true, true);
     }
@@ -310,4 +311,24 @@ fn cluster_has_not_converged_without_seeds() {
         true,
         false,
     );
+}
+
+#[test]
+fn cluster_converges_after_copies_and_votes() {
+    check(|inputs| inputs.control.awaited = Some("a vote moves".to_owned()), &[], true, false);
+    for (is_current, converged) in [(false, false), (true, true)] {
+        let copy = |inputs: &mut StatusInputs| {
+            network(inputs).copied_for = Some(inputs.members.digest() + u64::from(!is_current));
+        };
+        check(copy, &[], true, converged);
+    }
+}
+
+#[test]
+fn full_disk_is_a_problem() {
+    for (free, size, expected) in
+        [(4e3, 1e9, &["warning disk_full"][..]), (1e6, 1e9, &[]), (0.0, 0.0, &[])]
+    {
+        check(|inputs| inputs.disk = Some(DiskInputs { free, size }), expected, true, true);
+    }
 }

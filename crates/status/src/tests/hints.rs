@@ -19,7 +19,7 @@ use waxwing_runtime::supervise::{TaskReport, TaskState};
 use waxwing_webhook::{HandlerFailure, HandlerReport, RequestError};
 
 use super::{database, healthy, load, name, network, set_links, set_state};
-use crate::inputs::{CertificateInputs, StatusInputs};
+use crate::inputs::{CertificateInputs, DiskInputs, StatusInputs};
 use crate::problems::{self, DetectedProblem};
 
 /// The module `membership` reports these, and tests their hints.
@@ -109,7 +109,11 @@ fn all() -> Vec<DetectedProblem> {
     let certificate = |days: i64| {
         let not_after = 1_800_000_000 + days * 86_400;
         found(|inputs| {
-            inputs.certificate = Some(CertificateInputs { not_after, is_for_peers: true });
+            inputs.certificate = Some(CertificateInputs {
+                not_after,
+                authority_not_after: Some(not_after),
+                is_for_peers: true,
+            });
             inputs.web_certificate = Some(not_after);
         })
     };
@@ -164,6 +168,9 @@ fn all() -> Vec<DetectedProblem> {
         found(|inputs| inputs.database = Some(database::overlap(vec!["old".to_owned()]))),
         found(|inputs| inputs.database = Some(database::overlap(Vec::new()))),
         found(|inputs| (inputs.auth.issuers, inputs.control.durable) = (1, false)),
+        found(|inputs| inputs.lost = vec![(name("d"), "10.0.0.4:7401".to_owned())]),
+        found(|inputs| inputs.disk = Some(DiskInputs { free: 0.0, size: 1e9 })),
+        in_group(|group| group.voters_problem = Some(VotersProblem::ZoneMajority)),
         certificate(13),
         certificate(-1),
         with_auth(AuthReport::default()),

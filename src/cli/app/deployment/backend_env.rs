@@ -1,4 +1,5 @@
-//! Translates `backend.env` from the syntax of `.env` to that of systemd's `EnvironmentFile`.
+//! Translates `backend.env` from the syntax of `.env` to that of systemd's `EnvironmentFile`, or to
+//! the part of it that all platforms read alike.
 //!
 //! Invariant: no warning or error contains a value, because values can be secrets.
 
@@ -6,6 +7,48 @@ use super::check_value;
 
 /// The file for systemd, and warnings. Each warning and the error start with a line number.
 pub(super) fn for_systemd(text: &str) -> Result<(String, Vec<String>), String> {
+    translate(text, |name, value| {
+        let warning = value.differs_in_systemd.then(|| {
+            format!(
+                "{name} is read as in .env, where export, comments and backslashes differ from \
+                 systemd; write {name}='value' for a literal value"
+            )
+        });
+        let quoted = match &value.text {
+            text if text.contains('\'') => {
+                format!("\"{}\"", text.replace('\\', r"\\").replace('"', "\\\""))
+            }
+            text => format!("'{text}'"),
+        };
+        (quoted, warning)
+    })
+}
+
+/// Like `for_systemd`. No platform's syntax is refused: a file in another one stays as it is.
+pub(super) fn for_platform(text: &str) -> (String, Vec<String>) {
+    let translated = translate(text, |name, Value { text, .. }| {
+        // Fly knows no escapes, and ends a value at a `#` outside double quotes.
+        let needs_single = text.contains(['"', '\\']) || text.contains('$') && !text.contains('#');
+        let quote = if needs_single && !text.contains('\'') { '\'' } else { '"' };
+        let is_portable = !text.contains(['\n', '\r'])
+            && (!text.contains(['"', '\\']) || !text.contains(['\'', '#']));
+        let warning = (!is_portable).then(|| {
+            format!(
+                "platforms read the line breaks or quotes in {name} differently; move it to the \
+                 platform's own settings, as with `fly secrets set`, or encode it in Base64"
+            )
+        });
+        (format!("{quote}{text}{quote}"), warning)
+    });
+    translated
+        .unwrap_or_else(|why| (text.to_owned(), vec![format!("{why}; the copy is unchanged")]))
+}
+
+/// `quote` returns a value in quotes, and a warning. A plain value gets no quotes.
+fn translate(
+    text: &str,
+    quote: impl Fn(&str, &Value) -> (String, Option<String>),
+) -> Result<(String, Vec<String>), String> {
     let (mut file, mut warnings) = (String::new(), Vec::new());
     let mut lines = text.trim_start_matches('\u{feff}').lines().zip(1_usize..);
     while let Some((line, number)) = lines.next() {
@@ -19,15 +62,12 @@ pub(super) fn for_systemd(text: &str) -> Result<(String, Vec<String>), String> {
             warnings.push(format!("{number}: this line has no effect; write NAME=value"));
             continue;
         };
-        let value = read_value(raw, lines.by_ref().map(|(line, _)| line)).ok_or_else(|| {
+        let mut value = read_value(raw, lines.by_ref().map(|(line, _)| line)).ok_or_else(|| {
             format!("{number}: {name} does not end with its opening quote; quote the entire value")
         })?;
-        if exported.is_some() || value.differs_in_systemd {
-            warnings.push(format!(
-                "{number}: {name} is read as in .env, where export, comments and backslashes \
-                 differ from systemd; write {name}='value' for a literal value"
-            ));
-        }
+        value.differs_in_systemd |= exported.is_some();
+        let (quoted, warning) = quote(name, &value);
+        warnings.extend(warning.map(|warning| format!("{number}: {warning}")));
         let value = value.text;
         if value.contains("${") && !raw.trim_start().starts_with('\'') {
             warnings.push(format!(
@@ -35,13 +75,7 @@ pub(super) fn for_systemd(text: &str) -> Result<(String, Vec<String>), String> {
                  single quotes"
             ));
         }
-        file += &if check_value(&value).is_ok() {
-            format!("{name}={value}\n")
-        } else if value.contains('\'') {
-            format!("{name}=\"{}\"\n", value.replace('\\', r"\\").replace('"', "\\\""))
-        } else {
-            format!("{name}='{value}'\n")
-        };
+        file += &format!("{name}={}\n", if check_value(&value).is_ok() { value } else { quoted });
     }
     Ok((file, warnings))
 }
@@ -93,7 +127,22 @@ fn read_value<'a>(raw: &'a str, mut lines: impl Iterator<Item = &'a str>) -> Opt
 
 #[cfg(test)]
 mod tests {
-    use super::for_systemd;
+    use super::{for_platform, for_systemd};
+
+    #[test]
+    fn platforms_receive_lines_that_all_read_alike() {
+        for (text, expected, is_named) in [
+            ("\u{feff}export A=1 # live\r\n", "A=1", false),
+            ("A='a #b'", "A=\"a #b\"", false),
+            (r#"A={"key":"a\nb"}"#, r#"A='{"key":"a\nb"}'"#, false),
+            ("A=it's", "A=\"it's\"", false),
+            (r#"A="a\nb""#, "A=\"a\nb\"", true),
+            ("A=\"\"\"a\nb\"\"\"", "A=\"\"\"a\nb\"\"\"", true),
+        ] {
+            let (file, warnings) = for_platform(text);
+            assert_eq!((file.trim_end(), !warnings.is_empty()), (expected, is_named), "{text:?}");
+        }
+    }
 
     #[test]
     fn lines_keep_their_meaning_or_are_named() {

@@ -25,6 +25,7 @@ x-environment: &environment
   WAXWING_CLUSTER_EXPECT: "3"
   WAXWING_CLUSTER_SECRET_FILE: /etc/waxwing/cluster.secret
   WAXWING_SECURITY_APP_FILE: /etc/waxwing/waxwing.app.toml
+  WAXWING_LIMITS_MEMORY: ${NODE_MEMORY:-0} # a third of the memory of the machine
   WAXWING_TLS_DERIVE: "true"
   WAXWING_LISTEN_GRPC: 0.0.0.0:7400
   WAXWING_LISTEN_PEER: 0.0.0.0:7401

@@ -8,7 +8,7 @@ use waxwing_base::types::Time;
 
 use super::{
     ConfigStep, DOWN_MAX, GroupConfig, MemberHealth, Missing, ObservedMember, REPLACE_AFTER,
-    RaftMember, VotersProblem, has_all_members, keeps_vote, next, problem,
+    RaftMember, VotersProblem, has_all_members, is_vote_due, keeps_vote, next, problem,
 };
 
 const LATE: Time = Time::from_millis(100_000_000);
@@ -443,4 +443,51 @@ fn crowded_zone_gives_up_a_followers_vote() {
         settle(&mut group_config, &all, LATE);
         assert_eq!(group_config.voters, BTreeSet::from([leader, 3, 4]));
     }
+}
+
+/// Each letter is a ready member in that zone. Capitals have no disk.
+fn in_zones(zones: &str) -> Vec<ObservedMember> {
+    let member = |((zone, name), id): ((char, char), u64)| {
+        let mut member = seen(name, id, MemberHealth::Ready);
+        (member.zone, member.member.durable) = (zone.to_lowercase().collect(), zone.is_lowercase());
+        member
+    };
+    zones.chars().zip('a'..).zip(1..).map(member).collect()
+}
+
+/// Each row: the zones, the number of voters, and whether a zone's majority is a problem.
+#[test]
+fn no_zone_has_an_avoidable_majority() {
+    for (zones, voters, is_problem) in [
+        ("xxxyz", 3, false),
+        ("xxxxyz", 3, false),
+        ("xxyyz", 5, false),
+        ("xxxyyz", 5, false),
+        ("xxxyy", 5, false),
+        ("xxxxx", 5, false),
+        ("xxxYZ", 5, true),
+    ] {
+        let (all, mut group_config) = (in_zones(zones), GroupConfig::default());
+        settle(&mut group_config, &all, LATE);
+        assert_eq!(group_config.voters.len(), voters, "{zones}");
+        let expected = is_problem.then_some(VotersProblem::ZoneMajority);
+        assert_eq!(problem(&group_config, &all, LATE), expected, "{zones}");
+    }
+}
+
+#[test]
+fn vote_is_due_only_if_it_will_move() {
+    let (mut all, mut group_config) = (in_zones("xxxx"), GroupConfig::default());
+    settle(&mut group_config, &all, LATE);
+    assert!(!is_vote_due(&group_config, all.clone(), LATE));
+    for since in [LATE, Time::ZERO] {
+        all[0].health = MemberHealth::Down { since };
+        assert!(is_vote_due(&group_config, all.clone(), LATE), "a learner takes the vote");
+        assert!(!is_vote_due(&group_config, all[..3].to_vec(), LATE), "no member can take it");
+    }
+    assert!(is_vote_due(&group_config, all[1..].to_vec(), LATE), "gossip lacks the voter");
+
+    // A leader of version 0.4.0 keeps five voters in these zones.
+    settle(&mut group_config, &in_zones("xxxxx"), LATE);
+    assert!(!is_vote_due(&group_config, in_zones("xxxyz"), LATE));
 }

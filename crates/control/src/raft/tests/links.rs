@@ -157,6 +157,7 @@ async fn group_works_over_links() {
             tls: None,
         };
         let directory = Arc::new(FixedDirectory { view: watch::Sender::new(Arc::new(members)) });
+        let members = directory.watch();
         let links = Links::new(
             config,
             directory,
@@ -172,7 +173,7 @@ async fn group_works_over_links() {
         let cluster = ClusterName::parse("test").unwrap();
         let mut store = Store::in_memory(&cluster, id_of(letter)).unwrap();
         store.join(GROUP).unwrap();
-        let transport = Arc::new(LinkTransport(handle));
+        let transport = Arc::new(LinkTransport { links: handle, members });
         let started = Group::start(&mut store, transport, Clock::new(), Changed::default());
         let group = started.await.unwrap();
         links.answer_calls(Arc::new(RaftRpcHandler(group.clone())));

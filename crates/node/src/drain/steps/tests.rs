@@ -387,3 +387,18 @@ fn hurry_skips_remaining_steps() {
         ],
     );
 }
+
+#[test]
+fn leave_hands_over_the_vote_first() {
+    let hurry = DrainStatus { hurry: true, ..status(4, 2, 0) };
+    let voter = DrainStatus { has_raft_vote: true, ..hurry };
+    let begin = [(0, voter, Action::Announce), (0, voter, Action::Wait)];
+    let draining = "draining: no longer ready for clients.";
+    let waits = "control: another member takes over the Raft vote...";
+    let leaves = "leave: informs the members...";
+    let given = [&begin[..], &[(90, hurry, Action::Leave)]].concat();
+    check(GRACE, &given, &[draining, waits, leaves]);
+    let kept = [&begin[..], &[(5_000, voter, Action::Leave)]].concat();
+    let late = "control: no other member has taken over the Raft vote in time.";
+    check(GRACE, &kept, &[draining, waits, late, leaves]);
+}

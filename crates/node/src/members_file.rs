@@ -1,0 +1,73 @@
+//! Stores the members that this node remembers, so that it finds them after a restart.
+//!
+//! A line has a name, a peer address and a Raft id. The file only helps the search, so an error is
+//! a warning.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use waxwing_base::types::NodeName;
+use waxwing_control::raft::store::Store;
+use waxwing_membership::{RememberedMember, RememberedMembers};
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::blocking;
+
+use super::identity::replace;
+
+const FILE: &str = "members";
+
+#[derive(Debug)]
+pub(super) struct MembersFile {
+    path: PathBuf,
+    written: Option<RememberedMembers>,
+    has_failed: bool,
+}
+
+impl MembersFile {
+    pub(super) fn new(data_dir: &Path) -> Self {
+        Self { path: data_dir.join(FILE), written: None, has_failed: false }
+    }
+
+    /// Returns the members of the Raft group if the file is missing, as in a directory of 0.4.0.
+    pub(super) fn read(&self, store: &Store) -> RememberedMembers {
+        let text = std::fs::read_to_string(&self.path).unwrap_or_else(|error| {
+            if error.kind() != ErrorKind::NotFound {
+                log::warn!(%error, path = %self.path.display(), "cannot read the former members");
+            }
+            store.other_members().map(|(id, it)| line(&it.name, &it.address, *id)).collect()
+        });
+        let parsed = text.lines().filter_map(|line| {
+            let member = parse(line);
+            if member.is_none() {
+                log::warn!(line, path = %self.path.display(), "skipped an invalid former member");
+            }
+            member
+        });
+        parsed.collect()
+    }
+
+    /// Writes the file if the members have changed, or if the last write has failed.
+    pub(super) fn write(&mut self, members: RememberedMembers) {
+        if self.written.as_ref() == Some(&members) {
+            return;
+        }
+        let lines = members.iter().map(|(name, it)| line(name.as_str(), &it.address, it.raft_id));
+        let written = blocking(|| replace(&self.path, &lines.collect::<String>()));
+        if let (Err(error), false) = (&written, self.has_failed) {
+            log::warn!(%error, path = %self.path.display(), "cannot store the members");
+        }
+        self.has_failed = written.is_err();
+        self.written = written.is_ok().then_some(members);
+    }
+}
+
+fn line(name: &str, address: &str, raft_id: u64) -> String {
+    format!("{name} {address} {raft_id:016x}\n")
+}
+
+fn parse(line: &str) -> Option<(NodeName, RememberedMember)> {
+    let mut words = line.split_whitespace();
+    let (name, address) = (NodeName::parse(words.next()?).ok()?, words.next()?.to_owned());
+    let raft_id = u64::from_str_radix(words.next()?, 16).ok()?;
+    Some((name, RememberedMember { address, raft_id }))
+}
