@@ -7,6 +7,8 @@ full-disk   The disk of one of three nodes is full. The node reports it, and the
             With free space, the node catches up without a restart. Needs root.
 two-groups  Two single nodes join. They become one Raft group if only one of them has data. If
             both have data, they report two groups until one node loses its data.
+replace     Three nodes with empty disks replace three others, as the manual describes. Namespaces,
+            keys and a held lease survive. REPLACE_ROUNDS sets the number of rounds, 1 by default.
 rotation    Secrets, keys, an issuer and certificates change on three nodes. No message is lost,
             no link fails, and revoked clients are disconnected.
 capture     Captured traffic of nodes with TLS has no plain text. Needs root and tcpdump.
@@ -20,6 +22,7 @@ from __future__ import annotations
 import argparse
 import itertools
 import os
+import re
 import secrets
 import shutil
 import signal
@@ -153,6 +156,51 @@ def two_groups(program: Path) -> None:
         a.run("join", b.peer)
         wait("the node without data joins the group", lambda: is_one_group(nodes))
         wait("it receives the group's data", lambda: "of-a" in namespaces(b))
+
+
+def replace_node(program: Path, running: list[Node], new: Node, how: str) -> None:
+    """Replaces the first of three nodes."""
+    old, other = running[:2]
+    converged = ("wait", "--converged", "--timeout=50s", "--members")
+    new.start(program, "--join", other.peer)
+    new.run(*converged, 4)
+    if how == "kill":
+        old.kill()
+    else:
+        other.run(how, old.name, *(["--wait"] if how == "drain" else []))
+    assert old.process
+    old.process.wait(PATIENCE_S)
+    shutil.rmtree(old.data)
+    other.run(*converged, 3)
+    if how == "kill":
+        other.run("leave", old.name)
+    running[:] = [*running[1:], new]
+
+
+def replace(program: Path) -> None:
+    with temporary_nodes(6) as nodes:
+        running = nodes[:3]
+        start_together(program, running)
+        running[0].run("key", "create", "--subscribe=*")
+        with background(nodes, "lease", "run", "job", "--ttl=30s", "--", "cat") as holder:
+            wait("the lease is held", lambda: running[0].status("control").get("leases"))
+
+            def state(node: Node) -> tuple[object, ...]:
+                leases = re.findall(r'"token": ?(\d+)', node.run("-o", "json", "lease", "list"))
+                return node.json("key", "list"), leases
+
+            before, names = state(running[0]), set[str]()
+            expect("the lease has a token", before[1])
+            for number in range(3 * int(os.environ.get("REPLACE_ROUNDS", "1"))):
+                create(running[0], name := f"shop-{number}")
+                names.add(name)
+                new = nodes[(number + 3) % 6]
+                new.name = f"new-{number}"
+                replace_node(program, running, new, ("leave", "drain", "kill")[number % 3])
+                for node in running:
+                    expect(f"{node.name} has the key and the lease", state(node) == before)
+                    expect(f"{node.name} has all namespaces", names <= namespaces(node))
+                expect("the holder still has its lease", holder.poll() is None)
 
 
 def write_private(file: Path, *lines: str) -> None:
@@ -335,6 +383,7 @@ def capture(program: Path) -> None:
 CHECKS = {
     "full-disk": full_disk,
     "two-groups": two_groups,
+    "replace": replace,
     "rotation": rotation,
     "capture": capture,
 }

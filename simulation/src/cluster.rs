@@ -26,6 +26,8 @@ pub(crate) struct Cluster {
     pub(crate) sim: Sim<'static>,
     /// Addresses of the nodes.
     pub(crate) addresses: Vec<IpAddr>,
+    /// Names of the nodes that run at these addresses.
+    pub(crate) names: Vec<String>,
     pub(crate) shared: host::HostContext,
     /// Has the simulated time.
     pub(crate) recorder: Recorder,
@@ -50,7 +52,8 @@ impl Cluster {
         let addresses = (0..nodes).map(|node| sim.lookup(host::name(node))).collect();
         let now_us = Arc::new(AtomicU64::new(0));
         let recorder = Recorder::for_simulation(now_us.clone());
-        Self { sim, addresses, shared, recorder, now_us, disks: Disks::new() }
+        let names = (0..nodes).map(host::name).collect();
+        Self { sim, addresses, names, shared, recorder, now_us, disks: Disks::new() }
     }
 
     /// Adds the host of a node. Each start calls `clock_step_ms` to set its wall clock ahead.
@@ -68,7 +71,7 @@ impl Cluster {
         let switchboard = self.shared.switchboard.clone();
         let network = SimulatedNetwork { local: self.sim.lookup(CLIENTS), switchboard };
         let connector = Arc::new(Connector { network, addresses: self.addresses.clone() });
-        Nodes { connector, names: Arc::new((0..self.addresses.len()).map(host::name).collect()) }
+        Nodes { connector, names: Arc::new(self.names.clone()) }
     }
 
     /// Advances the time by one tick. Returns whether the clients have ended.
@@ -115,19 +118,29 @@ impl Cluster {
     }
 
     pub(crate) fn kill(&mut self, node: usize) {
-        self.shared.observations.borrow_mut().remove(&host::name(node));
+        self.shared.observations.borrow_mut().remove(&self.names[node]);
         self.sim.crash(self.addresses[node]);
     }
 
     pub(crate) fn start(&mut self, node: usize) {
-        self.shared.drains.borrow_mut().remove(&host::name(node));
+        self.shared.drains.borrow_mut().remove(&self.names[node]);
         self.sim.bounce(self.addresses[node]);
     }
 
     /// Drains a node and ends its process. Fails if the drain takes longer than `within`.
     pub(crate) fn drain(&mut self, node: usize, within: Duration) -> turmoil::Result {
-        let name = host::name(node);
-        self.shared.drains.borrow_mut().insert(name.clone(), DrainState::Requested);
+        self.end(node, DrainState::Requested, within)
+    }
+
+    /// Like `drain`, with a choice between a drain and a leave.
+    pub(crate) fn end(
+        &mut self,
+        node: usize,
+        how: DrainState,
+        within: Duration,
+    ) -> turmoil::Result {
+        let name = self.names[node].clone();
+        self.shared.drains.borrow_mut().insert(name.clone(), how);
         let has_ended =
             |it: &Self| it.shared.drains.borrow().get(&name) == Some(&DrainState::Ended);
         if !self.run_until(within, has_ended)? {

@@ -2,6 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use crate::plan::Plan;
 use crate::switchboard::Switchboard;
 
 pub(crate) const GRPC: u16 = 7400;
-const PEER: u16 = 7401;
+pub(crate) const PEER: u16 = 7401;
 /// Wall clock of the simulation when it starts.
 const EPOCH_MS: u64 = 1_700_000_000_000;
 const LOCAL_CLIENTS_MAX: usize = 16;
@@ -52,6 +53,7 @@ pub(crate) struct NodeObservation {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DrainState {
     Requested,
+    LeaveRequested,
     Running,
     /// The process would end now.
     Ended,
@@ -126,9 +128,7 @@ pub(crate) fn config(
     }
     if plan.group {
         config.cluster.expect = plan.nodes;
-        let disk = disks.0.join(name(node));
-        std::fs::create_dir_all(&disk)?;
-        config.node.data_dir = Some(disk);
+        config.node.data_dir = Some(disks.create(&name(node))?);
     }
     Ok(config)
 }
@@ -143,6 +143,12 @@ impl Disks {
         let memory = PathBuf::from("/dev/shm");
         let parent = if memory.is_dir() { memory } else { std::env::temp_dir() };
         Self(parent.join(format!("waxwing-simulation-{}", std::process::id())))
+    }
+
+    /// Returns the directory with this name. It is empty at the first call.
+    pub(crate) fn create(&self, name: &str) -> std::io::Result<PathBuf> {
+        let disk = self.0.join(name);
+        std::fs::create_dir_all(&disk).map(|()| disk)
     }
 }
 
@@ -168,7 +174,7 @@ pub(crate) async fn run(
         local_clients,
     } = shared;
     let name = config.node.name.as_str().to_owned();
-    let local = turmoil::lookup(name.as_str());
+    let local = config.advertise.peer.as_deref().unwrap_or_default().parse::<SocketAddr>()?.ip();
     let elapsed = turmoil::sim_elapsed().unwrap_or_default();
     let environment = Environment {
         disk,
@@ -188,9 +194,13 @@ pub(crate) async fn run(
         observations
             .borrow_mut()
             .insert(name.clone(), observe(&name, &handle, wants_problems.get()));
-        if drains.borrow().get(&name) == Some(&DrainState::Requested) {
+        let request = drains.borrow().get(&name).copied();
+        if let Some(how @ (DrainState::Requested | DrainState::LeaveRequested)) = request {
             drains.borrow_mut().insert(name.clone(), DrainState::Running);
-            handle.drain(GRACE).await;
+            match how {
+                DrainState::LeaveRequested => handle.commands().leave().await?,
+                _ => handle.drain(GRACE).await,
+            }
             handle.ended().await;
             observations.borrow_mut().remove(&name);
             drains.borrow_mut().insert(name.clone(), DrainState::Ended);

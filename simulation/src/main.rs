@@ -9,7 +9,7 @@
 //! `run` injects many faults at a time. `recovery` has topics with history, and one fault at a
 //! time. `rules` starts nodes without a Raft quorum. `progress` has networks that are far or half
 //! broken. `tabs` has pages that come and go. `restarts` has stored topics, and stops all nodes.
-//! `groups` has members that share the messages of a topic.
+//! `groups` has members that share the messages of a topic. `operator` replaces nodes.
 
 mod clients;
 mod cluster;
@@ -17,6 +17,7 @@ mod determinism;
 mod groups;
 mod host;
 mod network;
+mod operator;
 mod plan;
 mod progress;
 mod recovery;
@@ -132,6 +133,8 @@ fn main() -> ExitCode {
             determinism::seed(seed);
             let verdict = if seed >= rules::FIRST_SEED {
                 rules::run(seed)
+            } else if seed >= operator::FIRST_SEED {
+                operator::run(seed)
             } else if seed >= groups::FIRST_SEED {
                 groups::run(seed)
             } else if seed >= restarts::FIRST_SEED {

@@ -13,10 +13,10 @@ use serde::Serialize;
 use waxwing_base::injected_bugs::InjectedBug;
 
 use crate::verdict::{RARE, Verdict};
-use crate::{groups, progress, recovery, restarts, rules, tabs};
+use crate::{groups, operator, progress, recovery, restarts, rules, tabs};
 
 /// Number of simulations from which a sweep must contain each rare situation.
-const MIN_SIMULATIONS_FOR_RARE: u64 = 100;
+const MIN_SIMULATIONS_FOR_RARE: usize = 100;
 /// Kinds of faults that these simulations must contain.
 const FAULTS: [&str; 4] = ["kill", "drain", "partition", "one-way cut"];
 /// The first seed of each other kind of simulation. A sweep adds one for this many of its seeds.
@@ -28,6 +28,7 @@ const OTHER_KINDS: &[(u64, u64)] = &[
     (tabs::FIRST_SEED, 20),
     (restarts::FIRST_SEED, 10),
     (groups::FIRST_SEED, 20),
+    (operator::FIRST_SEED, 10),
 ];
 /// Limit of lines shown for each failed seed.
 const SHOWN: usize = 5;
@@ -45,6 +46,9 @@ pub(crate) struct Report {
     presence_events: u64,
     faults: BTreeMap<String, u64>,
     met: BTreeMap<String, u64>,
+    /// The sweep is long, and has all kinds of simulations.
+    #[serde(skip)]
+    needs_rare: bool,
     /// Violations by seed.
     broken: BTreeMap<u64, Vec<String>>,
 }
@@ -57,6 +61,7 @@ pub(crate) fn run(from: u64, count: u64, jobs: usize) -> anyhow::Result<Report> 
         .flat_map(|(first, each)| first + from / each..first + (from + count) / each);
     let is_general = from < recovery::FIRST_SEED;
     let seeds: Vec<u64> = (from..from + count).chain(others.filter(|_| is_general)).collect();
+    report.needs_rare = is_general && seeds.len() >= MIN_SIMULATIONS_FOR_RARE;
     let next = AtomicUsize::new(0);
     let (sender, outputs) = mpsc::channel();
     let work = || {
@@ -131,7 +136,7 @@ impl Report {
             .chain(recovery::RARE)
             .chain(rules::RARE)
             .chain(FAULTS);
-        names.filter(|name| self.simulations >= MIN_SIMULATIONS_FOR_RARE && !met(name)).collect()
+        names.filter(|name| self.needs_rare && !met(name)).collect()
     }
 
     pub(crate) fn is_good(&self) -> bool {

@@ -23,7 +23,7 @@ fn expect_no_violation(seed: u64, flags: &[&str]) -> Value {
     let verdict = verdict(seed, flags);
     let repeat = format!("cargo xtask sim run {seed} --log {}", flags.join(" "));
     assert_eq!(verdict["violations"], json!([]), "repeat it: {repeat}");
-    // Simulations with history have no presences. Those of tabs and rules have no messages.
+    // Simulations with history have no presences. Those from tabs on need no messages.
     let is_enough = |figure: &str| verdict[figure].as_u64() > Some(100);
     assert!(seed >= 4_000_000 || is_enough("delivered"), "too few messages: {verdict}");
     assert!(seed >= 1_000_000 || is_enough("told"), "too few presence events: {verdict}");
@@ -101,6 +101,14 @@ fn restarts_of_three_nodes_lose_nothing() {
 fn group_handles_each_message_once() {
     let verdict = expect_repeatable(6_000_000);
     assert!(verdict["delivered"].as_u64() > Some(100), "too few messages: {verdict}");
+}
+
+/// A power cut without seeds, new names for all nodes, and wiped disks.
+#[test]
+fn operator_keeps_changes_and_quorum() {
+    for seed in [7_000_006, 7_000_014, 7_000_017] {
+        expect_no_violation(seed, &[]);
+    }
 }
 
 /// Topics with the same hash share their interest. This seed finds the bug `interest-by-topic`.

@@ -230,7 +230,7 @@ pub(crate) const STEPS: &[CiStep] = &[
         .if_changed(&[SERVER])
         .needs(&["build", "pip"])
         .lanes(1),
-    step("cluster", "a full disk, two groups, TLS", || python("scripts/checks/cluster_checks.py"))
+    step("cluster", "disks, groups, new nodes, TLS", || python("scripts/checks/cluster_checks.py"))
         .if_changed(&[SERVER])
         .needs(TOOLS)
         .lanes(1),
