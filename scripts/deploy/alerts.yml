@@ -25,6 +25,13 @@ groups:
         annotations:
           summary: "the cluster has fewer live nodes than cluster.expect"
           description: "Run waxwing members, and start the missing nodes."
+      - alert: WaxwingMemberLost
+        expr: max by (job) (waxwing_problems{code="member_lost"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "a former member of the cluster does not answer"
+          description: "Run waxwing status for its name. Start it, or run waxwing leave NAME."
       # A node with a failing disk has a quorum for a moment whenever it reopens its store.
       - alert: WaxwingNoQuorum
         expr: min_over_time(waxwing_control_quorum[1m]) == 0

@@ -1,5 +1,5 @@
-//! Simulations of an operator who restarts, renames, moves, rebuilds and replaces nodes. Between two
-//! steps, the operator only waits until one node reports that the cluster has converged.
+//! Simulations of an operator who restarts, renames, moves, rebuilds and replaces nodes. Between
+//! two steps, the operator only waits until one node reports that the cluster has converged.
 //!
 //! A client creates namespaces meanwhile. In the end, each node must have all that were confirmed,
 //! and must be able to create another one.

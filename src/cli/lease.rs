@@ -193,7 +193,7 @@ fn leases(globals: &Globals) -> anyhow::Result<Leases> {
 fn lease_error(leases: &Leases, error: LeaseError) -> anyhow::Error {
     let hint = match (&error, leases.last_error_code().as_deref()) {
         (LeaseError::NotNow(_), Some("no_quorum")) => {
-            Some("leases need a majority of the voters; see: waxwing members")
+            Some("leases need a majority of the voters of one Raft group; see: waxwing status")
         }
         (_, Some(code)) => hint_of_code(code),
         (LeaseError::NotNow(why), None) => {

@@ -8,9 +8,10 @@ use waxwing_runtime::problem_codes::CONTROL_TWO_GROUPS;
 
 use super::Globals;
 use super::admin::Admin;
+use super::failure::Hinted;
 use super::globals::duration;
 use super::output::{json, line, object, print_notice};
-use super::service::{error_code, status_error, within};
+use super::service::{error_code, within};
 
 /// The minimum timeout of a join and a leave, in which the node waits for other nodes.
 const ANSWER_TIME_MIN: Duration = Duration::from_secs(15);
@@ -117,7 +118,7 @@ pub(super) async fn drain(args: DrainArgs, globals: &Globals) -> anyhow::Result<
     let mut steps = admin.call("drain", admin.client().drain(request)).await?;
     let mut leaves = false;
     loop {
-        match steps.message().await.map_err(status_error) {
+        match steps.message().await {
             Ok(Some(step)) => {
                 if globals.wants_json() {
                     json(&object!(step: step, detail, done))?;
@@ -133,10 +134,11 @@ pub(super) async fn drain(args: DrainArgs, globals: &Globals) -> anyhow::Result<
             Ok(None) => return Ok(()),
             // A node closes its connections last, so this is the end of the drain.
             Err(_) if leaves => return Ok(()),
-            Err(error) => {
-                return Err(
-                    error.context(format!("lost the connection to {name} during the drain"))
-                );
+            Err(status) => {
+                let why = status.message();
+                let what = format!("lost the connection to {name} during the drain: {why}");
+                let hint = "see whether it still runs: waxwing members".to_owned();
+                return Err(Hinted { what, hint }.into());
             }
         }
     }
@@ -150,7 +152,7 @@ pub(super) async fn leave(args: LeaveArgs, globals: &Globals) -> anyhow::Result<
     let mut client = admin.client();
     let outcome = match within(admin.timeout, &admin.address, client.leave(request)).await? {
         Ok(_) if running.is_some() => "is leaving",
-        Ok(_) => "does not run; the cluster has forgotten it",
+        Ok(_) => "is down; the nodes that answered have forgotten it",
         Err(status) if error_code(&status) == "unknown_node" && running.is_none() => {
             return Err(first.not_running(&args.target.name()).await);
         }

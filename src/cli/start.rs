@@ -4,6 +4,7 @@ mod platform;
 
 use anyhow::Context as _;
 use waxwing_config::{Config, Loaded, LogFormat};
+use waxwing_node::telemetry::QueuedLines;
 use waxwing_node::{Node, ReloadSignal, Signals, memory, telemetry};
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::descriptors::{Descriptors, raise_file_limit};
@@ -31,14 +32,21 @@ pub struct StartArgs {
 }
 
 pub(super) async fn run(args: StartArgs) -> anyhow::Result<()> {
-    let Err(error) = run_node(&args).await else { return Ok(()) };
+    let mut queued = None;
+    let ended = run_node(&args, &mut queued).await;
+    let is_log_read = match queued {
+        Some(lines) => lines.flush().await,
+        None => true,
+    };
+    let Err(error) = ended else { return Ok(()) };
     match Config::log_format(&args.settings.clone().sources()) {
+        _ if !is_log_read => Err(failure::Ended(failure::FAILED).into()),
         LogFormat::Json => Err(failure::tell_as_log_line(error)),
         LogFormat::Text => Err(error),
     }
 }
 
-async fn run_node(args: &StartArgs) -> anyhow::Result<()> {
+async fn run_node(args: &StartArgs, queued: &mut Option<QueuedLines>) -> anyhow::Result<()> {
     if open::is_requested()? {
         return open::run_in_place_of(&args.settings.given()).await;
     }
@@ -46,7 +54,8 @@ async fn run_node(args: &StartArgs) -> anyhow::Result<()> {
     let Loaded { config, warnings, origins } = Config::load(args.settings.clone().sources())?;
     let stderr = std::io::stderr();
     let colours = anstream::AutoStream::choice(&stderr) != anstream::ColorChoice::Never;
-    let (log, _queued_lines) = telemetry::init(config.log.format, &config.log.level, colours)?;
+    let (log, lines) = telemetry::init(config.log.format, &config.log.level, colours)?;
+    *queued = Some(lines);
     for warning in warnings {
         log::warn!("{warning}");
     }

@@ -61,7 +61,7 @@ pub(super) async fn run(args: &WaitArgs, globals: &Globals) -> anyhow::Result<()
     let what = format!("timed out after {time}: {last}");
     Err(failure::Hinted {
         what,
-        hint: "see: waxwing status; to wait longer, add --timeout 30s".to_owned(),
+        hint: "see: waxwing status; to wait longer, set a higher --timeout".to_owned(),
     }
     .into())
 }

@@ -1,6 +1,5 @@
 //! An operator's command does what it says, and a cluster finds itself again.
 
-use std::io::Read as _;
 use std::net::TcpListener;
 use std::path::Path;
 use std::process::Stdio;
@@ -53,7 +52,7 @@ async fn command_never_stops_another_node() {
     cluster.eventually("c is down", is_down).await;
     cluster.cli("a", &["drain", "c"]).await.expect_error(1, "c is down");
     let forgotten = cluster.cli("a", &["leave", "c"]).await.expect_code(0);
-    assert!(forgotten.stderr.contains("has forgotten it"), "{forgotten:?}");
+    assert!(forgotten.stderr.contains("have forgotten it"), "{forgotten:?}");
     cluster.eventually("c is gone", |it| !is_down(it) && it.membership().lost().is_empty()).await;
     cluster.converged(&["a", "b"]).await;
     cluster.cli("a", &["leave", "c"]).await.expect_error(1, "knows no member named");
@@ -95,6 +94,9 @@ async fn joined_groups_never_grant_one_lease_twice() {
     let mut names = ["a", "b"];
     names.sort_by_key(|name| cluster.node(name).control().state().group());
     let [granting, yielding] = names;
+    let tokens = |name| cluster.node(name).control().state().next_token();
+    cluster.node(yielding).control().raise_tokens(tokens(granting)).await;
+    until("no token goes back", async || tokens(granting) >= tokens(yielding)).await;
     until("one group grants leases", async || acquire(granting, "new").await.code == 0).await;
     acquire(yielding, "other").await.expect_error(1, "grants the leases");
     acquire(granting, yielding).await.expect_error(1, "has a holder of this lease");
@@ -163,7 +165,9 @@ async fn unread_log_drops_and_counts_lines() {
         "start --exit-with-parent --listen-grpc {grpc} --listen-peer {peer} --listen-http {address}"
     );
     let mut command = cli::waxwing(&flags.split(' ').collect::<Vec<_>>());
-    let mut node = command.stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let (_unread, output) = std::io::pipe().unwrap();
+    command.stdin(Stdio::piped()).stdout(output.try_clone().unwrap()).stderr(output);
+    let mut node = command.spawn().unwrap();
     until("it answers", async || http::get(address, "/readyz").await.is_ok()).await;
     let channel = tonic::transport::Channel::from_shared(format!("http://{grpc}")).unwrap();
     let mut admin = waxwing_proto::v1::admin_client::AdminClient::new(channel.connect_lazy());
@@ -177,10 +181,8 @@ async fn unread_log_drops_and_counts_lines() {
     let dropped = page.lines().find_map(|it| it.strip_prefix("waxwing_log_lines_dropped_total "));
     assert!(dropped.is_some_and(|count| count != "0"), "{dropped:?}");
     drop(node.stdin.take());
-    let mut log = String::new();
-    node.stderr.take().unwrap().read_to_string(&mut log).unwrap();
-    node.wait().unwrap();
-    assert!(log.contains("audit"), "the queued lines are lost");
+    until("the node exits", async || node.try_wait().unwrap().is_some()).await;
+    assert_eq!(node.wait().unwrap().code(), Some(1));
 }
 
 #[test]

@@ -12,8 +12,8 @@ pub(crate) fn of_host() -> Option<u64> {
     Some(group_limit(&groups, Path::new("/sys/fs/cgroup")).unwrap_or(u64::MAX).min(kib << 10))
 }
 
-/// Returns the lowest limit of the process's control group and of the groups above it. Version 1
-/// of cgroup also states that of groups that a container can't see.
+/// Returns the lowest limit of the process's control group and of the groups above it.
+/// With cgroup version 1, this includes parents that a container can't see.
 ///
 /// A line of `groups` is `ID:CONTROLLERS:PATH`, and version 2 of cgroup names no controllers. A
 /// container may have its own group at `mount`, although `PATH` is that of the host.

@@ -191,10 +191,10 @@ impl MembershipHandle {
         }
     }
 
-    /// Sets `MemberNetwork::copied_for`.
-    pub fn set_copied_for(&self, digest: Option<u64>) {
+    /// Sets `MemberNetwork::history_digest`.
+    pub fn set_history_digest(&self, digest: Option<u64>) {
         let mut core = self.shared.core.lock();
-        if std::mem::replace(&mut core.me.record.copied_for, digest) != digest {
+        if std::mem::replace(&mut core.me.record.history_digest, digest) != digest {
             self.shared.wake.notify_one();
         }
     }

@@ -51,7 +51,7 @@ pub struct MemberNetwork {
     pub is_relayed: bool,
     /// The `Members::digest` at which other nodes had copies of its history, or 0 while they lack
     /// some. `None` without history, and for version 0.4.0.
-    pub copied_for: Option<u64>,
+    pub history_digest: Option<u64>,
 }
 
 /// Addresses that the member advertises, as `host:port`.

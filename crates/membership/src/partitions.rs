@@ -109,7 +109,7 @@ mod tests {
                 rules: None,
                 apps: None,
                 is_settled: false,
-                copied_for: None,
+                history_digest: None,
                 failed_paths: None,
                 zone: String::new(),
             };

@@ -28,7 +28,7 @@ const APPS: &str = "apps";
 const SETTLED: &str = "settled";
 const ZONE: &str = "zone";
 const FAILED_PATHS: &str = "failed";
-const COPIED_FOR: &str = "copied";
+const HISTORY_DIGEST: &str = "copied";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct NodeRecord {
@@ -42,7 +42,7 @@ pub(super) struct NodeRecord {
     /// The member needs no fast gossip. Always `false` for version 0.2.0 and older.
     pub(super) is_settled: bool,
     pub(super) zone: String,
-    pub(super) copied_for: Option<u64>,
+    pub(super) history_digest: Option<u64>,
     /// `None` for version 0.3.0 and older, which relay no connections.
     pub(super) failed_paths: Option<FailedPaths>,
 }
@@ -98,7 +98,7 @@ impl NodeRecord {
             (SETTLED, self.is_settled.to_string()),
             (ZONE, self.zone.clone()),
             (FAILED_PATHS, self.failed_paths.clone().map(|it| it.0).unwrap_or_default()),
-            (COPIED_FOR, self.copied_for.map(|it| format!("{it:x}")).unwrap_or_default()),
+            (HISTORY_DIGEST, self.history_digest.map(|it| format!("{it:x}")).unwrap_or_default()),
             (STATUS, self.state.as_str().to_owned()),
         ]
     }
@@ -122,7 +122,7 @@ impl NodeRecord {
             apps: get(APPS).and_then(|text| u64::from_str_radix(text, 16).ok()),
             is_settled: get(SETTLED) == Some("true"),
             zone: text(ZONE),
-            copied_for: get(COPIED_FOR).and_then(|text| u64::from_str_radix(text, 16).ok()),
+            history_digest: get(HISTORY_DIGEST).and_then(|text| u64::from_str_radix(text, 16).ok()),
             failed_paths: Some(FailedPaths(text(FAILED_PATHS))).filter(|it| !it.0.is_empty()),
         })
     }
@@ -218,7 +218,7 @@ mod tests {
             is_settled: true,
             failed_paths: None,
             zone: String::new(),
-            copied_for: Some(0xc3),
+            history_digest: Some(0xc3),
         }
     }
 

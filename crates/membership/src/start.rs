@@ -112,7 +112,7 @@ async fn prepare(
             rules: None,
             apps: None,
             is_settled: false,
-            copied_for: None,
+            history_digest: None,
             zone: config.zone.clone(),
             failed_paths: Some(FailedPaths::of([])),
         },

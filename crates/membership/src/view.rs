@@ -606,7 +606,7 @@ pub(crate) fn member(replica: &Replica, record: &NodeRecord, since: Time) -> Mem
         apps: record.apps,
         network: MemberNetwork {
             zone: record.zone.clone(),
-            copied_for: record.copied_for,
+            history_digest: record.history_digest,
             ..MemberNetwork::default()
         },
         me: false,

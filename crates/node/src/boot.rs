@@ -71,7 +71,7 @@ pub(super) async fn start(
 
     let store = config.node.data_dir.as_deref().map(IncarnationFile::open).transpose()?;
     let store = store.map(|store| Arc::new(store) as Arc<dyn IncarnationStore>);
-    let control_config = ControlConfig {
+    let mut control_config = ControlConfig {
         cluster: config.cluster.name.clone(),
         name: config.node.name.clone(),
         data_dir: config.node.data_dir.clone(),
@@ -83,6 +83,8 @@ pub(super) async fn start(
     let mut membership = MembershipConfig::new(&config, addresses.clone(), store);
     if let Some(data_dir) = &config.node.data_dir {
         membership.remembered = MembersFile::new(data_dir).read(&control_store);
+        // A node that has lost its store must not start a second group beside its members.
+        control_config.has_seeds |= !membership.remembered.is_empty();
     }
     let membership = Membership::start(membership, gossip, &supervisor, clock)
         .await

@@ -85,8 +85,8 @@ impl DrainRun {
         self.begin(grace, false);
     }
 
-    /// Hands over the vote and leaves, and cuts a running drain short. Returns when the members have
-    /// been informed.
+    /// Hands over the vote and leaves, and cuts a running drain short. Returns when the members
+    /// have been informed.
     pub(super) async fn leave(&self) {
         let mut progress = self.begin(Duration::ZERO, true);
         // An error also means that the drain is over.

@@ -17,7 +17,7 @@ const COPYING_INTERVAL: Duration = Duration::from_millis(100);
 /// Runs until the shutdown.
 pub(super) async fn report(parts: Arc<Parts>) {
     let mut file = parts.config.node.data_dir.as_deref().map(MembersFile::new);
-    let (mut members, mut copied_for) = (parts.membership.watch(), None);
+    let mut members = parts.membership.watch();
     loop {
         let sessions = parts.broker.session_counts().attached;
         let all = parts.replicator.own_presences();
@@ -26,20 +26,18 @@ pub(super) async fn report(parts: Arc<Parts>) {
         parts.membership.set_load(Load { sessions, presences });
 
         let digest = members.borrow_and_update().digest();
-        if copied_for != Some(digest) {
-            let is_copied = parts.router.confirmed_history_is_copied();
-            copied_for = is_copied.map(|is_copied| if is_copied { digest } else { 0 });
-            parts.membership.set_copied_for(copied_for);
-        }
+        let is_copied = parts.router.confirmed_history_is_copied();
+        let history_digest = is_copied.map(|is_copied| if is_copied { digest } else { 0 });
+        parts.membership.set_history_digest(history_digest);
         if let Some(file) = &mut file {
             file.write(parts.membership.remembered());
         }
-        let interval = if copied_for == Some(0) { COPYING_INTERVAL } else { INTERVAL };
+        let interval = if history_digest == Some(0) { COPYING_INTERVAL } else { INTERVAL };
         tokio::select! {
             () = tokio::time::sleep(interval) => {}
             // The pause lets the copier see the change first.
             () = async { _ = members.changed().await; tokio::time::sleep(COPYING_INTERVAL).await },
-                if file.is_some() || copied_for.is_some() => {}
+                if file.is_some() || history_digest.is_some() => {}
             () = parts.supervisor.shutdown().cancelled() => return,
         }
     }

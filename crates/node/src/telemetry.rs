@@ -8,6 +8,7 @@
 
 use std::io::{self, Write};
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder, WorkerGuard};
@@ -58,13 +59,29 @@ impl LogLevel {
     }
 }
 
-/// Installs the process's logger. Fails if one is installed already. Dropping the guard writes the
-/// queued lines, for about a second at most.
+/// The lines that wait for stderr.
+#[derive(Debug)]
+pub struct QueuedLines(WorkerGuard);
+
+impl QueuedLines {
+    /// Ends the log. Returns `false` if stderr has not taken all lines in time. The guard can block
+    /// on stdout, which is often the same stream, so another thread drops it.
+    pub async fn flush(self) -> bool {
+        let flushed = tokio::task::spawn_blocking(move || {
+            drop(self.0);
+            // A write that blocks holds this lock.
+            drop(io::stderr().lock());
+        });
+        tokio::time::timeout(FLUSH_TIME_MAX, flushed).await.is_ok()
+    }
+}
+
+/// Installs the process's logger. Fails if one is installed already.
 pub fn init(
     format: LogFormat,
     level: &str,
     colours: bool,
-) -> Result<(LogLevel, WorkerGuard), LogError> {
+) -> Result<(LogLevel, QueuedLines), LogError> {
     let filter = parse_level(level).map_err(LogError::BadLevel)?;
     let (filter, handle) = reload::Layer::new(filter);
     let registry = tracing_subscriber::registry().with(filter);
@@ -83,7 +100,10 @@ pub fn init(
         }
     }
     .map_err(|_| LogError::AlreadySet)?;
-    Ok((LogLevel { current: Arc::new(Mutex::new(level.to_owned())), filter: Some(handle) }, guard))
+    Ok((
+        LogLevel { current: Arc::new(Mutex::new(level.to_owned())), filter: Some(handle) },
+        QueuedLines(guard),
+    ))
 }
 
 /// Writes each event as one bounded line.
@@ -105,6 +125,8 @@ impl MakeWriter<'_> for OneLine {
 
 const TEXT_LINE_LEN_MAX: usize = 16 * 1024;
 const QUEUED_LINES_MAX: usize = 4_096;
+/// Shorter than the second after which the guard gives up.
+const FLUSH_TIME_MAX: Duration = Duration::from_millis(900);
 
 impl Write for OneLine {
     /// The formatter passes one complete event per call.

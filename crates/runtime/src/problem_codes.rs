@@ -78,8 +78,8 @@ problem_codes! {
         "This node has no copy of the Raft state, so it may lack topic rules. It refuses the clients of namespaces that its access file does not name.",
         "Start the missing nodes. If they are lost for good, see [A node without the rules](../operations.md#a-node-without-the-rules).";
     CERTIFICATE_EXPIRED = Error "certificate_expired",
-        "The node's certificate has expired, or its authority, or the certificate for browsers.",
-        "Run `waxwing certs node NAME --replace`, and install the new certificate. Renew the one for browsers at its authority.";
+        "The node's certificate, its authority or the certificate for browsers has expired.",
+        "Run `waxwing certs node NAME --replace`, and install the new certificate. Renew the one for browsers at its authority. For your own authority, see [Replace the authority](../tls.md#replace-the-authority).";
     CONTROL_STOPPED = Error "control_stopped",
         "Raft has stopped on this node.",
         "Look at this node's log and its free disk space, then restart the node.";
@@ -225,8 +225,8 @@ problem_codes! {
         "The access file and the cluster have keys with the same ids. This node ignores those of the cluster.",
         "Run `waxwing key list`, and revoke one of each two keys with the same id.";
     CERTIFICATE_EXPIRING = Warning "certificate_expiring",
-        "The node's certificate expires within 14 days, or its authority, or the certificate for browsers.",
-        "Run `waxwing certs node NAME --replace`, and install the new certificate. Renew the one for browsers at its authority.";
+        "The node's certificate, its authority or the certificate for browsers expires within 14 days.",
+        "Run `waxwing certs node NAME --replace`, and install the new certificate. Renew the one for browsers at its authority. For your own authority, see [Replace the authority](../tls.md#replace-the-authority).";
     INSECURE = Warning "insecure",
         "Clients can connect without TLS or without a key.",
         "Check that only a network that you trust reaches the client ports. Then set up TLS and keys.";

@@ -175,7 +175,8 @@ impl StatusInputs {
         let peers = || self.members.live_peers();
         let has_quorum = self.control.group.as_ref().is_some_and(|group| group.quorum);
         let is_left_alone = self.live() == 1 && !self.lost.is_empty() && !has_quorum;
-        if is_left_alone || self.membership_problems.iter().any(|it| it.code == SEEDS_UNREACHABLE) {
+        let lacks_seeds = self.membership_problems.iter().any(|it| it.code == SEEDS_UNREACHABLE);
+        if is_left_alone || lacks_seeds {
             return Some("no other node answers".to_owned());
         }
         if let Some(why) = self.not_ready() {
@@ -188,7 +189,7 @@ impl StatusInputs {
             return Some("a link is not up".to_owned());
         }
         let digest = self.members.digest();
-        let is_copying = |it: &&Member| it.network.copied_for.is_some_and(|of| of != digest);
+        let is_copying = |it: &&Member| it.network.history_digest.is_some_and(|of| of != digest);
         let copying = peers().chain([&self.me]).find(is_copying).filter(|_| self.live() > 1);
         let copying = copying.map(|member| format!("{} still copies its history", member.name));
         self.control.awaited.clone().or(copying)

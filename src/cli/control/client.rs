@@ -46,9 +46,8 @@ impl Control {
 }
 
 pub(super) fn control_error(status: Status) -> anyhow::Error {
-    // Only the error about a second group names its own next step.
-    let has_step =
-        status.message().contains("docs/operations.md") && error_code(&status) == "no_quorum";
+    // An error with a special cause names its own next step.
+    let has_step = status.metadata().contains_key("waxwing-cause");
     let hint = HINTS.iter().find(|(of, _)| *of == error_code(&status) && !has_step);
     match hint {
         Some((_, hint)) => {

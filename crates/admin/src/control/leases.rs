@@ -48,6 +48,9 @@ const RETRY_DELAY: Duration = Duration::from_millis(20);
 /// Metadata of the error `control_unknown`. It holds the owner of the request.
 const OWNER_KEY: &str = "waxwing-lease-owner-bin";
 
+/// Metadata of an error whose code stands for several causes.
+const CAUSE_KEY: &str = "waxwing-cause";
+
 const LIST_LEN: u32 = 1_000;
 
 /// How many events may be on their way to a watcher. It receives only the latest state of what
@@ -80,11 +83,11 @@ pub(super) async fn acquire_lease(
         let (owner, guard) = holder.owner(deps)?;
         let acquire = Acquire { lease: lease.clone(), owner, ttl_ms, note: note.as_str().into() };
         acquire.validate().map_err(|why| super::refused(&why))?;
-        allow(deps, &lease).await?;
+        allow(deps, &lease, false).await?;
         let token = match deps.control.change(&by, Change::Acquire(acquire)).await {
             Ok(Answer::Granted { token, .. }) => {
                 let unknown = |why: &str| holder.acquire_error(&ProposalError::Unknown(why.into()));
-                is_only_grantor(deps, &lease).await.map_err(|why| unknown(&why))?;
+                allow(deps, &lease, false).await.map_err(|why| unknown(why.message()))?;
                 let owner = holder.proof();
                 let granted = AcquireLeaseResponse { granted: true, token, owner, held: None };
                 return Ok(Response::new(granted));
@@ -117,11 +120,11 @@ pub(super) async fn renew_lease(
     let owner = held_by(deps, &auth, &session, &owner, token)?;
     let ttl_ms = millis(ttl)?;
     ttl_ms.map_or(Ok(()), check_ttl).map_err(|why| super::refused(&why))?;
-    allow(deps, &lease).await?;
+    allow(deps, &lease, true).await?;
     let renew = Change::Renew { lease: lease.clone(), owner, token, ttl_ms };
     match deps.control.change(&by, renew).await {
         Ok(Answer::Granted { token, .. }) => {
-            allow(deps, &lease).await?;
+            allow(deps, &lease, true).await?;
             Ok(Response::new(RenewLeaseResponse { token }))
         }
         Ok(answer) => Err(unexpected_answer(&answer)),
@@ -221,13 +224,14 @@ pub(super) async fn watch_leases(
 
 /// Fails if another instance or Raft group could grant the lease. Clients of all versions retry
 /// after this code.
-async fn allow(deps: &GrpcDeps, lease: &LeaseKey) -> Result<(), Status> {
-    is_only_grantor(deps, lease).await.map_err(|why| status(Code::Unavailable, "no_quorum", why))
-}
-
-async fn is_only_grantor(deps: &GrpcDeps, lease: &LeaseKey) -> Result<(), String> {
-    deps.broker.allow_lease(lease).await?;
-    deps.control.allow_lease(lease).await
+async fn allow(deps: &GrpcDeps, lease: &LeaseKey, is_renewal: bool) -> Result<(), Status> {
+    let refusal = |why: &str| status(Code::Unavailable, "no_quorum", why);
+    deps.broker.allow_lease(lease).await.map_err(refusal)?;
+    deps.control.allow_lease(lease, is_renewal).await.map_err(|why| {
+        let mut refusal = refusal(&why);
+        refusal.metadata_mut().insert(CAUSE_KEY, MetadataValue::from_static("two_groups"));
+        refusal
+    })
 }
 
 /// A client changes leases only in the namespace of its key.

@@ -67,7 +67,7 @@ pub struct OwnGroup {
     /// Names and ids of the voters.
     pub voters: Vec<(NodeName, RaftId)>,
     /// The disk is older than what this node has confirmed, or is a copy of another member's.
-    pub has_older_disk: bool,
+    pub must_rejoin: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,8 +81,8 @@ pub enum Decision {
     Dissolve(GroupId),
     /// Drop the store, take a new id, and wait for a group.
     Forget,
-    /// Like `Forget`, but rejoin the same group: the disk is older than what this node has
-    /// confirmed.
+    /// Like `Forget`, but rejoin the same group: the disk is outdated, or is a copy of another
+    /// member's.
     Rejoin,
     /// Both groups were written to, so an operator has to choose one.
     Clash(GroupId),
@@ -119,7 +119,7 @@ pub fn decide(
 }
 
 fn with_group(live: &[LiveMember], own: &OwnGroup) -> Decision {
-    if own.has_older_disk {
+    if own.must_rejoin {
         return Decision::Rejoin;
     }
     if own.dissolved.is_some() {
@@ -314,9 +314,9 @@ mod tests {
             let group = group(own.0, own.1);
             let voters = vec![(name('a'), id('a'))];
             let without_quorum = Duration::ZERO;
-            let has_older_disk = false;
+            let must_rejoin = false;
             let own =
-                OwnGroup { group, leads, without_quorum, dissolved: None, voters, has_older_disk };
+                OwnGroup { group, leads, without_quorum, dissolved: None, voters, must_rejoin };
             assert_eq!(settled(ALONE, &all, Some(&own)), expected, "{own:?} {theirs:?}");
             let ended = OwnGroup { dissolved: Some(GroupId([9; 16])), ..own };
             assert_eq!(settled(ALONE, &all, Some(&ended)), Decision::Forget);
@@ -335,7 +335,7 @@ mod tests {
             without_quorum,
             dissolved: None,
             voters: Vec::clone(&voters),
-            has_older_disk: false,
+            must_rejoin: false,
         };
         assert_eq!(settled(THREE, &all, Some(&own(GIVEN_UP))), Decision::Forget);
         // The group was not lost after all, so an operator has to choose.
@@ -360,10 +360,10 @@ mod tests {
             without_quorum: Duration::ZERO,
             dissolved: None,
             voters,
-            has_older_disk: false,
+            must_rejoin: false,
         };
         assert_eq!(settled(THREE, &all, Some(&own)), Decision::Forget);
-        let restored = OwnGroup { has_older_disk: true, ..own.clone() };
+        let restored = OwnGroup { must_rejoin: true, ..own.clone() };
         assert_eq!(settled(THREE, &all, Some(&restored)), Decision::Rejoin);
         let written = OwnGroup { group: group(2, true), ..own.clone() };
         assert_eq!(settled(THREE, &all, Some(&written)), Decision::Clash(GroupId([1; 16])));

@@ -113,7 +113,15 @@ pub(super) enum Reply {
     Recalled(Option<Confirmed>),
     Remembered,
     HasLeader(bool),
-    IsHeld(bool),
+    IsHeld(OtherLeases),
+}
+
+/// What a group that grants no leases tells the group that does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OtherLeases {
+    pub is_held: bool,
+    /// Higher than all fencing tokens of that group.
+    pub next_token: u64,
 }
 
 /// The result of a proposal that was applied.

@@ -77,7 +77,7 @@ pub(super) struct GroupInner {
     pub(super) heard: AtomicU64,
     is_quiet: AtomicBool,
     /// Another group of this cluster grants the leases.
-    pub(super) yields: AtomicBool,
+    pub(super) grants_no_leases: AtomicBool,
     /// The current problem with the voters, and since when it exists.
     voters_problem: Mutex<Option<(VotersProblem, Time)>>,
     lag: Mutex<Lag>,
@@ -163,7 +163,7 @@ impl Group {
                     clock,
                     heard: AtomicU64::new(0),
                     is_quiet: AtomicBool::new(false),
-                    yields: AtomicBool::new(false),
+                    grants_no_leases: AtomicBool::new(false),
                     voters_problem: Mutex::default(),
                     lag: Mutex::default(),
                     incoming,
@@ -213,8 +213,8 @@ impl Group {
     }
 
     /// Sets whether another group of this cluster grants the leases.
-    pub(crate) fn set_yields(&self, yields: bool) {
-        self.shared.yields.store(yields, Ordering::Release);
+    pub(crate) fn set_grants_no_leases(&self, yields: bool) {
+        self.shared.grants_no_leases.store(yields, Ordering::Release);
     }
 
     pub(crate) async fn send_quiet_heartbeat(&self) {

@@ -8,9 +8,8 @@
 //! - The former id of a node is never added.
 //! - When no step is left, the number of voters is odd and at most 5. All of them are ready, unless
 //!   there are too few ready members.
-//! - A live voter keeps its vote, even if another member would be a better one. Only a zone
-//!   with two more voters than another zone gives up a vote.
-//! - Three voters replace five if that leaves no zone a majority.
+//! - A live voter keeps its vote, unless its zone has two more voters than another, or three voters
+//!   instead of five leave no zone a majority.
 //! - A voter that is down for `REPLACE_AFTER` loses its vote to a ready member. Without such a
 //!   member it keeps the vote for `DOWN_MAX`.
 //! - A draining voter with a disk keeps its vote if no ready member can take it, and the other
@@ -127,13 +126,17 @@ pub fn next(group_config: &GroupConfig, seen: &[ObservedMember], now: Time) -> O
     let view = View::of(seen, group_config.format, now);
     let may_learn =
         |seen: &&ObservedMember| matches!(seen.health, MemberHealth::Joining | MemberHealth::Ready);
+    // The member with the known name runs, and a copy of its data directory has started earlier.
+    let is_copied = |known: &RaftMember| {
+        seen.iter().filter(may_learn).any(|it| it.id.is_none() && it.member.name == known.name)
+    };
     for seen in seen.iter().filter(may_learn) {
         let Some(id) = seen.id else { continue };
         match group_config.members.get(&id) {
             None if seen.format >= group_config.format => {
                 return Some(ConfigStep::AddLearner(id, seen.member.clone()));
             }
-            Some(known) if *known != seen.member => {
+            Some(known) if *known != seen.member && !is_copied(known) => {
                 return Some(ConfigStep::Update(id, seen.member.clone()));
             }
             _ => {}
@@ -395,7 +398,6 @@ impl<'a> View<'a> {
         let (all, three) = (first(size), first(3));
         let is_better = self.has_zone_majority(&all)
             && !self.has_zone_majority(&three)
-            && all.iter().all(|id| self.is_live(*id))
             && three.iter().all(|id| is_durable(id) || !has_disks);
         let size = if is_better { size.min(3) } else { size };
         if !self.is_reachable(&group_config.voters) {

@@ -10,7 +10,7 @@ use waxwing_base::types::Time;
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::{LogLimit, blocking};
 
-use super::calls::{Call, ProposalError, Refused, Reply, RpcRequest, SnapshotPart};
+use super::calls::{Call, OtherLeases, ProposalError, Refused, Reply, RpcRequest, SnapshotPart};
 use super::confirmed::Confirmed;
 use super::group::{Group, Incoming};
 use super::network::Network;
@@ -54,12 +54,12 @@ impl Group {
         &self,
         (group, to, name): (GroupId, RaftId, &str),
         lease: &LeaseKey,
-    ) -> Option<bool> {
+    ) -> Option<OtherLeases> {
         let network = &self.shared.network;
         let member = RaftMember { name: name.to_owned(), ..RaftMember::default() };
         let call = Call { group, from: network.me, to, request: RpcRequest::IsHeld(lease.clone()) };
         match network.send(&member, call, IS_HELD_MAX).await {
-            Ok(Reply::IsHeld(is_held)) => Some(is_held),
+            Ok(Reply::IsHeld(leases)) => Some(leases),
             _ => None,
         }
     }
@@ -127,13 +127,16 @@ impl Group {
             }
             RpcRequest::HasLeader => Ok(Reply::HasLeader(self.has_leader())),
             RpcRequest::IsHeld(lease) => {
-                if !self.shared.yields.load(Ordering::Acquire) {
+                if !self.shared.grants_no_leases.load(Ordering::Acquire) {
                     return Err(Refused::Invalid("this group still grants leases".to_owned()));
                 }
                 // An empty entry comes after all leases that the group has granted.
                 let done = self.propose(Vec::new()).await.map_err(|it| stopped(it.to_string()))?;
                 let is_behind = self.reader().applied() < done.index;
-                Ok(Reply::IsHeld(is_behind || self.reader().read(|it| it.lease(&lease).is_some())))
+                Ok(Reply::IsHeld(self.reader().read(|state| OtherLeases {
+                    is_held: is_behind || state.lease(&lease).is_some(),
+                    next_token: state.next_token(),
+                })))
             }
             RpcRequest::Recall => Ok(Reply::Recalled(network.memory.of(from))),
         }

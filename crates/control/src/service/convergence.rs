@@ -1,13 +1,14 @@
 //! Decides whether a copy of the Raft state or a vote is on its way to a live member. If so, the
 //! loss of another node could cost the state or the quorum.
 //!
-//! Invariant: a wait without an end protects a written state on a disk. Other clusters converge
-//! without a quorum too, because messages and presence need none.
+//! Invariant: without a live majority, the wait is unlimited only while a member has a written
+//! state on its disk. Other clusters converge, because messages and presence need no quorum.
 
 use std::time::Duration;
 
 use waxwing_membership::Member;
 
+use super::super::raft::GroupReport;
 use super::super::raft::bootstrap::WaitReason;
 use super::super::raft::group_config::{has_live_majority, is_vote_due};
 use super::super::raft::leader_tasks::Members as _;
@@ -59,9 +60,13 @@ impl ControlInner {
         if !can_commit || config.members.len() == 1 {
             return None;
         }
-        if !group.report().quorum {
+        let GroupReport { quorum, leader, .. } = group.report();
+        let is_live = |name: &str| live.iter().any(|member| member.name.as_str() == name);
+        if !quorum || !leader.is_some_and(|leader| is_live(&leader.name)) {
             return Some("Raft has no leader".to_owned());
         }
-        is_vote_due(&config, seen, now).then(|| "a Raft vote moves to another node".to_owned())
+        // The members of another group can take no vote.
+        let is_due = rivals.is_empty() && is_vote_due(&config, seen, now);
+        is_due.then(|| "a Raft vote moves to another node".to_owned())
     }
 }

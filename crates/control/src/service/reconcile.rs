@@ -50,7 +50,9 @@ struct ReconcileLoop {
 }
 
 pub(super) async fn run(shared: Arc<ControlInner>, shutdown: Shutdown) {
+    let handle = super::ControlHandle { shared: shared.clone() };
     tokio::select! {
+        () = handle.stay_above_rivals() => {}
         () = reconcile_until(shared.clone(), shutdown) => {}
         () = send_quiet_heartbeats(&shared) => {}
         () = guard_elections(&shared) => {}
@@ -152,7 +154,7 @@ impl ReconcileLoop {
         let decision = decide(config, &self.live, own.as_ref(), self.settled, now);
         self.set_status(&decision);
         if let (Some(group), Some(own)) = (&group, &own) {
-            group.set_yields(shared.rivals().yields);
+            group.set_grants_no_leases(shared.rivals().yields);
             let members = shared.cluster_view.all_members();
             shared.known_formats.lock().update(&members, &group.group_config());
             let is_slow = |it: &&Member| {
@@ -236,7 +238,7 @@ impl ReconcileLoop {
             log::error!(
                 %other,
                 "control: there are two groups, and both hold data. Keep one: save the other with `waxwing control \
-                 backup`, stop its nodes, delete their control.redb and start them again"
+                 backup`, stop its lease holders and its nodes, delete their control.redb and start them again"
             );
         }
     }
@@ -338,7 +340,7 @@ fn own_group(shared: &ControlInner, group: &Group, without_quorum: Duration) -> 
         without_quorum,
         dissolved: group.reader().read(ControlState::dissolved),
         voters: group_config.voters.iter().filter_map(voter).collect(),
-        has_older_disk: group.has_older_disk()
+        must_rejoin: group.has_older_disk()
             || group.is_copy(shared.config.name.as_str(), is_newer_than),
     }
 }

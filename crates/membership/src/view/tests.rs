@@ -31,7 +31,7 @@ fn record(state: MemberState) -> NodeRecord {
         rules: None,
         apps: None,
         is_settled: false,
-        copied_for: None,
+        history_digest: None,
         failed_paths: None,
         zone: String::new(),
     }

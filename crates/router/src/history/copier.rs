@@ -264,16 +264,22 @@ impl RouterHandle {
     /// copies that count. A drain waits for it. Always true without history, and without other
     /// nodes.
     pub fn history_is_copied(&self) -> bool {
-        self.is_copied(|| self.0.registry.history().own.lock().upto()).unwrap_or(true)
+        let newest = || self.0.registry.history().own.lock().upto();
+        self.is_copied(newest, |before, now| before == now).unwrap_or(true)
     }
 
     /// Like `history_is_copied`, but only for confirmed messages, so it also holds under load.
     /// `None` without history.
     pub fn confirmed_history_is_copied(&self) -> Option<bool> {
-        self.is_copied(|| 0)
+        self.is_copied(|| 0, |before, now| before.digest() == now.digest())
     }
 
-    fn is_copied(&self, needed: impl FnOnce() -> u64) -> Option<bool> {
+    /// `are_same` compares the members that the copier has seen with the current ones.
+    fn is_copied(
+        &self,
+        needed: impl FnOnce() -> u64,
+        are_same: impl FnOnce(&Members, &Members) -> bool,
+    ) -> Option<bool> {
         let router = &self.0;
         let history = router.registry.history();
         if !history.is_on() {
@@ -285,7 +291,7 @@ impl RouterHandle {
             SecondCopy::Incomplete => false,
             SecondCopy::Upto(upto) => upto >= needed(),
         };
-        let is_current = members == router.membership.members();
+        let is_current = are_same(&members, &router.membership.members());
         Some(is_own_copied && is_current && router.copies_are_elsewhere())
     }
 }

@@ -74,6 +74,13 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     let lags = |member: &&Member| group.lagging.iter().any(|name| name == member.name.as_str());
     for member in inputs.members.iter().filter(lags) {
         let name = member.name.as_str();
+        let other = member.control.and_then(|it| it.group);
+        if other.is_some_and(|it| it.written && it.id != group.group.0) {
+            let message = format!("{name} is in another Raft group, with other keys and rules");
+            let hint = format!("stop {name}, remove its control.redb, and start it again");
+            all.push(problem(codes::CONTROL_TWO_GROUPS, name, message, &hint));
+            continue;
+        }
         let message =
             format!("the Raft log of {name} lags, so it may lack keys, rules and removals");
         let hint = format!("check the disk on {}, and the network to it", place(member));
@@ -85,7 +92,7 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
 fn without_group(inputs: &StatusInputs) -> Option<(String, &'static str)> {
     let status = inputs.control.status;
     if status == GroupStatus::Waiting(WaitReason::Rejoining) {
-        let message = "this node deleted its control.redb, which was outdated or incomplete, and is rejoining the Raft group";
+        let message = "this node deleted its control.redb, which was outdated, incomplete or copied, and is rejoining the Raft group";
         return Some((message.to_owned(), WAIT));
     }
     let since = inputs.now.since(inputs.started);

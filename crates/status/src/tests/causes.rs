@@ -245,6 +245,15 @@ fn half_broken_paths_name_their_cause() {
     check(|f| f.links[0].is_restarting = true, &["warning link_restarting"], true, true);
     let lags = |f: &mut StatusInputs| f.control.group.as_mut().unwrap().lagging.push("b".into());
     check(lags, &["warning control_lagging"], true, true);
+    let is_in_other_group = |f: &mut StatusInputs| {
+        use waxwing_membership::{ControlGroup, RaftMembership};
+        lags(f);
+        let group = ControlGroup { id: [9; 16], written: true, continues: None, lacks_copy: false };
+        let control = RaftMembership { id: 2, durable: true, group: Some(group), format: 2 };
+        let members = std::sync::Arc::make_mut(&mut f.members);
+        members.by_name.get_mut(&name("b")).unwrap().control = Some(control);
+    };
+    check(is_in_other_group, &["error control_two_groups"], true, true);
 }
 
 #[test]
@@ -318,7 +327,7 @@ fn cluster_converges_after_copies_and_votes() {
     check(|inputs| inputs.control.awaited = Some("a vote moves".to_owned()), &[], true, false);
     for (is_current, converged) in [(false, false), (true, true)] {
         let copy = |inputs: &mut StatusInputs| {
-            network(inputs).copied_for = Some(inputs.members.digest() + u64::from(!is_current));
+            network(inputs).history_digest = Some(inputs.members.digest() + u64::from(!is_current));
         };
         check(copy, &[], true, converged);
     }

@@ -24,12 +24,13 @@ pub(super) fn for_systemd(text: &str) -> Result<(String, Vec<String>), String> {
     })
 }
 
-/// Like `for_systemd`. No platform's syntax is refused: a file in another one stays as it is.
+/// Like `for_systemd`, but returns a file that it can't parse unchanged, with a warning.
 pub(super) fn for_platform(text: &str) -> (String, Vec<String>) {
-    let translated = translate(text, |name, Value { text, .. }| {
+    let translated = translate(text, |name, Value { text, has_lines, .. }| {
         // Fly knows no escapes, and ends a value at a `#` outside double quotes.
         let needs_single = text.contains(['"', '\\']) || text.contains('$') && !text.contains('#');
-        let quote = if needs_single && !text.contains('\'') { '\'' } else { '"' };
+        let has_escapes = !has_lines && text.contains('\n');
+        let quote = if needs_single && !has_escapes && !text.contains('\'') { '\'' } else { '"' };
         let is_portable = !text.contains(['\n', '\r'])
             && (!text.contains(['"', '\\']) || !text.contains(['\'', '#']));
         let warning = (!is_portable).then(|| {
@@ -38,6 +39,7 @@ pub(super) fn for_platform(text: &str) -> (String, Vec<String>) {
                  platform's own settings, as with `fly secrets set`, or encode it in Base64"
             )
         });
+        let text = if has_escapes { &text.replace('\n', r"\n") } else { text };
         (format!("{quote}{text}{quote}"), warning)
     });
     translated
@@ -88,6 +90,8 @@ fn is_name(name: &str) -> bool {
 struct Value {
     text: String,
     differs_in_systemd: bool,
+    /// The value continues on further lines.
+    has_lines: bool,
 }
 
 /// Reads the text after `=`. A quoted value can continue on further lines.
@@ -96,9 +100,10 @@ fn read_value<'a>(raw: &'a str, mut lines: impl Iterator<Item = &'a str>) -> Opt
     let Some(quote @ ('"' | '\'')) = chars.next() else {
         let comment = [" #", "\t#"].iter().filter_map(|start| raw.find(start)).min();
         let text = raw[..comment.unwrap_or(raw.len())].trim().to_owned();
-        return Some(Value { text, differs_in_systemd: comment.is_some() || raw.contains('\\') });
+        let differs_in_systemd = comment.is_some() || raw.contains('\\');
+        return Some(Value { text, differs_in_systemd, has_lines: false });
     };
-    let (mut text, mut differs_in_systemd) = (String::new(), false);
+    let (mut text, mut differs_in_systemd, mut has_lines) = (String::new(), false, false);
     loop {
         match chars.next() {
             Some(c) if c == quote => break,
@@ -115,14 +120,18 @@ fn read_value<'a>(raw: &'a str, mut lines: impl Iterator<Item = &'a str>) -> Opt
             }
             Some(c) => text.push(c),
             None => {
-                chars = lines.next()?.chars();
+                (chars, has_lines) = (lines.next()?.chars(), true);
                 text.push('\n');
             }
         }
     }
     let rest = chars.as_str().trim();
     differs_in_systemd |= !rest.is_empty();
-    (rest.is_empty() || rest.starts_with('#')).then_some(Value { text, differs_in_systemd })
+    (rest.is_empty() || rest.starts_with('#')).then_some(Value {
+        text,
+        differs_in_systemd,
+        has_lines,
+    })
 }
 
 #[cfg(test)]
@@ -136,7 +145,8 @@ mod tests {
             ("A='a #b'", "A=\"a #b\"", false),
             (r#"A={"key":"a\nb"}"#, r#"A='{"key":"a\nb"}'"#, false),
             ("A=it's", "A=\"it's\"", false),
-            (r#"A="a\nb""#, "A=\"a\nb\"", true),
+            (r#"A="a\nb""#, r#"A="a\nb""#, true),
+            ("A='a\nb'", "A=\"a\nb\"", true),
             ("A=\"\"\"a\nb\"\"\"", "A=\"\"\"a\nb\"\"\"", true),
         ] {
             let (file, warnings) = for_platform(text);

@@ -491,3 +491,15 @@ fn vote_is_due_only_if_it_will_move() {
     settle(&mut group_config, &in_zones("xxxxx"), LATE);
     assert!(!is_vote_due(&group_config, in_zones("xxxyz"), LATE));
 }
+
+/// The other nodes of the zone may be as dead as the first, so they must not become a majority.
+#[test]
+fn failing_zone_never_gains_votes() {
+    let (mut all, mut group_config) = (in_zones("xxxyz"), GroupConfig::default());
+    settle(&mut group_config, &all, LATE);
+    all[0].health = MemberHealth::Down { since: LATE };
+    for (now, expected) in [(LATE, [1, 4, 5]), (LATE + REPLACE_AFTER, [2, 4, 5])] {
+        settle(&mut group_config, &all, now);
+        assert_eq!(group_config.voters, BTreeSet::from(expected));
+    }
+}
