@@ -128,7 +128,8 @@ def wait_for_caddy(data: Path, app: str) -> HTTPResponse:
 
 
 def compose(project: Project) -> list[Container]:
-    services = yaml.safe_load((project.files / "compose.yaml").read_text())["services"]
+    text = (project.files / "compose.yaml").read_text()
+    services = yaml.safe_load(text.replace("${NODE_MEMORY:-0}", "1GiB"))["services"]
     containers = []
     for name, address in HOSTS.items():
         settings = services[name]["environment"] | variables(project, *services[name]["env_file"])
