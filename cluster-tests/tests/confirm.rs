@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use cluster_tests::client::Client;
 use cluster_tests::cluster::{Cluster, Options};
+use cluster_tests::ports::Ports;
+use cluster_tests::redis::{Redis, array, command};
 use waxwing_proto::v1::request::Kind as RequestKind;
 use waxwing_proto::v1::{Confirm, PublishRequest, PublishResponse, SubscribeRequest};
 
@@ -194,4 +196,22 @@ async fn acknowledged_unsubscribe_is_no_longer_counted() {
             assert_eq!((own.subscriptions, shared.subscriptions), (0, 1), "round {round}");
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn alternating_redis_commands_share_their_wait() {
+    const TURNS: usize = 100;
+    let address = Ports::reserve().grpc;
+    let options = Options::with_flags(&["--listen-redis", &address.to_string()]);
+    let cluster = Cluster::start(1, options).await;
+    let mut client = Redis::open(address).await.unwrap();
+    let turn = [command(&[b"SUBSCRIBE", b"room"]), command(&[b"UNSUBSCRIBE", b"room"])].concat();
+    client.send(&turn.repeat(TURNS)).await;
+    let answers = [
+        array(b'*', &[b"subscribe", b"room", b":1"]),
+        array(b'*', &[b"unsubscribe", b"room", b":0"]),
+    ];
+    client.expect(&answers.concat().repeat(TURNS)).await;
+    let waits = cluster.metrics(0).await.sum("waxwing_subscribe_confirm_seconds_count", &[]);
+    assert!((1.0..10.0).contains(&waits), "{waits}");
 }

@@ -1,5 +1,5 @@
 //! Executes the commands of a client in order. Consecutive publishes to one channel become one
-//! batch. Consecutive subscribes wait for the other nodes together.
+//! batch. Consecutive subscribes and unsubscribes wait for the other nodes together.
 
 mod client;
 mod introspection;
@@ -11,7 +11,6 @@ mod transaction;
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use waxwing_base::types::topic::BadTopic;
 use waxwing_base::types::{Namespace, Time, Topic};
 use waxwing_broker::{AuthContext, BrokerError, DisconnectReason, PendingSubscribe};
@@ -39,30 +38,27 @@ const REPLIES_BYTES_MAX: usize = 64 << 10;
 enum Group {
     None,
     Publishes(Run),
-    Subscribes {
-        pending: PendingSubscribe,
-        acknowledged: Vec<u8>,
-    },
-    /// The acknowledgements are already in `CommandBatch::replies`. They are sent when no node
-    /// counts the subscriptions.
-    Unsubscribes {
-        version: u64,
-    },
+    Changes(Changes),
+}
+
+/// Subscribes and unsubscribes. `CommandBatch::replies` holds their acknowledgements, and nothing
+/// else, until the other nodes have confirmed all of them.
+#[derive(Debug, Default)]
+struct Changes {
+    subscribes: Option<PendingSubscribe>,
+    /// The version of this node's interest without the ended subscriptions.
+    ended: Option<u64>,
 }
 
 impl Group {
     /// Whether a command belongs to this group, so that both wait together.
     fn is_joined_by(&self, verb: Option<Verb>, command: Command<'_>) -> bool {
-        match self {
-            Self::None | Self::Publishes(_) => false,
-            Self::Subscribes { .. } => {
-                matches!(verb, Some(Verb::Subscribe | Verb::Psubscribe | Verb::Ssubscribe))
-                    && command.len() > 1
-            }
-            Self::Unsubscribes { .. } => {
-                matches!(verb, Some(Verb::Unsubscribe | Verb::Punsubscribe | Verb::Sunsubscribe))
-            }
-        }
+        let is_change = match verb {
+            Some(Verb::Subscribe | Verb::Psubscribe | Verb::Ssubscribe) => command.len() > 1,
+            Some(Verb::Unsubscribe | Verb::Punsubscribe | Verb::Sunsubscribe) => true,
+            _ => false,
+        };
+        is_change && matches!(self, Self::Changes(_))
     }
 }
 
@@ -214,7 +210,7 @@ impl CommandBatch<'_> {
             self.publish(publish, wants_reply, bytes_after).await?;
             return Ok(None);
         }
-        // Subscribes wait together, and so do unsubscribes; anything else waits for them.
+        // Subscribes and unsubscribes wait together. Any other command waits for them.
         let action = {
             if !self.group.is_joined_by(verb, command) {
                 self.finish_group().await?;
@@ -288,19 +284,8 @@ impl CommandBatch<'_> {
                 self.publish_run(run).await?;
                 self.send_own_messages().await
             }
-            Group::Unsubscribes { version } => self.wait_until_uncounted(version).await,
-            Group::Subscribes { pending, acknowledged } => {
-                let Some(client) = &self.connection.client else { return Ok(()) };
-                // Boxed, because each read allocates and copies this future.
-                let confirmed = Box::pin(client.attachment.confirmed(pending));
-                let (pending, confirmed) = self.connection.wait(confirmed).await?;
-                if let Some(client) = &self.connection.client {
-                    let answer = Bytes::from(acknowledged);
-                    let subscriptions = client.attachment.acknowledge(pending, &confirmed, answer);
-                    self.note_acknowledged(subscriptions);
-                }
-                Ok(())
-            }
+            // Boxed, because each read allocates and copies this future.
+            Group::Changes(changes) => Box::pin(self.confirm(changes)).await,
         }
     }
 

@@ -115,3 +115,28 @@ async fn message_follows_answers_to_same_write() {
     client.expect(&expected[1..].concat()).await;
     client.expect(&array(b'*', &[b"message", b"c1", b"x"])).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn messages_stay_between_alternating_acknowledgements() {
+    const ROUNDS: usize = 200;
+    let cluster = Cluster::start(&["a", "b"]).await;
+    let mut client = Redis::connect(&cluster.node("a")).await;
+    let mut publisher = Redis::connect(&cluster.node("a")).await;
+    let turn = [command(&[b"SUBSCRIBE", b"room"]), command(&[b"UNSUBSCRIBE", b"room"])].concat();
+    let mut is_subscribed = false;
+    for _ in 0..10 {
+        publisher.send(&command(&[b"PUBLISH", b"room", b"x"]).repeat(10 * ROUNDS)).await;
+        client.send(&turn.repeat(ROUNDS)).await;
+        let mut acknowledgements = 0;
+        while acknowledgements < 2 * ROUNDS {
+            let line = client.line().await;
+            match line.trim_end() {
+                "message" => {}
+                "subscribe" | "unsubscribe" => acknowledgements += 1,
+                _ => continue,
+            }
+            assert_eq!(is_subscribed, !line.starts_with("subscribe"), "{line}");
+            is_subscribed = !line.starts_with("unsubscribe");
+        }
+    }
+}

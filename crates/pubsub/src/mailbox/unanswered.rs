@@ -199,6 +199,11 @@ impl Mailbox {
         waiters.into_iter().for_each(Waker::wake);
     }
 
+    /// Whether a message waits for an answer.
+    pub fn holds_messages(&self) -> bool {
+        self.state.lock().held.as_ref().is_some_and(|held| !held.queue.is_empty())
+    }
+
     /// Lets the first `count` held messages follow the replies so far. The others continue to wait.
     pub fn release_first(&self, count: usize) {
         let mut state = self.state.lock();

@@ -1,12 +1,14 @@
 //! Executes subscribes, unsubscribes and `RESET`. Their replies wait until the other nodes have
 //! confirmed the change.
 
+use bytes::Bytes;
+use futures_util::future::OptionFuture;
 use waxwing_base::types::topic::BadTopic;
 use waxwing_base::types::{Pattern, Topic};
 use waxwing_broker::{BrokerError, DisconnectReason, ParsedNames, Unsubscribed};
 use waxwing_pubsub::Resp;
 
-use super::{CommandBatch, Group, error_text};
+use super::{Changes, CommandBatch, Group, error_text};
 use crate::connection::{ClientSession, Connection};
 use crate::frame::Command;
 use crate::node_context::NodeContext;
@@ -36,9 +38,7 @@ impl CommandBatch<'_> {
         kind: Kind,
         command: Command<'_>,
     ) -> Result<(), DisconnectReason> {
-        // Send earlier replies first, because they don't have to wait for the other nodes.
-        self.flush().await?;
-        self.release_messages();
+        self.send_earlier_replies().await?;
         let Some(client) = &self.connection.client else { return Ok(()) };
         let names = self.names(kind, command).inspect_err(BrokerError::count);
         let pending = match names {
@@ -48,8 +48,6 @@ impl CommandBatch<'_> {
         let pending = match pending {
             Ok(pending) => pending,
             Err(error) => {
-                // The error comes after the acknowledgements of earlier subscribes.
-                self.finish_group().await?;
                 self.reply_error(&error);
                 return Ok(());
             }
@@ -58,27 +56,52 @@ impl CommandBatch<'_> {
             let Connection { shared, entry, session, .. } = &*self.connection;
             shared.slot_subscribers.add(entry, session.attributes().name(), command);
         }
-        let group = std::mem::replace(&mut self.group, Group::None);
-        let (before, mut acknowledged) = match group {
-            Group::Subscribes { pending, acknowledged } => (Some(pending), acknowledged),
-            Group::None | Group::Publishes(_) | Group::Unsubscribes { .. } => (None, Vec::new()),
-        };
         for (name, result) in command.from(1).zip(&pending.results) {
             match result {
                 Ok(is_new) => {
-                    self.connection.session.subscribed(kind, name, *is_new, &mut acknowledged);
+                    self.connection.session.subscribed(kind, name, *is_new, &mut self.replies);
                 }
-                Err(error) => Printer::new(&mut acknowledged, Resp::Two).error(&error_text(error)),
+                Err(error) => Printer::new(&mut self.replies, Resp::Two).error(&error_text(error)),
             }
         }
-        let pending = match before {
-            Some(mut before) => {
-                before.join(pending);
-                before
-            }
-            None => pending,
+        self.change(|changes| match &mut changes.subscribes {
+            Some(before) => before.join(pending),
+            none => *none = Some(pending),
+        });
+        Ok(())
+    }
+
+    /// Replies before a group don't have to wait for the other nodes.
+    async fn send_earlier_replies(&mut self) -> Result<(), DisconnectReason> {
+        if matches!(self.group, Group::None) {
+            self.flush().await?;
+            self.release_messages();
+        }
+        Ok(())
+    }
+
+    fn change(&mut self, add: impl FnOnce(&mut Changes)) {
+        let mut changes = match std::mem::replace(&mut self.group, Group::None) {
+            Group::Changes(changes) => changes,
+            Group::None | Group::Publishes(_) => Changes::default(),
         };
-        self.group = Group::Subscribes { pending, acknowledged };
+        add(&mut changes);
+        self.group = Group::Changes(changes);
+    }
+
+    /// Waits until the other nodes know the changes.
+    pub(super) async fn confirm(&mut self, changes: Changes) -> Result<(), DisconnectReason> {
+        let Some(client) = &self.connection.client else { return Ok(()) };
+        let uncounted = OptionFuture::from(changes.ended.map(|it| client.attachment.uncounted(it)));
+        let confirmed = changes.subscribes.map(|pending| client.attachment.confirmed(pending));
+        let both = futures_util::future::join(OptionFuture::from(confirmed), uncounted);
+        if let (Some((pending, confirmed)), _) = self.connection.wait(both).await?
+            && let Some(client) = &self.connection.client
+        {
+            let answer = Bytes::from(std::mem::take(&mut self.replies));
+            let subscriptions = client.attachment.acknowledge(pending, &confirmed, answer);
+            self.note_acknowledged(subscriptions);
+        }
         Ok(())
     }
 
@@ -87,11 +110,7 @@ impl CommandBatch<'_> {
         kind: Kind,
         command: Command<'_>,
     ) -> Result<(), DisconnectReason> {
-        if matches!(self.group, Group::None) {
-            // Earlier replies don't have to wait for the other nodes.
-            self.flush().await?;
-            self.release_messages();
-        }
+        self.send_earlier_replies().await?;
         let Some(client) = &self.connection.client else { return Ok(()) };
         let named = command.len() > 1;
         let names = if named { self.names(kind, command) } else { Ok(all_of(client, kind)) };
@@ -110,7 +129,7 @@ impl CommandBatch<'_> {
             self.connection.session.unsubscribed(kind, None, false, &mut self.replies);
         }
         while let Some(names) = steps.next() {
-            self.unsubscribe_step(kind, &names);
+            self.unsubscribe_step(kind, &names).await?;
             if !steps.is_done() {
                 self.connection.wait(tokio::task::yield_now()).await?;
             }
@@ -119,10 +138,21 @@ impl CommandBatch<'_> {
     }
 
     /// Ends these subscriptions, and adds their acknowledgements to the replies.
-    fn unsubscribe_step(&mut self, kind: Kind, names: &ParsedNames) {
-        let Some(client) = &self.connection.client else { return };
+    async fn unsubscribe_step(
+        &mut self,
+        kind: Kind,
+        names: &ParsedNames,
+    ) -> Result<(), DisconnectReason> {
+        let Some(client) = &self.connection.client else { return Ok(()) };
         let Unsubscribed { results, version } = client.attachment.unsubscribe_step(names);
-        self.release_arrived();
+        let has_subscribes = matches!(&self.group, Group::Changes(it) if it.subscribes.is_some());
+        if !has_subscribes {
+            self.release_arrived();
+        } else if client.attachment.mailbox().holds_messages() {
+            // They belong between the acknowledgements of the subscribes and this one.
+            self.finish_group().await?;
+            self.release_arrived();
+        }
         let topics = names.topics.iter().flatten().map(Topic::name);
         let patterns = names.patterns.iter().flatten().map(|one| &*one.glob);
         let session = &mut self.connection.session;
@@ -130,20 +160,11 @@ impl CommandBatch<'_> {
             let was_subscribed = matches!(result, Ok(true));
             session.unsubscribed(kind, Some(name), was_subscribed, &mut self.replies);
         }
-        if let Some(version) = version {
+        if version.is_some() {
             // Versions increase, so waiting for the last one covers the earlier ones.
-            self.group = Group::Unsubscribes { version };
+            self.change(|changes| changes.ended = version);
         }
-    }
-
-    /// Waits until no other node counts the ended subscriptions.
-    pub(super) async fn wait_until_uncounted(
-        &mut self,
-        version: u64,
-    ) -> Result<(), DisconnectReason> {
-        let Some(client) = &self.connection.client else { return Ok(()) };
-        let uncounted = client.attachment.uncounted(version);
-        self.connection.wait(uncounted).await
+        Ok(())
     }
 
     /// Ends all subscriptions, and resets the client's state.
@@ -152,11 +173,9 @@ impl CommandBatch<'_> {
         self.release_messages();
         if let Some(client) = &self.connection.client {
             match client.attachment.unsubscribe_all().await {
-                Ok(version) => {
+                Ok(ended) => {
                     self.release_arrived();
-                    if let Some(version) = version {
-                        self.wait_until_uncounted(version).await?;
-                    }
+                    self.confirm(Changes { subscribes: None, ended }).await?;
                 }
                 Err(error) => {
                     self.reply_error(&error);
