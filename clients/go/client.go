@@ -85,8 +85,14 @@ func (c *Client) Close() (err error) {
 		// Only the newest stream can end the session.
 		c.waitFor(handshakeMax, func() bool { return !c.session.isGreeting })
 		last := c.session.newest
-		if !last.leave(false, byeMax) && last.queued > 0 && err == nil {
-			err = ErrNoNode.with("the client has closed before it could send all messages")
+		if last.leave(false, byeMax) {
+			return
+		}
+		const text = "closed with up to %d messages that have not reached a node"
+		if left := last.told - last.confirmed; left > 0 && last.queued > 0 && err == nil {
+			err = ErrNoNode.with(text, left)
+		} else if left > 0 {
+			c.unlocked(func() { c.options.Logf("waxwing: "+text, left) })
 		}
 	})
 	return err

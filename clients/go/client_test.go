@@ -2,8 +2,6 @@ package waxwing
 
 import (
 	"context"
-	"strconv"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -143,53 +141,4 @@ func TestRoomReportsPeopleNotDevices(t *testing.T) {
 	c.expect(room, "~bob 1 desk")
 	c.ok(bob.Close())
 	c.expect(room, "-bob")
-}
-
-func TestDrainLosesAndRepeatsNothing(t *testing.T) {
-	c := newCluster(t, 3)
-	mover, stayer := c.connect(0), c.connect(1)
-	inbox, err := mover.Join(c.ctx, "in", JoinOptions{Key: "ann"})
-	c.ok(err)
-	outbox := c.subscribe(stayer, "out")
-	c.during(func() { c.stop(0, syscall.SIGTERM) }, func(number int) error {
-		for _, way := range []struct {
-			from  *Client
-			topic string
-			to    source
-		}{{stayer, "in", inbox}, {mover, "out", outbox}} {
-			text := strconv.Itoa(number)
-			if _, err := way.from.Publish(c.ctx, way.topic, []byte(text)); err != nil {
-				return err
-			}
-			if event, err := way.to.Next(c.ctx); err != nil || describe(event) != text {
-				return ErrInvalid.with("%s: got %v, %v, want %s", way.topic, event, err, text)
-			}
-		}
-		return nil
-	})
-	c.until("the presence has moved", func() bool {
-		people, _ := stayer.Who(c.ctx, "in")
-		return len(people) == 1 && people[0].Presences[0].Node == mover.Node()
-	})
-}
-
-func TestRestartRestoresEverythingWithGap(t *testing.T) {
-	c := newCluster(t, 1)
-	client := c.connect(0)
-	sub, member := c.subscribe(client, "a"), c.joinGroup(client, 0)
-	_, err := client.Track(c.ctx, "room", TrackOptions{Key: "ann"})
-	c.ok(err)
-	c.stop(0, syscall.SIGKILL)
-	_, err = Connect(c.ctx, Options{App: c.app})
-	c.is(err, ErrNoNode)
-	c.start(c.nodes...)
-	for topic, from := range map[string]source{"a": sub, "orders": member} {
-		c.expect(from, "gap reconnected 0")
-		c.publish(client, topic, "x")
-		c.expect(from, "x")
-	}
-	c.until("ann is back", func() bool {
-		people, _ := client.Who(c.ctx, "room")
-		return len(people) == 1
-	})
 }

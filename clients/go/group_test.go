@@ -5,9 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -18,26 +16,6 @@ func (c *cluster) joinGroup(client *Client, prefetch int) *Member {
 	member, err := client.JoinGroup(c.ctx, "billing", options)
 	c.ok(err)
 	return member
-}
-
-func TestDrainedMemberLosesNothing(t *testing.T) {
-	c := newCluster(t, 1)
-	client, texts, seen := c.connect(0), numbers(2000), map[string]int{}
-	leaver, stayer := c.joinGroup(client, 8), c.joinGroup(client, 1)
-	c.publish(client, "orders", texts...)
-	leaver.Drain()
-	for member := leaver; len(seen) < len(texts); {
-		event, err := member.Next(c.ctx)
-		if member == leaver && errors.Is(err, ErrClosed) && len(seen) > 0 {
-			member = stayer
-			continue
-		}
-		c.ok(err)
-		seen[describe(event)]++
-	}
-	for _, text := range texts {
-		c.equal(seen[text], 1)
-	}
 }
 
 func TestAbandonedMessagesBecomeGap(t *testing.T) {
@@ -141,20 +119,4 @@ func TestCloseAnswersRunningRequests(t *testing.T) {
 	for i := 0; i <= count; i++ {
 		c.ok(<-results)
 	}
-}
-
-func TestRequestsContinueThroughDrain(t *testing.T) {
-	c := newCluster(t, 3)
-	server, caller := c.connect(0), c.connect(0)
-	_, err := server.Serve(c.ctx, "echo", func(_ context.Context, m Message) ([]byte, error) {
-		return m.Data, nil
-	})
-	c.ok(err)
-	c.during(func() { c.stop(0, syscall.SIGTERM) }, func(number int) error {
-		reply, err := caller.Request(c.ctx, "echo", []byte(strconv.Itoa(number)))
-		if err == nil && string(reply) != strconv.Itoa(number) {
-			return ErrInvalid.with("got %s, want %d", reply, number)
-		}
-		return err
-	})
 }

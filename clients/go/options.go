@@ -28,7 +28,8 @@ type Options struct {
 	TLS *tls.Config
 	// Linger is how long presences outlive a broken connection. 0: the node decides.
 	Linger time.Duration
-	// Timeout limits Close, and calls whose context has no deadline. Default: 20 s.
+	// Timeout limits calls whose context has no deadline, and the wait of Close for handlers.
+	// Default: 20 s.
 	Timeout time.Duration
 	// Traceparent returns the W3C header of a context's span, for publishes and requests.
 	Traceparent func(context.Context) string

@@ -18,6 +18,7 @@ type presenceName struct{ topic, key, id string }
 
 type presences struct {
 	tracked  map[presenceName]*pb.TrackRequest // the last request that a node has accepted
+	handles  map[presenceName][]*Tracked       // the open ones; the last one owns the presence
 	ending   map[presenceName]*pb.Request      // untracks without a reply
 	watches  map[string]*watch
 	revision uint64 // rises over all presences, so that nodes recognise repeated requests
@@ -26,7 +27,7 @@ type presences struct {
 func newPresences() presences {
 	return presences{
 		tracked: map[presenceName]*pb.TrackRequest{}, ending: map[presenceName]*pb.Request{},
-		watches: map[string]*watch{},
+		handles: map[presenceName][]*Tracked{}, watches: map[string]*watch{},
 	}
 }
 
@@ -37,10 +38,11 @@ type TrackOptions struct {
 	Meta []byte // usually JSON
 }
 
-// Tracked is a presence of this client.
+// Tracked is a presence of this client. A later Track with the same key and ID takes it over.
 type Tracked struct {
-	client *Client
-	name   presenceName
+	client   *Client
+	name     presenceName
+	hasEnded bool
 }
 
 // Track lists a presence in a topic, until End or until the client closes.
@@ -49,23 +51,28 @@ func (c *Client) Track(ctx context.Context, topic string, o TrackOptions) (*Trac
 	if _, err := rand.Read(random[:]); err != nil {
 		return nil, err
 	}
-	t := &Tracked{c, presenceName{topic, o.Key, either(o.ID, hex.EncodeToString(random[:]))}}
+	t := &Tracked{client: c, name: presenceName{topic, o.Key, either(o.ID, hex.EncodeToString(random[:]))}}
 	ctx, leave := c.enter(ctx)
 	defer leave()
 	delete(c.presences.ending, t.name)
+	c.presences.handles[t.name] = append(c.presences.handles[t.name], t)
 	if err := t.set(ctx, o.Meta, false); err != nil {
-		if ctx.Err() != nil { // A node may have the request.
-			t.end(0)
+		// A node may have the request, or an older handle has ended meanwhile.
+		if t.forget(); t.owner() == nil && (ctx.Err() != nil || c.presences.tracked[t.name] != nil) {
+			t.untrack(0)
 		}
 		return nil, err
 	}
 	return t, nil
 }
 
-// Update replaces the metadata. It fails with "not_owner" if another client has taken over.
+// Update replaces the metadata. It fails with "not_owner" if a later Track has taken over.
 func (t *Tracked) Update(ctx context.Context, meta []byte) error {
 	ctx, leave := t.client.enter(ctx)
 	defer leave()
+	if either(t.owner(), t) != t {
+		return (&Error{Code: "not_owner"}).with("a later Track has taken over; update its result")
+	}
 	return t.set(ctx, meta, true)
 }
 
@@ -92,8 +99,36 @@ func (t *Tracked) set(ctx context.Context, meta []byte, isUpdate bool) error {
 	return err
 }
 
+// owner returns the newest handle of the presence, or nil.
+func (t *Tracked) owner() *Tracked {
+	if handles := t.client.presences.handles[t.name]; len(handles) > 0 {
+		return handles[len(handles)-1]
+	}
+	return nil
+}
+
+func (t *Tracked) forget() {
+	all := t.client.presences.handles
+	handles := all[t.name]
+	delete(all, t.name)
+	for _, other := range handles {
+		if other != t {
+			all[t.name] = append(all[t.name], other)
+		}
+	}
+}
+
 func (t *Tracked) end(linger time.Duration) {
+	if owner := t.owner(); owner == t || owner == nil && t.hasEnded {
+		t.untrack(linger)
+	}
+	t.forget()
+}
+
+func (t *Tracked) untrack(linger time.Duration) {
 	c, name := t.client, t.name
+	t.hasEnded = true
+	delete(c.presences.handles, name)
 	delete(c.presences.tracked, name)
 	c.presences.ending[name] = &pb.Request{Kind: &pb.Request_Untrack{Untrack: &pb.UntrackRequest{
 		Topic: name.topic, Key: name.key, Id: name.id, Linger: durationpb.New(linger),

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	fenceMax   = 1500 * time.Millisecond
-	overlapMax = 9 * time.Second // The old node sends for 10 s after the new welcome.
+	fenceMax   = 20 * time.Second // A drain takes 30 s by default.
+	overlapMax = 9 * time.Second  // The old node sends for 10 s after the new welcome.
 )
 
 type session struct {
@@ -101,7 +101,7 @@ func (c *Client) takeOver(old, next *stream) error {
 	}
 	uncertain := c.session.uncertain
 	c.session.uncertain = nil
-	if !old.leave(true, byeMax) {
+	if !old.leave(true, workMax) {
 		c.topics.reportMissed(uncertain)
 	}
 	return nil

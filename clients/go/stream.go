@@ -21,6 +21,8 @@ const (
 	connectMax    = 2 * time.Second
 	handshakeMax  = 5 * time.Second
 	byeMax        = 2 * time.Second
+	workMax       = time.Minute // for the end of a stream; a silent connection fails sooner
+	confirmEvery  = 256         // messages without a reply, until a request with one
 	frameBytesMax = 64 << 20
 	batchBytesMax = 256 << 10 // of requests that share a frame
 	queueBytesMax = 1 << 20   // above this, callers wait
@@ -43,6 +45,8 @@ type stream struct {
 	queued   int // bytes
 	writable signal
 
+	told, confirmed int // messages without a reply, and how many of them the node certainly has
+
 	isHolding bool // events wait until deliver
 	held      []func()
 	heldBytes int
@@ -57,6 +61,7 @@ type request struct {
 	id      uint64 // 0: the node replies only with an error
 	frame   []byte
 	wasSent bool
+	told    int             // the number of earlier messages without a reply
 	onReply func(*pb.Reply) // runs before all later events
 	reply   *pb.Reply
 	err     error
@@ -131,7 +136,7 @@ func (s *stream) isIdle() bool { return len(s.pending) == 0 }
 // ask queues a request that needs a reply.
 func (s *stream) ask(message *pb.Request, onReply func(*pb.Reply)) *request {
 	s.lastID++
-	r := &request{id: s.lastID, onReply: onReply}
+	r := &request{id: s.lastID, told: s.told, onReply: onReply}
 	if r.err = s.encode(r, message); r.err == nil {
 		s.pending[r.id] = r
 	}
@@ -139,11 +144,20 @@ func (s *stream) ask(message *pb.Request, onReply func(*pb.Reply)) *request {
 }
 
 // tell queues a request that needs no reply.
-func (s *stream) tell(message *pb.Request) error { return s.encode(&request{}, message) }
+func (s *stream) tell(message *pb.Request) error {
+	err := s.encode(&request{}, message)
+	if err == nil && (message.GetPublish() != nil || message.GetRespond() != nil) {
+		if s.told++; s.told%confirmEvery == 0 {
+			s.fence()
+		}
+	}
+	return err
+}
 
 // fence queues a request that changes nothing. Its reply follows all earlier ones.
 func (s *stream) fence() *request {
-	return s.ask(&pb.Request{Kind: &pb.Request_Unsubscribe{Unsubscribe: &pb.SubscribeRequest{}}}, nil)
+	nothing := &pb.WatchRequest{Topic: "_waxwing_ping"}
+	return s.ask(&pb.Request{Kind: &pb.Request_Unwatch{Unwatch: nothing}}, nil)
 }
 
 func (s *stream) encode(r *request, message *pb.Request) (err error) {
@@ -189,6 +203,7 @@ func (s *stream) handOver(next *stream) {
 		if s.pending[r.id] != nil {
 			s.settle(r, nil, errUnsent)
 		} else if r.id == 0 {
+			next.told++
 			if err := next.enqueue(r); err != nil {
 				s.client.warn("a message is lost: %v", err)
 			}
@@ -213,8 +228,12 @@ func (s *stream) deliver() {
 	s.client.changed.notify()
 }
 
-// leave ends the stream, and returns whether the node has sent all that it had.
+// leave ends the stream, and returns whether the node has sent all that it had. It takes longer
+// than the limit only while messages are on their way to the node.
 func (s *stream) leave(keepSession bool, limit time.Duration) bool {
+	if s.told > s.confirmed && limit < workMax {
+		limit = workMax
+	}
 	if s.tell(&pb.Request{Kind: &pb.Request_Bye{Bye: &pb.Bye{KeepSession: keepSession}}}) == nil {
 		s.hasBye = true
 	}
@@ -318,6 +337,8 @@ func (s *stream) onEvent(event *pb.Event) {
 			c.endpoints = kind.GoAway.Endpoints
 		}
 		c.changed.notify()
+	case *pb.Event_Endpoints:
+		c.endpoints = kind.Endpoints.Addresses
 	case *pb.Event_Reply:
 		s.onReply(kind.Reply)
 	default:
@@ -333,6 +354,9 @@ func (s *stream) onReply(reply *pb.Reply) {
 	case reply.Error.GetCode() == "superseded":
 		s.settle(r, nil, errUnsent)
 	default:
+		if r.told > s.confirmed {
+			s.confirmed = r.told
+		}
 		if s.settle(r, reply, refused(reply.Error)); r.onReply != nil {
 			r.onReply(reply)
 		}

@@ -155,7 +155,7 @@ impl Session {
                 EventKind::Batch(batch) => received.extend(batch.messages.iter().map(|message| {
                     (batch.topic.clone(), String::from_utf8_lossy(&message.payload).into_owned())
                 })),
-                EventKind::Mark(_) => {}
+                EventKind::Mark(_) | EventKind::Endpoints(_) => {}
                 other => panic!("{other:?} among messages, after {received:?}"),
             }
         }

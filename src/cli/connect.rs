@@ -116,10 +116,7 @@ async fn dial(
 ) -> Result<Channel, String> {
     let endpoint = Endpoint::from_shared(format!("http://{address}"))
         .map_err(|_| "this is not an address".to_owned())?
-        .connect_timeout(timeout)
-        .tcp_nodelay(true)
-        .http2_keep_alive_interval(Duration::from_secs(5))
-        .keep_alive_timeout(Duration::from_secs(5));
+        .connect_timeout(timeout);
     channel(&endpoint, tls).await.map_err(|error| root_cause(&error))
 }
 

@@ -204,7 +204,10 @@ impl Publisher<'_> {
         if stopped.is_some() {
             print_notice(self.globals, &format!("stopped after {} messages", thousands(self.sent)));
         }
-        let clean = tokio::time::timeout(self.globals.timeout, self.client.close()).await;
+        // Messages without a confirmation may still be on their way.
+        let limit =
+            if self.confirm == Confirm::None { Duration::MAX } else { self.globals.timeout };
+        let clean = tokio::time::timeout(limit, self.client.close()).await;
         let mut refusal = None;
         while let Some(event) = self.events.try_next() {
             match event {
@@ -228,7 +231,8 @@ impl Publisher<'_> {
         if self.confirm == Confirm::None {
             anyhow::ensure!(
                 clean == Ok(true),
-                "the connection broke; some messages may not have been sent"
+                "the connection broke; up to {} messages may not have been sent",
+                thousands(self.client.unconfirmed_at_close() as u64)
             );
             let count = thousands(self.sent);
             print_notice(self.globals, &format!("sent {count}, not confirmed"));

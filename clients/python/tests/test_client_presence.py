@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import time
 
 import pytest
 from scenario import new_topic, scenario, take, until
 
 from waxwing_client import Changed, Joined, Left, Message, WaxwingError, connect
 from waxwing_client.lease import LeaseLost
-from waxwing_client.testing import Cluster
+from waxwing_client.testing import Cluster, Fake
 
 
 @scenario
@@ -71,25 +70,6 @@ async def test_second_device_of_a_person_is_no_join(cluster: Cluster) -> None:
 
 
 @scenario
-async def test_presence_moves_to_other_client_without_leave(cluster: Cluster) -> None:
-    topic = new_topic()
-    async with connect(cluster.grpc[0]) as first, connect(cluster.grpc[1]) as second:
-        async with first.join(topic) as room:
-            tab = await first.track(topic, "alice", id="tab")
-            assert isinstance((await take(room, 1))[0], Joined)
-            await tab.end(linger=30)
-            taken = await second.track(topic, "alice", id="tab")
-            await first.publish(topic, "after")
-            [event] = await take(room, 1)
-            assert isinstance(event, Message)
-            with pytest.raises(WaxwingError) as raised:
-                await tab.update("too late")
-            assert raised.value.code in ("not_owner", "not_tracked")
-            await taken.end()
-            assert isinstance((await take(room, 1))[0], Left)
-
-
-@scenario
 async def test_room_without_key_has_no_presence(cluster: Cluster) -> None:
     topic = new_topic()
     async with connect(*cluster.grpc) as client, client.join(topic) as room:
@@ -97,27 +77,6 @@ async def test_room_without_key_has_no_presence(cluster: Cluster) -> None:
         with pytest.raises(WaxwingError) as raised:
             await room.update("x")
         assert raised.value.code == "not_tracked"
-
-
-@scenario
-async def test_lease_has_one_holder_at_a_time(cluster: Cluster) -> None:
-    name = new_topic("lease")
-    async with connect(cluster.grpc[0]) as client, connect(cluster.grpc[1]) as other:
-        async with client.lease(name, ttl=1.5, note="first") as lease:
-            assert lease.held_for() > 0
-            fence = lease.fence
-            with pytest.raises(WaxwingError) as raised:
-                await other.lease(name, wait=0).__aenter__()
-            assert raised.value.code == "lease_busy"
-            waiting = asyncio.create_task(other.lease(name, wait=20).__aenter__())
-            end = time.monotonic() + lease.ttl
-            await until(lambda: time.monotonic() > end, "the client has renewed the lease")
-            assert lease.held_for() > 0
-            assert not waiting.done()
-        assert lease.lost
-        next_lease = await waiting
-        assert next_lease.fence > fence
-        await next_lease.__aexit__(None, None, None)
 
 
 @scenario
@@ -137,3 +96,20 @@ async def test_lost_lease_cancels_the_block(own_cluster: Cluster) -> None:
         assert raised.value.code == "lease_lost"
         assert lease.lost
         assert lease.held_for() == 0
+
+
+@pytest.mark.parametrize("is_fake", [False, True])
+@scenario
+async def test_older_handle_owns_presence_until_another_is_accepted(
+    cluster: Cluster, is_fake: bool
+) -> None:
+    topic = new_topic()
+    async with Fake().connect() if is_fake else connect(cluster.grpc[0]) as client:
+        old = await client.track(topic, "ann", id="tab")
+        with pytest.raises((WaxwingError, TypeError)):
+            await client.track(topic, "ann", object() if is_fake else "x" * 2**20, id="tab")
+        await old.update("kept")
+        async with client.track(topic, "ann", id="tab"):
+            await old.end()
+            assert len(await client.who(topic)) == 1
+        assert await client.who(topic) == []

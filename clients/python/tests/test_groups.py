@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 from scenario import new_topic, scenario, take, until
-from test_reconnect import publishing, restart
 
 from waxwing_client import Client, Gap, GroupSubscription, Message, WaxwingError, connect
 from waxwing_client.testing import Cluster, Fake
@@ -45,9 +44,15 @@ async def test_drained_members_have_each_message_once(at: Connect) -> None:
 async def test_abandoned_loop_gives_others_a_gap(cluster: Cluster) -> None:
     topic = new_topic()
     async with connect(cluster.grpc[0]) as client, client.subscribe(topic, group="g") as other:
-        async with publishing(client, topic):
-            async for _ in client.subscribe(topic, group="g", prefetch=1):
-                break
+
+        async def publish() -> None:
+            while True:
+                await client.publish(topic, 0)
+
+        publishing = asyncio.create_task(publish())
+        async for _ in client.subscribe(topic, group="g", prefetch=1):
+            break
+        publishing.cancel()
         while not isinstance((await take(other, 1))[0], Gap):
             pass
 
@@ -108,35 +113,6 @@ async def test_closing_client_answers_remaining_requests(at: Connect) -> None:
         await service.wait()
         assert [it.json() for it in await replies] == list(range(10))
     await until(lambda: asyncio.all_tasks() <= before, "all tasks end")
-
-
-@scenario
-async def test_node_drain_loses_no_message_or_request(own_cluster: Cluster) -> None:
-    async with connect(own_cluster.grpc[0]) as client, client.serve("echo", lambda it: it.data):
-        member = await client.subscribe("work", group="g", prefetch=2)
-        reader = asyncio.create_task(read(member))
-        restarting, sent = asyncio.create_task(restart(own_cluster, 1)), 0
-        while not restarting.done():
-            await client.publish("work", sent, confirm="cluster")
-            assert (await client.request("echo", sent, timeout=20)).json() == sent
-            sent += 1
-        await restarting
-        await member.drain()
-        assert sorted(await reader) == list(range(sent))
-
-
-@scenario
-async def test_killed_node_gives_gap_and_unknown_outcome(own_cluster: Cluster) -> None:
-    async with connect(own_cluster.grpc[0]) as client, client.subscribe("a", group="g") as member:
-        request = asyncio.create_task(client.request("a", timeout=50))
-        await take(member, 1)
-        await asyncio.to_thread(own_cluster.kill, 1)
-        with pytest.raises(WaxwingError, match="may or may not"):
-            await request
-        while await take(member, 1) != [Gap(("a",), "reconnected")]:
-            pass
-        async with client.serve("b", lambda _: "again"):
-            assert (await client.request("b", timeout=20)).text == "again"
 
 
 @scenario

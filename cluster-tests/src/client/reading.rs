@@ -161,6 +161,7 @@ impl Client {
                 self.arrived.push_back(Got::Presence(event));
             }
             EventKind::Welcome(welcome) => self.arrived.push_back(Got::Welcome(welcome)),
+            EventKind::Endpoints(_) => {}
             EventKind::Mark(mark) => {
                 let is_unread =
                     |got: &Got| matches!(got, Got::Message(message) if message.topic == mark.topic);

@@ -14,5 +14,6 @@ pub mod origin;
 pub mod pem;
 pub mod protobuf;
 pub mod shrink;
+pub mod silence;
 pub mod traceparent;
 pub mod types;

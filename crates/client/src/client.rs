@@ -374,8 +374,14 @@ impl Client {
         self.connection_info.lock().error_code.clone()
     }
 
-    /// Sends the queued publishes and ends the session. Returns false if some publishes may not
-    /// have reached the node.
+    /// After `close` has returned false: at most this many of the last publishes with
+    /// `Confirm::None` are lost.
+    pub fn unconfirmed_at_close(&self) -> usize {
+        self.connection_info.lock().unconfirmed
+    }
+
+    /// Sends the queued publishes and ends the session, within a minute. Returns false if some
+    /// publishes may not have reached the node.
     ///
     /// Services finish their requests first. The result is also false if that takes over 20 seconds.
     /// A `Member` that has not called `leave` ends at once, and its group receives a gap.

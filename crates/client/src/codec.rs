@@ -22,6 +22,8 @@ pub(crate) enum ServerEvent {
     Welcome(Welcome),
     Reply(Reply),
     GoAway(GoAway),
+    /// The addresses of the ready nodes.
+    Endpoints(Vec<String>),
     Presence(PresenceEvent),
     /// The position of a quiet topic with history.
     Mark {
@@ -127,6 +129,7 @@ fn converted(event: v1::Event) -> Result<Option<ServerEvent>, Malformed> {
         Some(Kind::GoAway(go_away)) => {
             ServerEvent::GoAway(GoAway { reason: go_away.reason, endpoints: go_away.endpoints })
         }
+        Some(Kind::Endpoints(endpoints)) => ServerEvent::Endpoints(endpoints.addresses),
         Some(Kind::Mark(v1::Mark { topic, position })) => ServerEvent::Mark { topic, position },
     }))
 }

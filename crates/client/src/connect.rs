@@ -6,21 +6,27 @@ use std::time::Duration;
 
 use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, Version};
+use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioIo;
 use tonic::body::Body;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 use tower::ServiceExt;
 use tower_service::Service;
+use waxwing_base::silence::Silence;
 use waxwing_base::types::address::check;
 use waxwing_proto::frames::{FrameBody, FrameSource};
 
 use super::message::ClientError;
 use super::reader::Reader;
 use crate::ClientTls;
+use crate::watched::Watched;
 
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
-const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(5);
+/// A connection fails if no byte arrives for this long.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
+/// How long a ping, a move or a close may take while bytes arrive.
+pub(crate) const WORK_MAX: Duration = Duration::from_secs(60);
 /// HTTP/2 flow control windows of a stream and of a connection.
 const STREAM_WINDOW: u32 = 4 << 20;
 const CONNECTION_WINDOW: u32 = 32 << 20;
@@ -51,10 +57,6 @@ pub fn endpoint(address: &str, timeout: Duration) -> Result<Endpoint, ClientErro
     }
     Ok(endpoint
         .connect_timeout(timeout)
-        .tcp_nodelay(true)
-        .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
-        .keep_alive_timeout(KEEPALIVE_TIMEOUT)
-        .keep_alive_while_idle(true)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_frame_size(FRAME_SIZE))
@@ -65,17 +67,30 @@ pub async fn channel(
     endpoint: &Endpoint,
     tls: Option<&ClientTls>,
 ) -> Result<Channel, tonic::transport::Error> {
-    let Some(tls) = tls else { return endpoint.connect().await };
-    let tls = tls.clone();
+    let endpoint = (endpoint.clone())
+        .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
+        .keep_alive_timeout(WORK_MAX)
+        .keep_alive_while_idle(true);
+    let Some(tls) = tls.cloned() else {
+        let mut plain = HttpConnector::new();
+        plain.enforce_http(false);
+        plain.set_nodelay(true);
+        plain.set_connect_timeout(endpoint.get_connect_timeout());
+        let connector = plain.map_response(|io: TokioIo<_>| watched(io.into_inner()));
+        return endpoint.connect_with_connector(connector).await;
+    };
     let connector = tower::service_fn(move |uri: Uri| {
         let tls = tls.clone();
         async move {
             let port = uri.port_u16().unwrap_or_default();
-            let stream = tls.connect(uri.host().unwrap_or_default(), port).await?;
-            Ok::<_, io::Error>(TokioIo::new(stream))
+            tls.connect(uri.host().unwrap_or_default(), port).await.map(watched)
         }
     });
     endpoint.connect_with_connector(connector).await
+}
+
+fn watched<S>(stream: S) -> TokioIo<Watched<S>> {
+    TokioIo::new(Watched { stream, silence: Silence::new(SILENCE_MAX) })
 }
 
 /// The headers of each call: namespace and bearer token.

@@ -63,6 +63,8 @@ pub(crate) struct ConnectionInfo {
     pub(crate) endpoints: Vec<String>,
     /// For `Client::last_error_code`.
     pub(crate) error_code: Option<String>,
+    /// For `Client::unconfirmed_at_close`.
+    pub(crate) unconfirmed: usize,
 }
 
 pub(crate) struct Driver {
@@ -269,6 +271,10 @@ impl Driver {
                 self.decide(Input::Welcomed(id, welcome));
             }
             ServerEvent::GoAway(go_away) => self.decide(Input::GoAway(id, go_away)),
+            ServerEvent::Endpoints(addresses) => {
+                self.connection_info.lock().endpoints.clone_from(&addresses);
+                self.decide(Input::Endpoints(addresses));
+            }
             ServerEvent::Mark { topic, position } => {
                 let position = TopicPosition { topic, position, is_new: false };
                 self.deliver_or_hold(id, HeldEvent::Positions(vec![position]));
@@ -352,6 +358,9 @@ impl Driver {
             Output::GaveUp(tried) => self.start(Err(ClientError::Unreachable { tried })),
             Output::Closed { clean } => {
                 let clean = clean && !self.publish_queue.has_queued();
+                if !clean {
+                    self.connection_info.lock().unconfirmed = self.publish_queue.unconfirmed();
+                }
                 for done in self.closing.drain(..) {
                     let _ = done.send(clean);
                 }

@@ -128,7 +128,7 @@ impl Leases {
         ttl: Option<Duration>,
     ) -> Result<(), LeaseError> {
         let holder = holder_of(granted);
-        self.calls.renew(name, &holder, granted.token, ttl, ANSWER_MAX).await.map(drop)
+        self.calls.renew(name, &holder, granted.token, ttl, ANSWER_MAX, 0).await.map(drop)
     }
 
     pub async fn release(&self, name: &str, granted: &Granted) -> Result<(), LeaseError> {
@@ -198,8 +198,7 @@ impl Leases {
         if !timer.is_stale(self.calls.clock.now()) {
             return Ok(AcquireReply::Granted { token, sent });
         }
-        let within = timer.answer_max();
-        let sent = self.calls.renew(&lease.name, holder, token, None, within).await?;
+        let sent = self.calls.renew_patiently(&lease.name, holder, token, &timer).await?;
         Ok(AcquireReply::Granted { token, sent })
     }
 }

@@ -18,6 +18,9 @@ use super::session::{AttachmentId, Reply};
 
 /// Size limit of a frame. A single publish may exceed it.
 const FRAME_BYTES: usize = 256 << 10;
+/// A node's flow control window and the frames that HTTP/2 holds are smaller. So the node has read
+/// the publishes that this many bytes have followed.
+const IN_FLIGHT_BYTES: usize = 6 * FRAME_BYTES;
 
 type Answer = oneshot::Sender<Result<Outcome, ClientError>>;
 
@@ -46,6 +49,9 @@ struct State {
     closed: bool,
     /// Size of the last sent frame. New frames start with this capacity.
     size_hint: usize,
+    /// Publishes without an answer in the last `sent_bytes`, and in the `IN_FLIGHT_BYTES` before.
+    unconfirmed: [usize; 2],
+    sent_bytes: usize,
 }
 
 #[derive(Debug, Default)]
@@ -53,6 +59,8 @@ struct Frame {
     bytes: BytesMut,
     /// Ids of the publishes in this frame that need an answer.
     ids: Vec<u64>,
+    /// The number of the other publishes.
+    unconfirmed: usize,
     /// The frame holds only one publish, which has a key. It is dropped if its caller no longer
     /// waits: after a long outage, the nodes would have forgotten the key.
     is_keyed: bool,
@@ -87,6 +95,8 @@ impl PublishQueue {
             ids: 1,
             closed: false,
             size_hint: 0,
+            unconfirmed: [0; 2],
+            sent_bytes: 0,
         };
         Self { state: Mutex::new(state), room: Notify::new() }
     }
@@ -113,6 +123,7 @@ impl PublishQueue {
         let frame = state.frame_for(len.total, !once.is_empty());
         put_publish(&mut frame.bytes, publish, once, id, len);
         let queued = if id == 0 {
+            frame.unconfirmed += 1;
             Queued::Sent
         } else {
             frame.ids.push(id);
@@ -169,6 +180,11 @@ impl PublishQueue {
                 *state.unanswered.entry(by).or_default() += 1;
             }
         }
+        if state.sent_bytes >= IN_FLIGHT_BYTES {
+            (state.unconfirmed, state.sent_bytes) = ([0, state.unconfirmed[0]], 0);
+        }
+        state.unconfirmed[0] += frame.unconfirmed;
+        state.sent_bytes += frame.bytes.len().min(FRAME_BYTES);
         state.size_hint = frame.bytes.len();
         state.bytes =
             if state.frames.is_empty() { 0 } else { state.bytes.saturating_sub(frame.bytes.len()) };
@@ -266,6 +282,12 @@ impl PublishQueue {
         self.room.notify_waiters();
     }
 
+    /// At most this many publishes with `Confirm::None` have not reached the node.
+    pub(crate) fn unconfirmed(&self) -> usize {
+        let state = self.state.lock();
+        state.frames.iter().map(|frame| frame.unconfirmed).chain(state.unconfirmed).sum()
+    }
+
     pub(crate) fn has_queued(&self) -> bool {
         !self.state.lock().frames.is_empty()
     }
@@ -294,7 +316,7 @@ impl State {
             let hint = if is_keyed { 0 } else { self.size_hint.clamp(512, FRAME_BYTES) };
             let capacity = hint.max(len + 16);
             let mut frame =
-                Frame { bytes: BytesMut::with_capacity(capacity), ids: Vec::new(), is_keyed };
+                Frame { bytes: BytesMut::with_capacity(capacity), is_keyed, ..Frame::default() };
             begin_frame(&mut frame.bytes);
             self.frames.push_back(frame);
         }

@@ -31,6 +31,7 @@ use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 use waxwing_base::types::{Time, TokenBytes};
 
+use super::connect::WORK_MAX;
 use super::message::ServerError;
 use super::scan::Batch;
 pub(crate) use dial::CONNECT_MAX;
@@ -43,16 +44,13 @@ pub(crate) use types::{
     TopicPosition, TopicStart, Welcome,
 };
 
-/// How long a move waits for the old node's answers before it sends the hello to the new node.
-const FENCE_MAX: Duration = Duration::from_millis(1_500);
+/// How long a move waits for the old node's answers before it sends the hello to the new node. A
+/// drain takes 30 s by default.
+const FENCE_MAX: Duration = Duration::from_secs(20);
 /// How long a move waits until the new node has confirmed the subscriptions. The old attachment
 /// receives messages for 10 s, so this must be shorter. A node may take 8 s to find what a client
 /// has missed.
 const OVERLAP_MAX: Duration = Duration::from_secs(9);
-/// Time limit from a bye to the end of the stream.
-const BYE_MAX: Duration = Duration::from_secs(2);
-/// The same time limit when the client closes. It includes the time to send queued publishes.
-const CLOSE_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 struct Attachment {
@@ -137,6 +135,7 @@ impl Session {
             Input::Welcomed(id, welcome) => self.welcomed(id, welcome, now),
             Input::Replied(id, reply) => self.replied(id, reply, now),
             Input::GoAway(id, go_away) => self.on_go_away(id, go_away),
+            Input::Endpoints(addresses) => self.endpoints = addresses,
             Input::Ended(id, end) => self.ended(id, end, now),
             Input::Subscribe { call, request } => {
                 self.subscriptions.add_call(call, request);
@@ -261,7 +260,7 @@ impl Session {
                     let next = next.id;
                     let answered = !self.awaits(next);
                     if answered || self.overlap_until <= now {
-                        self.leaving = Some(now + BYE_MAX);
+                        self.leaving = Some(now + WORK_MAX);
                         let request = Request::Bye { keep_session: true };
                         self.outputs.push_back(Output::Send { attachment: current.id, request });
                     }

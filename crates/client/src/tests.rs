@@ -129,44 +129,6 @@ async fn connect_fails_without_reachable_node() {
 }
 
 #[tokio::test]
-async fn client_reconnects_to_another_node_after_break() {
-    let hub = Hub::new();
-    let (a, b) = (hub.node("a").await, hub.node("b").await);
-    let (client, mut events) = connect(&[&a.address]).await;
-    let (other, _other_events) = connect(&[&b.address]).await;
-    client.subscribe(["t"], NO_NAMES).await.unwrap();
-    hub.mute(b"unanswered");
-    let unanswered = Publish::new("t", b"unanswered").confirm(Confirm::Node);
-    let unanswered = client.send(unanswered).await.unwrap();
-    assert_eq!(read_until(&mut events, "unanswered").await, ["unanswered"]);
-    a.kill();
-    assert_eq!(within("an outcome", unanswered).await.unwrap(), Outcome::Unknown);
-    let events_seen = read_until(&mut events, "gap: reconnected").await;
-    assert_eq!(events_seen, ["disconnected", "reconnected to b, resumed true", "gap: reconnected"]);
-    other.publish(Publish::new("t", b"after").confirm(Confirm::Node)).await.unwrap();
-    assert_eq!(read_until(&mut events, "after").await, ["after"]);
-    // The client did not repeat the publish with the unknown outcome.
-    assert_eq!(hub.published(), [b"unanswered".to_vec(), b"after".to_vec()]);
-}
-
-#[tokio::test]
-async fn publish_with_key_is_repeated_after_break() {
-    let hub = Hub::new();
-    let (a, _b) = (hub.node("a").await, hub.node("b").await);
-    let (client, mut events) = connect(&[&a.address]).await;
-    client.subscribe(["t"], NO_NAMES).await.unwrap();
-    hub.mute(b"paid");
-    let publish = client.publish_once(Publish::new("t", b"paid"), "k", Duration::from_secs(20));
-    let kill = async {
-        read_until(&mut events, "paid").await;
-        a.kill();
-    };
-    let (outcome, ()) = tokio::join!(publish, kill);
-    assert!(matches!(&outcome, Ok(Outcome::Confirmed(it)) if it.repeated), "{outcome:?}");
-    assert_eq!(hub.published(), [b"paid".to_vec()]);
-}
-
-#[tokio::test]
 async fn publish_once_needs_key_and_times_out() {
     let hub = Hub::new();
     let a = hub.node("a").await;

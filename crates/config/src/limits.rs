@@ -220,7 +220,7 @@ limits! {
         setting time(Duration::from_millis(100)..=DAY);
 
     idle: Duration = Duration::from_secs(30), unit "ms",
-        about "How long a client connection may leave keepalives unanswered.",
+        about "How long a client connection may be silent although the node sends keepalives.",
         at_limit "it is closed.",
         setting time(Duration::from_secs(1)..=DAY);
 

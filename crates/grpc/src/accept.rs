@@ -1,5 +1,5 @@
 //! Accepts client connections. A connection without a valid request is closed after
-//! `limits.handshake`.
+//! `limits.handshake`, and a silent one after `limits.idle`.
 //!
 //! If clients have all of their file descriptors, a new connection uses a reserved one. It is
 //! served separately, and only health checks and operators get an answer there.
@@ -17,10 +17,11 @@ use futures_util::Stream;
 use futures_util::task::AtomicWaker;
 use tokio::io::{AsyncRead as _, ReadBuf};
 use tokio::sync::mpsc;
-use tokio::time::Sleep;
+use tokio::time::{Instant, Sleep};
 use tokio_util::sync::WaitForCancellationFutureOwned;
 use tonic::Code;
 use tonic::body::Body;
+use waxwing_base::silence::Silence;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_runtime::memory::{Holding, Pressure};
 use waxwing_runtime::net::{self, AcceptLoop, Guard, Guarded};
@@ -38,6 +39,8 @@ const SEND_BUFFER_BYTES: usize = 400 << 10;
 const BURST_BYTES: usize = 32 << 10;
 /// The pause is this long for each connection that pauses. So all read 130 MB a second together.
 const BURST_PAUSE: Duration = Duration::from_micros(250);
+/// A session's client receives a sign of life when it has sent this much, and this time is over.
+const PROGRESS: (usize, Duration) = (16 << 10, Duration::from_millis(500));
 
 /// Each connection that pauses has a clone.
 static PAUSING: LazyLock<Arc<()>> = LazyLock::new(Arc::default);
@@ -56,9 +59,22 @@ struct AuthState {
     reader: AtomicWaker,
     /// Ends the connection.
     cut: Shutdown,
+    /// The client sends much, and has not received a sign of that.
+    has_progress: AtomicBool,
+    progress: AtomicWaker,
 }
 
 impl Caller {
+    /// Ready when the client should receive a sign that its bytes arrive.
+    pub(super) fn poll_progress(&self, cx: &Context<'_>) -> Poll<()> {
+        self.auth.progress.register(cx.waker());
+        if self.auth.has_progress.swap(false, Ordering::AcqRel) {
+            Poll::Ready(())
+        } else {
+            Poll::Pending
+        }
+    }
+
     /// The signal that ends the connection of a request.
     pub(super) fn cut_of(request: &http::Request<Body>) -> Shutdown {
         request.extensions().get::<Self>().map(|it| it.auth.cut.clone()).unwrap_or_default()
@@ -90,6 +106,9 @@ pub(super) struct ClientGuard {
     /// Bytes since the last pause.
     burst: usize,
     pause: Option<(Pin<Box<Sleep>>, Arc<()>)>,
+    silence: Silence,
+    /// The bytes since the last sign of progress, and its time.
+    unreported: (usize, Instant),
     _descriptor: Descriptor,
 }
 
@@ -176,6 +195,8 @@ impl Acceptor {
             output: Holding::default(),
             burst: 0,
             pause: None,
+            silence: Silence::new(super::server::silence_max(&self.limits.get())),
+            unreported: (0, Instant::now()),
             _descriptor: descriptor,
         };
         Guarded::new(stream, guard)
@@ -212,6 +233,43 @@ impl ClientGuard {
             ));
         }
         Ok(())
+    }
+
+    fn note_bytes(&mut self, bytes: usize) {
+        let now = self.silence.end();
+        self.unreported.0 += bytes;
+        if self.unreported.0 >= PROGRESS.0 && now >= self.unreported.1 + PROGRESS.1 {
+            self.unreported = (0, now);
+            self.caller.auth.has_progress.store(true, Ordering::Release);
+            self.caller.auth.progress.wake();
+        }
+    }
+
+    fn poll_read_within_limits(
+        &mut self,
+        stream: &mut net::Stream,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        if self.deadline.is_some() {
+            // Check before each read, so that slowly arriving bytes cannot keep the connection
+            // open.
+            self.check(cx)?;
+        }
+        if self.deadline.is_some() && self.unauthenticated_bytes < usize::MAX {
+            return self.poll_read_unauthenticated(stream, cx, buf);
+        }
+        if Pressure::Medium.is_reached() {
+            return self.poll_read_slowly(stream, cx, buf);
+        }
+        self.pause = None;
+        match Pin::new(stream).poll_read(cx, buf) {
+            Poll::Pending => {
+                self.check(cx)?;
+                Poll::Pending
+            }
+            ready @ Poll::Ready(_) => ready,
+        }
     }
 
     /// HTTP/2 would read its complete window before a stream reports the bytes to the memory budget.
@@ -273,25 +331,14 @@ impl Guard for ClientGuard {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        if self.deadline.is_some() {
-            // Check before each read, so that slowly arriving bytes cannot keep the connection
-            // open.
-            self.check(cx)?;
+        let before = buf.filled().len();
+        let read = self.poll_read_within_limits(stream, cx, buf);
+        if read.is_ready() {
+            self.note_bytes(buf.filled().len() - before);
+        } else if self.deadline.is_none() && self.pause.is_none() {
+            self.silence.check(cx)?;
         }
-        if self.deadline.is_some() && self.unauthenticated_bytes < usize::MAX {
-            return self.poll_read_unauthenticated(stream, cx, buf);
-        }
-        if Pressure::Medium.is_reached() {
-            return self.poll_read_slowly(stream, cx, buf);
-        }
-        self.pause = None;
-        match Pin::new(stream).poll_read(cx, buf) {
-            Poll::Pending => {
-                self.check(cx)?;
-                Poll::Pending
-            }
-            ready @ Poll::Ready(_) => ready,
-        }
+        read
     }
 
     fn hold_output(&mut self, cx: &Context<'_>, bytes: usize) -> io::Result<()> {

@@ -71,7 +71,7 @@ where
         linger: Some(std::time::Duration::ZERO),
         overlap: false,
     };
-    let (mut opened, response) = writing::response(super::Caller::cut_of(&request));
+    let (mut opened, response) = writing::response(super::Caller::cut_of(&request), None);
     let mut reader = FrameReader::new(request);
     let task = Task::Session(format!("grpc {address}"));
     deps.supervisor.clone().spawn_session(task, async move {

@@ -377,6 +377,10 @@ impl EventEncoder for SessionEncoder {
         Some(go_away(away))
     }
 
+    fn endpoints(&self, addresses: &[String]) -> Option<Bytes> {
+        Some(event(EventKind::Endpoints(v1::Endpoints { addresses: addresses.to_vec() })))
+    }
+
     fn presence(&self, update: &Update) -> Option<Bytes> {
         Some(presence::frame(update))
     }
@@ -401,7 +405,7 @@ impl EventEncoder for ListenerEncoder {
 }
 
 /// A `ServerFrame` without events, as a complete gRPC message.
-const EMPTY_FRAME: &[u8] = &[0; PREFIX_LEN];
+pub(super) const EMPTY_FRAME: &[u8] = &[0; PREFIX_LEN];
 
 fn go_away(away: &GoAway) -> Bytes {
     event(EventKind::GoAway(v1::GoAway {

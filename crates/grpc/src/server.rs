@@ -107,6 +107,11 @@ fn held(request: Request<Body>) -> Request<Body> {
     })
 }
 
+/// How long a connection may be silent. A ping makes a quiet client answer before that.
+pub(super) fn silence_max(limits: &Limits) -> Duration {
+    limits.idle.max(Duration::from_secs(2))
+}
+
 /// Sets every limit, because hyper and h2 disable some of them by default.
 fn builder(supervisor: &Supervisor, limits: &Limits) -> http2::Builder<Calls> {
     let ping = (limits.idle / 3).max(Duration::from_secs(1));
@@ -121,6 +126,7 @@ fn builder(supervisor: &Supervisor, limits: &Limits) -> http2::Builder<Calls> {
         .max_pending_accept_reset_streams(PENDING_RESETS_MAX)
         .max_local_error_reset_streams(ERROR_RESETS_MAX)
         .keep_alive_interval(ping)
-        .keep_alive_timeout(limits.idle.saturating_sub(ping));
+        // On a slow line, the ping waits behind the messages.
+        .keep_alive_timeout(silence_max(limits) * 3);
     builder
 }

@@ -54,7 +54,8 @@ impl SessionService {
         }
         let auth = convert::authenticate(self.deps.broker.authenticator(), request.headers())?;
         let address = caller(&request);
-        let (opened, mut response) = writing::response(Caller::cut_of(&request));
+        let sender = request.extensions().get::<Caller>().cloned();
+        let (opened, mut response) = writing::response(Caller::cut_of(&request), sender);
         // A larger message ends the stream, so clients must know the limit before they send.
         response
             .headers_mut()

@@ -13,7 +13,8 @@ use waxwing_proto::frames::{FrameBody, FrameSource};
 use waxwing_runtime::memory::Holding;
 use waxwing_runtime::supervise::Shutdown;
 
-use super::convert;
+use super::codec::EMPTY_FRAME;
+use super::{Caller, convert};
 
 /// HTTP/2 receives at most this much at once. Then other streams have their turn.
 const WRITE_BYTES_MAX: usize = 256 << 10;
@@ -34,19 +35,27 @@ struct HeldSource {
     source: Source,
     taken: Holding,
     connection: Shutdown,
+    /// Set if the client continues to send on this stream.
+    sender: Option<Caller>,
 }
 
 impl FrameSource for HeldSource {
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
-        self.source.poll_next(cx).map_ok(|bytes| self.taken.track(bytes, &self.connection))
+        match (self.source.poll_next(cx), &self.source, &self.sender) {
+            (Poll::Pending, Source::Open(_), Some(sender)) => {
+                sender.poll_progress(cx).map(|()| Some(Ok(Bytes::from_static(EMPTY_FRAME))))
+            }
+            (next, ..) => next.map_ok(|bytes| self.taken.track(bytes, &self.connection)),
+        }
     }
 }
 
 /// Returns a response that starts at once. It continues when `Opened` has received the result.
-pub(super) fn response(connection: Shutdown) -> (Opened, Response<Body>) {
+pub(super) fn response(connection: Shutdown, sender: Option<Caller>) -> (Opened, Response<Body>) {
     let (opened, opening) = oneshot::channel();
     let source = Source::Opening(opening);
-    let body = FrameBody::response(HeldSource { source, taken: Holding::default(), connection });
+    let source = HeldSource { source, taken: Holding::default(), connection, sender };
+    let body = FrameBody::response(source);
     let mut response = Response::new(Body::new(body));
     let grpc = HeaderValue::from_static("application/grpc");
     response.headers_mut().insert(header::CONTENT_TYPE, grpc);

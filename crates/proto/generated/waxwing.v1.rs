@@ -5,7 +5,8 @@ pub struct ClientFrame {
     pub requests: ::prost::alloc::vec::Vec<Request>,
 }
 /// A node sends a frame without events when a stream was quiet for a while, because some proxies
-/// close quiet streams.
+/// close quiet streams. It also sends up to two a second while it receives much, because its answer
+/// to an HTTP/2 ping waits for all that the client has sent before.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ServerFrame {
     #[prost(message, repeated, tag = "1")]
@@ -72,7 +73,7 @@ pub mod request {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Event {
-    #[prost(oneof = "event::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "event::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
     pub kind: ::core::option::Option<event::Kind>,
 }
 /// Nested message and enum types in `Event`.
@@ -93,6 +94,8 @@ pub mod event {
         GoAway(super::GoAway),
         #[prost(message, tag = "7")]
         Mark(super::Mark),
+        #[prost(message, tag = "8")]
+        Endpoints(super::Endpoints),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -139,6 +142,13 @@ pub struct Welcome {
     /// client addresses of the ready nodes, this node first
     #[prost(string, repeated, tag = "6")]
     pub endpoints: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Replaces the `endpoints` of the welcome when the ready nodes have changed, once a second at most.
+/// Nodes send it since version 0.5.0.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Endpoints {
+    #[prost(string, repeated, tag = "1")]
+    pub addresses: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Reply {

@@ -221,7 +221,7 @@ pub(crate) const STEPS: &[CiStep] = &[
         .if_changed(&[SERVER, CLIENTS])
         .needs(TOOLS)
         .lanes(1),
-    step("groups", "a group across restarts and kills", || python("scripts/checks/groups.py"))
+    step("contract", "the same scenarios for all four clients", contract)
         .if_changed(&[SERVER, CLIENTS])
         .needs(TOOLS)
         .lanes(1)
@@ -318,7 +318,7 @@ const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/chart.py \
     scripts/checks/database_workers.py \
     scripts/checks/restarts.py scripts/checks/deploy_systemd.py \
     scripts/checks/memory.py scripts/checks/deploy_proxies.py scripts/checks/openapi.py \
-    scripts/checks/groups.py scripts/checks/groups_member.py scripts/checks/alerts.py \
+    scripts/checks/contract.py scripts/checks/client_contract scripts/checks/alerts.py \
     scripts/checks/deploy_rollback.py \
     scripts/checks/web-clients/python_clients.py scripts/checks/web-clients/python_changes.py";
 
@@ -502,6 +502,10 @@ fn site() -> Result<()> {
 
 fn frameworks() -> Result<()> {
     eslint("scripts/checks/frameworks").and(with_node("scripts/checks/frameworks/run.mjs"))
+}
+
+fn contract() -> Result<()> {
+    eslint("scripts/checks/client_contract").and(python("scripts/checks/contract.py"))
 }
 
 fn recipes() -> Result<()> {

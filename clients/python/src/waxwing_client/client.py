@@ -101,7 +101,8 @@ class Client(AsyncResource):
     async def close(self) -> None:
         """End the client's services, subscriptions and presences, and disconnect.
 
-        This continues in the background if the calling task is cancelled.
+        The client first sends its queued messages, and logs a warning if it can't. This continues
+        in the background if the calling task is cancelled.
         """
         if self._session.can_close():
             self._closing = self._closing or spawn(self._close())
@@ -263,7 +264,7 @@ class Client(AsyncResource):
                 ...
 
         `await client.track(...)` lists it until `end` of the result is called. Each call makes a
-        presence of its own, unless `id` names one.
+        presence of its own, unless `id` names one. The newest call with an `id` owns the presence.
         """
         key, id = identifier("key", key), identifier("id", "" if id is None else id)
         return Tracked(self._session, topic, key, meta, id)

@@ -7,6 +7,7 @@ import contextlib
 import random
 import secrets
 import time
+from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
@@ -26,6 +27,8 @@ _DRIFT = 1 / 128
 #: How long a node may wait for a lease in one call.
 _CALL_WAIT_MAX = 20.0
 _RELEASE_MAX = 5.0
+#: Limits of one renewal. It starts again if the lease has time left.
+_RENEWAL_MAX, _RENEWAL_TRIES = 30.0, 6
 
 
 class LeaseLost(WaxwingError):
@@ -126,12 +129,31 @@ class Lease:
                 text = f"another client holds the lease {self.name}; try again later"
                 raise WaxwingError(text, code="lease_busy")
 
-    async def _renew(self) -> None:
-        request = self._of_owner(pb.RenewLeaseRequest())
-        seconds = max(0.25, min(5.0, self.ttl / 6))
-        answer = pb.RenewLeaseResponse
-        _, sent = await self._calls.call("Control/RenewLease", request, answer, seconds)
-        self._until = max(self._until, sent + self.ttl * (1 - _DRIFT))
+    async def _renew(self) -> float:
+        """Return when the successful request was sent.
+
+        Another try begins at the next node whenever an answer is late. The first answer counts, so
+        a distant node is as good as a near one.
+        """
+        request, answer = self._of_owner(pb.RenewLeaseRequest()), pb.RenewLeaseResponse
+        call = partial(self._calls.call, "Control/RenewLease", request, answer)
+        patience = max(0.25, min(5.0, self.ttl / 6))
+        tries: set[asyncio.Task[tuple[Any, float]]] = set()
+        try:
+            for skipped in range(_RENEWAL_TRIES):
+                tries.add(asyncio.create_task(call(min(self.ttl, _RENEWAL_MAX), skipped)))
+                done, tries = await asyncio.wait(
+                    tries, timeout=patience, return_when=asyncio.FIRST_COMPLETED
+                )
+                answered = [it for it in done if not isinstance(it.exception(), NoNodeError)]
+                if answered or not tries:
+                    _, sent = (answered or list(done))[0].result()
+                    self._until = max(self._until, sent + self.ttl * (1 - _DRIFT))
+                    return sent
+        finally:
+            for late in tries:
+                late.cancel()
+        raise NoNodeError("no node has answered in time", code="no_node")
 
     def _of_owner(self, request: Any) -> Any:
         request.name, request.owner, request.token = self.name, self._owner, self.fence
@@ -151,13 +173,12 @@ class Lease:
 
     async def _renewals(self) -> None:
         """Renew the lease after each third of its TTL. Return if the node reports its end."""
-        due = boot_time() + self.ttl / 3
+        due = self._until - self.ttl * 2 / 3
         while True:
             while (left := due - boot_time()) > 0:
                 await asyncio.sleep(min(_CHECK_EVERY, left))
             try:
-                await self._renew()
-                due = boot_time() + self.ttl / 3
+                due = await self._renew() + self.ttl / 3
             except NoNodeError:
                 due = boot_time() + min(1.0, self.ttl / 12)
             except WaxwingError:

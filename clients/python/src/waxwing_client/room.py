@@ -43,14 +43,14 @@ class Tracked(AsyncResource):
             return
         self._is_open = True
         try:
-            await self._session.presences.track(self.name, _meta(self._meta))
+            await self._session.presences.track(self.name, _meta(self._meta), self)
         except BaseException:
             await self.close()
             raise
 
     async def update(self, meta: object) -> None:
-        """Replace the metadata. Fails with `not_owner` if another client has taken over."""
-        await self._session.presences.update(self.name, _meta(meta))
+        """Replace the metadata. Fails with `not_owner` if a later `track` has taken over."""
+        await self._session.presences.update(self.name, _meta(meta), self)
 
     async def end(self, linger: float = 0) -> None:
         """End the presence after `linger` seconds.
@@ -62,7 +62,7 @@ class Tracked(AsyncResource):
             return
         self._is_open = False
         try:
-            await self._session.presences.untrack(self.name, linger)
+            await self._session.presences.untrack(self.name, linger, self)
         except WaxwingError as error:
             # The presence has ended already, or belongs to another client.
             if error.code not in ("not_tracked", "not_owner"):

@@ -2,7 +2,7 @@ import type { Metadata } from '@grpc/grpc-js';
 import { WaxwingError } from '../errors.js';
 import { FRAME_MAX, frameTooLarge, reasonOf } from '../input.js';
 import type { Event, Hello, Reply, Request, Welcome } from './proto.js';
-import { callError, Connection, encodeFrame, nodeError, type DeepPartial } from './rpc.js';
+import { callError, Connection, encodeFrame, nodeError, WORK, type DeepPartial } from './rpc.js';
 import type { Settings } from './settings.js';
 import { deferred } from './time.js';
 
@@ -12,6 +12,11 @@ const BATCH = 64;
 /** Limit of the events that an attachment keeps, and the size of a message without its payload. */
 const KEPT_MAX = 64 << 20;
 const OVERHEAD = 500;
+/** One request with an answer follows this many messages without one. */
+const CONFIRM_EVERY = 256;
+/** Milliseconds between two looks at a silent stream, and the looks after which it ends. */
+const LOOK = 2000;
+const LOOKS_MAX = 6;
 
 type Body = Omit<DeepPartial<Request>, 'id' | 'kind'>;
 
@@ -24,6 +29,8 @@ const payloadOf = ({ publish, call, respond }: Body) => (publish ?? call ?? resp
 interface Pending {
   /** Whether another attachment may receive the request if there is no answer. */
   isRepeatable: boolean;
+  /** The number of earlier messages without an answer. */
+  told: number;
   answer: Promise<Reply>;
   resolve: (reply: Reply) => void;
   reject: (error: Error) => void;
@@ -47,6 +54,12 @@ export class Attachment {
   private stream?: ReturnType<Connection['openStream']>;
   private drained?: Promise<unknown>;
   private ids = 0;
+  /** Messages without an answer, and how many of them the node certainly has. */
+  private told = 0;
+  private confirmed = 0;
+  /** The looks since the last sign of the node. */
+  private looks = 0;
+  private looking?: NodeJS.Timeout;
   /** The node's `limits.frame`. A larger frame would end the stream. */
   private frameMax = FRAME_MAX;
   private readonly unsent: DeepPartial<Request>[] = [];
@@ -75,6 +88,11 @@ export class Attachment {
     return this.fill.promise;
   }
 
+  /** At most this many messages without an answer have not reached the node. */
+  get unconfirmed(): number {
+    return this.told - this.confirmed;
+  }
+
   connect(milliseconds: number): Promise<void> {
     return this.connection.open(milliseconds);
   }
@@ -84,11 +102,16 @@ export class Attachment {
     this.stream.on('metadata', (headers: Metadata) => {
       this.frameMax = Number(headers.get('waxwing-frame-max')[0]) || FRAME_MAX;
     });
-    this.stream.on('data', ({ events }: { events: Event[] }) =>
-      events.forEach((event) => this.receive(event)),
-    );
+    this.stream.on('data', ({ events }: { events: Event[] }) => {
+      this.looks = 0;
+      events.forEach((event) => this.receive(event));
+    });
+    this.looking = setInterval(() => this.look(), LOOK).unref();
     this.stream.on('error', (error) => this.close(callError(error)));
-    this.stream.on('end', () => this.close());
+    this.stream.on('end', () => {
+      if (!this.hasEnded && this.hasSentBye) this.confirmed = this.told;
+      this.close();
+    });
     const timer = setTimeout(() => this.close(late()), milliseconds);
     this.send({ id: 1, hello });
     try {
@@ -106,7 +129,7 @@ export class Attachment {
     if (this.hasEnded) return Promise.reject(new Unsent());
     this.ids += 2;
     const [id, { promise: answer, ...settle }] = [this.ids, deferred<Reply>()];
-    this.pending.set(id, { isRepeatable, answer, ...settle });
+    this.pending.set(id, { isRepeatable, told: this.told, answer, ...settle });
     this.send({ id, ...body });
     return answer;
   }
@@ -129,10 +152,17 @@ export class Attachment {
     const bytes = (payloadOf(body)?.length ?? 0) + (body.respond ? OVERHEAD : 0);
     if (bytes > this.frameMax) throw frameTooLarge('payload_too_large', bytes, this.frameMax);
     this.send({ id: 0, ...body });
+    this.told += 1;
+    if (this.told % CONFIRM_EVERY === 0) void this.ping();
     if (!this.stream?.writableNeedDrain) return;
     this.drained ??= Promise.race([new Promise((resolve) => this.stream?.once('drain', resolve)), this.end]);
     await this.drained;
     this.drained = undefined;
+  }
+
+  /** Sends a request without an effect. Its answer shows that the node has the earlier ones. */
+  async ping(): Promise<void> {
+    await this.ask({ unwatch: { topic: '_waxwing_ping' } }).catch(() => {});
   }
 
   /** Asks like `ask`, for a subscription that the session had before. */
@@ -161,13 +191,17 @@ export class Attachment {
     this.kept.splice(0).forEach(listener);
   }
 
-  /** Ends the attachment, and the session too unless `keepSession` is set. */
+  /**
+   * Ends the attachment, and the session too unless `keepSession` is set. This takes longer than
+   * `milliseconds` only while messages are on their way to the node.
+   */
   async bye(keepSession: boolean, milliseconds: number): Promise<void> {
     if (this.hasEnded || this.hasSentBye) return this.end;
     this.send({ bye: { keepSession } });
     this.hasSentBye = true;
     this.stream?.end(); // otherwise, haproxy reports an error when the node ends the stream
-    const timer = setTimeout(() => this.close(late()), milliseconds);
+    const isSending = this.unconfirmed > 0 || [...this.pending.values()].some((it) => !it.isRepeatable);
+    const timer = setTimeout(() => this.close(late()), Math.max(milliseconds, isSending ? WORK : 0));
     await this.end;
     clearTimeout(timer);
   }
@@ -176,6 +210,7 @@ export class Attachment {
     if (this.hasEnded) return;
     this.hasEnded = true;
     this.error = error;
+    clearInterval(this.looking);
     this.welcome.reject(error ?? new WaxwingError('no_node', 'the node has ended the stream'));
     this.supersede();
     for (const { reject } of this.pending.values()) {
@@ -186,6 +221,15 @@ export class Attachment {
     this.stream?.cancel();
     this.connection.close();
     this.ended.resolve();
+  }
+
+  /** Ends a silent connection. The ping of gRPC can't, because it waits behind the publishes. */
+  private look(): void {
+    this.looks += 1;
+    if (this.looks === LOOKS_MAX) this.close(late());
+    else if (this.looks === 2) void this.ping();
+    // The answer may wait behind a large message. That of another call passes it.
+    else if (this.looks === 3) this.connection.probe((LOOKS_MAX - this.looks) * LOOK, () => (this.looks = 0));
   }
 
   private receive(event: Event): void {
@@ -206,6 +250,7 @@ export class Attachment {
     if (reply.id === 1 && reply.error) this.close(nodeError(reply.error));
     const pending = this.pending.get(reply.id);
     this.pending.delete(reply.id);
+    this.confirmed = Math.max(this.confirmed, pending?.told ?? 0);
     if (reply.error?.code === 'superseded') pending?.reject(new Unsent());
     else if (reply.error) pending?.reject(nodeError(reply.error));
     else pending?.resolve(reply);

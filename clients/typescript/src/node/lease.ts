@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { WaxwingError } from '../errors.js';
 import { wellFormed } from '../input.js';
 import type { Nodes } from './nodes.js';
-import { Backoff, toDuration } from './time.js';
+import { Backoff, deferred, toDuration, waitAtMost } from './time.js';
 
 export interface LeaseOptions {
   /** Seconds after which the lease ends if this process stops. Default: 15. */
@@ -23,6 +23,9 @@ const CHECK = 1;
 const ANSWER = 5;
 /** Seconds that a node may wait for the lease in one call. */
 const WAIT_MAX = 20;
+/** Seconds and tries of one renewal. It starts again if the lease has time left. */
+const RENEWAL_MAX = 30;
+const RENEWAL_TRIES = 6;
 
 // Returns seconds that include the machine's sleep, as the cluster's clocks do. `performance.now()`
 // excludes it. On macOS, only the wall clock includes it.
@@ -126,27 +129,47 @@ export class Lease {
     return true;
   }
 
+  /**
+   * Another try begins at the next node whenever an answer is late. The first answer counts, so a
+   * distant node is as good as a near one.
+   */
   private async renew(): Promise<void> {
     const { name, owner, token, ttl } = this;
-    const sent = now();
-    await this.nodes.call(
-      'renewLease',
-      { name, owner, token },
-      Math.max(0.25, Math.min(ANSWER, ttl / 6)) * 1000,
-    );
-    this.until = sent + ttl * (1 - DRIFT);
+    const result = deferred<void>();
+    let [running, isOver] = [0, false];
+    const attempt = async (skipped: number) => {
+      const sent = now();
+      running += 1;
+      try {
+        await this.nodes.call('renewLease', { name, owner, token }, Math.min(ttl, RENEWAL_MAX) * 1000, skipped);
+        if (!isOver) this.until = sent + ttl * (1 - DRIFT);
+        result.resolve();
+      } catch (error) {
+        running -= 1;
+        if (running > 0 && (error as WaxwingError).code !== 'not_held') return;
+        result.reject(error as Error);
+      }
+      isOver = true;
+    };
+    for (let skipped = 0; skipped < RENEWAL_TRIES && !isOver && !this.stopping.signal.aborted; skipped += 1) {
+      void attempt(skipped);
+      await waitAtMost(result.promise, Math.max(0.25, Math.min(ANSWER, ttl / 6)));
+    }
+    isOver = true;
+    result.reject(new WaxwingError('timeout', 'no answer in time'));
+    await result.promise;
   }
 
   /** Renews the lease after each third of its TTL. */
   private async keep(): Promise<void> {
-    for (let due = now() + this.ttl / 3; !this.lost;) {
+    for (let due = this.until - (this.ttl * 2) / 3; !this.lost;) {
       if (now() < due) {
         await this.pause(Math.min(CHECK, due - now()));
         continue;
       }
       try {
         await this.renew();
-        due = now() + this.ttl / 3;
+        due = this.until - (this.ttl * 2) / 3;
       } catch (error) {
         if ((error as WaxwingError).code === 'not_held') this.lose();
         due = now() + Math.min(1, this.ttl / 12);

@@ -27,8 +27,10 @@ const FINAL = [
  * they try the others.
  */
 export class Nodes {
-  /** The connection to another node that answered last. */
-  private other?: Connection;
+  /** Connections to other nodes than that of the session. */
+  private readonly others = new Map<string, Connection>();
+  /** The one of them that answered last. */
+  private last?: string;
   private isClosed = false;
 
   constructor(
@@ -36,23 +38,27 @@ export class Nodes {
     private readonly session: Session,
   ) {}
 
-  /** `milliseconds` is the time limit of one node. */
+  /** `milliseconds` is the time limit of one node. The first `skipped` nodes come last. */
   async call<Name extends keyof Calls>(
     name: Name,
     request: DeepPartial<Calls[Name][0]>,
     milliseconds: number,
+    skipped = 0,
   ): Promise<Calls[Name][1]> {
     let failure: unknown = new WaxwingError('closed', 'the client is closed');
-    const first = this.other ? [this.other.address] : [];
-    for (const address of new Set([...first, ...this.session.addresses()])) {
+    const addresses = [...new Set([...(this.last ? [this.last] : []), ...this.session.addresses()])];
+    addresses.push(...addresses.splice(0, skipped % addresses.length));
+    for (const address of addresses) {
       if (this.isClosed) break;
       const connection = this.connection(address);
       try {
-        return await connection.call(name, request, milliseconds);
+        const answer = await connection.call(name, request, milliseconds);
+        this.last = this.others.has(address) ? address : undefined;
+        return answer;
       } catch (error) {
         failure = error;
         if (FINAL.includes((error as grpc.ServiceError).code)) break;
-        if (this.other === connection) this.closeOther();
+        if (this.others.get(address) === connection) this.closeOther(address);
       }
     }
     throw callError(failure);
@@ -60,20 +66,20 @@ export class Nodes {
 
   close(): void {
     this.isClosed = true;
-    this.closeOther();
+    for (const address of this.others.keys()) this.closeOther(address);
   }
 
   private connection(address: string): Connection {
-    if (this.other?.address === address) return this.other;
-    const shared = this.session.connection(address);
-    if (shared) return shared;
-    this.closeOther();
-    this.other = new Connection(address, this.settings);
-    return this.other;
+    const known = this.others.get(address) ?? this.session.connection(address);
+    if (known) return known;
+    const connection = new Connection(address, this.settings);
+    this.others.set(address, connection);
+    return connection;
   }
 
-  private closeOther(): void {
-    this.other?.close();
-    this.other = undefined;
+  private closeOther(address: string): void {
+    this.others.get(address)?.close();
+    this.others.delete(address);
+    if (this.last === address) this.last = undefined;
   }
 }

@@ -1,14 +1,54 @@
 import type { WaxwingError } from '../errors.js';
 import { Unsent, type Attachment } from './attachment.js';
-import type { TrackRequest } from './proto.js';
+import type { TrackRequest, UntrackRequest } from './proto.js';
 
+type Name = Pick<TrackRequest, 'topic' | 'key' | 'id'>;
 type OnRefused = (topic: string, error: WaxwingError) => void;
 
-/** The presences that a session tracks, and the topics whose presences it watches. */
+/**
+ * The presences that a session tracks, and the topics whose presences it watches. A presence belongs
+ * to its newest handle.
+ */
 export class Presences {
   readonly watched = new Set<string>();
   private readonly tracked = new Map<string, TrackRequest>();
+  /** The open handles of each presence. The last one owns it. */
+  private readonly handles = new Map<string, Name[]>();
+  /** Presences that must end, until a node has confirmed it. */
+  private readonly ending = new Map<string, UntrackRequest>();
   private revision = 0;
+
+  open(handle: Name): void {
+    this.ending.delete(nameOf(handle));
+    this.handles.set(nameOf(handle), [...(this.handles.get(nameOf(handle)) ?? []), handle]);
+  }
+
+  /** The handle that owns the presence with this name. */
+  owner(name: Name): Name | undefined {
+    return this.handles.get(nameOf(name))?.at(-1);
+  }
+
+  isListed(name: Name): boolean {
+    return this.tracked.has(nameOf(name));
+  }
+
+  /** Removes a handle. The presence remains if it has another one. */
+  forget(handle: Name): void {
+    const others = this.handles.get(nameOf(handle))?.filter((other) => other !== handle) ?? [];
+    if (others.length > 0) this.handles.set(nameOf(handle), others);
+    else this.handles.delete(nameOf(handle));
+  }
+
+  /** Repeats this request on each new attachment until `ended`. */
+  end(untrack: UntrackRequest): void {
+    this.handles.delete(nameOf(untrack));
+    this.tracked.delete(nameOf(untrack));
+    this.ending.set(nameOf(untrack), untrack);
+  }
+
+  ended(untrack: UntrackRequest): void {
+    if (this.ending.get(nameOf(untrack)) === untrack) this.ending.delete(nameOf(untrack));
+  }
 
   /** Creates a request. The cluster recognises a repeated request by its revision. */
   request(topic: string, key: string, id: string, meta: Buffer): TrackRequest {
@@ -19,11 +59,8 @@ export class Presences {
   /** Notes what a node has accepted. */
   accept(track: TrackRequest): void {
     const known = this.tracked.get(nameOf(track));
-    if (!known || known.revision < track.revision) this.tracked.set(nameOf(track), track);
-  }
-
-  delete(presence: Pick<TrackRequest, 'topic' | 'key' | 'id'>): void {
-    this.tracked.delete(nameOf(presence));
+    const isNewer = !known || known.revision < track.revision;
+    if (isNewer && this.owner(track)) this.tracked.set(nameOf(track), track);
   }
 
   /**
@@ -33,11 +70,17 @@ export class Presences {
    * so this one does not take it back.
    */
   async restore(attachment: Attachment, isResumed: boolean, onRefused: OnRefused): Promise<void> {
+    const ends = [...this.ending.values()].map((untrack) => this.untrack(attachment, untrack));
     const watches = [...this.watched].map((topic) => this.watch(attachment, topic, onRefused));
     const tracks = [...this.tracked.values()].map((track) =>
       this.track(attachment, track, isResumed, onRefused),
     );
-    await Promise.all([...watches, ...tracks]);
+    await Promise.all([...ends, ...watches, ...tracks]);
+  }
+
+  private async untrack(attachment: Attachment, untrack: UntrackRequest): Promise<void> {
+    const answer = await attachment.ask({ untrack }).catch((error: unknown) => error);
+    if (!(answer instanceof Unsent)) this.ended(untrack);
   }
 
   private async watch(attachment: Attachment, topic: string, onRefused: OnRefused): Promise<void> {
@@ -62,12 +105,12 @@ export class Presences {
       const { code } = error as WaxwingError;
       if (code === 'older_revision') return;
       if (isUpdate && code === 'not_tracked') return this.track(attachment, track, false, onRefused);
-      this.delete(track);
+      this.tracked.delete(nameOf(track));
       onRefused(track.topic, error as WaxwingError);
     }
   }
 }
 
-function nameOf({ topic, key, id }: Pick<TrackRequest, 'topic' | 'key' | 'id'>): string {
+function nameOf({ topic, key, id }: Name): string {
   return JSON.stringify([topic, key, id]);
 }

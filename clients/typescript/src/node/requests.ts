@@ -28,10 +28,9 @@ export class Requests {
     return this.withStream(end, (stream) => stream.tell({ respond }));
   }
 
-  /** Waits until the nodes have read all responses: they answer a request without effect after them. */
+  /** Waits until the nodes have read all responses. */
   async flush(): Promise<void> {
-    const answers = [...this.open].map((stream) => stream.ask({ unwatch: { topic: 'flush' } }));
-    await waitAtMost(Promise.allSettled(answers), this.streams.settings.timeout);
+    await waitAtMost(Promise.all([...this.open].map((stream) => stream.ping())), this.streams.settings.timeout);
   }
 
   async close(): Promise<void> {

@@ -16,6 +16,9 @@ export type DeepPartial<T> = T extends Buffer | string | number | boolean | null
 type Stream = grpc.ClientDuplexStream<Buffer, proto.ServerFrame>;
 type Service = Record<string, grpc.MethodDefinition<object, object>>;
 
+/** Milliseconds that a ping or the end of a stream may take while bytes arrive. */
+export const WORK = 60_000;
+
 const options = { longs: Number, enums: String, defaults: true, oneofs: true };
 const found = loader.fromJSON(definitions as Parameters<typeof loader.fromJSON>[0], options);
 const services = (name: string) => found[`waxwing.v1.${name}`] as unknown as Service;
@@ -63,7 +66,7 @@ export class Connection {
       ...(settings.tls && isIP(host) ? { 'grpc.ssl_target_name_override': 'waxwing' } : {}),
       ...(settings.tls?.servername ? { 'grpc.ssl_target_name_override': host } : {}),
       'grpc.keepalive_time_ms': 5000,
-      'grpc.keepalive_timeout_ms': 5000,
+      'grpc.keepalive_timeout_ms': WORK,
       'grpc.max_receive_message_length': 64 << 20,
       'grpc.enable_retries': 0,
       'grpc.enable_http_proxy': 0,
@@ -122,6 +125,17 @@ export class Connection {
       );
       this.calls.add(call);
     });
+  }
+
+  /** Calls `onAnswer` if the other side answers a health check in time, with any result. */
+  probe(milliseconds: number, onAnswer: () => void): void {
+    const [same, deadline] = [(data: Buffer) => data, Date.now() + milliseconds];
+    const path = '/grpc.health.v1.Health/Check';
+    const call = this.client.makeUnaryRequest(path, same, same, Buffer.alloc(0), { deadline }, (error) => {
+      this.calls.delete(call);
+      if (error?.code !== grpc.status.DEADLINE_EXCEEDED) onAnswer();
+    });
+    this.calls.add(call);
   }
 
   close(): void {

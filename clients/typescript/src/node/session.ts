@@ -6,7 +6,7 @@ import { Duplicates } from './duplicates.js';
 import { Interest, type Kind } from './interest.js';
 import { Presences } from './presences.js';
 import type { Batch, Event, Mark, PresenceEvent, Reply } from './proto.js';
-import { callError, NoConnection, type Connection } from './rpc.js';
+import { callError, NoConnection, WORK, type Connection } from './rpc.js';
 import type { Settings } from './settings.js';
 import { Backoff, toDuration, waitAtMost, within } from './time.js';
 
@@ -15,7 +15,7 @@ export const CLIENT = 'waxwing-client (Node.js)';
 const FIRST_ROUND = 4000;
 export const CONNECT = 2000;
 export const HELLO = 5000;
-const FENCE = 1500; // for the old node's answers, before the client greets the new one
+const FENCE = 20_000; // for the old node's answers, before the client greets the new one
 const OVERLAP = 9000; // the old attachment continues to receive for 10 s
 export const BYE = 2000;
 const SILENCE = 5000; // an interruption is reported after this time
@@ -42,6 +42,8 @@ export class Session {
   readonly presences = new Presences();
   /** The attachment that receives requests. */
   private current?: Attachment;
+  /** The attachment that has received requests last. */
+  private last?: Attachment;
   private readonly waiting = new Set<(attachment?: Attachment) => void>();
   private readonly duplicates = new Duplicates();
   private token: Buffer = Buffer.alloc(0);
@@ -86,14 +88,20 @@ export class Session {
 
   /**
    * Sends a request and returns the answer. If the connection breaks, the next node receives the
-   * request again, but only if `isRepeatable` is set.
+   * request again, but only if `isRepeatable` is set. Fails with `not_owner` if `isCurrent` is
+   * false before the request is sent.
    */
   async ask(
     body: Parameters<Attachment['ask']>[0],
-    { isRepeatable = true, end = performance.now() + this.settings.timeout * 1000 } = {},
+    {
+      isRepeatable = true,
+      isCurrent = (): boolean => true,
+      end = performance.now() + this.settings.timeout * 1000,
+    } = {},
   ): Promise<Reply> {
     for (;;) {
       const attachment = await this.attached(end);
+      if (!isCurrent()) throw new WaxwingError('not_owner', 'a later request has replaced this one');
       try {
         return await within((end - performance.now()) / 1000, attachment.ask(body, { isRepeatable }), () =>
           tooLate(isRepeatable),
@@ -150,11 +158,14 @@ export class Session {
     this.use(undefined);
     this.waiting.forEach((wake) => wake());
     await last?.bye(false, BYE);
+    const left = this.last?.unconfirmed;
+    if (left) this.settings.warn(`closed with up to ${left} messages that have not reached a node`);
     this.open.forEach((attachment) => attachment.close());
   }
 
   private use(attachment: Attachment | undefined): void {
     this.current = attachment;
+    this.last = attachment ?? this.last;
     if (attachment) this.waiting.forEach((wake) => wake(attachment));
   }
 
@@ -250,6 +261,7 @@ export class Session {
       if (old && !old.hasEnded) {
         // The old node may refuse requests after the new welcome, so its answers come first.
         this.use(undefined);
+        void old.ping();
         await waitAtMost(old.allAnswered(), FENCE / 1000);
       }
       const overlap = old !== undefined && !old.hasEnded;
@@ -310,7 +322,7 @@ export class Session {
     while (!old.hasEnded && !this.isClosed) {
       const next = await this.tryAll(old);
       if (next) {
-        await old.bye(true, BYE);
+        await old.bye(true, WORK);
         return next;
       }
       await backoff.pause();
@@ -318,7 +330,7 @@ export class Session {
     return undefined;
   }
 
-  private receive(attachment: Attachment, { batch, reply, mark, gap, presence }: Event): void {
+  private receive(attachment: Attachment, { batch, reply, mark, gap, presence, endpoints }: Event): void {
     const { interest, listener } = this;
     if (batch) {
       const { topic, origin } = batch;
@@ -335,6 +347,7 @@ export class Session {
       // After a reconnect, the replies list the topics that may have missed messages.
       if (gap.reason !== 'RECONNECTED') listener.gap(gap.topics, gap.reason.toLowerCase(), gap.missing);
     } else if (presence) listener.presence(presence);
+    else if (endpoints) this.endpoints = endpoints.addresses;
   }
 
   private receivePositions(attachment: Attachment, { id, topics }: Reply): void {

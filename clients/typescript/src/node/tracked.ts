@@ -1,10 +1,17 @@
-import type { WaxwingError } from '../errors.js';
+import { WaxwingError } from '../errors.js';
 import { encode, type Data } from '../model.js';
 import type { Session } from './session.js';
 import { toDuration } from './time.js';
 
-/** A presence of this client. It lasts until `end`, or until the client is closed. */
+const isUnanswered = (error: unknown) => ['no_node', 'timeout'].includes((error as WaxwingError).code);
+
+/**
+ * A presence of this client. It lasts until `end`, or until the client is closed. A later `track`
+ * with the same topic, key and id takes it over.
+ */
 export class Tracked {
+  private hasEnded = false;
+
   /** @internal */
   constructor(
     readonly topic: string,
@@ -16,11 +23,24 @@ export class Tracked {
 
   /** @internal */
   async start(meta: Data | undefined): Promise<void> {
-    await this.request('track', meta);
+    const { presences } = this.session;
+    presences.open(this);
+    try {
+      await this.request('track', meta);
+    } catch (error) {
+      presences.forget(this);
+      // A node may have the request, or an older handle has ended meanwhile.
+      if (!presences.owner(this) && (isUnanswered(error) || presences.isListed(this))) this.untrack(0).catch(() => {});
+      throw error;
+    }
   }
 
   /** Changes the metadata. */
   async update(meta: Data): Promise<void> {
+    if ((this.session.presences.owner(this) ?? this) !== this) {
+      const text = 'a later track with the same id has taken the presence over';
+      throw new WaxwingError('not_owner', text, 'update the result of that call');
+    }
     await this.request('update', meta);
   }
 
@@ -29,16 +49,26 @@ export class Tracked {
    * others see no change.
    */
   async end(linger = 0): Promise<void> {
+    const { presences } = this.session;
+    const owner = presences.owner(this);
+    if (owner ? owner === this : this.hasEnded) await this.untrack(linger);
+    else presences.forget(this);
+  }
+
+  private async untrack(linger: number): Promise<void> {
     const { topic, key, id, session } = this;
-    session.presences.delete(this);
+    const untrack = { topic, key, id, linger: toDuration(linger) };
+    this.hasEnded = true;
+    session.presences.end(untrack);
     if (session.isClosed) return;
     try {
-      await session.ask({ untrack: { topic, key, id, linger: toDuration(linger) } });
+      await session.ask({ untrack }, { isCurrent: () => !session.presences.owner(this) });
     } catch (error) {
+      if (!isUnanswered(error)) session.presences.ended(untrack);
       // Another session may have taken the presence over.
       if (!['not_tracked', 'not_owner', 'closed'].includes((error as WaxwingError).code)) throw error;
     }
-    session.presences.delete(this); // the answer to an earlier request may have added it again
+    session.presences.ended(untrack);
   }
 
   private async request(kind: 'track' | 'update', meta: Data | undefined): Promise<void> {

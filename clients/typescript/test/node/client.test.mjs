@@ -186,20 +186,6 @@ test('room has messages and people in one loop', async () => {
   await until('the room is empty', async () => (await other.who('client:room')).length === 0);
 });
 
-test('lease has one holder and a rising fence', async () => {
-  const [client, other] = [await connectTo(0), await connectTo(1)];
-  const first = await client.lease('client:lease', { ttl: 1 });
-  await assert.rejects(other.lease('client:lease', { ttl: 1, wait: 2 }), { code: 'lease_busy' });
-  assert.ok(!first.lost && first.heldFor() > 0, 'the client renews the lease');
-  const waiting = other.lease('client:lease', { ttl: 1 });
-  await first.release();
-  const second = await waiting;
-  assert.ok(first.lost && !first.signal.aborted);
-  assert.ok(second.fence > first.fence);
-  await other.close();
-  assert.ok((await client.lease('client:lease', { wait: 5 })).fence > second.fence, 'close releases leases');
-});
-
 test('error has the code of the node', async () => {
   const client = await connectTo(0);
   await assert.rejects(client.publish('', 'x'), { name: 'WaxwingError', code: 'topic_empty' });

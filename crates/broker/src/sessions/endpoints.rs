@@ -1,7 +1,12 @@
 //! Addresses for clients: this node, then the other ready nodes in random order. The order spreads
 //! the clients of a failed node over all others.
 
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::sync::atomic::Ordering;
+
 use waxwing_membership::{Member, MemberState, Members};
+
+use crate::sessions::state::AttachmentState;
 
 /// A fast random number generator, unsuitable for secrets. The simulation's stored seeds depend on
 /// its exact numbers, which a release of `rand` may change.
@@ -54,12 +59,59 @@ pub(crate) fn others(members: &Members, random: &mut Random) -> Vec<String> {
     others
 }
 
+/// The ready nodes, for sessions that know others.
+///
+/// A node that is down is no change. This node may be the one that is cut off, and its clients then
+/// need the other addresses.
+#[derive(Debug)]
+pub(crate) struct Announcement {
+    ready: Vec<String>,
+    /// The digests of `ready`, and of those with the nodes that are down.
+    current: [u32; 2],
+}
+
+impl Announcement {
+    /// `None` if no other node is ready.
+    pub(crate) fn of(members: &Members) -> Option<Self> {
+        let having = |state| {
+            let all =
+                members.iter().filter(|it| it.state == state && !it.addresses.grpc.is_empty());
+            all.map(|member| member.addresses.grpc.clone()).collect::<Vec<_>>()
+        };
+        let (ready, down) = (having(MemberState::Ready), having(MemberState::Down));
+        let current = [digest(&ready), digest(&ready).wrapping_add(digest(&down))];
+        let is_ready = members.me().is_some_and(|me| me.state == MemberState::Ready);
+        (is_ready && ready.len() > 1).then_some(Self { ready, current })
+    }
+
+    /// Sends the addresses, unless the client has them.
+    pub(crate) fn send(&self, state: &AttachmentState) {
+        if state.is_welcomed()
+            && !self.current.contains(&state.endpoints.load(Ordering::Relaxed))
+            && let Some(event) = state.encoder.endpoints(&self.ready)
+        {
+            state.endpoints.store(self.current[0], Ordering::Relaxed);
+            state.mailbox.push_event(event);
+        }
+    }
+}
+
+/// The same for each order of the addresses.
+pub(crate) fn digest(addresses: &[String]) -> u32 {
+    let hashes = addresses.iter().map(|address| {
+        let mut hasher = DefaultHasher::new();
+        address.hash(&mut hasher);
+        hasher.finish() as u32
+    });
+    hashes.fold(0, u32::wrapping_add)
+}
+
 #[cfg(test)]
 mod tests {
     use waxwing_base::types::{Incarnation, NodeName, Time};
     use waxwing_membership::{Addresses, Load, Member, MemberState, Members};
 
-    use super::{Random, all, others};
+    use super::{Announcement, Random, all, digest, others};
 
     fn members(rows: &[(&str, MemberState, bool)]) -> Members {
         let by_name = rows.iter().map(|(name, state, me)| {
@@ -98,6 +150,26 @@ mod tests {
         assert_eq!(seen.remove(0), "c:7400");
         seen.sort();
         assert_eq!(seen, ["a:7400", "e:7400"]);
+    }
+
+    #[test]
+    fn only_arrivals_and_departures_are_announced() {
+        use MemberState::{Down, Draining, Joining, Ready};
+        // The states of b and c, the nodes that a client knows, and whether it receives others.
+        for (b, c, known, is_due) in [
+            (Ready, Ready, "cab", false),
+            (Ready, Ready, "ab", true),
+            (Ready, Joining, "ab", false),
+            (Ready, Draining, "abc", true),
+            (Ready, Down, "abc", false),
+            (Ready, Down, "a", true),
+            (Down, Down, "ab", false),
+        ] {
+            let members = members(&[("a", Ready, true), ("b", b, false), ("c", c, false)]);
+            let known = digest(&Vec::from_iter(known.chars().map(|name| format!("{name}:7400"))));
+            let due = Announcement::of(&members).is_some_and(|it| !it.current.contains(&known));
+            assert_eq!(due, is_due, "{b} {c}");
+        }
     }
 
     #[test]

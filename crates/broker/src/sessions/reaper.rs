@@ -1,5 +1,5 @@
-//! Periodic work on sessions: ends those that are due, sends GOAWAYs and keep-alives, and
-//! disconnects stalled clients.
+//! Periodic work on sessions: ends those that are due, sends GOAWAYs, addresses and keep-alives,
+//! and disconnects stalled clients.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -11,7 +11,7 @@ use waxwing_pubsub::mailbox::Closed;
 use waxwing_runtime::supervise::{Clock, LazyTicks, Shutdown, Tick};
 
 use crate::sessions::decisions::Input;
-use crate::sessions::endpoints::Random;
+use crate::sessions::endpoints::{Announcement, Random};
 use crate::sessions::state::{AttachmentState, KeepAlive};
 use crate::{BrokerInner, DisconnectReason, apply_effects};
 
@@ -84,6 +84,11 @@ impl BrokerInner {
             // Each client is checked twice per interval, and a share of them in each round.
             let shares = (keep_alive_interval(&limits).as_secs() / 2).max(1);
             let share = u64::from(round) % shares;
+            if !attachments.is_empty()
+                && let Some(announcement) = Announcement::of(&self.membership.members())
+            {
+                attachments.iter().for_each(|state| announcement.send(state));
+            }
             // The router closes the mailbox of a stalled client. The client's writer is blocked and
             // does not notice.
             for state in attachments {

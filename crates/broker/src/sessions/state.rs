@@ -32,6 +32,10 @@ pub trait EventEncoder: Sync {
     /// `None` if the protocol has no GOAWAY. The node then disconnects the client when it closes its
     /// ports.
     fn go_away(&self, away: &GoAway) -> Option<Bytes>;
+    /// The addresses of the ready nodes. `None` if the protocol has none.
+    fn endpoints(&self, _addresses: &[String]) -> Option<Bytes> {
+        None
+    }
     /// A change of a watched topic. `None` if the protocol has no watches.
     fn presence(&self, _update: &Update) -> Option<Bytes> {
         None
@@ -94,6 +98,8 @@ pub(crate) struct AttachmentState {
     receive_only: AtomicBool,
     /// How often the client had received events when `is_quiet` last checked.
     takes: AtomicU32,
+    /// The digest of the nodes' addresses that the client has received last.
+    pub(crate) endpoints: AtomicU32,
     /// Created on first use, because an idle Redis client needs none of it.
     extras: OnceLock<Box<Extras>>,
 }
@@ -160,6 +166,7 @@ impl AttachmentState {
             welcomed: AtomicBool::new(false),
             receive_only: AtomicBool::new(false),
             takes: AtomicU32::new(0),
+            endpoints: AtomicU32::new(0),
             extras: OnceLock::new(),
         }
     }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use http::HeaderMap;
 use parking_lot::Mutex;
 use tonic::metadata::MetadataMap;
@@ -17,6 +18,7 @@ use waxwing_base::types::Time;
 use waxwing_proto::v1;
 use waxwing_proto::v1::control_client::ControlClient;
 
+use super::timer::LeaseTimer;
 use super::types::{
     Acquire, LeaseChange, LeaseEntry, LeaseError, LeaseList, LeaseOwner, LeaseWatched,
 };
@@ -31,6 +33,9 @@ const ANSWER_LEN_MAX: usize = 16 << 20;
 const LIST_LEN: u32 = 1_000;
 /// Default time limit for an answer.
 pub(super) const ANSWER_MAX: Duration = Duration::from_secs(5);
+/// Limits of one renewal. It starts again if the lease has time left.
+const RENEWAL_MAX: Duration = Duration::from_secs(30);
+const RENEWAL_TRIES: usize = 6;
 
 /// How to connect to nodes and authenticate.
 #[derive(Debug)]
@@ -115,7 +120,28 @@ impl Calls {
         })
     }
 
-    /// Returns when the successful renewal was sent.
+    /// Like `renew`, but begins another try at the next node whenever an answer is late. The first
+    /// answer counts, so a distant node is as good as a near one.
+    pub(super) async fn renew_patiently(
+        &self,
+        name: &str,
+        holder: &Holder,
+        token: u64,
+        timer: &LeaseTimer,
+    ) -> Result<Time, LeaseError> {
+        let (mut tries, within) = (FuturesUnordered::new(), timer.ttl().min(RENEWAL_MAX));
+        for skipped in 0..RENEWAL_TRIES {
+            tries.push(self.renew(name, holder, token, None, within, skipped));
+            match tokio::time::timeout(timer.answer_max(), tries.next()).await {
+                Ok(Some(Err(error))) if error.is_passing() && !tries.is_empty() => {}
+                Ok(Some(answer)) => return answer,
+                Ok(None) | Err(_) => {}
+            }
+        }
+        Err(LeaseError::NotNow("no node has answered in time".to_owned()))
+    }
+
+    /// Returns when the successful renewal was sent. The first `skipped` nodes come last.
     pub(super) async fn renew(
         &self,
         name: &str,
@@ -123,8 +149,9 @@ impl Calls {
         token: u64,
         ttl: Option<Duration>,
         within: Duration,
+        skipped: usize,
     ) -> Result<Time, LeaseError> {
-        let call = self.call_as_holder(holder, within, |mut client, proof| {
+        let call = self.call_as_holder(holder, within, skipped, |mut client, proof| {
             let request = v1::RenewLeaseRequest {
                 name: name.to_owned(),
                 session: proof.session,
@@ -144,7 +171,7 @@ impl Calls {
         holder: &Holder,
         token: u64,
     ) -> Result<(), LeaseError> {
-        let call = self.call_as_holder(holder, ANSWER_MAX, |mut client, proof| {
+        let call = self.call_as_holder(holder, ANSWER_MAX, 0, |mut client, proof| {
             let request = v1::ReleaseLeaseRequest {
                 name: name.to_owned(),
                 session: proof.session,
@@ -162,7 +189,7 @@ impl Calls {
         let (mut list, mut page_token) = (LeaseList::default(), String::new());
         loop {
             let left = limit - list.leases.len() as u32;
-            let call = self.call_any_node(ANSWER_MAX, |channel| {
+            let call = self.call_any_node(ANSWER_MAX, 0, |channel| {
                 let mut client = client(channel);
                 let (prefix, page_token) = (prefix.to_owned(), page_token.clone());
                 let request = v1::ListLeasesRequest { prefix, limit: left, page_token };
@@ -185,7 +212,7 @@ impl Calls {
             LeaseWatched::Prefix(prefix) => (prefix.as_str(), ""),
         };
         let (stream, _) = self
-            .call_any_node(ANSWER_MAX, |channel| {
+            .call_any_node(ANSWER_MAX, 0, |channel| {
                 let mut client = client(channel);
                 let request =
                     v1::WatchLeasesRequest { prefix: prefix.to_owned(), name: name.to_owned() };
@@ -199,6 +226,7 @@ impl Calls {
         &self,
         holder: &Holder,
         within: Duration,
+        skipped: usize,
         call: impl Fn(ControlClient<Channel>, Proof) -> F,
     ) -> Result<(T, Time), LeaseError>
     where
@@ -211,7 +239,7 @@ impl Calls {
                 Proof { owner: Bytes::new(), session: token.unwrap_or_default().0 }
             }
         };
-        self.call_any_node(within, |channel| call(client(channel), proof.clone())).await
+        self.call_any_node(within, skipped, |channel| call(client(channel), proof.clone())).await
     }
 
     /// Calls the node that the session is attached to, because only this node can act for the
@@ -226,7 +254,7 @@ impl Calls {
         F: Future<Output = Result<Response<T>, Status>>,
     {
         let Holder::Session = holder else {
-            return self.call_as_holder(holder, within, call).await;
+            return self.call_as_holder(holder, within, 0, call).await;
         };
         *self.error_code.lock() = None;
         let at = self.connection_info.as_ref().map(|at| {

@@ -218,13 +218,8 @@ impl LeaseRenewer {
                 clock.sleep_until(due).await;
                 continue;
             }
-            let renewing = self.calls.renew(
-                &self.name,
-                &self.holder,
-                self.token,
-                None,
-                self.timer.answer_max(),
-            );
+            let renewing =
+                self.calls.renew_patiently(&self.name, &self.holder, self.token, &self.timer);
             let renewed = tokio::select! {
                 renewed = renewing => renewed,
                 () = clock.sleep_until(self.timer.until()) => continue,

@@ -55,9 +55,13 @@ impl LeaseTimer {
         self.until <= now
     }
 
-    /// How long one node may take to answer a renewal, before the client tries another one.
+    /// How long one node may take to answer a renewal, before the client also tries another one.
     pub(super) fn answer_max(&self) -> Duration {
         (self.ttl / 6).clamp(ANSWER_MIN, ANSWER_MAX)
+    }
+
+    pub(super) const fn ttl(&self) -> Duration {
+        self.ttl
     }
 
     /// Whether the answer to the acquisition took so long that a renewal is already due.

@@ -139,6 +139,8 @@ pub(crate) enum Input {
     /// publishes.
     Replied(AttachmentId, Reply),
     GoAway(AttachmentId, GoAway),
+    /// The addresses of the ready nodes have changed.
+    Endpoints(Vec<String>),
     /// An attachment, or an attempt to open one, has ended. `Ok`: the node ended the stream without
     /// an error.
     Ended(AttachmentId, Result<(), String>),

@@ -11,46 +11,6 @@ async fn publish(client: &Client, topic: &str, payload: &str) {
 }
 
 #[tokio::test]
-async fn missed_messages_arrive_after_reconnect() {
-    let hub = Hub::new();
-    let (a, b) = (hub.node("a").await, hub.node("b").await);
-    let (client, mut events) = connect(&[&a.address]).await;
-    let (publisher, _events) = connect(&[&b.address]).await;
-    client.subscribe([TOPIC], NO_NAMES).await.unwrap();
-    publish(&publisher, TOPIC, "1").await;
-    assert_eq!(read_until(&mut events, "1").await, ["1"]);
-    a.kill();
-    publish(&publisher, TOPIC, "2").await;
-    publish(&publisher, TOPIC, "3").await;
-    assert_eq!(
-        read_until(&mut events, "3").await,
-        ["disconnected", "reconnected to b, resumed true", "2", "3"]
-    );
-
-    // A new topic does not bring the gap that the node has for plain topics.
-    client.subscribe(["t"], NO_NAMES).await.unwrap();
-    publish(&publisher, "t", "4").await;
-    assert_eq!(read_until(&mut events, "4").await, ["4"]);
-}
-
-#[tokio::test]
-async fn evicted_messages_cause_gap_before_later_ones() {
-    let hub = Hub::new();
-    let (a, b) = (hub.node("a").await, hub.node("b").await);
-    let (client, mut events) = connect(&[&a.address]).await;
-    let (publisher, _events) = connect(&[&b.address]).await;
-    client.subscribe([TOPIC], NO_NAMES).await.unwrap();
-    publish(&publisher, "another", "1").await;
-    hub.evict_history();
-    a.kill();
-    publish(&publisher, TOPIC, "2").await;
-    assert_eq!(
-        read_until(&mut events, "2").await,
-        ["disconnected", "reconnected to b, resumed true", "gap: reconnected", "2"]
-    );
-}
-
-#[tokio::test]
 async fn mark_keeps_position_of_quiet_topic_valid() {
     let hub = Hub::new();
     let (a, b) = (hub.node("a").await, hub.node("b").await);

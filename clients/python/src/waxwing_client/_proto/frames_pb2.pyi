@@ -52,7 +52,7 @@ class Request(_message.Message):
     def __init__(self, id: _Optional[int] = ..., hello: _Optional[_Union[Hello, _Mapping]] = ..., subscribe: _Optional[_Union[SubscribeRequest, _Mapping]] = ..., unsubscribe: _Optional[_Union[SubscribeRequest, _Mapping]] = ..., publish: _Optional[_Union[PublishRequest, _Mapping]] = ..., track: _Optional[_Union[TrackRequest, _Mapping]] = ..., update: _Optional[_Union[TrackRequest, _Mapping]] = ..., untrack: _Optional[_Union[UntrackRequest, _Mapping]] = ..., watch: _Optional[_Union[WatchRequest, _Mapping]] = ..., unwatch: _Optional[_Union[WatchRequest, _Mapping]] = ..., credit: _Optional[int] = ..., bye: _Optional[_Union[Bye, _Mapping]] = ..., join_group: _Optional[str] = ..., call: _Optional[_Union[CallRequest, _Mapping]] = ..., respond: _Optional[_Union[CallResponse, _Mapping]] = ...) -> None: ...
 
 class Event(_message.Message):
-    __slots__ = ("welcome", "reply", "batch", "gap", "presence", "go_away", "mark")
+    __slots__ = ("welcome", "reply", "batch", "gap", "presence", "go_away", "mark", "endpoints")
     welcome: Welcome
     reply: Reply
     batch: Batch
@@ -60,7 +60,8 @@ class Event(_message.Message):
     presence: PresenceEvent
     go_away: GoAway
     mark: Mark
-    def __init__(self, welcome: _Optional[_Union[Welcome, _Mapping]] = ..., reply: _Optional[_Union[Reply, _Mapping]] = ..., batch: _Optional[_Union[Batch, _Mapping]] = ..., gap: _Optional[_Union[Gap, _Mapping]] = ..., presence: _Optional[_Union[PresenceEvent, _Mapping]] = ..., go_away: _Optional[_Union[GoAway, _Mapping]] = ..., mark: _Optional[_Union[Mark, _Mapping]] = ...) -> None: ...
+    endpoints: Endpoints
+    def __init__(self, welcome: _Optional[_Union[Welcome, _Mapping]] = ..., reply: _Optional[_Union[Reply, _Mapping]] = ..., batch: _Optional[_Union[Batch, _Mapping]] = ..., gap: _Optional[_Union[Gap, _Mapping]] = ..., presence: _Optional[_Union[PresenceEvent, _Mapping]] = ..., go_away: _Optional[_Union[GoAway, _Mapping]] = ..., mark: _Optional[_Union[Mark, _Mapping]] = ..., endpoints: _Optional[_Union[Endpoints, _Mapping]] = ...) -> None: ...
 
 class Hello(_message.Message):
     __slots__ = ("resume_token", "client", "linger", "epoch", "overlap")
@@ -85,6 +86,11 @@ class Welcome(_message.Message):
     node: str
     endpoints: _containers.RepeatedScalarFieldContainer[str]
     def __init__(self, session_id: _Optional[str] = ..., resume_token: _Optional[bytes] = ..., resumed: _Optional[bool] = ..., epoch: _Optional[int] = ..., node: _Optional[str] = ..., endpoints: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class Endpoints(_message.Message):
+    __slots__ = ("addresses",)
+    addresses: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, addresses: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Reply(_message.Message):
     __slots__ = ("id", "error", "topics", "publish", "ref", "payload")

@@ -22,6 +22,12 @@ from .timeout import wait_for
 log = logging.getLogger("waxwing_client")
 
 HANDSHAKE_MAX = 5.0
+#: How long the end of a stream may take while bytes arrive. A silent connection fails sooner.
+WORK_MAX = 60.0
+#: A quiet stream has a request after twice this time at most.
+_QUIET = 2.0
+#: One request with an answer follows this many messages without one.
+_CONFIRM_EVERY = 256
 #: Bytes of requests that share a frame.
 FRAME_MAX = 256 << 10
 #: Bytes of queued requests. Above this, publishes wait.
@@ -49,6 +55,8 @@ class _Pending:
     answer: asyncio.Future[pb.Reply]
     handler: Handler | None
     is_publish: bool
+    #: The number of earlier messages without an answer.
+    told: int
     was_sent: bool = False
 
 
@@ -86,6 +94,9 @@ class Attachment:
         self._welcome: asyncio.Future[pb.Welcome] = asyncio.get_running_loop().create_future()
         self._tasks: list[asyncio.Task[None]] = []
         self._ids = 0
+        #: Messages without an answer, and how many of them the node certainly has.
+        self._told = self._confirmed = 0
+        self._is_quiet = False
         self._pending: dict[int, _Pending] = {}
         self._queue: deque[tuple[int, bytes]] = deque()
         self._queued = 0
@@ -110,6 +121,7 @@ class Attachment:
         self._tasks = [
             asyncio.create_task(self._read(call)),
             asyncio.create_task(self._write(call)),
+            asyncio.create_task(self._keep_alive()),
         ]
         await asyncio.wait(
             (self._welcome, refusal), timeout=HANDSHAKE_MAX, return_when=asyncio.FIRST_COMPLETED
@@ -132,7 +144,7 @@ class Attachment:
         if self.ended.is_set():
             answer.set_exception(Interrupted(was_sent=False))
             return answer
-        self._pending[self._ids] = _Pending(answer, handler, "publish" in kind)
+        self._pending[self._ids] = _Pending(answer, handler, "publish" in kind, self._told)
         if "call" in kind:  # Its reply may never come.
             id = self._ids
             answer.add_done_callback(lambda _: self._pending.pop(id, None))
@@ -145,6 +157,19 @@ class Attachment:
         """Send a request that needs no answer. Raise WaxwingError if it is too large."""
         if error := self._enqueue(0, _frame(**kind)):
             raise refused(error)
+        if "publish" in kind or "respond" in kind:
+            self._told += 1
+            if self._told % _CONFIRM_EVERY == 0:
+                self.ping()
+
+    def ping(self) -> asyncio.Future[pb.Reply]:
+        """Send a request without an effect. Its answer shows that the node has the earlier ones."""
+        return self.ask(unwatch=pb.WatchRequest(topic="_waxwing_ping"))
+
+    @property
+    def unconfirmed(self) -> int:
+        """At most this many messages without an answer have not reached the node."""
+        return self._told - self._confirmed
 
     @property
     def has_space(self) -> bool:
@@ -171,6 +196,7 @@ class Attachment:
         self._queue.clear()
         self._queued = 0
         self._has_space.set()
+        successor._told += len(unsent)
         for data in unsent:
             if error := successor._enqueue(0, data):
                 successor._on_reply(pb.Reply(error=error))
@@ -183,7 +209,12 @@ class Attachment:
             action()
 
     async def leave(self, keep_session: bool, seconds: float) -> bool:
-        """End the stream. Return whether the node has sent all that it had."""
+        """End the stream. Return whether the node has sent all that it had.
+
+        This takes longer than `seconds` only while messages are on their way to the node.
+        """
+        if self.unconfirmed or any(it.is_publish for it in self._pending.values()):
+            seconds = max(seconds, WORK_MAX)
         self.tell(bye=pb.Bye(keep_session=keep_session))
         self._is_last = True
         try:
@@ -218,6 +249,14 @@ class Attachment:
         self._has_requests.set()
         return None
 
+    async def _keep_alive(self) -> None:
+        """Forestall the ping of gRPC, whose answer could wait behind a large message."""
+        while not self.ended.is_set() and not self._is_last:
+            if self._is_quiet:
+                self.ping()
+            self._is_quiet = True
+            await asyncio.sleep(_QUIET)
+
     async def _write(self, call: Any) -> None:
         """Send the queued requests. The reader learns why this fails."""
         try:
@@ -250,11 +289,14 @@ class Attachment:
         self.failure = NoNodeError("the connection was closed", code="no_node")
         try:
             while (frame := await call.read()) is not aio.EOF:
+                self._is_quiet = False
                 if self._held is not None:
                     await self._hold(frame)
                 for event in frame.events:
                     self._on_event(event)
             self.failure = None
+            if self._is_last:
+                self._confirmed = self._told
         except aio.AioRpcError as error:
             self.failure = status_error(error)
         finally:
@@ -288,6 +330,7 @@ class Attachment:
             if reply.id == 0 and reply.HasField("error"):
                 log.warning("a node has refused a message: %s", refused(reply.error))
             return
+        self._confirmed = max(self._confirmed, pending.told)
         if reply.error.code == "superseded":
             # The node has ignored the request, because another node has the session.
             pending.was_sent = False

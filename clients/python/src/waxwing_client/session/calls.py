@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Coroutine
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from google.protobuf.message import Message
@@ -69,17 +70,21 @@ class Calls:
             await asyncio.sleep(0.2)
 
     async def call(
-        self, method: str, request: Message, answer: type[Answer], seconds: float
+        self, method: str, request: Message, answer: type[Answer], seconds: float, skipped: int = 0
     ) -> tuple[Answer, float]:
         """Try each node once. Return the answer, and the `boot_time` when its request was sent.
 
-        Raise NoNodeError if another try may succeed, and otherwise another WaxwingError.
+        The first `skipped` nodes come last. Raise NoNodeError if another try may succeed, and
+        otherwise another WaxwingError.
         """
-        if there := self._session.hand_over(lambda: self.call(method, request, answer, seconds)):
+        call = partial(self.call, method, request, answer, seconds, skipped)
+        if there := self._session.hand_over(call):
             return await there
         self._session.check_caller()
         failures: dict[str, WaxwingError] = {}
-        for address in self._addresses():
+        addresses = self._addresses()
+        first = skipped % len(addresses)
+        for address in addresses[first:] + addresses[:first]:
             if self._is_closed:
                 raise WaxwingError("the client is closed", code="closed")
             try:

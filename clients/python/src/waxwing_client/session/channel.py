@@ -20,6 +20,11 @@ _OPTIONS = (
     ("grpc.keepalive_timeout_ms", 5_000),
     ("grpc.http2.ping_timeout_ms", 5_000),  # Newer versions of gRPC use this one.
     ("grpc.http2.max_pings_without_data", 0),
+    # gRPC would measure the line with pings while data arrives. On a slow line their answers wait
+    # behind the data, and the connection ends. So the window has a fixed size.
+    ("grpc.http2.bdp_probe", 0),
+    ("grpc.http2.lookahead_bytes", 4 << 20),
+    ("grpc.dns_min_time_between_resolutions_ms", 1_000),
     # Behind a load balancer, a new connection can reach another node.
     ("grpc.use_local_subchannel_pool", 1),
     # gRPC must not send a publish again.

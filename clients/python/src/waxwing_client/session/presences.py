@@ -3,6 +3,8 @@
 After each reconnect, the client restores what a node has accepted. In a resumed session it only
 updates its presences. Otherwise it would take back a presence that another session has taken over
 meanwhile.
+
+A presence belongs to its newest handle. Older handles can neither change nor end it.
 """
 
 from __future__ import annotations
@@ -73,19 +75,31 @@ class Presences:
         self._session = session
         #: The last request that a node has accepted.
         self._tracked: dict[Name, pb.TrackRequest] = {}
+        #: The open handles of each presence. The last one owns it.
+        self._handles: dict[Name, list[object]] = {}
         #: Presences that must end, until a node has confirmed it.
         self._ending: dict[Name, pb.UntrackRequest] = {}
         self._watches: dict[str, Watch] = {}
         # They rise over all presences, so that nodes recognise repeated requests.
         self._revisions = 0
 
-    async def track(self, name: Name, meta: bytes) -> None:
+    async def track(self, name: Name, meta: bytes, handle: object) -> None:
         """Add a presence. It lasts until `untrack`, or until the client closes."""
         self._ending.pop(name, None)
-        await self._request("track", name, meta)
+        handles = self._handles.setdefault(name, [])
+        handles.append(handle)
+        try:
+            await self._request("track", name, meta)
+        except BaseException:
+            if len(handles) > 1 and handle in handles:  # The other handle keeps the presence.
+                handles.remove(handle)
+            raise
 
-    async def update(self, name: Name, meta: bytes) -> None:
+    async def update(self, name: Name, meta: bytes, handle: object) -> None:
         """Change the metadata of a presence that the session still has."""
+        if self._handles.get(name, [handle])[-1] is not handle:
+            text = "a later track with the same id has taken the presence over"
+            raise WaxwingError(text, code="not_owner", hint="update the result of that call")
         await self._request("update", name, meta)
 
     async def _request(self, kind: str, name: Name, meta: bytes) -> None:
@@ -98,20 +112,28 @@ class Presences:
             if not reply.HasField("error") and is_newer and name not in self._ending:
                 self._tracked[name] = request
 
-        await self._session.ask(accept, **{kind: request})
+        def is_current() -> bool:
+            return kind == "update" or name in self._handles
 
-    async def untrack(self, name: Name, linger: float) -> None:
+        await self._session.ask(accept, is_current, **{kind: request})
+
+    async def untrack(self, name: Name, linger: float, handle: object) -> None:
         """End a presence after `linger` seconds, unless another session takes it over."""
+        handles = self._handles.get(name, [])
+        if handles[-1:] != [handle]:
+            handles[:] = [it for it in handles if it is not handle]
+            return
+        del self._handles[name]
         request = pb.UntrackRequest(**name._asdict())
         request.linger.FromMilliseconds(round(linger * 1000))
         self._tracked.pop(name, None)
         self._ending[name] = request
+        confirm = partial(self._confirm_end, name, request)
+        await self._session.ask(confirm, lambda: name not in self._handles, untrack=request)
 
-        def confirm(reply: pb.Reply) -> None:
-            if self._ending.get(name) is request:
-                del self._ending[name]
-
-        await self._session.ask(confirm, untrack=request)
+    def _confirm_end(self, name: Name, request: pb.UntrackRequest, _reply: pb.Reply) -> None:
+        if self._ending.get(name) is request:
+            del self._ending[name]
 
     async def watch(self, topic: str, watcher: Watcher, own: Name | None) -> Roster:
         """Return the list of a topic when it is complete and contains the presence `own`.
@@ -144,8 +166,8 @@ class Presences:
 
     def restore(self, attachment: Attachment, is_resumed: bool) -> None:
         """Repeat what an earlier node has accepted."""
-        for untrack in self._ending.values():
-            attachment.ask(untrack=untrack)
+        for name, untrack in self._ending.items():
+            attachment.ask(partial(self._confirm_end, name, untrack), untrack=untrack)
         for name, request in self._tracked.items():
             self._restore(attachment, name, request, is_resumed)
         for topic, watch in self._watches.items():

@@ -54,9 +54,7 @@ class Requests:
         """Wait until the node has the responses."""
         if self._stream:
             with contextlib.suppress(Interrupted, asyncio.TimeoutError):
-                # A request without names changes nothing.
-                fence = self._stream.ask(unsubscribe=pb.SubscribeRequest())
-                await wait_for(fence, self._session.settings.timeout)
+                await wait_for(self._stream.ping(), self._session.settings.timeout)
 
     async def close(self) -> None:
         self._is_closed = True

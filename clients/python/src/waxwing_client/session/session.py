@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from .. import _proto as pb
 from .._once import ONCE_SECONDS, TEMPORARY_CODES
 from ..errors import NoNodeError, WaxwingError
-from .attachment import Attachment, Handler, Interrupted
+from .attachment import WORK_MAX, Attachment, Handler, Interrupted
 from .channel import HIDDEN, refused
 from .diagnosis import explain
 from .fork import is_forked, refuse_if_forked
@@ -38,8 +38,9 @@ CLIENT = "waxwing-python/0.5.0"
 #: How long the first connection may take, for all addresses together.
 START_MAX = 4.0
 CONNECT_MAX = 2.0
-#: How long the client waits for the old node's answers before it uses the new node.
-FENCE_MAX = 1.5
+#: How long the client waits for the old node's answers before it uses the new node. A drain takes
+#: 30 s by default.
+FENCE_MAX = 20.0
 #: The old node sends for 10 s after the new one has welcomed the client.
 OVERLAP_MAX = 9.0
 BYE_MAX = 2.0
@@ -108,6 +109,8 @@ class Session:
             await asyncio.gather(self._runner, return_exceptions=True)
         if self._newest and not self._newest.ended.is_set():
             await self._newest.leave(keep_session=False, seconds=BYE_MAX)
+        if self._newest and (left := self._newest.unconfirmed):
+            log.warning("closed with up to %d messages that have not reached a node", left)
         if self._current and self._current is not self._newest:
             await self._current.close()
         if self._warning:
@@ -167,11 +170,21 @@ class Session:
         known = dict.fromkeys([*own, *self._candidates(last), *reported])
         return sorted(known, key=lambda address: address == last)
 
-    async def ask(self, handler: Handler | None = None, **kind: Any) -> pb.Reply:
-        """Return the reply to a request. After an interruption, another node gets the request."""
+    async def ask(
+        self,
+        handler: Handler | None = None,
+        is_current: Callable[[], bool] = lambda: True,
+        **kind: Any,
+    ) -> pb.Reply:
+        """Return the reply to a request. After an interruption, another node gets the request.
+
+        The reply is empty if a later request has replaced this one before it was sent.
+        """
         end = time.monotonic() + self.settings.timeout
         while True:
             sender = await self._ready(end)
+            if not is_current():
+                return pb.Reply()
             try:
                 reply = await wait_for(sender.ask(handler, **kind), end - time.monotonic())
             except Interrupted:
@@ -364,9 +377,9 @@ class Session:
 
     async def _fence(self, old: Attachment) -> None:
         """Let the old node answer everything first. It refuses requests after the new welcome."""
-        self._set_sender(None)
-        # A request without names changes nothing, and its answer follows all earlier ones.
-        old.ask(unsubscribe=pb.SubscribeRequest())
+        self._sender = None
+        self._has_sender.clear()
+        old.ping()
         with contextlib.suppress(asyncio.TimeoutError):
             await wait_for(old.answered(), FENCE_MAX)
 
@@ -388,7 +401,7 @@ class Session:
             await new.close()
             return False
         uncertain, new.uncertain = new.uncertain, None
-        is_complete = await old.leave(keep_session=True, seconds=BYE_MAX)
+        is_complete = await old.leave(keep_session=True, seconds=WORK_MAX)
         if uncertain and not is_complete:
             self.topics.report_missed(uncertain)
         return True
@@ -404,3 +417,5 @@ class Session:
             self.topics.on_gap(event.gap)
         elif kind == "presence":
             self.presences.receive(event.presence)
+        elif kind == "endpoints":
+            self.endpoints = list(event.endpoints.addresses)

@@ -241,16 +241,22 @@ class FakeTracked(AsyncResource):
 
     def __init__(self, memory: Memory, topic: str, key: str, meta: object, id: str) -> None:
         self.id = id or secrets.token_hex(8)
-        self._memory, self._topic, self._key, self._meta = memory, topic, key, meta
+        self._memory, self._name, self._meta = memory, (topic, key, self.id), meta
 
     async def _open(self) -> None:
-        await self.update(self._meta)
+        self._memory.track(*self._name, self._meta)
+        self._memory.handles[self._name] = self
 
     async def update(self, meta: object) -> None:
-        self._memory.track(self._topic, self._key, self.id, meta)
+        if self._memory.handles.get(self._name, self) is not self:
+            text = "a later track with the same id has taken the presence over"
+            raise WaxwingError(text, code="not_owner")
+        self._memory.track(*self._name, meta)
 
     async def end(self, linger: float = 0) -> None:
-        self._memory.untrack(self._topic, self._key, self.id)
+        if self._memory.handles.get(self._name, self) is self:
+            self._memory.handles.pop(self._name, None)
+            self._memory.untrack(*self._name)
 
     async def close(self) -> None:
         await self.end()

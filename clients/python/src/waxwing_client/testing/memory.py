@@ -48,6 +48,8 @@ class Memory:
         self.waiting: list[Callable[[], object]] = []
         self._ids_by_key: dict[tuple[str, str], str] = {}
         self._presences: dict[str, dict[tuple[str, str], Presence]] = {}
+        #: The newest handle of each presence, by topic, key and id.
+        self.handles: dict[tuple[str, str, str], object] = {}
 
     def publish(
         self,

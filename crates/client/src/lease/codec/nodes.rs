@@ -20,18 +20,25 @@ pub(super) enum CallFailure {
 }
 
 impl Calls {
-    /// Calls the known nodes in turn until one answers. Starts with the node that answered last.
+    /// Calls the known nodes in turn until one answers. Starts with the node that answered last,
+    /// or `skipped` nodes after it on a new connection.
     pub(super) async fn call_any_node<T, F>(
         &self,
         within: Duration,
+        skipped: usize,
         call: impl Fn(Channel) -> F,
     ) -> Result<(T, Time), LeaseError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
         *self.error_code.lock() = None;
-        let mut tried = Vec::new();
-        for address in self.addresses() {
+        let (mut tried, mut addresses) = (Vec::new(), self.addresses());
+        if skipped > 0 {
+            *self.last.lock() = None;
+            let first = skipped % addresses.len().max(1);
+            addresses.rotate_left(first);
+        }
+        for address in addresses {
             match self.call_node(&address, within, &call).await {
                 Ok(answer) => return Ok(answer),
                 Err(CallFailure::Refused(error)) => return Err(error),

@@ -1,0 +1,143 @@
+// The driver of the Go client; see scripts/checks/client_contract/driver.py.
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"waxwing.invalid/waxwing"
+)
+
+var (
+	ctx      = context.Background()
+	client   *waxwing.Client
+	open     sync.Map // by handle or topic: a presence, or the function that drains a member
+	confirms = map[string]waxwing.Confirm{"none": waxwing.ConfirmNone, "cluster": waxwing.ConfirmCluster}
+)
+
+func number(text string) int {
+	value, _ := strconv.Atoi(text)
+	return value
+}
+
+func seconds(text string) time.Duration { return time.Duration(number(text)) * time.Second }
+
+// report prints events, and closes the result after the last one.
+func report(topic string, next func(context.Context) (waxwing.Event, error)) chan bool {
+	ended := make(chan bool)
+	go func() {
+		defer close(ended)
+		for event, err := next(ctx); err == nil; event, err = next(ctx) {
+			switch event := event.(type) {
+			case waxwing.Message:
+				fmt.Println("message", topic, strings.TrimRight(string(event.Data), "."))
+			case waxwing.Gap:
+				fmt.Println("gap", topic)
+			case waxwing.Joined:
+				fmt.Println("joined", topic, event.Key)
+			case waxwing.Left:
+				fmt.Println("left", topic, event.Key)
+			}
+		}
+	}()
+	return ended
+}
+
+func publish(topic, text, size, confirm, key string) (string, error) {
+	if missing := number(size) - len(text); missing > 0 {
+		text += strings.Repeat(".", missing)
+	}
+	options := waxwing.PublishOptions{Confirm: confirms[confirm], Once: key}
+	published, err := client.PublishWith(ctx, topic, []byte(text), options)
+	return map[bool]string{true: "repeated"}[published.Repeated], err
+}
+
+func run(verb string, a []string) (value string, err error) {
+	known, _ := open.Load(a[0])
+	switch verb {
+	case "subscribe":
+		sub, err := client.SubscribeWith(ctx, waxwing.SubscribeOptions{Topics: a[:1], Since: a[1]})
+		if err == nil {
+			report(a[0], sub.Next)
+		}
+		return "", err
+	case "publish":
+		return publish(a[0], a[1], a[2], a[3], a[4])
+	case "burst":
+		for i := 0; i < number(a[1]) && err == nil; i++ {
+			_, err = publish(a[0], strconv.Itoa(i), a[2], "none", "")
+		}
+	case "track":
+		tracked, err := client.Track(ctx, a[1], waxwing.TrackOptions{Key: a[2], ID: a[3]})
+		open.Store(a[0], tracked)
+		return "", err
+	case "update":
+		err = known.(*waxwing.Tracked).Update(ctx, []byte(a[1]))
+	case "end":
+		known.(*waxwing.Tracked).End(seconds(a[1]))
+	case "watch":
+		room, err := client.Join(ctx, a[0], waxwing.JoinOptions{})
+		if err == nil {
+			for _, person := range room.People() {
+				fmt.Println("joined", a[0], person.Key)
+			}
+			report(a[0], room.Next)
+		}
+		return "", err
+	case "join":
+		member, err := client.JoinGroup(ctx, a[0], waxwing.GroupOptions{Topics: a[1:2]})
+		if err == nil {
+			ended := report(a[1], member.Next)
+			open.Store(a[1], func() { member.Drain(); <-ended })
+		}
+		return "", err
+	case "leave":
+		known.(func())()
+	case "serve":
+		echo := func(_ context.Context, m waxwing.Message) ([]byte, error) { return m.Data, nil }
+		_, err = client.Serve(ctx, a[0], echo)
+	case "request":
+		limited, cancel := context.WithTimeout(ctx, 30*time.Second)
+		defer cancel()
+		reply, err := client.Request(limited, a[0], []byte(a[1]))
+		return string(reply), err
+	case "close":
+		err = client.Close()
+	default:
+		err = errors.New("unknown command")
+	}
+	return "", err
+}
+
+func main() {
+	var err error
+	client, err = waxwing.Connect(ctx, waxwing.Options{
+		Nodes: os.Args[1:2], Linger: 30 * time.Second, Timeout: seconds(os.Args[2]),
+		Logf: log.New(os.Stdout, "warning ", 0).Printf,
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("ready leases")
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		words := append(strings.Fields(lines.Text()), "", "")
+		go func() {
+			value, err := run(words[1], words[2:])
+			if failure := new(waxwing.Error); errors.As(err, &failure) {
+				fmt.Println(words[0], "error", failure.Code)
+			} else if err != nil {
+				fmt.Println(words[0], "error", err)
+			} else {
+				fmt.Println(words[0], "ok", value)
+			}
+		}()
+	}
+}

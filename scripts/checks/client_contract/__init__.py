@@ -1,0 +1,1 @@
+"""The parts of contract.py: scenarios, their nodes and lines, and drivers."""

@@ -1,0 +1,61 @@
+// The driver of the Node.js client; see driver.py. CLIENT_MODULE names another build of the client.
+import { createInterface } from 'node:readline';
+
+const { connect } = await import(process.env.CLIENT_MODULE ?? '../../../clients/typescript/dist/esm/index.js');
+const onWarning = (text) => console.log('warning', text);
+const client = await connect(process.argv[2], { linger: 30, timeout: Number(process.argv[3]), onWarning });
+const [open, loops] = [{}, {}];
+
+async function report(topic, events) {
+  for await (const { type, text, person } of events) {
+    console.log(type, topic, text?.split('.', 1)[0] ?? person?.key ?? '');
+  }
+}
+
+async function subscribe(topic, options) {
+  open[topic] = client.subscribe(topic, options);
+  await open[topic].ready;
+  loops[topic] = report(topic, open[topic]);
+}
+
+const commands = {
+  subscribe: (topic, since) => subscribe(topic, { since }),
+  async publish(topic, text, size, confirm, once) {
+    const { repeated } = await client.publish(topic, text.padEnd(Number(size), '.'), { confirm, once });
+    return repeated ? 'repeated' : '';
+  },
+  async burst(topic, count, size) {
+    for (let number = 0; number < Number(count); number += 1) await commands.publish(topic, `${number}`, size, 'none');
+  },
+  async track(handle, topic, key, id) {
+    open[handle] = await client.track(topic, key, undefined, { id });
+  },
+  update: (handle, meta) => open[handle].update(meta),
+  end: (handle, linger) => open[handle].end(Number(linger)),
+  async watch(topic) {
+    const room = await client.join(topic);
+    for (const { key } of room.people) console.log('joined', topic, key);
+    loops[topic] = report(topic, room);
+  },
+  join: (group, topic) => subscribe(topic, { group }),
+  leave: (topic) => open[topic].drain().then(() => loops[topic]),
+  serve: (topic) => client.serve(topic, ({ text }) => text).then(() => ''),
+  request: async (topic, text) => (await client.request(topic, text, { timeout: 30 })).text,
+  async lease(name, ttl, wait) {
+    open[name] = await client.lease(name, { ttl: Number(ttl), wait: Number(wait) });
+    open[name].signal.addEventListener('abort', () => console.log('lost', name));
+    return open[name].fence;
+  },
+  release: (name) => open[name].release(),
+  close: () => client.close(),
+};
+
+console.log('ready');
+for await (const line of createInterface({ input: process.stdin })) {
+  const [id, verb, ...words] = line.split(' ');
+  commands[verb](...words).then(
+    (value) => console.log(id, 'ok', String(value ?? '')),
+    (error) => console.log(id, 'error', error.code ?? error),
+  );
+}
+process.exit();

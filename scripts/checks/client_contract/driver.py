@@ -1,0 +1,135 @@
+"""The driver of the Python client. A driver for another language does the same.
+
+    driver.py ADDRESS TIMEOUT
+
+It connects with a linger of 30 s and this timeout in seconds. Then it prints `ready`, followed by
+the features that its client lacks: `leases`, or `handles` of presences.
+
+Each input line is a number, the name of a method of `Driver`, and its arguments. Commands run
+concurrently. The answer is `NUMBER ok`, perhaps with a value, or `NUMBER error CODE`. Other lines
+are events, with `*` for all topics:
+
+    message TOPIC TEXT    gap TOPIC    joined TOPIC KEY    left TOPIC KEY    lost LEASE
+    warning TEXT
+
+A payload is its text, filled with dots up to SIZE bytes. Events have no dots at the end.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import sys
+from collections.abc import AsyncIterable, Coroutine
+from typing import Any
+
+from waxwing_client import Client, Gap, Joined, Left, Message, WaxwingError, connect
+
+
+class Driver:
+    def __init__(self, client: Client) -> None:
+        self.client = client
+        self.open: dict[str, Any] = {}
+        self.tasks: dict[str, asyncio.Task[None]] = {}
+
+    def spawn(self, name: str, work: Coroutine[Any, Any, None]) -> None:
+        self.tasks[name] = asyncio.create_task(work)
+
+    async def run(self, id: str, verb: str, *arguments: str) -> None:
+        try:
+            print(id, "ok", await getattr(self, verb)(*arguments) or "")
+        except WaxwingError as error:
+            print(id, "error", error.code)
+
+    async def report(self, topic: str, events: AsyncIterable[object]) -> None:
+        async for event in events:
+            if isinstance(event, Message):
+                print("message", topic, event.text.rstrip("."))
+            elif isinstance(event, Gap):
+                print("gap", topic)
+            elif isinstance(event, Joined | Left):
+                print(type(event).__name__.lower(), topic, event.person.key)
+
+    async def subscribe(self, topic: str, since: str | None = None) -> None:
+        self.spawn(topic, self.report(topic, await self.client.subscribe(topic, since=since)))
+
+    async def publish(self, topic: str, text: str, size: str, confirm: Any, key: Any = None) -> str:
+        """`confirm` is `none`, `node` or `cluster`. Returns `repeated` if the key was known."""
+        data = text.ljust(int(size), ".")
+        published = await self.client.publish(topic, data, confirm=confirm, once=key)
+        return "repeated" * published.repeated
+
+    async def burst(self, topic: str, count: str, size: str) -> None:
+        for number in range(int(count)):
+            await self.publish(topic, str(number), size, "none")
+
+    async def track(self, handle: str, topic: str, key: str, id: str) -> None:
+        self.open[handle] = await self.client.track(topic, key, id=id)
+
+    async def update(self, handle: str, meta: str) -> None:
+        await self.open[handle].update(meta)
+
+    async def end(self, handle: str, linger: str) -> None:
+        """Answers within the timeout, also without a connection."""
+        await self.open[handle].end(int(linger))
+
+    async def watch(self, topic: str) -> None:
+        room = await self.client.join(topic)
+        for person in room.people:
+            print("joined", topic, person.key)
+        self.spawn(topic, self.report(topic, room))
+
+    async def join(self, group: str, topic: str) -> None:
+        self.open[topic] = await self.client.subscribe(topic, group=group)
+        self.spawn(topic, self.report(topic, self.open[topic]))
+
+    async def leave(self, topic: str) -> None:
+        """Answers after the member's last message."""
+        await self.open[topic].drain()
+        await self.tasks[topic]
+
+    async def serve(self, topic: str) -> None:
+        await self.client.serve(topic, lambda request: request.data)
+
+    async def request(self, topic: str, text: str) -> str:
+        return (await self.client.request(topic, text, timeout=30)).text
+
+    async def lease(self, name: str, ttl: str, wait: str) -> int:
+        """Returns the fencing token, or fails with `lease_busy`."""
+        lease = self.client.lease(name, int(ttl), wait=int(wait))
+        held = asyncio.get_running_loop().create_future()
+
+        async def hold() -> None:
+            try:
+                async with lease:
+                    held.set_result(None)
+                    await asyncio.Event().wait()
+            except WaxwingError as error:
+                if held.done():
+                    print("lost", name)
+                else:
+                    held.set_exception(error)
+
+        self.spawn(name, hold())
+        await held
+        return lease.fence
+
+    async def release(self, name: str) -> None:
+        self.tasks[name].cancel()
+        await asyncio.wait([self.tasks[name]])
+
+    async def close(self) -> None:
+        await self.client.close()
+
+
+async def main() -> None:
+    sys.stdout.reconfigure(line_buffering=True)  # type: ignore[union-attr]
+    logging.basicConfig(stream=sys.stdout, format="warning %(message)s")
+    driver = Driver(await connect(sys.argv[1], linger=30, timeout=int(sys.argv[2])))
+    print("ready")
+    while words := (await asyncio.to_thread(sys.stdin.readline)).split():
+        driver.spawn(words[0], driver.run(*words))
+
+
+if __name__ == "__main__":
+    asyncio.run(main())

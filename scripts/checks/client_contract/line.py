@@ -1,0 +1,108 @@
+"""The network between a client and the nodes. Like a proxy, it buffers all that it can't pass."""
+
+from __future__ import annotations
+
+import contextlib
+import queue
+import socket
+import threading
+import time
+
+PACKET = 4096
+
+
+class Line:
+    """All connections share the bandwidth of each direction."""
+
+    def __init__(self, round_trip: float = 0, bits: float = float("inf")) -> None:
+        self.round_trip, self._bytes_a_second = round_trip, bits / 8
+        #: The last bytes that clients have received.
+        self.last_answers = b""
+        self._is_cut = False
+        self._listeners: list[socket.socket] = []
+        self._sockets: list[socket.socket] = []
+        self._frozen: set[socket.socket] = set()
+        self._busy_until = {"up": 0.0, "down": 0.0}
+        self._lock = threading.Lock()
+
+    def to(self, address: str) -> str:
+        """Returns an address that leads through the line to `address`."""
+        host, port = address.split(":")
+        listener = socket.create_server((host, 0))
+        self._listeners.append(listener)
+        target = (host, int(port))
+        threading.Thread(target=self._accept, args=(listener, target), daemon=True).start()
+        return f"{host}:{listener.getsockname()[1]}"
+
+    def cut(self) -> None:
+        """Ends all connections, and all new ones until `mend`."""
+        with self._lock:
+            self._is_cut, ended, self._sockets = True, self._sockets, []
+        for one in ended:
+            close(one)
+
+    def mend(self) -> None:
+        self._is_cut = False
+
+    def freeze(self, only_answers: bool = False) -> None:
+        """The present connections stay open and pass nothing. New ones work."""
+        with self._lock:
+            self._frozen.update(self._sockets[::2] if only_answers else self._sockets)
+
+    def end(self) -> None:
+        self.cut()
+        for listener in self._listeners:
+            close(listener)
+
+    def _accept(self, listener: socket.socket, target: tuple[str, int]) -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                client = listener.accept()[0]
+                node = socket.socket()
+                with self._lock:
+                    if self._is_cut or node.connect_ex(target):
+                        client.close()
+                        node.close()
+                        continue
+                    self._sockets += [client, node]
+                for ends in ((client, node, "up"), (node, client, "down")):
+                    threading.Thread(target=self._read, args=ends, daemon=True).start()
+
+    def _read(self, source: socket.socket, target: socket.socket, direction: str) -> None:
+        packets: queue.SimpleQueue[tuple[float, bytes]] = queue.SimpleQueue()
+        threading.Thread(target=self._write, args=(packets, target, direction), daemon=True).start()
+        with contextlib.suppress(OSError):
+            source.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while data := source.recv(PACKET):
+                packets.put((time.monotonic() + self.round_trip / 2, data))
+        packets.put((time.monotonic() + self.round_trip / 2, b""))
+
+    def _write(
+        self,
+        packets: queue.SimpleQueue[tuple[float, bytes]],
+        target: socket.socket,
+        direction: str,
+    ) -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                arrival, data = packets.get()
+                time.sleep(max(0, arrival - time.monotonic()))
+                with self._lock:
+                    # A late thread of this script must not make the line slower.
+                    start = max(arrival, self._busy_until[direction], time.monotonic() - 0.1)
+                    end = self._busy_until[direction] = start + len(data) / self._bytes_a_second
+                time.sleep(max(0, end - time.monotonic()))
+                if target in self._frozen:
+                    return
+                if not data:
+                    return target.shutdown(socket.SHUT_WR)
+                target.sendall(data)
+                if direction == "down":
+                    self.last_answers = self.last_answers[-PACKET:] + data
+
+
+def close(one: socket.socket) -> None:
+    """Also wakes a thread that waits for the socket."""
+    with contextlib.suppress(OSError):
+        one.shutdown(socket.SHUT_RDWR)
+    one.close()

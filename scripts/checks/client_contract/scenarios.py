@@ -1,0 +1,447 @@
+"""What "What a client does" in docs/clients.md promises. `history:*` keeps 100 messages."""
+
+from __future__ import annotations
+
+import os
+import re
+import signal
+from collections.abc import Callable
+
+from nodes import Failed, Node, wait_until
+
+from .run import PATIENCE, Client, Run
+
+Scenario = Callable[[Run], None]
+#: Each scenario, and whether its line has 1 Mbit/s and a round trip of 300 ms.
+SCENARIOS: list[tuple[Scenario, bool]] = []
+
+
+def scenario(play: Scenario) -> Scenario:
+    SCENARIOS.append((play, False))
+    return play
+
+
+def timed(play: Scenario) -> Scenario:
+    """A scenario with a time limit of the client, which also runs on the slow line."""
+    SCENARIOS.append((play, True))
+    return scenario(play)
+
+
+def equal(got: object, expected: object) -> None:
+    if got != expected:
+        raise Failed(f"expected {str(expected)[:300]}, got {str(got)[:300]}")
+
+
+def numbers(count: int) -> list[str]:
+    return [str(number) for number in range(count)]
+
+
+def receives(client: Client, topic: str, texts: list[str]) -> None:
+    """Waits for exactly these messages, without a gap."""
+
+    def received() -> list[str]:
+        return client.events(f"message {topic}")
+
+    def progress() -> str:
+        return f"{len(received())} of {len(texts)} messages of {topic}"
+
+    wait_until(progress, PATIENCE, lambda: len(received()) >= len(texts) or gaps(client, topic))
+    equal((gaps(client, topic), received()), ([], texts))
+
+
+def gaps(client: Client, topic: str) -> list[str]:
+    return [it for it in client.events("gap") if it in (topic, "*")]
+
+
+def during_drain(node: Node, step: Callable[[], object]) -> None:
+    def has_ended() -> bool:
+        step()
+        return not node.is_running()
+
+    os.kill(node.pid, signal.SIGTERM)
+    wait_until(f"{node.name} has drained", PATIENCE, has_ended)
+
+
+def busy_client(run: Run, node: Node, other: Client) -> Client:
+    """A client with two subscriptions and a presence, which `other` watches."""
+    client = run.client(node)
+    for command in ("subscribe news", "subscribe history:1", "track tab room ann tab"):
+        client(command)
+    other("watch room")
+    other.expect("joined room ann")
+    other("publish history:1 before 0 cluster")
+    client.expect("message history:1 before")
+    return client
+
+
+def has_returned(client: Client, other: Client) -> None:
+    """After a break, only the topic without history has a gap, and the presence has stayed."""
+    wait_until("a gap", PATIENCE, lambda: gaps(client, "news"))
+    client("update tab back")
+    client("publish news back 0 cluster")
+    client.expect("message news back")
+    other("publish history:1 after 0 cluster")
+    receives(client, "history:1", ["before", "missed", "after"])
+    client("track second room bob tab")
+    other.expect("joined room bob")
+    equal(other.events("left"), [])
+
+
+# Breaks and drains
+
+
+@timed
+def drains_lose_and_repeat_nothing(run: Run) -> None:
+    nodes = run.start("abc")
+    other = run.near_client(nodes[1])
+    client, sent = busy_client(run, nodes[0], other), list[str]()
+    client("join billing orders")
+    client("serve echo")
+
+    def step() -> None:
+        sent.append(str(len(sent)))
+        for topic in ("news", "history:1", "orders"):
+            other(f"publish {topic} {sent[-1]} 0 cluster")
+        client(f"publish news own{sent[-1]} 0 cluster")
+        equal(client(f"request echo {sent[-1]}"), sent[-1])
+
+    for node in nodes:
+        during_drain(node, step)
+        node.start_again()
+        run.converge()
+    receives(client, "news", [text for it in sent for text in (it, f"own{it}")])
+    receives(client, "history:1", ["before", *sent])
+    client("leave orders")
+    equal((gaps(client, "orders"), sorted(client.events("message orders"))), ([], sorted(sent)))
+    equal(other.events("left") + client.events("warning"), [])
+
+
+@timed
+def drain_waits_for_queued_publishes(run: Run) -> None:
+    a, b = run.start("ab")
+    client, other = run.client(a), run.near_client(b)
+    other("subscribe news")
+    burst = client.begin("burst news 1500 1000")
+    other.expect("message news 0")
+    a.end()
+    equal(burst(), "ok")
+    wait_until("all messages", PATIENCE, lambda: len(other.events("message news")) >= 1500)
+    equal(sorted(other.events("message news")), sorted(numbers(1500)))
+
+
+@timed
+def cut_line_is_resumed(run: Run) -> None:
+    (a,) = run.start("a")
+    other = run.near_client(a)
+    client = busy_client(run, a, other)
+    run.line.cut()
+    other("publish history:1 missed 0 cluster")
+    run.line.mend()
+    has_returned(client, other)
+
+
+@timed
+def silent_connection_is_replaced(run: Run) -> None:
+    (a,) = run.start("a")
+    other = run.near_client(a)
+    client = busy_client(run, a, other)
+    run.line.freeze()
+    other("publish history:1 missed 0 cluster")
+    client.expect("message history:1 missed", seconds=25)
+    has_returned(client, other)
+
+
+@timed
+def killed_node_is_replaced(run: Run) -> None:
+    a, b, _ = run.start("abc")
+    other = run.near_client(b)
+    client = busy_client(run, a, other)
+    a.kill()
+    other("publish history:1 missed 0 cluster")
+    has_returned(client, other)
+
+
+@scenario
+def later_nodes_are_learned(run: Run) -> None:
+    (a,) = run.start("a")
+    client = run.client(a)
+    client("subscribe news")
+    b, _ = run.start("bc")
+    other, address = run.near_client(b), run.addresses["b"].encode()
+    wait_until("a sends the address of b", 5, lambda: address in run.line.last_answers)
+    a.kill()
+
+    def is_back() -> list[str]:
+        other("publish news again 0 node")
+        return client.events("message news")
+
+    wait_until("the client is on b or c", 20, is_back)
+
+
+@scenario
+def given_address_is_kept(run: Run) -> None:
+    a, b = run.start("ab")
+    client = run.client(a)
+    client("subscribe history:1")
+    client("track tab room ann tab")
+    a.end()
+    client("publish history:1 before 0 node")
+    b.kill()
+    a.start_again()
+    client.expect("gap history:1")
+    client("watch room")
+    client.expect("joined room ann")
+
+
+@scenario
+def long_outage_causes_a_warning(run: Run) -> None:
+    (a,) = run.start("a")
+    client = run.client(a)
+    run.line.cut()
+    client.expect("warning")
+    run.line.mend()
+    client("publish news back 0 node")
+
+
+# Messages
+
+
+@timed
+def large_messages_keep_the_connection(run: Run) -> None:
+    (a,) = run.start("a")
+    client, other = run.client(a), run.near_client(a)
+    client("subscribe down")
+    client("subscribe quiet")
+    other("subscribe up")
+    other("burst down 2 900000")
+    receives(client, "down", numbers(2))
+    client("burst up 2 900000")
+    receives(other, "up", numbers(2))
+    client("publish quiet end 0 node")
+    receives(client, "quiet", ["end"])
+
+
+@scenario
+def since_returns_earlier_messages_first(run: Run) -> None:
+    a, b = run.start("ab")
+    client, other = run.client(a), run.near_client(b)
+    for number in range(5):
+        other(f"publish history:1 {number} 0 cluster")
+    client("subscribe history:1 2")
+    client.expect("message history:1 4")
+    other("publish history:1 5 0 cluster")
+    receives(client, "history:1", ["3", "4", "5"])
+
+
+@scenario
+def gap_precedes_what_history_has_left(run: Run) -> None:
+    (a,) = run.start("a")
+    client, other = run.client(a), run.near_client(a)
+    client("subscribe history:1")
+    run.line.cut()
+    other("burst history:1 999 1000")
+    other("publish history:1 999 0 cluster")
+    run.line.mend()
+    client.expect("message history:1 999")
+    first, *messages = (it.split() for it in client.lines if "history:1" in it)
+    equal(first, ["gap", "history:1"])
+    equal([it[-1] for it in messages], numbers(1000)[-len(messages) :])
+
+
+@timed
+def only_a_publish_with_key_is_repeated(run: Run) -> None:
+    (a,) = run.start("a")
+    client, other = run.client(a), run.near_client(a)
+    other("subscribe news")
+    run.line.freeze(only_answers=True)
+    plain = client.begin("publish news plain 0 node")
+    other.expect("message news plain")
+    with_key = client.begin("publish news paid 0 node order-7")
+    other.expect("message news paid")
+    run.line.cut()
+    run.line.mend()
+    equal((plain(), with_key()), ("error outcome_unknown", "ok repeated"))
+    client("publish news end 0 node")
+    receives(other, "news", ["plain", "paid", "end"])
+
+
+# Presence
+
+
+@scenario
+def presence_moves_to_another_client(run: Run) -> None:
+    a, b = run.start("ab")
+    old, new = run.client(a), run.near_client(b)
+    new("watch room")
+    old("track tab room ann tab")
+    new.expect("joined room ann")
+    old("end tab 30")
+    new("track tab room ann tab")
+    old("track second room bob tab")
+    new.expect("joined room bob")
+    old("close")
+    new.expect("left room bob", seconds=10)
+    new("update tab typing")
+    equal(new.events("left"), ["room bob"])
+
+
+@scenario
+def newest_handle_owns_a_presence(run: Run) -> None:
+    (a,) = run.start("a")
+    client = run.client(a)
+    client.needs("handles")
+    client("watch room")
+    client("track old room ann tab")
+    client("track new room ann tab")
+    late = client.begin("update old late")()
+    client("end old 0")
+    client("update new typing")
+    equal((late, client.events("left")), ("error not_owner", []))
+    client("end new 0")
+    client.expect("left room ann")
+
+
+@scenario
+def end_during_an_outage_is_repeated(run: Run) -> None:
+    (a,) = run.start("a")
+    client, other = run.client(a, timeout=3), run.near_client(a)
+    other("watch room")
+    client("track one room ann tab")
+    client("track two room bob tab")
+    other.expect("joined room bob")
+    run.line.cut()
+    client.expect("warning")
+    client.begin("end one 0")()
+    run.line.mend()
+    other.expect("left room ann", seconds=15)
+    equal(other.events("left"), ["room ann"])
+
+
+# Leases
+
+
+def stays_held(node: Node, holder: Client, seconds: int) -> None:
+    try:
+        node.run("lease", "acquire", "job", "--ttl=5s", f"--wait={seconds}s")
+    except Failed as error:
+        equal(
+            ("another client holds" in str(error) or str(error), holder.events("lost")), (True, [])
+        )
+    else:
+        raise Failed("another client has acquired the lease")
+
+
+@timed
+def lease_has_one_holder(run: Run) -> None:
+    (a,) = run.start("a")
+    client, other = run.client(a), run.near_client(a)
+    client.needs("leases")
+    first = int(client("lease job 6 20"))
+    equal(other.begin("lease job 6 0")(), "error lease_busy")
+    run.line.round_trip += 1.1  # More than a sixth of the TTL.
+    stays_held(a, client, 10)
+    client("release job")
+    equal(int(other("lease job 6 5")) > first, True)
+
+
+@timed
+def lease_outlives_a_frozen_node(run: Run) -> None:
+    a, b, c = run.start("abc")
+    leader = a.json("control", "status")["leader"]
+    frozen, running = (b, c) if leader == "a" else (a, b)
+    client = run.client(frozen)
+    client.needs("leases")
+    client("lease job 12 20")
+    os.kill(frozen.pid, signal.SIGSTOP)
+    stays_held(running, client, 15)
+
+
+@scenario
+def holder_learns_of_a_lost_lease(run: Run) -> None:
+    (a,) = run.start("a")
+    client = run.client(a)
+    client.needs("leases")
+    client("lease job 4 20")
+    run.line.cut()
+    client.expect("lost job", seconds=10)
+
+
+# Groups
+
+
+@timed
+def leaving_member_loses_nothing(run: Run) -> None:
+    a, b = run.start("ab")
+    leaving, staying, other = run.client(a), run.near_client(b), run.near_client(b)
+    for member in (leaving, staying):
+        member("join billing orders")
+    burst = other.begin("burst orders 10000 0")
+    leaving.expect("message orders")
+    leaving("leave orders")
+    equal(burst(), "ok")
+
+    def handled() -> list[str]:
+        return leaving.events("message orders") + staying.events("message orders")
+
+    wait_until(lambda: f"{len(handled())} of 10000", PATIENCE, lambda: len(handled()) >= 10000)
+    equal((sorted(handled()), staying.events("gap")), (sorted(numbers(10000)), []))
+
+
+@scenario
+def killed_member_causes_a_gap(run: Run) -> None:
+    a, b = run.start("ab")
+    killed, staying = run.client(a), run.near_client(b)
+    killed("join billing orders")
+    staying("publish orders 0 0 cluster")
+    killed.expect("message orders 0")
+    staying("join billing orders")
+    killed.process.kill()
+    staying.expect("gap orders")
+
+
+@scenario
+def member_and_requests_outlive_their_node(run: Run) -> None:
+    a, _, _ = run.start("abc")
+    client = run.client(a)
+    equal(client.begin("request orders first")(), "error no_responders")
+    client("join billing orders")
+    unanswered = client.begin("request orders second")
+    client.expect("message orders second")
+    a.kill()
+    equal(unanswered(), "error outcome_unknown")
+    client.expect("gap orders")
+    client("serve echo")
+    equal(client("request echo again"), "again")
+
+    def has_joined() -> list[str]:
+        client("publish orders third 0 node")
+        return client.events("message orders third")
+
+    wait_until("the member has joined again", PATIENCE, has_joined)
+    equal(len(client.events("message orders second")), 1)
+
+
+# Closing
+
+
+@timed
+def close_sends_all_publishes(run: Run) -> None:
+    (a,) = run.start("a")
+    client, other = run.client(a), run.near_client(a)
+    other("subscribe news")
+    client("burst news 2000 1000")
+    client("close")
+    client.process.kill()
+    run.line.cut()
+    receives(other, "news", numbers(2000))
+    equal(client.events("warning"), [])
+
+
+@scenario
+def close_reports_what_is_left(run: Run) -> None:
+    (a,) = run.start("a")
+    client = run.client(a)
+    run.line.freeze()
+    client("burst news 20 100")
+    client("close")
+    equal(re.findall(r"up to (\d+) messages", client.expect("warning")), ["20"])
