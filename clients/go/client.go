@@ -89,7 +89,7 @@ func (c *Client) Close() (err error) {
 			return
 		}
 		const text = "closed with up to %d messages that have not reached a node"
-		if left := last.told - last.confirmed; left > 0 && last.queued > 0 && err == nil {
+		if left := last.oneWay - last.confirmed; left > 0 && last.queued > 0 && err == nil {
 			err = ErrNoNode.with(text, left)
 		} else if left > 0 {
 			c.unlocked(func() { c.options.Logf("waxwing: "+text, left) })

@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	fenceMax   = 20 * time.Second // A drain takes 30 s by default.
-	overlapMax = 9 * time.Second  // The old node sends for 10 s after the new welcome.
+	fenceMax        = 1500 * time.Millisecond
+	sendingFenceMax = 20 * time.Second // if messages are on their way; a drain takes 30 s
+	overlapMax      = 9 * time.Second  // The old node sends for 10 s after the new welcome.
 )
 
 type session struct {
@@ -56,12 +57,19 @@ func (c *Client) attach(ctx context.Context, address string, old *stream) (*stre
 	}
 	defer c.changed.notify()
 	session := &c.session
-	s.isHolding, s.receive = true, c.receive
 	if old.isOpen() { // It refuses requests after the new welcome.
 		session.sender = nil
 		old.fence()
-		c.waitFor(fenceMax, old.isIdle)
+		if !c.waitFor(fenceMax, old.isIdle) && old.isSending() {
+			s.finish(ErrClosed) // The node would not wait this long for the hello.
+			c.waitFor(sendingFenceMax, func() bool { return old.isIdle() || c.isClosed })
+			if s, err = c.dial(ctx, address); err != nil {
+				session.sender = session.newest
+				return nil, err
+			}
+		}
 	}
+	s.isHolding, s.receive = true, c.receive
 	if c.isClosed {
 		return nil, ErrClosed
 	}
@@ -101,7 +109,7 @@ func (c *Client) takeOver(old, next *stream) error {
 	}
 	uncertain := c.session.uncertain
 	c.session.uncertain = nil
-	if !old.leave(true, workMax) {
+	if !old.leave(true, flushMax) {
 		c.topics.reportMissed(uncertain)
 	}
 	return nil

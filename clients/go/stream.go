@@ -21,7 +21,7 @@ const (
 	connectMax    = 2 * time.Second
 	handshakeMax  = 5 * time.Second
 	byeMax        = 2 * time.Second
-	workMax       = time.Minute // for the end of a stream; a silent connection fails sooner
+	flushMax      = time.Minute // for the end of a stream; a silent connection fails sooner
 	confirmEvery  = 256         // messages without a reply, until a request with one
 	frameBytesMax = 64 << 20
 	batchBytesMax = 256 << 10 // of requests that share a frame
@@ -45,7 +45,7 @@ type stream struct {
 	queued   int // bytes
 	writable signal
 
-	told, confirmed int // messages without a reply, and how many of them the node certainly has
+	oneWay, confirmed int // messages without a reply, and how many of them the node certainly has
 
 	isHolding bool // events wait until deliver
 	held      []func()
@@ -58,14 +58,15 @@ type stream struct {
 }
 
 type request struct {
-	id      uint64 // 0: the node replies only with an error
-	frame   []byte
-	wasSent bool
-	told    int             // the number of earlier messages without a reply
-	onReply func(*pb.Reply) // runs before all later events
-	reply   *pb.Reply
-	err     error
-	done    signal
+	id        uint64 // 0: the node replies only with an error
+	frame     []byte
+	wasSent   bool
+	isPublish bool
+	oneWay    int             // the number of earlier messages without a reply
+	onReply   func(*pb.Reply) // runs before all later events
+	reply     *pb.Reply
+	err       error
+	done      signal
 }
 
 func (c *Client) dial(ctx context.Context, address string) (*stream, error) {
@@ -133,10 +134,20 @@ func (s *stream) isOpen() bool { return s != nil && !s.isEnded && !s.hasBye }
 
 func (s *stream) isIdle() bool { return len(s.pending) == 0 }
 
+// isSending reports whether messages may be on their way to the node.
+func (s *stream) isSending() bool {
+	for _, r := range s.pending {
+		if r.isPublish {
+			return true
+		}
+	}
+	return s.oneWay > s.confirmed
+}
+
 // ask queues a request that needs a reply.
 func (s *stream) ask(message *pb.Request, onReply func(*pb.Reply)) *request {
 	s.lastID++
-	r := &request{id: s.lastID, told: s.told, onReply: onReply}
+	r := &request{id: s.lastID, oneWay: s.oneWay, isPublish: message.GetPublish() != nil, onReply: onReply}
 	if r.err = s.encode(r, message); r.err == nil {
 		s.pending[r.id] = r
 	}
@@ -147,7 +158,7 @@ func (s *stream) ask(message *pb.Request, onReply func(*pb.Reply)) *request {
 func (s *stream) tell(message *pb.Request) error {
 	err := s.encode(&request{}, message)
 	if err == nil && (message.GetPublish() != nil || message.GetRespond() != nil) {
-		if s.told++; s.told%confirmEvery == 0 {
+		if s.oneWay++; s.oneWay%confirmEvery == 0 {
 			s.fence()
 		}
 	}
@@ -203,7 +214,7 @@ func (s *stream) handOver(next *stream) {
 		if s.pending[r.id] != nil {
 			s.settle(r, nil, errUnsent)
 		} else if r.id == 0 {
-			next.told++
+			next.oneWay++
 			if err := next.enqueue(r); err != nil {
 				s.client.warn("a message is lost: %v", err)
 			}
@@ -231,8 +242,8 @@ func (s *stream) deliver() {
 // leave ends the stream, and returns whether the node has sent all that it had. It takes longer
 // than the limit only while messages are on their way to the node.
 func (s *stream) leave(keepSession bool, limit time.Duration) bool {
-	if s.told > s.confirmed && limit < workMax {
-		limit = workMax
+	if s.isSending() && limit < flushMax {
+		limit = flushMax
 	}
 	if s.tell(&pb.Request{Kind: &pb.Request_Bye{Bye: &pb.Bye{KeepSession: keepSession}}}) == nil {
 		s.hasBye = true
@@ -354,8 +365,8 @@ func (s *stream) onReply(reply *pb.Reply) {
 	case reply.Error.GetCode() == "superseded":
 		s.settle(r, nil, errUnsent)
 	default:
-		if r.told > s.confirmed {
-			s.confirmed = r.told
+		if r.oneWay > s.confirmed {
+			s.confirmed = r.oneWay
 		}
 		if s.settle(r, reply, refused(reply.Error)); r.onReply != nil {
 			r.onReply(reply)

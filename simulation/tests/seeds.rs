@@ -164,7 +164,7 @@ seeds_that_find! {
     unreachable_stays_live: 3_000_004,
     appends_time_out: 3_000_033,
     waits_for_slow_peer: 3_000_007,
-    stale_summary: 1_000_022,
+    stale_summary: 1_000_013,
     join_before_session: 4_000_000,
     session_stays_shared: 4_000_000,
     closed_page_keeps_interest: 4_000_000,
@@ -176,6 +176,6 @@ seeds_that_find! {
     no_receipts: 5_000_000,
     missed_deletion_ignored: 5_000_001,
     unstored_topic_recovered: 5_000_000,
-    leaving_member_drops_backlog: 6_000_000,
+    leaving_member_drops_backlog: 6_000_001,
     lost_member_without_gap: 6_000_000,
 }

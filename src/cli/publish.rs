@@ -205,9 +205,12 @@ impl Publisher<'_> {
             print_notice(self.globals, &format!("stopped after {} messages", thousands(self.sent)));
         }
         // Messages without a confirmation may still be on their way.
-        let limit =
-            if self.confirm == Confirm::None { Duration::MAX } else { self.globals.timeout };
-        let clean = tokio::time::timeout(limit, self.client.close()).await;
+        let is_sending = self.confirm == Confirm::None && stopped.is_none();
+        let limit = if is_sending { Duration::MAX } else { self.globals.timeout };
+        let clean = tokio::select! {
+            clean = tokio::time::timeout(limit, self.client.close()) => clean,
+            signal = signals::received(), if is_sending => return signal.result(),
+        };
         let mut refusal = None;
         while let Some(event) = self.events.try_next() {
             match event {
@@ -229,10 +232,12 @@ impl Publisher<'_> {
             );
         }
         if self.confirm == Confirm::None {
+            let left =
+                if clean.is_ok() { self.client.unconfirmed_at_close() as u64 } else { self.sent };
             anyhow::ensure!(
                 clean == Ok(true),
-                "the connection broke; up to {} messages may not have been sent",
-                thousands(self.client.unconfirmed_at_close() as u64)
+                "the connection broke or is too slow; up to {} messages may not have been sent",
+                thousands(left)
             );
             let count = thousands(self.sent);
             print_notice(self.globals, &format!("sent {count}, not confirmed"));

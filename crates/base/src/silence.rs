@@ -28,7 +28,7 @@ impl Silence {
     }
 
     /// Notes that bytes have arrived, and returns the time.
-    pub fn end(&mut self) -> Instant {
+    pub fn reset(&mut self) -> Instant {
         (self.heard, self.is_second_half) = (Instant::now(), false);
         self.heard
     }
@@ -65,7 +65,7 @@ mod tests {
         for (seconds, has_bytes, remains) in steps.into_iter().chain(after_suspension) {
             tokio::time::sleep(Duration::from_secs(seconds)).await;
             if has_bytes {
-                silence.end();
+                silence.reset();
             }
             let checked = silence.check(&mut Context::from_waker(Waker::noop()));
             assert_eq!(checked.is_ok(), remains, "after {seconds} s");

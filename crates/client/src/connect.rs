@@ -20,13 +20,13 @@ use waxwing_proto::frames::{FrameBody, FrameSource};
 use super::message::ClientError;
 use super::reader::Reader;
 use crate::ClientTls;
-use crate::watched::Watched;
+use crate::idle_timeout::IdleTimeout;
 
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
+pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 /// A connection fails if no byte arrives for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// How long a ping, a move or a close may take while bytes arrive.
-pub(crate) const WORK_MAX: Duration = Duration::from_secs(60);
+pub(crate) const FLUSH_MAX: Duration = Duration::from_secs(60);
 /// HTTP/2 flow control windows of a stream and of a connection.
 const STREAM_WINDOW: u32 = 4 << 20;
 const CONNECTION_WINDOW: u32 = 32 << 20;
@@ -69,28 +69,28 @@ pub async fn channel(
 ) -> Result<Channel, tonic::transport::Error> {
     let endpoint = (endpoint.clone())
         .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
-        .keep_alive_timeout(WORK_MAX)
+        .keep_alive_timeout(FLUSH_MAX)
         .keep_alive_while_idle(true);
     let Some(tls) = tls.cloned() else {
         let mut plain = HttpConnector::new();
         plain.enforce_http(false);
         plain.set_nodelay(true);
         plain.set_connect_timeout(endpoint.get_connect_timeout());
-        let connector = plain.map_response(|io: TokioIo<_>| watched(io.into_inner()));
+        let connector = plain.map_response(|io: TokioIo<_>| with_timeout(io.into_inner()));
         return endpoint.connect_with_connector(connector).await;
     };
     let connector = tower::service_fn(move |uri: Uri| {
         let tls = tls.clone();
         async move {
             let port = uri.port_u16().unwrap_or_default();
-            tls.connect(uri.host().unwrap_or_default(), port).await.map(watched)
+            tls.connect(uri.host().unwrap_or_default(), port).await.map(with_timeout)
         }
     });
     endpoint.connect_with_connector(connector).await
 }
 
-fn watched<S>(stream: S) -> TokioIo<Watched<S>> {
-    TokioIo::new(Watched { stream, silence: Silence::new(SILENCE_MAX) })
+fn with_timeout<S>(stream: S) -> TokioIo<IdleTimeout<S>> {
+    TokioIo::new(IdleTimeout { stream, silence: Silence::new(SILENCE_MAX) })
 }
 
 /// The headers of each call: namespace and bearer token.

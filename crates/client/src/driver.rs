@@ -15,7 +15,7 @@ use tokio::time::Sleep;
 use tonic::transport::Channel;
 use waxwing_base::clock::Clock;
 use waxwing_base::grpc::messages;
-use waxwing_base::types::TokenBytes;
+use waxwing_base::types::{Time, TokenBytes};
 
 use super::codec::ServerEvent;
 use super::dedup::Deduplicator;
@@ -231,6 +231,12 @@ impl Driver {
     }
 
     fn on_run(&mut self, id: AttachmentId, run: &Bytes) {
+        // The node ends a silent connection, and its ping may wait behind these messages.
+        let now = self.clock.now();
+        if let Some(attachment) = self.find(id).filter(|it| it.frame_due <= now) {
+            attachment.frame_due = now + connect::KEEPALIVE_INTERVAL;
+            attachment.request_queue.send_nothing();
+        }
         let mut events = std::mem::take(&mut self.events);
         for message in messages(run) {
             let read = codec::events(&run.slice(message), &mut events);
@@ -309,7 +315,8 @@ impl Driver {
     fn perform(&mut self, output: Output) {
         match output {
             Output::Connect { attachment, address } => {
-                self.attachments.push(Attachment::new(attachment, address, self.tls.clone()));
+                let (tls, now) = (self.tls.clone(), self.clock.now());
+                self.attachments.push(Attachment::new(attachment, address, tls, now));
             }
             Output::Send { attachment, request } => self.send(attachment, request),
             Output::Publishes(owner) => {
@@ -418,6 +425,8 @@ struct Attachment {
     delivers: bool,
     held: Vec<HeldEvent>,
     held_bytes: usize,
+    /// When the client sends an empty frame, if it receives messages then.
+    frame_due: Time,
 }
 
 enum Stream {
@@ -438,7 +447,7 @@ enum HeldEvent {
 }
 
 impl Attachment {
-    fn new(id: AttachmentId, address: String, tls: Option<ClientTls>) -> Self {
+    fn new(id: AttachmentId, address: String, tls: Option<ClientTls>, now: Time) -> Self {
         let connecting = async move {
             let endpoint =
                 connect::endpoint(&address, CONNECT_MAX).map_err(|err| err.to_string())?;
@@ -452,6 +461,7 @@ impl Attachment {
             delivers: false,
             held: Vec::new(),
             held_bytes: 0,
+            frame_due: now + connect::KEEPALIVE_INTERVAL,
         }
     }
 

@@ -198,7 +198,7 @@ impl Leases {
         if !timer.is_stale(self.calls.clock.now()) {
             return Ok(AcquireReply::Granted { token, sent });
         }
-        let sent = self.calls.renew_patiently(&lease.name, holder, token, &timer).await?;
+        let sent = self.calls.renew_hedged(&lease.name, holder, token, &timer).await?;
         Ok(AcquireReply::Granted { token, sent })
     }
 }

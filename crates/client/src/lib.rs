@@ -14,7 +14,7 @@
 //! - `scan`, `codec`, `publish_encoding`: decode and encode frames
 //! - `dedup`: drops messages that both connections of a move delivered
 //! - `publish_queue`, `event_queue`: publishes to the node, events to the application
-//! - `reader`, `request_queue`, `connect`, `watched`: the parts of one stream
+//! - `reader`, `request_queue`, `connect`, `idle_timeout`: the parts of one stream
 //! - `driver`: the task that runs the session and its streams
 //! - `groups`: groups, requests and services, which have streams of their own
 //! - `lease`: leases, which use unary calls
@@ -30,6 +30,7 @@ mod dedup;
 mod driver;
 mod event_queue;
 mod groups;
+mod idle_timeout;
 mod lease;
 mod message;
 mod presence;
@@ -52,7 +53,6 @@ pub mod testing;
 mod tests;
 #[doc(hidden)]
 pub mod tls;
-mod watched;
 
 pub use client::{Client, Confirmation, Events, Options};
 pub use groups::{Call, Group, Member, Request, RequestError, Serve, Service};

@@ -53,6 +53,13 @@ impl RequestQueue {
         None
     }
 
+    /// Queues a frame without requests.
+    pub(crate) fn send_nothing(&self) {
+        let mut state = self.shared.lock();
+        state.requests.extend_from_slice(&[0; PREFIX_LEN]);
+        wake(&mut state);
+    }
+
     /// Wakes the writer, because the attachment may have become the owner of the publishes.
     pub(crate) fn wake(&self) {
         wake(&mut self.shared.lock());

@@ -31,7 +31,7 @@ use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 use waxwing_base::types::{Time, TokenBytes};
 
-use super::connect::WORK_MAX;
+use super::connect::FLUSH_MAX;
 use super::message::ServerError;
 use super::scan::Batch;
 pub(crate) use dial::CONNECT_MAX;
@@ -260,7 +260,7 @@ impl Session {
                     let next = next.id;
                     let answered = !self.awaits(next);
                     if answered || self.overlap_until <= now {
-                        self.leaving = Some(now + WORK_MAX);
+                        self.leaving = Some(now + FLUSH_MAX);
                         let request = Request::Bye { keep_session: true };
                         self.outputs.push_back(Output::Send { attachment: current.id, request });
                     }

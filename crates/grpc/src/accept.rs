@@ -39,7 +39,7 @@ const SEND_BUFFER_BYTES: usize = 400 << 10;
 const BURST_BYTES: usize = 32 << 10;
 /// The pause is this long for each connection that pauses. So all read 130 MB a second together.
 const BURST_PAUSE: Duration = Duration::from_micros(250);
-/// A session's client receives a sign of life when it has sent this much, and this time is over.
+/// The bytes and the time after which an uploading client receives an empty frame.
 const PROGRESS: (usize, Duration) = (16 << 10, Duration::from_millis(500));
 
 /// Each connection that pauses has a clone.
@@ -59,13 +59,13 @@ struct AuthState {
     reader: AtomicWaker,
     /// Ends the connection.
     cut: Shutdown,
-    /// The client sends much, and has not received a sign of that.
+    /// An empty frame is due; see `PROGRESS`.
     has_progress: AtomicBool,
     progress: AtomicWaker,
 }
 
 impl Caller {
-    /// Ready when the client should receive a sign that its bytes arrive.
+    /// Ready when an uploading client should receive an empty frame.
     pub(super) fn poll_progress(&self, cx: &Context<'_>) -> Poll<()> {
         self.auth.progress.register(cx.waker());
         if self.auth.has_progress.swap(false, Ordering::AcqRel) {
@@ -107,7 +107,7 @@ pub(super) struct ClientGuard {
     burst: usize,
     pause: Option<(Pin<Box<Sleep>>, Arc<()>)>,
     silence: Silence,
-    /// The bytes since the last sign of progress, and its time.
+    /// The bytes since the last empty frame, and its time.
     unreported: (usize, Instant),
     _descriptor: Descriptor,
 }
@@ -236,7 +236,7 @@ impl ClientGuard {
     }
 
     fn note_bytes(&mut self, bytes: usize) {
-        let now = self.silence.end();
+        let now = self.silence.reset();
         self.unreported.0 += bytes;
         if self.unreported.0 >= PROGRESS.0 && now >= self.unreported.1 + PROGRESS.1 {
             self.unreported = (0, now);

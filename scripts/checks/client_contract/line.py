@@ -15,7 +15,7 @@ class Line:
     """All connections share the bandwidth of each direction."""
 
     def __init__(self, round_trip: float = 0, bits: float = float("inf")) -> None:
-        self.round_trip, self._bytes_a_second = round_trip, bits / 8
+        self.round_trip, self.bits = round_trip, bits
         #: The last bytes that clients have received.
         self.last_answers = b""
         self._is_cut = False
@@ -90,7 +90,7 @@ class Line:
                 with self._lock:
                     # A late thread of this script must not make the line slower.
                     start = max(arrival, self._busy_until[direction], time.monotonic() - 0.1)
-                    end = self._busy_until[direction] = start + len(data) / self._bytes_a_second
+                    end = self._busy_until[direction] = start + 8 * len(data) / self.bits
                 time.sleep(max(0, end - time.monotonic()))
                 if target in self._frozen:
                     return

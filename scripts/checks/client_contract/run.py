@@ -80,14 +80,14 @@ class Run:
         self.addresses: dict[str, str] = {}
         self._clients: list[Client] = []
 
-    def start(self, names: str) -> list[Node]:
+    def start(self, names: str, *settings: str) -> list[Node]:
         """Adds a node for each letter. Nodes advertise addresses that lead through the line."""
         self._folder.mkdir(exist_ok=True)
         for name in names:
             node, host = Node(name, PORT, self._folder), f"{self._network}.{len(self.nodes) + 1}"
             node.grpc, node.peer, node.http, node.redis = (f"{host}:{PORT + i}" for i in range(4))
             self.addresses[name] = self.line.to(node.grpc)
-            flags = ["--development", f"--listen-web={host}:{PORT + 4}"]
+            flags = [*settings, "--development", f"--listen-web={host}:{PORT + 4}"]
             flags += [f"--join={it.peer}" for it in self.nodes if it.is_running()]
             node.start(self._program, f"--advertise-grpc={self.addresses[name]}", *flags)
             self.nodes.append(node)

@@ -221,6 +221,30 @@ def large_messages_keep_the_connection(run: Run) -> None:
     receives(client, "quiet", ["end"])
 
 
+@timed
+def long_download_keeps_the_connection(run: Run) -> None:
+    (a,) = run.start("a", "--limits-idle=12s")
+    client, other = run.client(a), run.near_client(a)
+    client("subscribe down")
+    other("burst down 250 10000")
+    receives(client, "down", numbers(250))
+    client("publish down 250 0 node")
+    receives(client, "down", numbers(251))
+
+
+@timed
+def both_directions_are_busy_at_once(run: Run) -> None:
+    (a,) = run.start("a")
+    client, other = run.client(a), run.near_client(a)
+    client("subscribe down")
+    other("subscribe up")
+    run.line.bits /= 2  # The node's window of 1 MiB then takes longer than a silence may.
+    other.begin("burst down 100 10000")
+    client.begin("burst up 100 10000")
+    receives(client, "down", numbers(100))
+    receives(other, "up", numbers(100))
+
+
 @scenario
 def since_returns_earlier_messages_first(run: Run) -> None:
     a, b = run.start("ab")

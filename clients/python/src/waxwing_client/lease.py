@@ -132,8 +132,7 @@ class Lease:
     async def _renew(self) -> float:
         """Return when the successful request was sent.
 
-        Another try begins at the next node whenever an answer is late. The first answer counts, so
-        a distant node is as good as a near one.
+        Another try begins at the next node whenever an answer is late. It uses the first answer.
         """
         request, answer = self._of_owner(pb.RenewLeaseRequest()), pb.RenewLeaseResponse
         call = partial(self._calls.call, "Control/RenewLease", request, answer)

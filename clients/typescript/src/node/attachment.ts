@@ -2,7 +2,7 @@ import type { Metadata } from '@grpc/grpc-js';
 import { WaxwingError } from '../errors.js';
 import { FRAME_MAX, frameTooLarge, reasonOf } from '../input.js';
 import type { Event, Hello, Reply, Request, Welcome } from './proto.js';
-import { callError, Connection, encodeFrame, nodeError, WORK, type DeepPartial } from './rpc.js';
+import { callError, Connection, encodeFrame, nodeError, FLUSH, type DeepPartial } from './rpc.js';
 import type { Settings } from './settings.js';
 import { deferred } from './time.js';
 
@@ -12,11 +12,10 @@ const BATCH = 64;
 /** Limit of the events that an attachment keeps, and the size of a message without its payload. */
 const KEPT_MAX = 64 << 20;
 const OVERHEAD = 500;
-/** One request with an answer follows this many messages without one. */
+/** One request with a reply follows this many that request none. */
 const CONFIRM_EVERY = 256;
-/** Milliseconds between two looks at a silent stream, and the looks after which it ends. */
-const LOOK = 2000;
-const LOOKS_MAX = 6;
+/** Milliseconds between two empty frames. */
+const KEEP_ALIVE = 5000;
 
 type Body = Omit<DeepPartial<Request>, 'id' | 'kind'>;
 
@@ -29,8 +28,8 @@ const payloadOf = ({ publish, call, respond }: Body) => (publish ?? call ?? resp
 interface Pending {
   /** Whether another attachment may receive the request if there is no answer. */
   isRepeatable: boolean;
-  /** The number of earlier messages without an answer. */
-  told: number;
+  /** The number of earlier messages that request no reply. */
+  oneWay: number;
   answer: Promise<Reply>;
   resolve: (reply: Reply) => void;
   reject: (error: Error) => void;
@@ -53,13 +52,11 @@ export class Attachment {
   readonly connection: Connection;
   private stream?: ReturnType<Connection['openStream']>;
   private drained?: Promise<unknown>;
+  private keepAlive?: NodeJS.Timeout;
   private ids = 0;
-  /** Messages without an answer, and how many of them the node certainly has. */
-  private told = 0;
+  /** Messages that request no reply, and how many of them the node certainly has. */
+  private oneWay = 0;
   private confirmed = 0;
-  /** The looks since the last sign of the node. */
-  private looks = 0;
-  private looking?: NodeJS.Timeout;
   /** The node's `limits.frame`. A larger frame would end the stream. */
   private frameMax = FRAME_MAX;
   private readonly unsent: DeepPartial<Request>[] = [];
@@ -88,9 +85,14 @@ export class Attachment {
     return this.fill.promise;
   }
 
-  /** At most this many messages without an answer have not reached the node. */
+  /** At most this many messages that request no reply have not reached the node. */
   get unconfirmed(): number {
-    return this.told - this.confirmed;
+    return this.oneWay - this.confirmed;
+  }
+
+  /** Whether messages may be on their way to the node. */
+  get isSending(): boolean {
+    return this.unconfirmed > 0 || [...this.pending.values()].some(({ isRepeatable }) => !isRepeatable);
   }
 
   connect(milliseconds: number): Promise<void> {
@@ -102,14 +104,15 @@ export class Attachment {
     this.stream.on('metadata', (headers: Metadata) => {
       this.frameMax = Number(headers.get('waxwing-frame-max')[0]) || FRAME_MAX;
     });
-    this.stream.on('data', ({ events }: { events: Event[] }) => {
-      this.looks = 0;
-      events.forEach((event) => this.receive(event));
-    });
-    this.looking = setInterval(() => this.look(), LOOK).unref();
+    this.stream.on('data', ({ events }: { events: Event[] }) =>
+      events.forEach((event) => this.receive(event)),
+    );
+    this.connection.onSilence(() => this.close(late()));
+    // The node ends a silent connection, and its ping may wait behind messages.
+    this.keepAlive = setInterval(() => this.write([]), KEEP_ALIVE).unref();
     this.stream.on('error', (error) => this.close(callError(error)));
     this.stream.on('end', () => {
-      if (!this.hasEnded && this.hasSentBye) this.confirmed = this.told;
+      if (!this.hasEnded && this.hasSentBye) this.confirmed = this.oneWay;
       this.close();
     });
     const timer = setTimeout(() => this.close(late()), milliseconds);
@@ -129,7 +132,7 @@ export class Attachment {
     if (this.hasEnded) return Promise.reject(new Unsent());
     this.ids += 2;
     const [id, { promise: answer, ...settle }] = [this.ids, deferred<Reply>()];
-    this.pending.set(id, { isRepeatable, told: this.told, answer, ...settle });
+    this.pending.set(id, { isRepeatable, oneWay: this.oneWay, answer, ...settle });
     this.send({ id, ...body });
     return answer;
   }
@@ -152,8 +155,8 @@ export class Attachment {
     const bytes = (payloadOf(body)?.length ?? 0) + (body.respond ? OVERHEAD : 0);
     if (bytes > this.frameMax) throw frameTooLarge('payload_too_large', bytes, this.frameMax);
     this.send({ id: 0, ...body });
-    this.told += 1;
-    if (this.told % CONFIRM_EVERY === 0) void this.ping();
+    this.oneWay += 1;
+    if (this.oneWay % CONFIRM_EVERY === 0) void this.ping();
     if (!this.stream?.writableNeedDrain) return;
     this.drained ??= Promise.race([new Promise((resolve) => this.stream?.once('drain', resolve)), this.end]);
     await this.drained;
@@ -200,8 +203,7 @@ export class Attachment {
     this.send({ bye: { keepSession } });
     this.hasSentBye = true;
     this.stream?.end(); // otherwise, haproxy reports an error when the node ends the stream
-    const isSending = this.unconfirmed > 0 || [...this.pending.values()].some((it) => !it.isRepeatable);
-    const timer = setTimeout(() => this.close(late()), Math.max(milliseconds, isSending ? WORK : 0));
+    const timer = setTimeout(() => this.close(late()), Math.max(milliseconds, this.isSending ? FLUSH : 0));
     await this.end;
     clearTimeout(timer);
   }
@@ -210,7 +212,7 @@ export class Attachment {
     if (this.hasEnded) return;
     this.hasEnded = true;
     this.error = error;
-    clearInterval(this.looking);
+    clearInterval(this.keepAlive);
     this.welcome.reject(error ?? new WaxwingError('no_node', 'the node has ended the stream'));
     this.supersede();
     for (const { reject } of this.pending.values()) {
@@ -221,15 +223,6 @@ export class Attachment {
     this.stream?.cancel();
     this.connection.close();
     this.ended.resolve();
-  }
-
-  /** Ends a silent connection. The ping of gRPC can't, because it waits behind the publishes. */
-  private look(): void {
-    this.looks += 1;
-    if (this.looks === LOOKS_MAX) this.close(late());
-    else if (this.looks === 2) void this.ping();
-    // The answer may wait behind a large message. That of another call passes it.
-    else if (this.looks === 3) this.connection.probe((LOOKS_MAX - this.looks) * LOOK, () => (this.looks = 0));
   }
 
   private receive(event: Event): void {
@@ -250,7 +243,7 @@ export class Attachment {
     if (reply.id === 1 && reply.error) this.close(nodeError(reply.error));
     const pending = this.pending.get(reply.id);
     this.pending.delete(reply.id);
-    this.confirmed = Math.max(this.confirmed, pending?.told ?? 0);
+    this.confirmed = Math.max(this.confirmed, pending?.oneWay ?? 0);
     if (reply.error?.code === 'superseded') pending?.reject(new Unsent());
     else if (reply.error) pending?.reject(nodeError(reply.error));
     else pending?.resolve(reply);

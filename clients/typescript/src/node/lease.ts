@@ -129,10 +129,7 @@ export class Lease {
     return true;
   }
 
-  /**
-   * Another try begins at the next node whenever an answer is late. The first answer counts, so a
-   * distant node is as good as a near one.
-   */
+  /** Begins another try at the next node whenever an answer is late. Uses the first answer. */
   private async renew(): Promise<void> {
     const { name, owner, token, ttl } = this;
     const result = deferred<void>();

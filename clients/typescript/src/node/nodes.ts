@@ -54,6 +54,7 @@ export class Nodes {
       try {
         const answer = await connection.call(name, request, milliseconds);
         this.last = this.others.has(address) ? address : undefined;
+        for (const other of this.others.keys()) if (!addresses.includes(other)) this.closeOther(other);
         return answer;
       } catch (error) {
         failure = error;

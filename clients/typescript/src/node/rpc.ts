@@ -1,4 +1,4 @@
-import { isIP } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import * as grpc from '@grpc/grpc-js';
 import * as loader from '@grpc/proto-loader';
@@ -17,7 +17,10 @@ type Stream = grpc.ClientDuplexStream<Buffer, proto.ServerFrame>;
 type Service = Record<string, grpc.MethodDefinition<object, object>>;
 
 /** Milliseconds that a ping or the end of a stream may take while bytes arrive. */
-export const WORK = 60_000;
+export const FLUSH = 60_000;
+/** Milliseconds between idle checks, and the number of silent checks that end a connection. */
+const IDLE_CHECK = 2000;
+const SILENT_CHECKS_MAX = 5;
 
 const options = { longs: Number, enums: String, defaults: true, oneofs: true };
 const found = loader.fromJSON(definitions as Parameters<typeof loader.fromJSON>[0], options);
@@ -55,18 +58,24 @@ export class NoConnection extends Error {
 export class Connection {
   private readonly client: grpc.Client;
   private readonly calls = new Set<grpc.ClientUnaryCall>();
+  private socket?: Socket;
+  private idleCheck?: NodeJS.Timeout;
 
   constructor(
     readonly address: string,
     private readonly settings: Settings,
   ) {
     const host = settings.tls?.servername ?? hostOf(address) ?? '';
-    this.client = new grpc.Client(address, credentialsFor(host, settings.tls), {
+    const credentials = credentialsFor(host, settings.tls);
+    onSocket(credentials, (socket) => (this.socket = socket));
+    this.client = new grpc.Client(address, credentials, {
       // Server names are for host names only, and Node.js warns about others.
       ...(settings.tls && isIP(host) ? { 'grpc.ssl_target_name_override': 'waxwing' } : {}),
       ...(settings.tls?.servername ? { 'grpc.ssl_target_name_override': host } : {}),
       'grpc.keepalive_time_ms': 5000,
-      'grpc.keepalive_timeout_ms': WORK,
+      'grpc.keepalive_timeout_ms': FLUSH,
+      // A node can continue to send while the updates of the window wait behind publishes.
+      'grpc-node.flow_control_window': 4 << 20,
       'grpc.max_receive_message_length': 64 << 20,
       'grpc.enable_retries': 0,
       'grpc.enable_http_proxy': 0,
@@ -127,21 +136,37 @@ export class Connection {
     });
   }
 
-  /** Calls `onAnswer` if the other side answers a health check in time, with any result. */
-  probe(milliseconds: number, onAnswer: () => void): void {
-    const [same, deadline] = [(data: Buffer) => data, Date.now() + milliseconds];
-    const path = '/grpc.health.v1.Health/Check';
-    const call = this.client.makeUnaryRequest(path, same, same, Buffer.alloc(0), { deadline }, (error) => {
-      this.calls.delete(call);
-      if (error?.code !== grpc.status.DEADLINE_EXCEEDED) onAnswer();
-    });
-    this.calls.add(call);
+  /** Calls `end` when no byte arrives. The answer to a ping can wait behind messages. */
+  onSilence(end: () => void): void {
+    let [bytes, silentChecks] = [0, 0];
+    const check = () => {
+      const read = this.socket?.bytesRead ?? NaN;
+      [bytes, silentChecks] = [read, read === bytes ? silentChecks + 1 : 0];
+      if (silentChecks === SILENT_CHECKS_MAX) end();
+    };
+    this.idleCheck = setInterval(check, IDLE_CHECK).unref();
   }
 
   close(): void {
+    clearInterval(this.idleCheck);
     this.calls.forEach((call) => call.cancel());
     this.client.close();
   }
+}
+
+/** grpc-js shows its sockets only to the credentials. */
+function onSocket(credentials: grpc.ChannelCredentials, listener: (socket: Socket) => void): void {
+  const create = credentials._createSecureConnector.bind(credentials);
+  credentials._createSecureConnector = (...parameters) => {
+    const connector = create(...parameters);
+    const connect = connector.connect.bind(connector);
+    connector.connect = async (socket) => {
+      const result = await connect(socket);
+      listener(result.socket);
+      return result;
+    };
+    return connector;
+  };
 }
 
 /** The certificate of a node must have this host. */

@@ -6,7 +6,7 @@ import { Duplicates } from './duplicates.js';
 import { Interest, type Kind } from './interest.js';
 import { Presences } from './presences.js';
 import type { Batch, Event, Mark, PresenceEvent, Reply } from './proto.js';
-import { callError, NoConnection, WORK, type Connection } from './rpc.js';
+import { callError, NoConnection, FLUSH, type Connection } from './rpc.js';
 import type { Settings } from './settings.js';
 import { Backoff, toDuration, waitAtMost, within } from './time.js';
 
@@ -15,7 +15,8 @@ export const CLIENT = 'waxwing-client (Node.js)';
 const FIRST_ROUND = 4000;
 export const CONNECT = 2000;
 export const HELLO = 5000;
-const FENCE = 20_000; // for the old node's answers, before the client greets the new one
+const FENCE = 1500; // for the old node's answers, before the client greets the new one
+const SENDING_FENCE = 20_000; // the same if messages are on their way
 const OVERLAP = 9000; // the old attachment continues to receive for 10 s
 export const BYE = 2000;
 const SILENCE = 5000; // an interruption is reported after this time
@@ -262,7 +263,7 @@ export class Session {
         // The old node may refuse requests after the new welcome, so its answers come first.
         this.use(undefined);
         void old.ping();
-        await waitAtMost(old.allAnswered(), FENCE / 1000);
+        await waitAtMost(old.allAnswered(), (old.isSending ? SENDING_FENCE : FENCE) / 1000);
       }
       const overlap = old !== undefined && !old.hasEnded;
       const linger = this.settings.linger === undefined ? null : toDuration(this.settings.linger);
@@ -322,7 +323,7 @@ export class Session {
     while (!old.hasEnded && !this.isClosed) {
       const next = await this.tryAll(old);
       if (next) {
-        await old.bye(true, WORK);
+        await old.bye(true, FLUSH);
         return next;
       }
       await backoff.pause();

@@ -59,10 +59,10 @@ pub(crate) fn others(members: &Members, random: &mut Random) -> Vec<String> {
     others
 }
 
-/// The ready nodes, for sessions that know others.
+/// The addresses of the ready nodes, for sessions whose list is outdated.
 ///
-/// A node that is down is no change. This node may be the one that is cut off, and its clients then
-/// need the other addresses.
+/// A failed node causes no update, because this node may be the one that is cut off. Its clients
+/// then need the other addresses.
 #[derive(Debug)]
 pub(crate) struct Announcement {
     ready: Vec<String>,
@@ -78,19 +78,22 @@ impl Announcement {
                 members.iter().filter(|it| it.state == state && !it.addresses.grpc.is_empty());
             all.map(|member| member.addresses.grpc.clone()).collect::<Vec<_>>()
         };
-        let (ready, down) = (having(MemberState::Ready), having(MemberState::Down));
+        let (mut ready, down) = (having(MemberState::Ready), having(MemberState::Down));
         let current = [digest(&ready), digest(&ready).wrapping_add(digest(&down))];
-        let is_ready = members.me().is_some_and(|me| me.state == MemberState::Ready);
-        (is_ready && ready.len() > 1).then_some(Self { ready, current })
+        let me = members.me()?;
+        let own = ready.iter().position(|address| *address == me.addresses.grpc)?;
+        ready.rotate_left(own);
+        (me.state == MemberState::Ready && ready.len() > 1).then_some(Self { ready, current })
     }
 
     /// Sends the addresses, unless the client has them.
     pub(crate) fn send(&self, state: &AttachmentState) {
         if state.is_welcomed()
-            && !self.current.contains(&state.endpoints.load(Ordering::Relaxed))
+            && let Some(known) = state.endpoints()
+            && !self.current.contains(&known.load(Ordering::Relaxed))
             && let Some(event) = state.encoder.endpoints(&self.ready)
         {
-            state.endpoints.store(self.current[0], Ordering::Relaxed);
+            known.store(self.current[0], Ordering::Relaxed);
             state.mailbox.push_event(event);
         }
     }

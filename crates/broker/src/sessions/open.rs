@@ -277,7 +277,8 @@ impl Attachment {
     fn welcome(&self, welcome: &Welcome, gap_due: bool) {
         self.state.gap_due.store(gap_due, Ordering::Relaxed);
         if let Some(event) = self.state.encoder.welcome(welcome) {
-            self.state.endpoints.store(endpoints::digest(&welcome.endpoints), Ordering::Relaxed);
+            let digest = endpoints::digest(&welcome.endpoints);
+            self.state.extras().endpoints.store(digest, Ordering::Relaxed);
             self.state.mailbox.push_event(event);
         }
         self.state.set_welcomed();

@@ -98,8 +98,6 @@ pub(crate) struct AttachmentState {
     receive_only: AtomicBool,
     /// How often the client had received events when `is_quiet` last checked.
     takes: AtomicU32,
-    /// The digest of the nodes' addresses that the client has received last.
-    pub(crate) endpoints: AtomicU32,
     /// Created on first use, because an idle Redis client needs none of it.
     extras: OnceLock<Box<Extras>>,
 }
@@ -112,6 +110,8 @@ pub(crate) struct Extras {
     pub(crate) departure: Mutex<Departure>,
     /// Set by the client's first request to a group.
     pub(crate) inbox: OnceLock<Box<waxwing_router::Inbox>>,
+    /// The digest of the nodes' addresses that the client has received last.
+    pub(crate) endpoints: AtomicU32,
     /// Set shortly before the welcome.
     attached: OnceLock<Attached>,
     /// Cancelled when the attachment ends.
@@ -166,7 +166,6 @@ impl AttachmentState {
             welcomed: AtomicBool::new(false),
             receive_only: AtomicBool::new(false),
             takes: AtomicU32::new(0),
-            endpoints: AtomicU32::new(0),
             extras: OnceLock::new(),
         }
     }
@@ -177,6 +176,11 @@ impl AttachmentState {
 
     pub(crate) fn extras(&self) -> &Extras {
         self.extras.get_or_init(Box::default)
+    }
+
+    /// `None` if `extras` does not exist yet.
+    pub(crate) fn endpoints(&self) -> Option<&AtomicU32> {
+        self.extras.get().map(|extras| &extras.endpoints)
     }
 
     pub(crate) fn admissions(&self) -> &Admissions {

@@ -120,9 +120,9 @@ impl Calls {
         })
     }
 
-    /// Like `renew`, but begins another try at the next node whenever an answer is late. The first
-    /// answer counts, so a distant node is as good as a near one.
-    pub(super) async fn renew_patiently(
+    /// Like `renew`, but begins another try at the next node whenever an answer is late. Uses the
+    /// first answer.
+    pub(super) async fn renew_hedged(
         &self,
         name: &str,
         holder: &Holder,

@@ -219,7 +219,7 @@ impl LeaseRenewer {
                 continue;
             }
             let renewing =
-                self.calls.renew_patiently(&self.name, &self.holder, self.token, &self.timer);
+                self.calls.renew_hedged(&self.name, &self.holder, self.token, &self.timer);
             let renewed = tokio::select! {
                 renewed = renewing => renewed,
                 () = clock.sleep_until(self.timer.until()) => continue,

@@ -7,8 +7,8 @@ use super::dial::{Attempt, Dial, Stage};
 use super::presences::PresenceAnswered;
 use super::subscriptions::{Answered, SubscriptionStarts};
 use super::{
-    Attachment, AttachmentId, FENCE_MAX, GoAway, OVERLAP_MAX, Output, Reply, Request, Session,
-    WORK_MAX, Welcome, dial,
+    Attachment, AttachmentId, FENCE_MAX, FLUSH_MAX, GoAway, OVERLAP_MAX, Output, Reply, Request,
+    Session, Welcome, dial,
 };
 use crate::message::{Event, Gap};
 
@@ -303,7 +303,7 @@ impl Session {
         if self.closing.is_some() {
             return;
         }
-        self.closing = Some(now + WORK_MAX);
+        self.closing = Some(now + FLUSH_MAX);
         // The node that received the hello may have the session already. Only the attachment to
         // that node can then end the session.
         if !matches!(self.stage_mut(), Some(Stage::Handshake { .. })) {

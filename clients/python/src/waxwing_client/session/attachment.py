@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 import logging
 from collections import deque
 from collections.abc import Callable
@@ -23,10 +24,10 @@ log = logging.getLogger("waxwing_client")
 
 HANDSHAKE_MAX = 5.0
 #: How long the end of a stream may take while bytes arrive. A silent connection fails sooner.
-WORK_MAX = 60.0
-#: A quiet stream has a request after twice this time at most.
-_QUIET = 2.0
-#: One request with an answer follows this many messages without one.
+FLUSH_MAX = 60.0
+#: Seconds between idle checks. The client pings if no frame has arrived since the last one.
+_IDLE_CHECK = 2.0
+#: One request with a reply follows this many that request none.
 _CONFIRM_EVERY = 256
 #: Bytes of requests that share a frame.
 FRAME_MAX = 256 << 10
@@ -55,8 +56,8 @@ class _Pending:
     answer: asyncio.Future[pb.Reply]
     handler: Handler | None
     is_publish: bool
-    #: The number of earlier messages without an answer.
-    told: int
+    #: The number of earlier messages that request no reply.
+    one_way: int
     was_sent: bool = False
 
 
@@ -94,8 +95,8 @@ class Attachment:
         self._welcome: asyncio.Future[pb.Welcome] = asyncio.get_running_loop().create_future()
         self._tasks: list[asyncio.Task[None]] = []
         self._ids = 0
-        #: Messages without an answer, and how many of them the node certainly has.
-        self._told = self._confirmed = 0
+        #: Messages that request no reply, and how many of them the node certainly has.
+        self._one_way = self._confirmed = 0
         self._is_quiet = False
         self._pending: dict[int, _Pending] = {}
         self._queue: deque[tuple[int, bytes]] = deque()
@@ -144,7 +145,7 @@ class Attachment:
         if self.ended.is_set():
             answer.set_exception(Interrupted(was_sent=False))
             return answer
-        self._pending[self._ids] = _Pending(answer, handler, "publish" in kind, self._told)
+        self._pending[self._ids] = _Pending(answer, handler, "publish" in kind, self._one_way)
         if "call" in kind:  # Its reply may never come.
             id = self._ids
             answer.add_done_callback(lambda _: self._pending.pop(id, None))
@@ -158,8 +159,8 @@ class Attachment:
         if error := self._enqueue(0, _frame(**kind)):
             raise refused(error)
         if "publish" in kind or "respond" in kind:
-            self._told += 1
-            if self._told % _CONFIRM_EVERY == 0:
+            self._one_way += 1
+            if self._one_way % _CONFIRM_EVERY == 0:
                 self.ping()
 
     def ping(self) -> asyncio.Future[pb.Reply]:
@@ -168,8 +169,13 @@ class Attachment:
 
     @property
     def unconfirmed(self) -> int:
-        """At most this many messages without an answer have not reached the node."""
-        return self._told - self._confirmed
+        """At most this many messages that request no reply have not reached the node."""
+        return self._one_way - self._confirmed
+
+    @property
+    def is_sending(self) -> bool:
+        """Whether messages may be on their way to the node."""
+        return self.unconfirmed > 0 or any(it.is_publish for it in self._pending.values())
 
     @property
     def has_space(self) -> bool:
@@ -196,7 +202,7 @@ class Attachment:
         self._queue.clear()
         self._queued = 0
         self._has_space.set()
-        successor._told += len(unsent)
+        successor._one_way += len(unsent)
         for data in unsent:
             if error := successor._enqueue(0, data):
                 successor._on_reply(pb.Reply(error=error))
@@ -213,8 +219,8 @@ class Attachment:
 
         This takes longer than `seconds` only while messages are on their way to the node.
         """
-        if self.unconfirmed or any(it.is_publish for it in self._pending.values()):
-            seconds = max(seconds, WORK_MAX)
+        if self.is_sending:
+            seconds = max(seconds, FLUSH_MAX)
         self.tell(bye=pb.Bye(keep_session=keep_session))
         self._is_last = True
         try:
@@ -250,12 +256,14 @@ class Attachment:
         return None
 
     async def _keep_alive(self) -> None:
-        """Forestall the ping of gRPC, whose answer could wait behind a large message."""
-        while not self.ended.is_set() and not self._is_last:
-            if self._is_quiet:
+        """Ping before gRPC or the node does, whose pings could wait behind messages."""
+        for checks in itertools.count(1):
+            if self.ended.is_set() or self._is_last:
+                return
+            if self._is_quiet or checks % 3 == 0:
                 self.ping()
             self._is_quiet = True
-            await asyncio.sleep(_QUIET)
+            await asyncio.sleep(_IDLE_CHECK)
 
     async def _write(self, call: Any) -> None:
         """Send the queued requests. The reader learns why this fails."""
@@ -296,7 +304,7 @@ class Attachment:
                     self._on_event(event)
             self.failure = None
             if self._is_last:
-                self._confirmed = self._told
+                self._confirmed = self._one_way
         except aio.AioRpcError as error:
             self.failure = status_error(error)
         finally:
@@ -330,7 +338,7 @@ class Attachment:
             if reply.id == 0 and reply.HasField("error"):
                 log.warning("a node has refused a message: %s", refused(reply.error))
             return
-        self._confirmed = max(self._confirmed, pending.told)
+        self._confirmed = max(self._confirmed, pending.one_way)
         if reply.error.code == "superseded":
             # The node has ignored the request, because another node has the session.
             pending.was_sent = False

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from .. import _proto as pb
 from .._once import ONCE_SECONDS, TEMPORARY_CODES
 from ..errors import NoNodeError, WaxwingError
-from .attachment import WORK_MAX, Attachment, Handler, Interrupted
+from .attachment import FLUSH_MAX, Attachment, Handler, Interrupted
 from .channel import HIDDEN, refused
 from .diagnosis import explain
 from .fork import is_forked, refuse_if_forked
@@ -38,9 +38,9 @@ CLIENT = "waxwing-python/0.5.0"
 #: How long the first connection may take, for all addresses together.
 START_MAX = 4.0
 CONNECT_MAX = 2.0
-#: How long the client waits for the old node's answers before it uses the new node. A drain takes
-#: 30 s by default.
-FENCE_MAX = 20.0
+#: How long the client waits for the old node's answers before it uses the new node, and how long
+#: if messages are on their way. A drain takes 30 s by default.
+FENCE_MAX, SENDING_FENCE_MAX = 1.5, 20.0
 #: The old node sends for 10 s after the new one has welcomed the client.
 OVERLAP_MAX = 9.0
 BYE_MAX = 2.0
@@ -381,7 +381,7 @@ class Session:
         self._has_sender.clear()
         old.ping()
         with contextlib.suppress(asyncio.TimeoutError):
-            await wait_for(old.answered(), FENCE_MAX)
+            await wait_for(old.answered(), SENDING_FENCE_MAX if old.is_sending else FENCE_MAX)
 
     async def _take_over(self, old: Attachment, new: Attachment) -> bool:
         """End `old` when `new` has the subscriptions. Return False if `new` has ended instead."""
@@ -401,7 +401,7 @@ class Session:
             await new.close()
             return False
         uncertain, new.uncertain = new.uncertain, None
-        is_complete = await old.leave(keep_session=True, seconds=WORK_MAX)
+        is_complete = await old.leave(keep_session=True, seconds=FLUSH_MAX)
         if uncertain and not is_complete:
             self.topics.report_missed(uncertain)
         return True

@@ -21,7 +21,7 @@ pub(super) enum CallFailure {
 
 impl Calls {
     /// Calls the known nodes in turn until one answers. Starts with the node that answered last,
-    /// or `skipped` nodes after it on a new connection.
+    /// or `skipped` nodes after it. If that is the same node, it gets a new connection.
     pub(super) async fn call_any_node<T, F>(
         &self,
         within: Duration,
@@ -33,10 +33,10 @@ impl Calls {
     {
         *self.error_code.lock() = None;
         let (mut tried, mut addresses) = (Vec::new(), self.addresses());
-        if skipped > 0 {
+        let first = skipped % addresses.len().max(1);
+        addresses.rotate_left(first);
+        if skipped > 0 && first == 0 {
             *self.last.lock() = None;
-            let first = skipped % addresses.len().max(1);
-            addresses.rotate_left(first);
         }
         for address in addresses {
             match self.call_node(&address, within, &call).await {
@@ -73,7 +73,9 @@ impl Calls {
         let attempt = async {
             let channel = self.channel(address).await.map_err(CallFailure::Passing)?;
             let sent = self.clock.now();
-            let answer = call(channel).await.map_err(|status| {
+            let answer = call(channel.clone()).await;
+            *self.last.lock() = Some((address.to_owned(), channel));
+            let answer = answer.map_err(|status| {
                 if !error_code(&status).is_empty() {
                     *self.error_code.lock() = Some(error_code(&status).to_owned());
                 }
@@ -101,9 +103,7 @@ impl Calls {
         let endpoint =
             connect::endpoint(address, CONNECT_MAX).map_err(|error| error.to_string())?;
         let channel = connect::channel(&endpoint, self.dial_options.tls.as_ref());
-        let channel = channel.await.map_err(|err| reason(&err))?;
-        *self.last.lock() = Some((address.to_owned(), channel.clone()));
-        Ok(channel)
+        channel.await.map_err(|err| reason(&err))
     }
 }
 

@@ -24,12 +24,12 @@ fn move_leaves_old_node_after_subscribing() {
 }
 
 #[test]
-fn unanswered_fence_delays_move_briefly() {
+fn unanswered_fence_delays_move_for_limited_time() {
     let mut script = Script::subscribed(&["a:1"], &[]);
     script.handle(go_away(1, &["b:1"]));
     script.handle(Input::Connected(id(2)));
     assert_eq!(script.due(), ["2 hello token 16 epoch 1 overlap true"]);
-    assert_eq!(script.now.as_millis(), 1_500);
+    assert_eq!(script.now.as_millis(), 20_000);
 }
 
 #[test]
