@@ -8,13 +8,17 @@ use std::pin::Pin;
 use std::task::Context;
 use std::time::Duration;
 
-use tokio::time::{Instant, Sleep};
+use tokio::time::Sleep;
+
+use crate::clock::Clock;
+use crate::types::Time;
 
 /// The time since a connection has received bytes.
 #[derive(Debug)]
 pub struct Silence {
     half: Duration,
-    heard: Instant,
+    clock: Clock,
+    heard: Time,
     /// The first half of the limit is over. The second half starts when this process notices that,
     /// so a process that was suspended has time for a ping.
     is_second_half: bool,
@@ -23,13 +27,14 @@ pub struct Silence {
 
 impl Silence {
     pub fn new(limit: Duration) -> Self {
-        let (half, heard) = (limit / 2, Instant::now());
-        Self { half, heard, is_second_half: false, timer: Box::pin(tokio::time::sleep(half)) }
+        let (half, clock) = (limit / 2, Clock::new());
+        let timer = Box::pin(tokio::time::sleep(half));
+        Self { half, clock, heard: Time::ZERO, is_second_half: false, timer }
     }
 
-    /// Notes that bytes have arrived, and returns the time.
-    pub fn reset(&mut self) -> Instant {
-        (self.heard, self.is_second_half) = (Instant::now(), false);
+    /// Notes that bytes have arrived, and returns the time since `new`.
+    pub fn reset(&mut self) -> Time {
+        (self.heard, self.is_second_half) = (self.clock.now(), false);
         self.heard
     }
 
@@ -41,10 +46,10 @@ impl Silence {
                     format!("no answer within {}", humantime::format_duration(self.half * 2));
                 return Err(io::Error::new(io::ErrorKind::TimedOut, text));
             }
-            let now = Instant::now();
+            let now = self.clock.now();
             self.is_second_half = self.heard + self.half <= now;
             let start = if self.is_second_half { now } else { self.heard };
-            self.timer.as_mut().reset(start + self.half);
+            self.timer.set(tokio::time::sleep((start + self.half).since(now)));
         }
         Ok(())
     }

@@ -15,12 +15,14 @@ use waxwing_client::{
     RequestError, Roster, Serve, Track, Untrack,
 };
 
+/// The signal that ends a member or a lease, and its task.
+type Task = (Arc<Notify>, JoinHandle<()>);
+
 struct Driver {
     client: Client,
     timeout: Duration,
     tracks: Mutex<HashMap<String, Track>>,
-    /// The task of each member or lease, and the signal that ends it.
-    tasks: Mutex<HashMap<String, (Arc<Notify>, JoinHandle<()>)>>,
+    tasks: Mutex<HashMap<String, Task>>,
 }
 
 fn seconds(text: &str) -> Duration {

@@ -17,11 +17,12 @@ use futures_util::Stream;
 use futures_util::task::AtomicWaker;
 use tokio::io::{AsyncRead as _, ReadBuf};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, Sleep};
+use tokio::time::Sleep;
 use tokio_util::sync::WaitForCancellationFutureOwned;
 use tonic::Code;
 use tonic::body::Body;
 use waxwing_base::silence::Silence;
+use waxwing_base::types::Time;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_runtime::memory::{Holding, Pressure};
 use waxwing_runtime::net::{self, AcceptLoop, Guard, Guarded};
@@ -108,7 +109,7 @@ pub(super) struct ClientGuard {
     pause: Option<(Pin<Box<Sleep>>, Arc<()>)>,
     silence: Silence,
     /// The bytes since the last empty frame, and its time.
-    unreported: (usize, Instant),
+    unreported: (usize, Time),
     _descriptor: Descriptor,
 }
 
@@ -196,7 +197,7 @@ impl Acceptor {
             burst: 0,
             pause: None,
             silence: Silence::new(super::server::silence_max(&self.limits.get())),
-            unreported: (0, Instant::now()),
+            unreported: (0, Time::ZERO),
             _descriptor: descriptor,
         };
         Guarded::new(stream, guard)
