@@ -120,6 +120,11 @@ pub(crate) const STEPS: &[CiStep] = &[
         .if_changed(&[SERVER, CLIENTS, DEPLOYMENT])
         .needs(TOOLS)
         .lanes(LANES),
+    step("contract", "the same scenarios for all four clients", contract)
+        .if_changed(&[SERVER, CLIENTS])
+        .needs(TOOLS)
+        .lanes(LANES)
+        .node_client(NodeClient::Read),
     step("typescript", "the client for Node.js and browsers", typescript)
         .needs(TOOLS)
         .lanes(1)
@@ -221,11 +226,6 @@ pub(crate) const STEPS: &[CiStep] = &[
         .if_changed(&[SERVER, CLIENTS])
         .needs(TOOLS)
         .lanes(1),
-    step("contract", "the same scenarios for all four clients", contract)
-        .if_changed(&[SERVER, CLIENTS])
-        .needs(TOOLS)
-        .lanes(1)
-        .node_client(NodeClient::Read),
     step("openapi", "routes and answers against OpenAPI", || python("scripts/checks/openapi.py"))
         .if_changed(&[SERVER])
         .needs(&["build", "pip"])
