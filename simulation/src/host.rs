@@ -43,6 +43,8 @@ pub(crate) struct NodeObservation {
     /// Another node has everything that this node has confirmed on topics with history. False for a
     /// node that is alone.
     pub(crate) history_is_copied: bool,
+    /// Size of its log and its copies.
+    pub(crate) history_bytes: u64,
     /// The members that are down.
     pub(crate) down: Vec<String>,
     /// The codes of its problems, while `HostContext::wants_problems` is set.
@@ -186,7 +188,7 @@ pub(crate) async fn run(
         .map_err(|error| format!("{name} does not start: {error:#}"))?;
     let handle = node.handle();
     if let Some(rules) = history_rules {
-        handle.router().set_history_rules(rules);
+        handle.router().history().set_rules(rules);
     }
     let (sender, mut clients) = channel(LOCAL_CLIENTS_MAX);
     local_clients.borrow_mut().insert(name.clone(), sender);
@@ -227,12 +229,14 @@ fn observe(name: &str, node: &NodeHandle, wants_problems: bool) -> NodeObservati
         members.iter().filter(is_connected).map(|member| member.name.as_str().to_owned());
     let down = members.iter().filter(|member| member.state == MemberState::Down);
     let problems = if wants_problems { node.status().report().problems } else { Vec::new() };
+    let history = node.router().history().report();
     NodeObservation {
         down: down.map(|member| member.name.to_string()).collect(),
         problems: problems.into_iter().map(|problem| problem.code).collect(),
         problem: node.status().ready().err(),
         connected: connected.collect(),
         knows_interests: node.router().connected_to_all(),
-        history_is_copied: node.router().history_report().is_copied,
+        history_is_copied: history.is_copied,
+        history_bytes: history.bytes + history.copied_bytes,
     }
 }

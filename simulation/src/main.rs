@@ -6,22 +6,21 @@
 //!   guarantee is broken, or if a rare situation occurs in none of them.
 //! - `simulation find BUG` proves that the simulation detects an injected bug.
 //!
-//! `run` injects many faults at a time. `recovery` has topics with history, and one fault at a
-//! time. `rules` starts nodes without a Raft quorum. `progress` has networks that are far or half
-//! broken. `tabs` has pages that come and go. `restarts` has stored topics, and stops all nodes.
-//! `groups` has members that share the messages of a topic. `operator` replaces nodes.
+//! `run` injects many faults at a time. `history` has topics with history. `rules` starts nodes
+//! without a Raft quorum. `progress` has networks that are far or half broken. `tabs` has pages
+//! that come and go. `groups` has members that share the messages of a topic. `operator` replaces
+//! nodes.
 
 mod clients;
 mod cluster;
 mod determinism;
 mod groups;
+mod history;
 mod host;
 mod network;
 mod operator;
 mod plan;
 mod progress;
-mod recovery;
-mod restarts;
 mod rules;
 mod run;
 mod sweep;
@@ -86,16 +85,12 @@ fn first_seed(bug: InjectedBug, from: u64) -> u64 {
         from + rules::FIRST_SEED
     } else if groups::finds(bug) && from < groups::FIRST_SEED {
         from + groups::FIRST_SEED
-    } else if restarts::finds(bug) && from < restarts::FIRST_SEED {
-        from + restarts::FIRST_SEED
     } else if tabs::finds(bug) && from < tabs::FIRST_SEED {
         from + tabs::FIRST_SEED
     } else if progress::finds(bug) && from < progress::FIRST_SEED {
         from + progress::FIRST_SEED
-    } else if recovery::finds(bug) && from < recovery::FIRST_SEED {
-        from + recovery::FIRST_SEED
-    } else if recovery::finds_with_latest(bug) && from < recovery::FIRST_LATEST_SEED {
-        from + recovery::FIRST_LATEST_SEED
+    } else if history::finds(bug) && from < history::FIRST_SEED {
+        from + history::FIRST_SEED
     } else {
         from
     }
@@ -112,7 +107,7 @@ fn main() -> ExitCode {
     match Arguments::parse() {
         Arguments::Run { seed, log, history, bug } => {
             waxwing_base::injected_bugs::simulate();
-            let has_history = seed >= recovery::FIRST_SEED;
+            let has_history = seed >= history::FIRST_SEED;
             let differs = || {
                 let differs = !has_history && Plan::of(seed).interest_differs;
                 differs.then_some(InjectedBug::InterestDiffers)
@@ -127,7 +122,9 @@ fn main() -> ExitCode {
             if log {
                 // Another thread, because each new hash map changes the hash keys of its thread.
                 let logger = tracing_subscriber::fmt().with_writer(std::io::stderr).without_time();
-                let start = std::thread::spawn(|| logger.with_env_filter("waxwing=debug").init());
+                let start = std::thread::spawn(|| {
+                    logger.with_env_filter("waxwing=debug,simulation=debug").init()
+                });
                 start.join().expect("the logger starts");
             }
             determinism::seed(seed);
@@ -137,14 +134,12 @@ fn main() -> ExitCode {
                 operator::run(seed)
             } else if seed >= groups::FIRST_SEED {
                 groups::run(seed)
-            } else if seed >= restarts::FIRST_SEED {
-                restarts::run(seed)
             } else if seed >= tabs::FIRST_SEED {
                 tabs::run(seed)
             } else if seed >= progress::FIRST_SEED {
                 progress::run(seed)
             } else if has_history {
-                recovery::run(seed)
+                history::run(seed)
             } else {
                 run::run(seed, bug, history.as_deref())
             };

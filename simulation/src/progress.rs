@@ -1,11 +1,12 @@
 //! Simulations of networks that are far, lossy and half broken. Each one has one long fault.
 //!
 //! They check progress: while a majority is connected, its requests succeed within a bound, none of
-//! its nodes takes another one for down, and a status names the cause. The clients of `recovery`
+//! its nodes takes another one for down, and a status names the cause. Clients with history
 //! use all nodes meanwhile, and check that answers stay honest.
 //!
 //! Seeds from `FIRST_SEED` on run these simulations.
 
+mod clients;
 mod faults;
 mod probes;
 
@@ -18,12 +19,12 @@ use cluster_tests::recovery::Journal;
 use cluster_tests::rng::Rng;
 use waxwing_base::injected_bugs::InjectedBug;
 
+use self::clients::Stage;
 use self::faults::{NetworkFault, Topology};
 use self::probes::Probes;
 use crate::cluster::{CLIENTS, Cluster};
 use crate::host;
 use crate::plan::Plan;
-use crate::recovery::clients::{self, Stage};
 use crate::verdict::{self, Verdict};
 
 pub(crate) const FIRST_SEED: u64 = 3_000_000;

@@ -13,7 +13,7 @@ use serde::Serialize;
 use waxwing_base::injected_bugs::InjectedBug;
 
 use crate::verdict::{RARE, Verdict};
-use crate::{groups, operator, progress, recovery, restarts, rules, tabs};
+use crate::{groups, history, operator, progress, rules, tabs};
 
 /// Number of simulations from which a sweep must contain each rare situation.
 const MIN_SIMULATIONS_FOR_RARE: usize = 100;
@@ -21,12 +21,10 @@ const MIN_SIMULATIONS_FOR_RARE: usize = 100;
 const FAULTS: [&str; 4] = ["kill", "drain", "partition", "one-way cut"];
 /// The first seed of each other kind of simulation. A sweep adds one for this many of its seeds.
 const OTHER_KINDS: &[(u64, u64)] = &[
-    (recovery::FIRST_SEED, 4),
+    (history::FIRST_SEED, 3),
     (rules::FIRST_SEED, 10),
-    (recovery::FIRST_LATEST_SEED, 30),
     (progress::FIRST_SEED, 10),
     (tabs::FIRST_SEED, 20),
-    (restarts::FIRST_SEED, 10),
     (groups::FIRST_SEED, 20),
     (operator::FIRST_SEED, 10),
 ];
@@ -59,7 +57,7 @@ pub(crate) fn run(from: u64, count: u64, jobs: usize) -> anyhow::Result<Report> 
     let others = OTHER_KINDS
         .iter()
         .flat_map(|(first, each)| first + from / each..first + (from + count) / each);
-    let is_general = from < recovery::FIRST_SEED;
+    let is_general = from < history::FIRST_SEED;
     let seeds: Vec<u64> = (from..from + count).chain(others.filter(|_| is_general)).collect();
     report.needs_rare = is_general && seeds.len() >= MIN_SIMULATIONS_FOR_RARE;
     let next = AtomicUsize::new(0);
@@ -133,7 +131,7 @@ impl Report {
         let names = RARE
             .iter()
             .map(|(name, _)| *name)
-            .chain(recovery::RARE)
+            .chain(history::RARE)
             .chain(rules::RARE)
             .chain(FAULTS);
         names.filter(|name| self.needs_rare && !met(name)).collect()

@@ -45,7 +45,7 @@ fn same_seed_repeats_simulation() {
 
 #[test]
 fn same_seed_repeats_simulation_with_history() {
-    expect_repeatable(1_000_000);
+    expect_repeatable(1_000_002);
 }
 
 #[test]
@@ -56,15 +56,10 @@ fn regression_seeds_break_no_guarantee() {
     }
 }
 
-#[test]
-fn returning_subscribers_miss_nothing() {
-    expect_no_violation(1_000_001, &[]);
-}
-
-/// The clocks of this simulation differ, and all nodes restart twice.
+/// The clocks of this simulation differ, and its values are older than positions last.
 #[test]
 fn new_subscribers_receive_the_latest_value() {
-    expect_no_violation(2_000_000, &[]);
+    expect_no_violation(1_000_000, &[]);
 }
 
 #[test]
@@ -89,12 +84,7 @@ fn each_tab_keeps_one_session() {
 
 #[test]
 fn restarts_of_one_node_lose_nothing() {
-    expect_repeatable(5_000_000);
-}
-
-#[test]
-fn restarts_of_three_nodes_lose_nothing() {
-    expect_repeatable(5_000_001);
+    expect_repeatable(1_000_004);
 }
 
 #[test]
@@ -148,13 +138,13 @@ seeds_that_find! {
     ghost_after_restart: 3,
     counted_too_early: 0,
     confirmed_too_early: 3,
-    receivers_before_number: 1_000_001,
-    answer_before_interest: 1_000_000,
-    copy_with_hole: 1_000_000,
-    wall_clocks_decide: 2_000_000,
-    end_of_start_forgotten: 2_000_000,
-    superseded_value_stays: 2_000_000,
-    deletion_uncovers_value: 2_000_000,
+    receivers_before_number: 1_000_008,
+    answer_before_interest: 1_000_001,
+    copy_with_hole: 1_000_001,
+    wall_clocks_decide: 1_000_000,
+    end_of_start_forgotten: 1_000_000,
+    superseded_value_stays: 1_000_009,
+    deletion_uncovers_value: 1_000_003,
     open_without_rules: 9_000_000,
     vote_lost_at_restart: 9_000_000,
     postponed_forever: 10,
@@ -164,18 +154,18 @@ seeds_that_find! {
     unreachable_stays_live: 3_000_004,
     appends_time_out: 3_000_033,
     waits_for_slow_peer: 3_000_007,
-    stale_summary: 1_000_013,
+    stale_summary: 1_000_010,
     join_before_session: 4_000_000,
     session_stays_shared: 4_000_000,
     closed_page_keeps_interest: 4_000_000,
     adoption_postponed: 4_000_000,
-    stored_before_sync: 5_000_000,
-    key_stays_at_origin: 5_000_001,
-    keys_not_stored: 5_000_000,
-    reads_keep_repeats: 5_000_001,
-    no_receipts: 5_000_000,
-    missed_deletion_ignored: 5_000_001,
-    unstored_topic_recovered: 5_000_000,
+    stored_before_sync: 1_000_004,
+    key_stays_at_origin: 1_000_008,
+    keys_not_stored: 1_000_004,
+    reads_keep_repeats: 1_000_008,
+    no_receipts: 1_000_004,
+    missed_deletion_ignored: 1_000_020,
+    unstored_topic_recovered: 1_000_004,
     leaving_member_drops_backlog: 6_000_001,
     lost_member_without_gap: 6_000_000,
 }

@@ -18,7 +18,7 @@ const KEPT: &str = "history:room";
 
 async fn page(cluster: &Cluster, node: &str) -> HistoryPage {
     let node = cluster.node(node);
-    let read = node.router().read_history(topic(&node, KEPT), Since::Last(u32::MAX), 1_000);
+    let read = node.router().history().read_page(topic(&node, KEPT), Since::Last(u32::MAX), 1_000);
     let page = within("the history is read", read).await;
     assert_eq!((page.loss, page.more), (None, false));
     page
@@ -36,11 +36,11 @@ async fn kept(cluster: &Cluster, node: &str) -> Vec<String> {
 }
 
 async fn copied(cluster: &Cluster) {
-    cluster.eventually("all logs are copied", |node| node.router().history_is_copied()).await;
+    cluster.eventually("all logs are copied", |node| node.router().history().is_copied()).await;
 }
 
 fn keeper(cluster: &Cluster, node: &str) -> Option<String> {
-    let report = cluster.node(node).router().history_report();
+    let report = cluster.node(node).router().history().report();
     report.keeper.map(|keeper| keeper.to_string())
 }
 
@@ -104,10 +104,11 @@ async fn deleted_message_does_not_come_back() {
         namespace: Namespace::default(),
         topic: Some(second.topic().clone()),
         message: second.start().map(|start| (start, second.last())),
+        key: None,
         user: None,
     };
     let node = cluster.node("c");
-    let deleted = within("all nodes answer", node.router().delete_history(deletion)).await;
+    let deleted = within("all nodes answer", node.router().history().delete(deletion)).await;
     assert_eq!(deleted, DeletionResult { messages: 1, missing: Vec::new(), stopped: Vec::new() });
     assert_eq!(kept(&cluster, "b").await, ["1", "3"]);
     for (killed, left) in [("b", &["a", "c"][..]), ("a", &["c"][..])] {
@@ -123,7 +124,7 @@ async fn second_node_gets_messages_from_before_its_start() {
     let mut cluster = Cluster::with_history(&["a"]).await;
     let (client, _events) = cluster.client("a").await;
     assert_eq!(publish(&client, KEPT, "1").await.copies, 1);
-    let report = cluster.node("a").router().history_report();
+    let report = cluster.node("a").router().history().report();
     assert_eq!((report.messages, report.keeper, report.is_copied), (1, None, false));
     let mut config = Config::for_test("b");
     config.web.development = true;
@@ -148,8 +149,8 @@ async fn deletion_counts_messages_of_ended_start_once() {
     copied(&cluster).await;
     let node = cluster.node("c");
     let (namespace, topic) = (Namespace::default(), Some(topic(&node, KEPT)));
-    let deletion = Deletion { namespace, topic, message: None, user: None };
-    let deleted = within("all nodes answer", node.router().delete_history(deletion)).await;
+    let deletion = Deletion { namespace, topic, message: None, user: None, key: None };
+    let deleted = within("all nodes answer", node.router().history().delete(deletion)).await;
     assert_eq!((deleted.messages, kept(&cluster, "b").await), (3, Vec::new()));
 }
 
@@ -162,7 +163,7 @@ async fn messages_end_with_their_rule() {
     publish_all(&cluster, "b", &["of a live start"]).await;
     assert_eq!(kept(&cluster, "b").await.len(), 2);
     let node = cluster.node("b");
-    node.router().set_history_rules(HistoryRules::default());
+    node.router().history().set_rules(HistoryRules::default());
     keep_all(&node, Keep::DEFAULT);
     assert_eq!(kept(&cluster, "b").await, [""; 0]);
 }

@@ -45,7 +45,7 @@ fn numbers(range: std::ops::RangeInclusive<u32>) -> Vec<String> {
 /// Lets a node keep the messages of all topics.
 pub(crate) fn keep_all(node: &NodeHandle, keep: Keep) {
     let all = PatternHistory::keeping("*", keep);
-    node.router().set_history_rules(HistoryRules::of_default_namespace(&[all]));
+    node.router().history().set_rules(HistoryRules::of_default_namespace(&[all]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -77,7 +77,7 @@ async fn client_returns_to_another_node_during_publishes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn confirmed_messages_survive_their_node() {
     let mut cluster = Cluster::with_history(&["a", "b", "c"]).await;
-    cluster.eventually("all logs have a copy", |node| node.router().history_is_copied()).await;
+    cluster.eventually("all logs have a copy", |node| node.router().history().is_copied()).await;
     let (on_a, _) = cluster.client("a").await;
     let (_here, mut here) = cluster.subscriber("b", KEPT).await;
     for number in numbers(1..=5) {
@@ -118,7 +118,7 @@ async fn slow_subscriber_misses_nothing() {
         let (text, _) = next(&mut events).await;
         assert_eq!(text.split(' ').next(), Some(&*number));
     }
-    assert!(node.router().history_report().caught_up > 0, "the client was not slow");
+    assert!(node.router().history().report().caught_up > 0, "the client was not slow");
 }
 
 /// The publisher's node drops messages for the other node, because its window is full.
@@ -150,6 +150,16 @@ async fn subscriber_misses_nothing_after_a_lost_link() {
     let received = texts(&mut events, 81).await;
     let received: Vec<_> = received.iter().filter_map(|text| text.split(' ').next()).collect();
     assert_eq!(received, numbers(1..=81));
+}
+
+/// The client may have sent a topic with history that the node has not read yet.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn gap_of_a_dead_node_names_its_topics() {
+    let mut cluster = Cluster::with_history(&["a", "b"]).await;
+    let (_client, mut events) = cluster.subscriber("b", "news").await;
+    cluster.kill("a").await;
+    let first = within("an event arrives", events.next()).await;
+    assert!(matches!(&first, Some(Event::Gap(gap)) if gap.topics == ["news"]), "{first:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -92,13 +92,13 @@ limits! {
         setting size(MIB..=1_024 * GIB) needs_restart;
 
     history: usize = 256 << 20, unit "bytes",
-        about "Messages that are kept for topics with history. Half of it is for copies of other nodes' messages.",
-        at_limit "the oldest messages of the largest topic are removed.",
+        about "Messages that are kept for topics with history, with the copies of other nodes' messages.",
+        at_limit "spare copies are removed, then the oldest messages of the largest topic, and latest values last.",
         setting size(MIB..=1_024 * GIB);
 
     namespace_history: usize = 128 << 20, unit "bytes per namespace",
         about "Messages of one namespace that are kept for topics with history.",
-        at_limit "the oldest messages of its largest topic are removed.",
+        at_limit "the namespace loses messages in the same order.",
         setting size(MIB..=1_024 * GIB);
 
     mailbox: usize = 8 << 20, unit "bytes per session",

@@ -134,7 +134,7 @@ async fn heartbeat(shared: &Shared, sent: &mut Sent) -> Result<Row, DatabaseErro
         let rows = shared.database.rows(OTHER_STARTS, &arguments[..1]).await?;
         starts.extend(rows.iter().filter_map(|row| Start::parse(row.get(0))));
     }
-    shared.deps.router.set_other_instances(&starts);
+    shared.deps.router.history().set_other_instances(&starts);
     update_view(shared, &row, may_grant);
     if let Some(lowest) = lowest.filter(|_| !may_grant) {
         control.raise_tokens(lowest).await;
@@ -146,7 +146,7 @@ fn update_view(shared: &Shared, row: &Row, may_grant: bool) {
     let (epoch, others): (String, Vec<String>) = (row.get("my_epoch"), row.get("others"));
     let mut view = shared.instances.view.lock();
     if view.epoch.as_ref().is_some_and(|known| *known != epoch) {
-        shared.deps.router.report_unlinked_messages();
+        shared.deps.router.history().report_unlinked(false);
     }
     match (view.others.is_empty(), others.is_empty()) {
         (true, false) => log::warn!(
@@ -169,7 +169,7 @@ async fn exchange(shared: &Shared, removals: &mut RemovalSync) -> Result<(), Dat
     {
         if error.code == "database_schema" {
             // Such a database has no removals and no relay.
-            shared.deps.router.set_other_instances(&[]);
+            shared.deps.router.history().set_other_instances(&[]);
             shared.deps.broker.authenticator().set_awaits_removals(false);
         }
         return Ok(());

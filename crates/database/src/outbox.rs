@@ -100,7 +100,8 @@ async fn publish(shared: &Shared, rows: &[Row], is_relayed: bool) -> bool {
     let identities: Vec<&[u8]> = rows.iter().map(|row| row.get("identity")).collect();
     let key = OnceKey::of_outbox(&identities.concat());
     let router = &shared.deps.router;
-    let followed = if is_relayed { router.stored_by_other_instance().await } else { None };
+    let followed =
+        if is_relayed { router.history().stored_by_other_instance().await } else { None };
     for (index, run) in runs.into_iter().enumerate() {
         // After a pause of this process, another node may have published later changes.
         if !is_relayed && !shared.has_role() {
@@ -133,7 +134,7 @@ async fn publish(shared: &Shared, rows: &[Row], is_relayed: bool) -> bool {
     }
     let confirmed = join_all(enqueued.into_iter().map(EnqueuedPublish::confirmed)).await;
     if confirmed.iter().any(|published| published.copies == 1) {
-        while !router.history_is_copied() {
+        while !router.history().is_copied() {
             if !is_relayed && !shared.has_role() {
                 return false;
             }

@@ -141,7 +141,7 @@ pub(super) async fn start(
     .await
     .context("cannot start control")?;
     links.handle().answer_calls(control.rpc_handler());
-    router.start_history(&links.handle());
+    router.history().start(&links.handle());
     let broker = Broker::new(
         config.node.name.clone(),
         router.clone(),
@@ -343,10 +343,10 @@ fn start_store(
     let database = dispatcher.map(|it| Arc::new(it.new_pool()) as SharedStore);
     let preferred = database.clone().filter(|_| config.node.platform || disk.is_none());
     if let Some(store) = preferred.or(disk) {
-        router.set_store(store);
+        router.history().set_store(store);
     }
     if let Some(database) = database {
-        router.start_relay(database);
+        router.history().start_relay(database);
     }
 }
 

@@ -197,7 +197,7 @@ async fn run(
         }
     }
     parts.broker.close_all("this node has left");
-    parts.router.finish_history().await;
+    parts.router.history().finish().await;
     if let Some(occupancy) = parts.occupancy.as_ref().filter(|_| others(&parts).next().is_none()) {
         occupancy.save().await;
     }
@@ -252,7 +252,7 @@ fn observe(parts: &Parts, hurry: bool) -> DrainStatus {
         unacked_bytes: parts.router.queued_for_links()
             + links.iter().filter(live).map(|link| link.unacked_bytes).sum::<u64>(),
         behind: parts.replicator.behind(),
-        has_only_copy: !parts.router.history_is_copied(),
+        has_only_copy: !parts.router.history().is_copied(),
         has_raft_vote: others > 0 && parts.control.can_hand_over_vote(),
         hurry,
     }

@@ -26,7 +26,7 @@ pub(super) async fn report(parts: Arc<Parts>) {
         parts.membership.set_load(Load { sessions, presences });
 
         let digest = members.borrow_and_update().digest();
-        let is_copied = parts.router.confirmed_history_is_copied();
+        let is_copied = parts.router.history().is_confirmed_copied();
         let history_digest = is_copied.map(|is_copied| if is_copied { digest } else { 0 });
         parts.membership.set_history_digest(history_digest);
         if let Some(file) = &mut file {

@@ -109,7 +109,7 @@ async fn begin_storing(parts: &Parts) {
     while parts.broker.authenticator().missing_rules().is_some() {
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
-    parts.router.store_history();
+    parts.router.history().begin_storing();
 }
 
 async fn until_drain(drain_run: &DrainRun) {
@@ -121,7 +121,7 @@ async fn until_drain(drain_run: &DrainRun) {
 async fn join(parts: &Parts, drain_run: &DrainRun) {
     let began = parts.clock.now();
     let mut seen = until_connected(parts, began).await;
-    parts.router.restore_history().await;
+    parts.router.history().finish_restore().await;
     // The node accepts publishes from here on, because they need no presences.
     drain_run.unless_begun(|| parts.broker.set_ready());
     if parts.membership.isolated().is_some() {
@@ -136,9 +136,9 @@ async fn join(parts: &Parts, drain_run: &DrainRun) {
     until_rules_known(parts).await;
     if parts.broker.authenticator().missing_rules().is_none() {
         // A position is valid after a restart only if the store knows its start.
-        parts.router.flush_history().await;
+        parts.router.history().flush().await;
     }
-    parts.router.until_relayed().await;
+    parts.router.history().until_relayed().await;
     if seen.verdict() == Verdict::TimedOut {
         // Members may have appeared meanwhile. The time limit is over, so this does not wait.
         seen = until_connected(parts, began).await;

@@ -17,7 +17,7 @@ use crate::subject::{Progress, Subject};
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(crate) async fn save(deps: &OccupancyDeps, open: Vec<(Subject, Progress)>) {
-    let Some(store) = deps.router.store().filter(|_| !open.is_empty()) else { return };
+    let Some(store) = deps.router.history().store().filter(|_| !open.is_empty()) else { return };
     let records: Vec<_> = open.iter().map(|(subject, it)| Record::of(subject, *it)).collect();
     let key = Section::Occupancy.key(&[deps.router.start().to_string().as_bytes()]);
     let rows = vec![(key, Some(serde_json::to_vec(&records).expect("texts have a JSON form")))];
@@ -28,7 +28,7 @@ pub(crate) async fn save(deps: &OccupancyDeps, open: Vec<(Subject, Progress)>) {
 
 /// Waits for saved reports, and removes them from the store.
 pub(crate) async fn take(deps: &OccupancyDeps) -> Vec<Recorded> {
-    while let Some(store) = deps.router.store() {
+    while let Some(store) = deps.router.history().store() {
         match store.read(Section::Occupancy.all()).await {
             Ok(saved) if saved.is_empty() && !store.is_shared() => break,
             Ok(saved) if !saved.is_empty() => {

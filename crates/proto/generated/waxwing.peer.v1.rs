@@ -1763,12 +1763,35 @@ pub struct CopyAppend {
     /// like `StoredHeader.coverage`; empty: all topics
     #[prost(bytes = "bytes", tag = "9")]
     pub coverage: ::prost::bytes::Bytes,
+    /// topics without an item may have lost their latest value
+    #[prost(bool, tag = "10")]
+    pub has_lost_values: bool,
+    /// from another holder; absent: the receiver has to take the copy and keep it
+    #[prost(message, optional, tag = "11")]
+    pub offer: ::core::option::Option<CopyOffer>,
+}
+/// A node without the copy refuses it if it has no room for these sizes.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CopyOffer {
+    #[prost(uint64, tag = "1")]
+    pub bytes: u64,
+    #[prost(uint64, tag = "2")]
+    pub memory: u64,
+    /// the sender keeps its copy, so the receiver may drop this one
+    #[prost(bool, tag = "3")]
+    pub is_spare: bool,
+    /// of the largest namespace
+    #[prost(uint64, tag = "4")]
+    pub namespace_bytes: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CopyState {
     /// absent: no copy
     #[prost(uint64, optional, tag = "1")]
     pub upto: ::core::option::Option<u64>,
+    /// the receiver refuses the offer
+    #[prost(bool, tag = "2")]
+    pub is_full: bool,
 }
 /// From here on, the copy of this generation is the valid one. The node of the start confirms no
 /// message with this copy before all live members have answered.
@@ -1921,6 +1944,9 @@ pub struct StartHeard {
     /// how long ago the start ended
     #[prost(uint64, optional, tag = "5")]
     pub ended_ago_ms: ::core::option::Option<u64>,
+    /// the receiver has found no log of the start on any node
+    #[prost(bool, tag = "6")]
+    pub is_missing: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TopicParts {
@@ -1962,6 +1988,12 @@ pub struct LogPart {
     /// of the last batches before `batches`
     #[prost(message, repeated, tag = "11")]
     pub keys: ::prost::alloc::vec::Vec<KeyUse>,
+    /// with `more`, the stamp of the next batch
+    #[prost(fixed64, tag = "12")]
+    pub next: u64,
+    /// a limit has evicted the latest value
+    #[prost(bool, tag = "13")]
+    pub is_value_lost: bool,
 }
 /// A batch with a key.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1992,6 +2024,9 @@ pub struct LogDelete {
     /// higher than those of the deleted messages; 0: unknown
     #[prost(fixed64, tag = "5")]
     pub stamp: u64,
+    /// of the message `id`, whose repeats are deleted too
+    #[prost(message, optional, tag = "6")]
+    pub key: ::core::option::Option<KeyUse>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LogDeleted {
@@ -2001,6 +2036,12 @@ pub struct LogDeleted {
     /// The same for each log of the receiver that has lost messages, with its copies.
     #[prost(message, repeated, tag = "2")]
     pub logs: ::prost::alloc::vec::Vec<DeletedFromLog>,
+    /// of the message `id`, if the receiver knows it
+    #[prost(message, optional, tag = "3")]
+    pub key: ::core::option::Option<KeyUse>,
+    /// of that message
+    #[prost(string, tag = "4")]
+    pub start: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DeletedFromLog {
@@ -2062,6 +2103,25 @@ pub struct StoreNotes {
     /// and the logs of its own starts, which come before its copies
     #[prost(bool, tag = "6")]
     pub has_own_logs: bool,
+    /// only in the store
+    #[prost(message, repeated, tag = "7")]
+    pub starts: ::prost::alloc::vec::Vec<ListedStart>,
+    /// when `starts` last changed
+    #[prost(uint64, tag = "8")]
+    pub listed_ms: u64,
+    /// the latest end of a start that has left the list of any node
+    #[prost(uint64, tag = "9")]
+    pub unlisted_ms: u64,
+}
+/// A start that may have confirmed messages.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListedStart {
+    #[prost(string, tag = "1")]
+    pub start: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub node: ::prost::alloc::string::String,
+    #[prost(uint64, optional, tag = "3")]
+    pub ended_ms: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StoredHeader {
@@ -2079,6 +2139,12 @@ pub struct StoredHeader {
     /// absent: the node of the start has written the header
     #[prost(uint64, optional, tag = "5")]
     pub ended_ms: ::core::option::Option<u64>,
+    /// like `CopyAppend.has_lost_values`
+    #[prost(bool, tag = "6")]
+    pub has_lost_values: bool,
+    /// No later message was answered as stored without a copy. Absent: unknown.
+    #[prost(uint64, optional, tag = "7")]
+    pub alone: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StoredItem {

@@ -8,13 +8,14 @@
 //! it has read the missing ones from the logs. This covers slow subscribers, lost links, ended
 //! nodes and clients that return.
 //!
-//! Lock order: a topic's stripe, then `Registry::keeping`, then one of the locks here, which are
-//! never held together, then a mailbox. The number of a message is taken under the lock of `own`,
-//! so the log has everything below the counter.
+//! Lock order: a topic's stripe, then `Registry::keeping`, then one of the locks here, then a
+//! mailbox. Only `own` and `copies` are held together, in this order. The number of a message is
+//! taken under the lock of `own`, so the log has everything below the counter.
 //!
 //! A topic without history costs a publish one relaxed load (`is_on`).
 
 pub mod acks;
+pub mod budget;
 pub mod copies;
 pub mod log;
 pub mod merge;
@@ -34,6 +35,7 @@ use waxwing_base::history_rules::{HistoryRules, Keep};
 use waxwing_base::types::Topic;
 
 use super::Mailbox;
+use super::once::KeyUse;
 pub use acks::{Acks, SecondCopy};
 pub use copies::Copies;
 pub use log::{Deletion, Log, LogLimits};
@@ -132,6 +134,13 @@ impl History {
     /// Applies a deletion that this node has missed to all logs.
     pub fn delete_before(&self, deletion: &Deletion, stamp: Stamp) {
         self.each_log(|log| log.delete_before(deletion, stamp));
+    }
+
+    /// The key of the one message that a deletion names, if a log of this node has the message.
+    pub fn key_of(&self, deletion: &Deletion) -> Option<KeyUse> {
+        let ((start, number), topic, mut key) = (deletion.message?, deletion.topic.as_ref()?, None);
+        self.each_log(|log| key = key.or(log.key_of(topic, number).filter(|it| it.start == start)));
+        key
     }
 
     /// Evicts all messages of this node's log, and drops its copies.

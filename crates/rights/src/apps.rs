@@ -138,7 +138,7 @@ impl App {
 
     /// The names and patterns in its rules that may be lists.
     pub fn typos(&self) -> impl Iterator<Item = Typo> {
-        self.quota.rules.iter().flat_map(|rules| rules.raw()).flat_map(typos::in_rule)
+        self.quota.rules.iter().flat_map(|rules| typos::in_rules(rules))
     }
 
     /// Number of its rules.

@@ -326,7 +326,7 @@ impl Quotas {
         });
         let others = self.rules().filter(|(name, _)| self.app_of(name).is_none());
         for (name, rules) in of_apps.chain(others.map(|it| (format!("namespace {}", it.0), it.1))) {
-            let typos = rules.raw().flat_map(crate::typos::in_rule);
+            let typos = crate::typos::in_rules(rules);
             warnings.extend(typos.map(|typo| format!("{name}: {}", typo.message)));
             for kept in rules.kept_client_events().iter().filter(|kept| !kept.is_chosen) {
                 warnings.push(format!(

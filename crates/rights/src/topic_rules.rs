@@ -237,6 +237,21 @@ impl TopicRules {
         rule.history_events.as_deref().filter(|names| !has_name(names, "*"))
     }
 
+    /// The patterns with `store` that match no topic with history. The rule for `*` may wait for
+    /// later rules.
+    pub(crate) fn stored_without_history(&self) -> impl Iterator<Item = &str> {
+        let keeps =
+            |rule: &&TopicRule| rule.history.flatten().is_some() || rule.raw.latest == Some(true);
+        let storing = self.raw().filter(|raw| raw.store == Some(true) && raw.pattern != "*");
+        storing.map(|raw| raw.pattern.as_str()).filter(move |pattern| {
+            !self
+                .0
+                .iter()
+                .filter(keeps)
+                .any(|it| intersects(it.raw.pattern.as_bytes(), pattern.as_bytes()))
+        })
+    }
+
     /// Where history keeps events that clients send.
     pub fn kept_client_events(&self) -> Vec<KeptClientEvents<'_>> {
         let mut all = Vec::new();
@@ -532,6 +547,15 @@ mod tests {
         for (topic, expected) in [("game:1", true), ("game:old1", false), ("lobby", false)] {
             assert_eq!(rules.has_state(topic.as_bytes()), expected, "{topic}");
         }
+    }
+
+    #[test]
+    fn store_without_history_is_found() {
+        let stored = |pattern| RawTopicRule { store: Some(true), ..rule(pattern, None, None) };
+        let rules =
+            [with_history("room:*", "100", None), stored("room:1"), stored("orders"), stored("*")];
+        let rules = TopicRules::new(rules.into()).unwrap();
+        assert_eq!(rules.stored_without_history().collect::<Vec<_>>(), ["orders"]);
     }
 
     #[test]

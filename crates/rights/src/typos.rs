@@ -1,8 +1,9 @@
-//! Finds names and patterns with a stray space, and lists that were typed as one text.
+//! Finds names and patterns with a stray space, lists that were typed as one text, and a `store`
+//! without anything to store.
 //!
 //! Invariant: such texts are valid, so tokens and the cluster's stored rules never fail for them.
 
-use crate::topic_rules::RawTopicRule;
+use crate::topic_rules::{RawTopicRule, TopicRules};
 
 #[derive(Debug)]
 pub struct Typo {
@@ -36,6 +37,15 @@ pub fn in_rule(rule: &RawTopicRule) -> impl Iterator<Item = Typo> {
     let lists = [rule.client_events.as_ref(), rule.history_events.as_ref(), of_handler];
     let in_events = lists.into_iter().flatten().flatten().filter_map(|name| in_event(name));
     in_pattern(&rule.pattern).into_iter().chain(in_events)
+}
+
+pub(crate) fn in_rules(rules: &TopicRules) -> impl Iterator<Item = Typo> {
+    let what =
+        "has store, but no rule keeps its messages; add history = \"100 1h\" or latest = true";
+    let unkept = rules
+        .stored_without_history()
+        .map(move |it| Typo { message: format!("{it:?} {what}"), is_certain: false });
+    rules.raw().flat_map(in_rule).chain(unkept)
 }
 
 /// `plain` is the text without its escaped characters.

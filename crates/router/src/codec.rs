@@ -1,6 +1,5 @@
 //! Converts between protobuf and the router's types. `history` has a codec of its own.
 
-mod convert;
 #[cfg(test)]
 mod tests;
 
@@ -9,9 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message as _;
-use waxwing_base::types::{
-    Namespace, Pattern, SessionId, Topic, TopicHasher, topic::TOPIC_LEN_CEILING,
-};
+use waxwing_base::types::{Namespace, Pattern, Topic, TopicHasher, topic::TOPIC_LEN_CEILING};
 use waxwing_proto::peer as pb;
 use waxwing_proto::peer::session_known::Page;
 use waxwing_pubsub::history::{Stamp, Start};
@@ -22,7 +19,8 @@ use waxwing_pubsub::{Batch, Gap, GapReason};
 
 use super::groups::{self, Share};
 use super::{PageProbe, PageState, SessionKnown, SessionMoved};
-pub(super) use convert::{parse_batch, to_batch};
+use waxwing_history::wire::{self, parse_session, parse_start, parse_topic};
+pub(super) use waxwing_history::wire::{CodecError, parse_batch, to_batch};
 
 /// Control frames between two routers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,23 +80,6 @@ pub(super) enum Item {
     InterestBarrier {
         version: u64,
     },
-}
-
-/// The peer sent an invalid frame. Nothing of it was applied, and the link is closed.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(super) enum CodecError {
-    #[error("invalid protobuf: {0}")]
-    Protobuf(String),
-    #[error("empty or unknown kind")]
-    Unknown,
-    #[error("invalid {0}")]
-    Bad(&'static str),
-}
-
-impl From<prost::DecodeError> for CodecError {
-    fn from(error: prost::DecodeError) -> Self {
-        Self::Protobuf(error.to_string())
-    }
 }
 
 pub(super) fn control(control: &Control) -> Bytes {
@@ -236,7 +217,7 @@ pub(super) fn parse_control(bytes: Bytes) -> Result<Control, CodecError> {
         }
         Kind::SessionMoved(moved) => {
             let pb::SessionMoved { ticket, epoch, overlap, ended, probe, .. } = moved;
-            let session = session(&moved.session)?.ok_or(CodecError::Bad("session"))?;
+            let session = parse_session(&moved.session)?.ok_or(CodecError::Bad("session"))?;
             if let Some(pb::PageProbe { pings }) = probe {
                 Control::PageProbe { ticket, probe: PageProbe { session, pings } }
             } else {
@@ -293,14 +274,6 @@ fn parse_pattern(one: &pb::PatternInterest) -> Result<Change, CodecError> {
     Ok(Change { subject: Subject::Pattern(pattern), subscriptions: one.subscriptions })
 }
 
-fn session(bytes: &[u8]) -> Result<Option<SessionId>, CodecError> {
-    match bytes.len() {
-        0 => Ok(None),
-        16 => Ok(bytes.try_into().ok().map(SessionId)),
-        _ => Err(CodecError::Bad("session")),
-    }
-}
-
 /// Encodes the version and the digest of this node's interest for a ping.
 pub(super) fn ping(version: u64, digest: u64) -> Bytes {
     pb::InterestDigest { version, digest }.encode_to_vec().into()
@@ -328,7 +301,7 @@ pub(super) fn item(entry: &MailboxEntry) -> Bytes {
         }
         MailboxEntry::Marker(marker) => {
             let Marker { ticket, start, next, durability } = **marker;
-            let durability = durability.map(convert::to_durability);
+            let durability = durability.map(wire::to_durability);
             let marker = pb::Marker { ticket, start: start.to_string(), next, durability };
             pb::Item { kind: Some(pb::item::Kind::Marker(marker)) }.encode_to_vec().into()
         }
@@ -386,32 +359,13 @@ pub(super) fn parse_item(
             Ok(Item::Gap { topic, missing: gap.missing, certain: gap.certain })
         }
         pb::item::Kind::Marker(pb::Marker { ticket, start, next, durability }) => {
-            let durability = durability.map(convert::parse_durability);
+            let durability = durability.map(wire::parse_durability);
             Ok(Item::Marker { ticket, start: parse_start(&start)?, next, durability })
         }
         pb::item::Kind::InterestPlace(pb::InterestPlace { version }) => {
             Ok(Item::InterestBarrier { version })
         }
     }
-}
-
-pub(super) fn parse_topic(
-    namespace: &str,
-    name: &[u8],
-    hasher: &TopicHasher,
-) -> Result<Topic, CodecError> {
-    let namespace =
-        Namespace::parse_internal(namespace).map_err(|_| CodecError::Bad("namespace"))?;
-    let topic = hasher.binary_topic(&namespace, name, TOPIC_LEN_CEILING);
-    topic.map_err(|_| CodecError::Bad("topic"))
-}
-
-/// An empty text means no start.
-pub(super) fn parse_start(text: &str) -> Result<Option<Start>, CodecError> {
-    if text.is_empty() {
-        return Ok(None);
-    }
-    Start::parse(text).map(Some).ok_or(CodecError::Bad("start"))
 }
 
 /// Converts a gap from a peer's link into one for this node's subscribers.

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use waxwing_base::types::{ClusterName, TopicHasher};
+use waxwing_history::fuzz as history;
 
 use super::codec::{self, Item};
-use super::history::codec::fuzz as history;
 
 pub fn control(bytes: &[u8]) -> Option<String> {
     let control = codec::parse_control(Bytes::copy_from_slice(bytes)).ok()?;

@@ -24,7 +24,6 @@ mod publish;
 mod repeats;
 mod reports;
 mod sessions;
-mod slow_peers;
 mod source;
 mod subscribe;
 mod unkept;
@@ -39,13 +38,14 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::Notify;
 use waxwing_base::types::{ClusterName, NodeName, SessionId, TopicHasher};
 use waxwing_config::limits::LimitsHandle;
+use waxwing_history::{HistoryDeps, HistoryService};
 use waxwing_link::LinkHandler;
 use waxwing_membership::MembershipHandle;
 use waxwing_pubsub::gap::GapCounts;
 use waxwing_pubsub::history::{Stamp, Start};
 use waxwing_pubsub::interest::{InterestTable, LocalInterest};
 use waxwing_pubsub::{Mailbox, Origin, Registry};
-use waxwing_runtime::supervise::{Clock, Supervisor, Task};
+use waxwing_runtime::supervise::{Clock, SharedRun, Supervisor, Task};
 
 use self::mailboxes::Mailboxes;
 use self::peer::PeerState;
@@ -53,7 +53,6 @@ use self::pending_requests::PendingRequests;
 
 pub use self::busy_topics::BusyTopic;
 pub use self::groups::{Inbox, ReplyAddress};
-pub use self::history::{DeletionResult, HistoryPage, HistoryReport, Join, TopicStart};
 pub use self::names::NAMES_BYTES_MAX;
 pub use self::page_sessions::{AnnouncedSession, PageLookup, PageProbe, PageState};
 pub use self::publish::{
@@ -61,6 +60,7 @@ pub use self::publish::{
 };
 pub use self::reports::{RouterReport, SlowMailbox, TopicReport};
 pub use self::subscribe::{Confirmed, InactiveSubscriptions, SubscriptionObserver};
+pub use waxwing_history::{DeletionResult, HistoryPage, HistoryReport, Join, TopicStart};
 
 /// Longest time that a publisher waits for receivers that are over half full and still drain.
 pub const PACE_MAX: Duration = Duration::from_millis(5);
@@ -113,7 +113,7 @@ pub struct Router {
     membership: MembershipHandle,
     limits: LimitsHandle,
     clock: Clock,
-    registry: Registry,
+    registry: Arc<Registry>,
     /// Stays the same until the process ends, also if the node gets another incarnation. So the ids
     /// of one process always belong together.
     origin: Arc<Origin>,
@@ -159,7 +159,9 @@ pub struct Router {
     latest_report: Mutex<reports::LatestReport>,
     busy_topics: busy_topics::BusyTopics,
     groups: groups::Groups,
-    history: history::HistoryTasks,
+    busy_keys: repeats::BusyKeys,
+    history: Arc<HistoryService>,
+    history_links: history::HistoryLinks,
 }
 
 impl std::fmt::Debug for Router {
@@ -181,14 +183,26 @@ impl Router {
         // Without random numbers, message ids are only as unique as incarnations.
         let random = getrandom::u64().unwrap_or_default();
         let origin = Arc::new(Origin::new(&config.name, incarnation).apart(random));
-        let router = Arc::new_cyclic(|this| Self {
+        let (registry, hasher) =
+            (Arc::new(Registry::new(origin.start())), TopicHasher::new(&config.cluster));
+        let router = Arc::new_cyclic(|this: &Weak<Self>| Self {
             this: this.clone(),
-            hasher: TopicHasher::new(&config.cluster),
+            history: HistoryService::new(HistoryDeps {
+                origin: origin.clone(),
+                registry: registry.clone(),
+                hasher: TopicHasher::new(&config.cluster),
+                membership: membership.clone(),
+                links: this.clone(),
+                limits: limits.clone(),
+                supervisor: supervisor.clone(),
+                clock,
+            }),
+            hasher,
             config,
             membership,
             limits,
             clock,
-            registry: Registry::new(origin.start()),
+            registry,
             origin,
             interest: Arc::default(),
             announced: AtomicU64::new(0),
@@ -221,7 +235,8 @@ impl Router {
             latest_report: Mutex::default(),
             busy_topics: busy_topics::BusyTopics::default(),
             groups: groups::Groups::default(),
-            history: history::HistoryTasks::default(),
+            busy_keys: repeats::BusyKeys::default(),
+            history_links: history::HistoryLinks::default(),
         });
         let shutdown = supervisor.shutdown().clone();
         let watched = router.clone();
@@ -241,6 +256,11 @@ impl Router {
 
     fn has_published(&self) -> bool {
         self.has_published.load(Ordering::Acquire)
+    }
+
+    /// `limits.confirm` with the margin for the distance.
+    fn confirm_limit(&self) -> Duration {
+        self.limits.get().confirm + self.membership.margin()
     }
 
     fn peers(&self) -> Arc<[Arc<PeerState>]> {
@@ -338,29 +358,6 @@ impl RouterHandle {
     /// it.
     pub async fn sync(&self) -> u64 {
         self.0.sync().await
-    }
-}
-
-/// Lets concurrent calls share one run of a request to the peers.
-#[derive(Debug, Default)]
-struct SharedRun<T> {
-    begun: AtomicU64,
-    /// Number and result of the last run that is done.
-    done: tokio::sync::Mutex<(u64, T)>,
-}
-
-impl<T: Copy> SharedRun<T> {
-    /// Returns the result of a run that began after this call. `run` starts one if necessary.
-    async fn begin_or_join(&self, run: impl Future<Output = T>) -> T {
-        let called = self.begun.load(Ordering::SeqCst);
-        let mut done = self.done.lock().await;
-        if done.0 > called {
-            return done.1;
-        }
-        let number = self.begun.fetch_add(1, Ordering::SeqCst) + 1;
-        let result = run.await;
-        *done = (number, result);
-        result
     }
 }
 

@@ -21,12 +21,20 @@ use super::{PageState, Router};
 
 impl LinkHandler for Router {
     fn up(&self, link: &LinkInfo) -> Arc<dyn LinkSource> {
-        self.clear_if_forgotten();
+        self.history.clear_if_forgotten();
         match link.direction {
             Direction::Out => self.with_peer(&link.peer, |peer| self.up_outgoing(peer, link)),
             Direction::In => {
-                let (source, lost) =
-                    self.with_peer(&link.peer, |peer| self.up_incoming(peer, link));
+                let (broke, (source, lost)) = self.with_peer(&link.peer, |peer| {
+                    let state = peer.state.lock();
+                    let is_return = state.heard == Some(link.incarnation);
+                    let broke = is_return.then(|| state.gone_since.unwrap_or(self.clock.now()));
+                    drop(state);
+                    (broke, self.up_incoming(peer, link))
+                });
+                if let Some(broke) = broke {
+                    self.hold_backlogs(broke);
+                }
                 if let Some(lost) = lost {
                     self.report_gap_to_all(&lost);
                 }
@@ -105,7 +113,7 @@ impl LinkHandler for Router {
                 // This comes first, so that the summary covers all that the marker covers.
                 let next = self.registry.watermark();
                 let payload =
-                    self.summarize(payload).map_err(|error| format!("summary: {error}"))?;
+                    self.history.summarize(payload).map_err(|error| format!("summary: {error}"))?;
                 if let Some(up) = &peer.state.lock().out {
                     up.source.queue(codec::control(&Control::Summary { ticket, payload }));
                 }
@@ -165,41 +173,26 @@ impl LinkHandler for Router {
     fn content(&self, link: &LinkInfo, items: Vec<Bytes>) -> Result<Pace, String> {
         let peer = self.peer(&link.peer);
         let mut items = items.into_iter();
-        let (mut slow, mut needs_ack) = (None, false);
+        let (mut slow, mut needs_ack, mut has_held) = (None, false, false);
         while let Some(item) = items.next() {
+            let bytes = item.len();
             let item = codec::parse_item(item, &peer.origin, &self.hasher)
                 .map_err(|error| format!("content: {error}"))?;
             needs_ack |= !matches!(item, Item::Marker { .. } | Item::InterestBarrier { .. });
-            match item {
-                Item::Marker { ticket, start, next, durability } => {
-                    self.note_durability(start, durability);
-                    self.on_marker(&peer, ticket, start, next);
+            match self.unless_held(&peer, item, bytes).map(|item| self.try_receive(&peer, item)) {
+                None => has_held = true,
+                Some(Ok(mailbox)) => slow = mailbox.or(slow),
+                Some(Err(batch)) => {
+                    // The rest of this frame waits for the topic, to keep the order.
+                    let router = self.me();
+                    return Ok(Pace::Wait(Box::pin(async move {
+                        router.deliver_rest(&peer, batch, items).await
+                    })));
                 }
-                Item::InterestBarrier { version } => self.on_interest_barrier(&peer, version),
-                Item::Gap { topic, missing, certain } => {
-                    self.on_gap(&peer, topic, missing, certain);
-                }
-                Item::Share(share) => slow = self.receive_share(&share, self.clock.now()).or(slow),
-                Item::Reply { namespace, inbox, event } => {
-                    self.receive_reply(&namespace, inbox, event)
-                }
-                Item::Batch(batch) => match self.registry.try_deliver(&batch, self.clock.now()) {
-                    Ok(delivery) => {
-                        self.delivered(&peer, &batch, delivery.mailboxes);
-                        slow = delivery.slow.or(slow);
-                    }
-                    Err(_) => {
-                        // The topic has very many subscribers. The rest of this frame waits for it,
-                        // to keep the order.
-                        let router = self.me();
-                        return Ok(Pace::Wait(Box::pin(async move {
-                            router.deliver_rest(&peer, batch, items).await
-                        })));
-                    }
-                },
             }
         }
         Ok(match slow {
+            _ if has_held => self.pace_backlog(),
             Some(slow) => Pace::Wait(Box::pin(super::pace(slow))),
             None if needs_ack => Pace::ReadOn,
             None => Pace::AckLater,
@@ -363,32 +356,57 @@ impl Router {
         self.supervisor.spawn_in(&batch.topic().namespace().tenant(), Task::Checkpoint, answer);
     }
 
+    /// Returns a slow receiver. Fails with a batch whose topic has very many subscribers.
+    fn try_receive(
+        &self,
+        peer: &PeerState,
+        item: Item,
+    ) -> Result<Option<Arc<Mailbox>>, Arc<Batch>> {
+        match item {
+            Item::Batch(batch) => {
+                let Ok(delivery) = self.registry.try_deliver(&batch, self.clock.now()) else {
+                    return Err(batch);
+                };
+                self.delivered(peer, &batch, delivery.mailboxes);
+                return Ok(delivery.slow);
+            }
+            Item::Share(share) => return Ok(self.receive_share(&share, self.clock.now())),
+            Item::Marker { ticket, start, next, durability } => {
+                self.note_durability(start, durability);
+                self.on_marker(peer, ticket, start, next);
+            }
+            Item::InterestBarrier { version } => self.on_interest_barrier(peer, version),
+            Item::Gap { topic, missing, certain } => self.on_gap(peer, topic, missing, certain),
+            Item::Reply { namespace, inbox, event } => self.receive_reply(&namespace, inbox, event),
+        }
+        Ok(None)
+    }
+
+    /// Like `try_receive`, but waits for a topic with very many subscribers.
+    pub(super) async fn receive(&self, peer: &PeerState, item: Item) -> Option<Arc<Mailbox>> {
+        let batch = match self.try_receive(peer, item) {
+            Ok(slow) => return slow,
+            Err(batch) => batch,
+        };
+        let delivery = self.registry.deliver(&batch, self.clock.now()).await;
+        self.delivered(peer, &batch, delivery.mailboxes);
+        delivery.slow
+    }
+
     async fn deliver_rest(
         &self,
         peer: &PeerState,
         batch: Arc<Batch>,
         rest: std::vec::IntoIter<Bytes>,
     ) {
-        let delivery = self.registry.deliver(&batch, self.clock.now()).await;
-        self.delivered(peer, &batch, delivery.mailboxes);
+        self.receive(peer, Item::Batch(batch)).await;
         for item in rest {
-            match codec::parse_item(item, &peer.origin, &self.hasher) {
-                Ok(Item::Batch(batch)) => {
-                    let delivery = self.registry.deliver(&batch, self.clock.now()).await;
-                    self.delivered(peer, &batch, delivery.mailboxes);
-                }
-                Ok(Item::Share(share)) => drop(self.receive_share(&share, self.clock.now())),
-                Ok(Item::Reply { namespace, inbox, event }) => {
-                    self.receive_reply(&namespace, inbox, event)
-                }
-                Ok(Item::Marker { ticket, start, next, durability }) => {
-                    self.note_durability(start, durability);
-                    self.on_marker(peer, ticket, start, next);
-                }
-                Ok(Item::InterestBarrier { version }) => self.on_interest_barrier(peer, version),
-                Ok(Item::Gap { topic, missing, certain }) => {
-                    self.on_gap(peer, topic, missing, certain);
-                }
+            let bytes = item.len();
+            match codec::parse_item(item, &peer.origin, &self.hasher)
+                .map(|it| self.unless_held(peer, it, bytes))
+            {
+                Ok(Some(item)) => drop(self.receive(peer, item).await),
+                Ok(None) => {}
                 Err(error) => {
                     log::warn!(peer = %peer.name, %error, "skipped an invalid content item");
                     self.report_gap_to_all(&peer.possible_gap(&[]));

@@ -75,7 +75,8 @@ pub struct Published {
     pub trace: Vec<MemberTrace>,
     /// Nodes that keep the messages for later readers. 0 for a topic without history.
     pub copies: u32,
-    /// The store has the messages. Only with `Confirm::Cluster`.
+    /// The store has the messages, and so has a second node if there is one. Only with
+    /// `Confirm::Cluster`.
     pub is_stored: bool,
     /// This node knew the key of the publish.
     pub is_repeated: bool,
@@ -196,10 +197,9 @@ impl PendingConfirmation {
         let answers = match kept {
             None => answers.await,
             Some(last) => {
-                let (copied, stamped) = (router.copied(last, since), router.spread_stamp());
-                let stored = async { store && router.until_stored(last).await };
-                let (answers, is_copied, (), is_stored) =
-                    tokio::join!(answers, copied, stamped, stored);
+                let confirmed = router.history.confirm(last, store, since);
+                let (answers, (is_copied, is_stored), ()) =
+                    tokio::join!(answers, confirmed, router.spread_stamp());
                 published.is_stored = is_stored;
                 published.copies += u32::from(is_copied);
                 // A slow peer may lack the stamp, even if it needs no message.
@@ -295,31 +295,25 @@ impl Router {
         (interested_peers, send_queues)
     }
 
-    /// Waits until a second node has the message of this number, or until no other node can have
-    /// it. `since` is the time of the publish.
-    async fn copied(&self, last: u64, since: Time) -> bool {
-        let copied = self.registry.history().acks.acknowledged(last);
-        let limit = self.copy_limit();
-        let is_copied = tokio::time::timeout(limit, copied).await.unwrap_or_default();
-        // If the process was paused, the others may have taken the message for unconfirmed. See
-        // `Answers::recent`.
-        is_copied && self.clock.now() - since <= limit
-    }
-
     /// The steps that only a key or another instance requires. Fails if the publish is unnecessary.
     async fn prepare(&self, publish: &mut Publish) -> Result<Option<Box<KeyGuard>>, SeenKey> {
         let Publish { topic, messages, reach, .. } = &mut *publish;
         if *reach != DeliveryScope::Instance {
             messages.once = messages.once.map(|key| key.scoped(topic, messages.sender()));
         }
-        self.follow_before(publish).await;
+        let keep = publish.history.as_ref().map(|kept| kept.keep);
+        if publish.confirm == Confirm::Cluster && keep.is_some_and(|keep| keep.store) {
+            self.history.follow_other_instances().await;
+        }
         let guard = self.lock_key(publish).await;
         if let Some(seen) =
             guard.as_ref().and_then(|it| it.seen).filter(|it| self.replaces(it, publish))
         {
             return Err(seen);
         }
-        self.relay(publish);
+        if publish.reach == DeliveryScope::Cluster {
+            self.history.relay(&publish.topic, &publish.messages, publish.exclude, keep);
+        }
         Ok(guard.map(Box::new))
     }
 
@@ -355,7 +349,7 @@ impl Router {
         mut now: Time,
     ) -> Result<EnqueuedPublish, PublishError> {
         let mut guard = None;
-        if publish.messages.once.is_some() || self.history.overlap.is_on() {
+        if publish.messages.once.is_some() || self.history.has_other_instances() {
             // Boxed, because each publish copies its future several times.
             let prepared = Box::pin(self.prepare(&mut publish)).await;
             match prepared {
@@ -437,12 +431,7 @@ impl Router {
             Some(kept) => {
                 let is_for_all = has_client_key && kept.keep.latest;
                 let choose = || {
-                    if !self.peers.read().is_empty() {
-                        self.history.copier.appended.notify_one();
-                    }
-                    if store {
-                        self.history.storing.wake();
-                    }
+                    self.history.on_appended(!self.peers.read().is_empty(), store);
                     if !is_too_early {
                         (interested_peers, send_queues) = self.all_interested_peers(&topic);
                     }

@@ -40,7 +40,7 @@ impl Drop for KeyGuard {
 impl Router {
     /// `None` for a publish without a key.
     pub(super) async fn lock_key(&self, publish: &Publish) -> Option<KeyGuard> {
-        let (key, busy) = (publish.messages.once?, self.history.busy_keys.clone());
+        let (key, busy) = (publish.messages.once?, self.busy_keys.clone());
         while !busy.lock().insert(key) {
             tokio::time::sleep(BUSY_PAUSE).await;
         }

@@ -10,10 +10,10 @@ use waxwing_pubsub::interest::Subject;
 use waxwing_pubsub::mailbox::Unanswered;
 use waxwing_pubsub::{Copies, Mailbox, Subscriptions};
 
-use super::history::Join;
 use super::page_sessions::session_hash;
 use super::peer::Unconfirmed;
 use super::{Router, RouterHandle};
+use waxwing_history::Join;
 
 /// New subscriptions whose request is not answered yet. Their messages wait in the mailbox for the
 /// answer.
@@ -25,7 +25,7 @@ pub struct InactiveSubscriptions {
     topics: Vec<(Topic, u64)>,
     patterns: Vec<(Pattern, u64)>,
     unanswered: Unanswered,
-    /// The topics with history, for `RouterHandle::finish_joins`.
+    /// The topics with history, for `HistoryService::finish_joins`.
     pub joins: Vec<Join>,
     /// The version that contains everything requested, including what the mailbox was already
     /// subscribed to.
@@ -297,7 +297,7 @@ impl RouterHandle {
         mut joins: Vec<Join>,
     ) -> InactiveSubscriptions {
         for join in &mut joins {
-            if join.since.is_none() && self.0.knows_all_starts() {
+            if join.since.is_none() && self.0.history.knows_all_starts() {
                 join.position = self.0.registry.position(&join.topic);
             } else {
                 join.number = Some(mailbox.begin_join(&join.topic, join.has()));

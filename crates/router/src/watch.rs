@@ -24,6 +24,7 @@ impl Router {
             () = self.pace_links() => {}
             () = self.pace_pages() => {}
             () = self.balance_groups() => {}
+            () = self.release_backlogs() => {}
         }
     }
 

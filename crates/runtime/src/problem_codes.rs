@@ -211,7 +211,7 @@ problem_codes! {
         "Look for links that are down, and for nodes with another version: `waxwing members`.";
     HISTORY_FULL = Warning "history_full",
         "The memory for history is full or almost full. Topics then lose messages that are younger than their rules allow.",
-        "Raise `limits.history`, or let the rules keep less.";
+        "Raise `limits.history` or `limits.namespace_history`, give the node more memory, or let the rules keep less.";
     HISTORY_NOT_STORED = Warning "history_not_stored",
         "A rule has `store`, but the node has no store, or its store fails or is slow. Messages are delivered, and a restart loses them.",
         "Give the node a data directory or a database, or repair the one that the message names. See [Stored history](../stored-history.md#when-the-store-fails).";

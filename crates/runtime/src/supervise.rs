@@ -7,6 +7,7 @@ pub mod descriptors;
 mod lazy_ticks;
 mod log_limit;
 mod policy;
+mod shared_run;
 mod supervisor;
 mod yield_budget;
 
@@ -15,6 +16,7 @@ pub use commands::{DrainStep, NodeCommands, SharedCommands};
 pub use lazy_ticks::{LazyTicks, Tick};
 pub use log_limit::LogLimit;
 pub use policy::{OnExit, RedisClient, Task};
+pub use shared_run::SharedRun;
 pub use supervisor::{Supervisor, TaskHandle, TaskReport, TaskState};
 /// The signal to stop: `cancelled().await`, `is_cancelled()`. Cancelling it also cancels its
 /// children.

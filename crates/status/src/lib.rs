@@ -4,8 +4,9 @@
 //! `StatusHandle::gather` collects plain `StatusInputs` from the node's modules. All decisions,
 //! such as what is a problem and whether the cluster has converged, depend only on these inputs.
 //!
-//! `overview` shows all nodes at once, and `why` finds out why a client gets no messages. `developer`
-//! lists topics, people and messages in `waxwing dev`. `peers` calls the other nodes for them.
+//! `overview` shows all nodes at once, and `why` finds out why a client gets no messages.
+//! `developer` lists topics, people and messages in `waxwing dev`. `peers` calls the other nodes
+//! for them.
 
 mod actions;
 mod assemble;
@@ -288,7 +289,7 @@ impl StatusHandle {
                 Some(_) => deps.router.recent_report(),
             },
             history: latest
-                .map_or_else(|| deps.router.history_report(), |latest| latest.history.clone()),
+                .map_or_else(|| deps.router.history().report(), |latest| latest.history.clone()),
             presence: latest
                 .map_or_else(|| deps.replicator.report(), |latest| latest.presence.clone()),
             lacking: deps.replicator.lacking().peers(),

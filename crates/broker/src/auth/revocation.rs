@@ -100,7 +100,7 @@ impl Broker {
         shared.end_closed_topics(&closing);
         shared.end_clients_without_rules();
         shared.router.set_kept_events(access.quotas().kept_events());
-        shared.router.set_history_rules(access.quotas().history_rules());
+        shared.router.history().set_rules(access.quotas().history_rules());
         // A client that the old policy accepted is in the table by now. If not, `check_not_revoked`
         // rejects it when it registers.
         let clients = Clients::affected(&shared.table.lock(), changes);

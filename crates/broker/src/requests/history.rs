@@ -78,7 +78,7 @@ impl Broker {
         let most = if limit == 0 { PAGE } else { limit.min(PAGE_MAX) };
         // A node that has just started does not know all logs.
         self.shared.until_members_known().await;
-        Ok(router.read_history(topic.clone(), since, most).await)
+        Ok(router.history().read_page(topic.clone(), since, most).await)
     }
 
     /// Deletes messages on all nodes. Backends may delete what they may publish. Messages of a user
@@ -114,9 +114,11 @@ impl Broker {
             })?),
         };
         let user = Some(user).filter(|user| !user.is_empty()).map(Into::into);
-        let deletion = Deletion { namespace: auth.namespace().clone(), topic, message, user };
-        // A node that knows no members yet would confirm a deletion that no other node has received.
+        let deletion =
+            Deletion { namespace: auth.namespace().clone(), topic, message, user, key: None };
+        // A node that knows no members yet would confirm a deletion that no other node has
+        // received.
         self.shared.until_members_known().await;
-        Ok(self.shared.router.delete_history(deletion).await)
+        Ok(self.shared.router.history().delete(deletion).await)
     }
 }

@@ -277,7 +277,15 @@ impl Attachment {
             }
             let joins = std::mem::take(&mut pending.inactive.joins);
             if !joins.is_empty() {
-                let starts = router.finish_joins(&mailbox, joins, &confirmed, pending.since).await;
+                let starts = router
+                    .history()
+                    .finish_joins(
+                        &mailbox,
+                        joins,
+                        [&confirmed.missing, &confirmed.absent],
+                        pending.since,
+                    )
+                    .await;
                 pending.starts.extend(starts);
             }
             for topic in std::mem::take(&mut pending.progress) {

@@ -2,6 +2,7 @@
 //!
 //! | Share | Rule |
 //! | --- | --- |
+//! | 45% | history may take less and less: 45% of the memory at first, and 3% at a share of 70% |
 //! | 50% | slow clients may hold as much as is free below 80% |
 //! | 55% | gRPC connections are read slowly |
 //! | 70% | a new page needs the place of one that has left |
@@ -16,6 +17,8 @@ use std::time::Duration;
 
 use waxwing_runtime::memory::Pressure;
 
+const HISTORY_PERCENT: u64 = 45;
+const HISTORY_PERCENT_MIN: u64 = 3;
 const TIGHT_PERCENT: u64 = 50;
 const CROWDED_PERCENT: u64 = 70;
 const SLOW_PERCENT: u64 = 55;
@@ -73,6 +76,14 @@ impl Budget {
         usize::try_from(self.free_below(CROWDED_PERCENT) / PAGE_BYTES).ok().filter(|it| *it > 0)
     }
 
+    /// The memory that history may use. It depends on the share in use, because the allocator
+    /// returns freed memory late.
+    pub(super) fn room_for_history(self) -> u64 {
+        let (percent, range) = (self.limit / 100, CROWDED_PERCENT - HISTORY_PERCENT);
+        let free = self.free_below(CROWDED_PERCENT).min(percent * range);
+        percent * HISTORY_PERCENT_MIN + free / range * (HISTORY_PERCENT - HISTORY_PERCENT_MIN)
+    }
+
     /// Time until the next measurement.
     pub(super) fn pause(self) -> Duration {
         let free = self.free_below(HIGH_PERCENT).max(self.limit / 20);
@@ -101,6 +112,12 @@ impl Budget {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn history_gives_way_before_pages_are_refused() {
+        let room = |used| Budget { used, limit: 10_000, before: used }.room_for_history();
+        assert_eq!([0, 4_500, 6_000, 7_000, 9_000].map(room), [4_500, 4_500, 1_980, 300, 300]);
+    }
 
     #[test]
     fn fuller_node_evicts_more_and_sooner() {

@@ -54,6 +54,7 @@ pub(crate) async fn run(parts: Arc<Parts>, limit: u64) {
             std::mem::replace(&mut used, resident + buffers + connections as u64 * SOCKET_BYTES);
         let budget = Budget { used, limit, before };
         budget.pressure().set();
+        parts.router.history().set_memory_limit(budget.room_for_history());
         pages_max = budget.room_for_pages().map_or(pages_max, |room| connections + room);
         descriptors.limit_pages(if budget.pressure() < Pressure::High { pages_max } else { 0 });
         let has_closed = budget.is_tight() && close_slow_clients(&parts, budget);

@@ -9,6 +9,8 @@
 //! - **When a start has ended**, its copies are closed: they take no more items of their
 //!   generation. So their nodes can send them to others. If the start's node was only silent, it
 //!   begins a new generation.
+//! - **A spare copy** is the second one of an ended start. The member with the first copy has sent
+//!   it, and sends it to others before it stops. So this node may drop it when room is short.
 //!
 //! Invariant: a copy with a generation has everything that its start confirmed with this generation
 //! and with all earlier ones.
@@ -17,6 +19,7 @@ mod cursor;
 mod known;
 mod plan;
 mod restored;
+mod spare;
 #[cfg(test)]
 mod tests;
 
@@ -25,7 +28,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waxwing_base::injected_bugs::{self, InjectedBug};
-use waxwing_base::types::{Time, Topic};
+use waxwing_base::types::Time;
 
 pub use self::cursor::Cursor;
 pub use self::known::End;
@@ -35,17 +38,15 @@ pub use self::plan::{Action, CopyPlan, KeeperCall};
 use waxwing_base::history_rules::HistoryRules;
 
 use super::OTHER_INSTANCE;
+use super::budget::HeldLog;
 use super::log::{Deletion, Items, Log, LogLimits, LogReport, NewerTopics};
-use super::merge::LogPart;
-use super::position::{Since, Start};
+use super::position::Start;
 
 /// New positions omit a start after the age of their topic and this time.
 pub const OMITTED_AFTER: Duration = Duration::from_secs(90);
 /// Limit for old copies. They only have messages of topics with `latest`. Above the limit, the
 /// empty ones are dropped, and then the oldest ones.
 const OLD_MAX: usize = 256;
-/// Number of superseded batches that one call of `expire` evicts at most.
-const EVICTIONS_MAX: usize = 1_000;
 /// How much later another node may receive a deletion. Until then, it can still send copies with
 /// the deleted messages.
 const DELETION_DELAY_MAX: Duration = Duration::from_secs(10);
@@ -59,8 +60,9 @@ pub struct Copies {
     forgotten: Option<End>,
     /// The latest deletions, the oldest first. Copies from other holders may lack them.
     deleted: VecDeque<(Time, Deletion)>,
-    /// For all copies together.
     limits: Option<LogLimits>,
+    /// Number of copies that have begun so far.
+    begun: u64,
 }
 
 /// The copy of a start that counts.
@@ -122,6 +124,7 @@ pub struct HeldCopy {
     pub generation: u64,
     /// The start has ended, so this node can send the copy to others.
     pub is_closed: bool,
+    pub is_spare: bool,
 }
 
 impl Copies {
@@ -139,22 +142,25 @@ impl Copies {
         part: Part,
         rules: &HistoryRules,
     ) -> Result<u64, AppendError> {
-        let Part { after, items, generation, ended_at } = part;
+        let Part { after, items, generation, ended_at: sent_end } = part;
         if after > 0 && self.upto(start).is_none_or(|upto| upto < after) {
             return Err(AppendError::Hole);
         }
-        let ended_at = ended_at.filter(|_| !injected_bugs::is(InjectedBug::EndOfStartForgotten));
+        let ended_at = sent_end.filter(|_| !injected_bugs::is(InjectedBug::EndOfStartForgotten));
         let new = || KnownStart { inherited_end: ended_at, ..KnownStart::new(node) };
         let known = self.starts.entry(start).or_insert_with(new);
         if sender == Sender::Origin && *known.node == *OTHER_INSTANCE {
             known.node = node.clone();
         }
-        let copy = known.copy.get_or_insert_with(|| LogCopy::new(start));
+        let copy = known.copy.get_or_insert_with(|| {
+            self.begun += 1;
+            LogCopy::new(start, self.begun)
+        });
         let given = generation.unwrap_or_default();
         match sender {
             Sender::Origin if given > copy.building => {
                 copy.building = given;
-                copy.is_closed = false;
+                (copy.is_closed, copy.first_holder) = (false, None);
             }
             Sender::Origin if given < copy.building || copy.is_closed => {
                 return Err(AppendError::Closed);
@@ -176,18 +182,17 @@ impl Copies {
             }
         }
         copy.idle_since = None;
+        copy.growing().set_limits(self.limits.unwrap_or(LogLimits::NONE));
         copy.growing().extend(items, rules);
         let upto = copy.upto();
         if sender == Sender::Holder && generation.is_some() {
-            let is_missing = |at: &Time| known.lived.is_none_or(|lived| *at > lived);
+            // The log itself has the deletions from before its end, and later messages.
+            let is_missing = |at: &Time| sent_end.is_none_or(|ended| *at >= ended);
             for (_, deletion) in self.deleted.iter().filter(|(at, _)| is_missing(at)) {
                 copy.growing().carry_out(deletion);
             }
             copy.count(given);
-            known.heard = known.heard.max(given);
-        }
-        if after == 0 {
-            self.share_limits();
+            (known.heard, known.is_missing) = (known.heard.max(given), false);
         }
         Ok(upto)
     }
@@ -209,7 +214,7 @@ impl Copies {
             // An incomplete copy may have a later generation.
             Some(_) | None => {}
         }
-        (known.heard, known.inherited_end) = (generation, None);
+        (known.heard, known.inherited_end, known.is_missing) = (generation, None, false);
         true
     }
 
@@ -219,15 +224,13 @@ impl Copies {
         let has_ended = |(start, _): (Start, u64)| {
             self.starts.get(&start).is_none_or(|known| known.ended.is_some())
         };
-        if deletion.message.is_none_or(has_ended) {
+        if deletion.message.is_none_or(has_ended) || deletion.key.is_some() {
             self.deleted.push_back((now, deletion.clone()));
         }
         self.forget_deletions(now);
         let mut counts = Vec::new();
         for (start, known) in &mut self.starts {
-            if known.ended.is_none() {
-                known.lived = Some(now);
-            } else if let Some(copy) = &mut known.copy {
+            if let Some(copy) = known.copy.as_mut().filter(|_| known.ended.is_some()) {
                 let deleted = copy.logs().map(|log| log.carry_out(deletion)).max();
                 if let Some(deleted) = deleted.filter(|deleted| *deleted > 0) {
                     copy.deletions += 1;
@@ -256,38 +259,17 @@ impl Copies {
         }
     }
 
-    /// The copies share these limits.
+    pub(super) fn held_logs(&mut self) -> impl Iterator<Item = HeldLog<'_>> {
+        self.starts.values_mut().flat_map(|KnownStart { name, copy, .. }| {
+            let live_number = copy.as_ref().filter(|it| !it.is_closed).map_or(0, |it| it.number);
+            let (logs, node) = (copy.iter_mut().flat_map(LogCopy::logs), &*name);
+            logs.map(move |log| HeldLog { log, node, live_number })
+        })
+    }
+
     pub fn set_limits(&mut self, limits: LogLimits) {
         self.limits = Some(limits);
-    }
-
-    /// Each copy may use what the others leave, and at least an equal share. Superseded messages
-    /// leave their room to others, and `evict_superseded` frees it.
-    fn share_limits(&mut self) {
-        let Some(limits) = self.limits else { return };
-        let copies = self.starts.values().filter_map(|known| known.copy.as_ref());
-        let (count, total) =
-            copies.fold((0, 0), |(n, sum), copy| (n + 1, sum + copy.needed_bytes()));
-        for copy in self.starts.values_mut().filter_map(|known| known.copy.as_mut()) {
-            let left = limits.bytes.saturating_sub(total - copy.needed_bytes());
-            copy.set_limits(LogLimits { bytes: left.max(limits.bytes / count), ..limits });
-        }
-    }
-
-    /// Evicts superseded messages while the copies exceed their limit together. Returns whether
-    /// more have to follow.
-    fn evict_superseded(&mut self) -> bool {
-        let limit = self.limits.map_or(u64::MAX, |limits| limits.bytes);
-        let (mut excess, mut evicted) = (self.report().1.bytes.saturating_sub(limit), 0);
-        for log in self.logs() {
-            while excess > 0
-                && evicted < EVICTIONS_MAX
-                && let Some(bytes) = log.evict_superseded()
-            {
-                (excess, evicted) = (excess.saturating_sub(bytes), evicted + 1);
-            }
-        }
-        evicted == EVICTIONS_MAX
+        self.logs().for_each(|log| log.set_limits(limits));
     }
 
     /// For a node that reads the end of a start.
@@ -301,24 +283,12 @@ impl Copies {
         }
     }
 
-    /// Reads a topic from the copies of these starts.
-    pub fn read(
-        &self,
-        topic: &Topic,
-        since: &Since,
-        bytes_max: usize,
-        ended: &BTreeSet<Start>,
-    ) -> Vec<LogPart> {
-        let mut left = bytes_max;
-        let read = |(start, known): (&Start, &KnownStart)| {
-            let copy = known.copy.as_ref().filter(|_| ended.contains(start))?;
-            let generation = Some(copy.generation?);
-            let items = copy.log.read(topic, since, left);
-            left = items.batches.iter().fold(left, |left, it| left.saturating_sub(it.cost()));
-            let (upto, is_old) = (copy.log.upto(), known.is_old);
-            Some(LogPart { start: *start, generation, upto, items, is_newer: false, is_old })
-        };
-        self.starts.iter().filter_map(read).collect()
+    /// The complete copies of these starts, each with its generation and `LogPart::is_old`.
+    pub fn readable(&self, ended: &BTreeSet<Start>) -> impl Iterator<Item = (&Log, u64, bool)> {
+        self.starts.iter().filter(|(start, _)| ended.contains(start)).filter_map(|(_, known)| {
+            let copy = known.copy.as_ref()?;
+            Some((&copy.log, copy.generation?, known.is_old))
+        })
     }
 
     /// All starts that this node knows, with their nodes and the generations of the copies that
@@ -337,7 +307,12 @@ impl Copies {
         self.starts.get(&start)?.ended_at()
     }
 
-    /// The nodes of starts that ended at this time or later, apart from restored ones.
+    /// Whether no live node had a log of the start when this node last searched for one.
+    pub fn is_missing(&self, start: Start) -> bool {
+        self.starts.get(&start).is_some_and(|known| known.is_missing)
+    }
+
+    /// The nodes of starts that ended at this time or later, apart from restored and missing ones.
     pub fn ended_since(&self, time: Time) -> impl Iterator<Item = &Arc<str>> {
         let ended = move |known: &&KnownStart| known.ended_at().is_some_and(|at| at >= time);
         let is_restored =
@@ -345,7 +320,7 @@ impl Copies {
         self.starts
             .values()
             .filter(ended)
-            .filter(move |known| !is_restored(known))
+            .filter(move |known| !is_restored(known) && !known.is_missing)
             .map(|known| &known.node)
     }
 
@@ -365,7 +340,7 @@ impl Copies {
     ) {
         for (start, known) in &mut self.starts {
             if !ended.contains(start) {
-                known.ended = None;
+                (known.ended, known.is_missing) = (None, false);
                 continue;
             }
             known.ended.get_or_insert_with(|| End { number: take_number(), at: now });
@@ -376,23 +351,25 @@ impl Copies {
     }
 
     /// Evicts old messages, and drops copies that no client can need. `age` is the longest time for
-    /// which topics keep messages. Handles a limited number of messages, and returns whether there
-    /// are more.
-    pub fn expire(&mut self, age: Duration, now: Time) -> bool {
-        self.share_limits();
+    /// which topics keep messages, and `may_return` tells whether a stopped node may bring a
+    /// missing log back. Handles a limited number of messages, and returns whether there are more.
+    pub fn expire(&mut self, age: Duration, now: Time, may_return: &dyn Fn(&str) -> bool) -> bool {
         self.forget_deletions(now);
-        let mut more = self.evict_superseded();
+        let mut more = false;
         for copy in self.starts.values_mut() {
             more |= copy.expire(age, now);
         }
         let mut forgotten = self.forgotten;
         self.starts.retain(|_, known| {
-            let is_needed = !known.is_forgotten(age, now);
+            let is_needed =
+                known.is_missing && may_return(&known.node) || !known.is_forgotten(age, now);
             forgotten = forgotten.max(known.end_to_remember(age, now).filter(|_| !is_needed));
             is_needed
         });
         let old = self.starts.iter().filter(|(_, known)| known.is_old);
-        let old = old.map(|(start, known)| (!known.is_empty(), known.ended_at(), *start));
+        let old = old.map(|(start, known)| {
+            (known.has_messages() || known.is_missing, known.ended_at(), *start)
+        });
         let mut old: Vec<_> = old.collect();
         old.sort();
         for (.., start) in &old[..old.len().saturating_sub(OLD_MAX)] {
@@ -406,9 +383,10 @@ impl Copies {
     /// The copies that count.
     pub fn held(&self) -> impl Iterator<Item = HeldCopy> {
         self.starts.iter().filter_map(|(start, known)| {
-            let is_closed = known.counting()?.is_closed;
+            let copy = known.counting()?;
+            let (is_closed, is_spare) = (copy.is_closed, copy.first_holder.is_some());
             let (node, generation) = (known.node.clone(), known.heard);
-            Some(HeldCopy { start: *start, node, generation, is_closed })
+            Some(HeldCopy { start: *start, node, generation, is_closed, is_spare })
         })
     }
 
@@ -422,15 +400,14 @@ impl Copies {
     /// Number of copies, and the sum of their reports.
     pub fn report(&self) -> (u64, LogReport) {
         let copies = self.starts.values().filter_map(|known| known.copy.as_ref());
-        copies.fold((0, LogReport::default()), |(count, sum), copy| {
-            let log = copy.log.report();
-            let sum = LogReport {
-                topics: sum.topics + log.topics,
-                messages: sum.messages + log.messages,
-                bytes: sum.bytes + copy.bytes(),
-                oldest: [sum.oldest, log.oldest].into_iter().flatten().min(),
-            };
-            (count + 1, sum)
-        })
+        let logs = copies.clone().flat_map(LogCopy::reports);
+        let sum = logs.fold(LogReport::default(), |sum, log| LogReport {
+            topics: sum.topics + log.topics,
+            messages: sum.messages + log.messages,
+            bytes: sum.bytes + log.bytes,
+            memory: sum.memory + log.memory,
+            oldest: [sum.oldest, log.oldest].into_iter().flatten().min(),
+        });
+        (copies.count() as u64, sum)
     }
 }

@@ -3,6 +3,7 @@
 //!
 //! - **Limits.** The rule of a topic decides how much it keeps. If all topics together exceed the
 //!   limit of their namespace or of the node, the largest topic loses messages first (`sizes`).
+//!   `budget` applies the same limits to all logs together.
 //! - **Completeness.** The log always knows up to which number messages of a topic may be missing.
 //!   If the last messages of a topic are evicted, an item without content stays in their place.
 //!   After a long time, or if there are too many such items, one number counts for all topics
@@ -11,49 +12,62 @@
 //!   last messages are deleted, an item without content takes their place too.
 //! - **Deletions** are items too, so a copy carries them out in their place.
 //! - **Latest values** stay until a later message supersedes them (`latest`).
-//! - **Eviction** has small steps, so that publishes never wait long for the log.
 //!
 //! Invariant: above the floor that `read` returns, no message of the topic is missing, apart from
 //! deleted ones.
 
 mod deletions;
+mod eviction;
 mod journal;
 mod latest;
+mod read;
 mod sizes;
 #[cfg(test)]
 pub(crate) mod tests;
 mod topic;
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 use std::time::Duration;
 
 use foldhash::fast::RandomState;
 use waxwing_base::history_rules::{Coverage, HistoryRules, Keep};
-use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_base::types::{Namespace, Time, Topic};
 
 use self::journal::Journal;
 pub use self::journal::LogChanges;
 use self::sizes::Sizes;
+pub(super) use self::sizes::{Rank, Size};
 use self::topic::{Floor, LoggedBatch, TopicLog};
+use super::budget::Usage;
 use super::position::{Since, Start};
 use super::stamp::Stamp;
 use crate::Batch;
 use crate::once::KeyUse;
 use crate::split_map::SplitMap;
 
-/// Limits for all topics of a log together, in bytes.
+/// Limits for all topics of a node together, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogLimits {
     pub bytes: u64,
     pub namespace_bytes: u64,
+    /// For `Usage::memory`.
+    pub memory: u64,
 }
 
 impl LogLimits {
     /// For logs before `Log::set_limits`.
-    const DEFAULT: Self = Self { bytes: 64 << 20, namespace_bytes: 64 << 20 };
+    pub const NONE: Self = Self { bytes: u64::MAX, namespace_bytes: u64::MAX, memory: u64::MAX };
+
+    pub(super) const fn has_room(self, usage: Usage) -> bool {
+        usage.bytes <= self.bytes && usage.memory <= self.memory
+    }
+
+    /// The memory that items without messages may use.
+    pub(super) fn for_traces(self) -> u64 {
+        (self.bytes / 2).min(self.memory / 4)
+    }
 }
 
 /// `TopicItems::floor` of a topic that a restored log does not cover.
@@ -65,10 +79,14 @@ const KEEP_UNKNOWN: Keep = Keep { latest: false, ..Keep::MAX };
 /// How long an item without messages stays. This is longer than any rule keeps messages. So a
 /// client that returns in that time learns that it has missed nothing on a quiet topic.
 const TRACE_AGE: Duration = Duration::from_secs(Keep::MAX.age.as_secs() * 3 / 2);
-/// Approximate memory of an item without messages, and of its topic.
-const TRACE_BYTES: u64 = 256;
-/// Items without messages may use this part of the limit.
-const TRACES_SHARE: u64 = 4;
+/// Approximate size of an item without messages in a call.
+const TRACE_BYTES: usize = 256;
+/// Memory of such an item, and of its topic.
+pub(super) const TRACE_MEMORY: u64 = 512;
+/// Memory of a batch beyond `Batch::cost`, with its entries in the indexes.
+const BATCH_MEMORY: u64 = 500;
+/// The same for a topic with messages.
+const TOPIC_MEMORY: u64 = 900;
 
 /// Number of batches that one append evicts at most because of the limits for all topics.
 const EVICTIONS_PER_APPEND: usize = 16;
@@ -96,6 +114,13 @@ pub struct Log {
     /// Only in a copy: topics without a later message may have had more messages up to this number.
     /// The other log evicted them before the copy received them, and left no item.
     unsure: u64,
+    /// Whether topics without an item may have lost their latest value.
+    has_lost_values: bool,
+    /// Only in a copy: the last messages of topics that it has deleted by itself. The other log may
+    /// name them as `Item::before`.
+    deleted_ends: BTreeSet<u64>,
+    /// `take_grown` has returned the topics up to this number.
+    grown: u64,
     /// Everything up to this number was appended.
     upto: u64,
     /// The time in milliseconds since 1970 at `Time::ZERO`, when the newest batch was published.
@@ -120,10 +145,13 @@ impl Log {
             batches: BTreeMap::new(),
             traces: BTreeMap::new(),
             quiet: SplitMap::default(),
-            sizes: Sizes::new(LogLimits::DEFAULT),
+            sizes: Sizes::new(LogLimits::NONE),
             due: BTreeMap::new(),
             floor: Floor::default(),
             unsure: 0,
+            has_lost_values: false,
+            deleted_ends: BTreeSet::new(),
+            grown: 0,
             upto: 0,
             epoch_ms: u64::MAX,
             coverage: Coverage::default(),
@@ -134,6 +162,16 @@ impl Log {
     /// Later appends and `expire` follow these limits.
     pub fn set_limits(&mut self, limits: LogLimits) {
         self.sizes.set_limits(limits);
+    }
+
+    pub fn limits(&self) -> LogLimits {
+        self.sizes.limits()
+    }
+
+    pub fn usage(&self) -> Usage {
+        let (bytes, topics) = (self.sizes.total().bytes, self.topics.len() as u64 * TOPIC_MEMORY);
+        let items = self.batches.len() as u64 * BATCH_MEMORY + self.traces() * TRACE_MEMORY;
+        Usage { bytes, memory: bytes + topics + items }
     }
 
     pub fn start(&self) -> Start {
@@ -182,7 +220,7 @@ impl Log {
         });
         log.keep = keep;
         log.push(logged);
-        while log.has_too_much()
+        while log.has_too_much(Size::default())
             && let Some(oldest) = log.pop()
         {
             self.batches.remove(&oldest.last);
@@ -206,6 +244,7 @@ impl Log {
         // A restored value of any age must stay until the node has the rules.
         let unknown = if self.is_restored() { Keep::MAX } else { KEEP_UNKNOWN };
         self.floor.number = self.floor.number.max(items.floor);
+        self.has_lost_values |= items.has_lost_values;
         if items.floor > self.upto {
             self.unsure = self.unsure.max(items.floor);
         }
@@ -215,13 +254,14 @@ impl Log {
             }
             match content {
                 Content::Batch(batch) => {
-                    if self.topics.get(batch.topic()).is_some_and(|log| log.last() < before) {
+                    let before = Some(before).filter(|it| !self.deleted_ends.remove(it));
+                    if self.topics.get(batch.topic()).is_some_and(|log| Some(log.last()) < before) {
                         // The other log has evicted messages before they came here.
                         self.evict_all(batch.topic());
                     }
                     let keep = rules.of(batch.topic()).unwrap_or(unknown);
                     let superseded = (highest > batch.stamp()).then(|| batch.topic().clone());
-                    self.push(LoggedBatch::new(batch, at, user), Some(before), keep);
+                    self.push(LoggedBatch::new(batch, at, user), before, keep);
                     if let Some(topic) = superseded {
                         self.supersede(&topic, highest);
                     }
@@ -253,7 +293,7 @@ impl Log {
             let Some(item) = self.item(last, entry) else { continue };
             bytes += match &item.content {
                 Content::Batch(batch) => batch.cost(),
-                Content::Evicted(_) | Content::Deletion(_) => TRACE_BYTES as usize,
+                Content::Evicted(_) | Content::Deletion(_) => TRACE_BYTES,
             };
             if let Some(previous) = items.last().filter(|_| bytes > bytes_max) {
                 upto = previous.last;
@@ -261,39 +301,8 @@ impl Log {
             }
             items.push(item);
         }
-        Items { items, upto, floor: self.floor.number, coverage: self.coverage.clone() }
-    }
-
-    /// Messages of a topic, as far as they are newer than `since`. For a number of messages,
-    /// returns the newest ones.
-    pub fn read(&self, topic: &Topic, since: &Since, bytes_max: usize) -> TopicItems {
-        if !self.coverage.has(topic) && !injected_bugs::is(InjectedBug::UnstoredTopicRecovered) {
-            return TopicItems { floor: NOT_STORED, ..TopicItems::default() };
-        }
-        let Floor { number, at } = self.floor_of(topic);
-        let is_older = matches!(since, Since::Time(ms) if at < self.time(*ms));
-        let floor = if is_older { 0 } else { number };
-        let mut items =
-            TopicItems { floor, highest: self.highest_of(topic), ..TopicItems::default() };
-        let Some(log) = self.topics.get(topic) else { return items };
-        let after = match since {
-            Since::Position(position) => position.get(self.start).unwrap_or(0),
-            Since::Time(ms) => log.before_time(self.time(*ms)),
-            Since::Last(most) | Since::Replay { most, .. } => log.before_newest(u64::from(*most)),
-            Since::Latest => log.before_newest(1),
-        };
-        items.keys = log.keys_upto(after);
-        let mut bytes = 0;
-        for logged in log.batches.range(log.index_after(after)..) {
-            bytes += logged.batch.cost();
-            items.more = bytes > bytes_max && !items.batches.is_empty();
-            if items.more {
-                break;
-            }
-            // Encoded forms would stay in the log, so each reader gets batches of its own.
-            items.batches.push(Arc::new(logged.batch.part(after + 1..logged.last + 1, None)));
-        }
-        items
+        let (floor, has_lost_values) = (self.floor.number, self.has_lost_values);
+        Items { items, upto, floor, has_lost_values, coverage: self.coverage.clone() }
     }
 
     /// Topics with messages after a number, in the order in which the log has them. Returns at most
@@ -322,17 +331,18 @@ impl Log {
     /// Evicts what is too old. Handles a limited number of items, and returns whether there are
     /// more.
     pub fn expire(&mut self, now: Time) -> bool {
-        (0..EXPIRE_STEPS).all(|_| self.evict_old(now) || self.forget_trace(now) || self.make_room())
+        (0..EXPIRE_STEPS)
+            .all(|_| self.evict_old(now) || self.forget_old_trace(now) || self.make_room())
     }
 
     /// Takes the same time for all logs.
     pub fn report(&self) -> LogReport {
-        let total = self.sizes.total();
         let first = self.batches.first_key_value();
         let oldest =
             first.and_then(|(last, topic)| self.published(*last, LogContent::Batch(topic)));
         let topics = self.topics.len() as u64;
-        LogReport { topics, messages: total.messages, bytes: total.bytes, oldest }
+        let Usage { bytes, memory } = self.usage();
+        LogReport { topics, messages: self.sizes.total().messages, bytes, memory, oldest }
     }
 
     /// What follows a number, in order.
@@ -426,7 +436,7 @@ pub enum Content {
 }
 
 /// Which messages are deleted.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Deletion {
     pub namespace: Namespace,
     /// `None` means all topics of the namespace.
@@ -435,6 +445,8 @@ pub struct Deletion {
     pub message: Option<(Start, u64)>,
     /// Only messages of this user.
     pub user: Option<Arc<str>>,
+    /// The key of `message`. Its repeats in other logs are deleted too.
+    pub key: Option<KeyUse>,
 }
 
 /// Consecutive items, for a copy.
@@ -445,6 +457,8 @@ pub struct Items {
     pub upto: u64,
     /// Topics without an item in the copy may have had messages up to this number.
     pub floor: u64,
+    /// Whether such topics may have lost their latest value.
+    pub has_lost_values: bool,
     pub coverage: Coverage,
 }
 
@@ -480,6 +494,10 @@ pub struct TopicItems {
     pub floor: u64,
     /// Further messages follow the last batch.
     pub more: bool,
+    /// With `more`, the stamp of the next batch. Version 0.4.0 sends none.
+    pub next: Stamp,
+    /// Whether a limit has evicted the latest value.
+    pub is_value_lost: bool,
     /// The highest stamp of the topic that the log knows. The message may be deleted, or in another
     /// log.
     pub highest: Stamp,
@@ -502,136 +520,8 @@ pub struct LogReport {
     pub topics: u64,
     pub messages: u64,
     pub bytes: u64,
+    /// See `Usage::memory`.
+    pub memory: u64,
     /// When the oldest kept message was published.
     pub oldest: Option<Time>,
-}
-
-impl Log {
-    /// The topics with messages, of the selected namespaces.
-    pub fn topics(&self, is_selected: impl Fn(&Namespace) -> bool) -> Vec<Topic> {
-        let namespaces = self.sizes.namespaces().filter(|namespace| is_selected(namespace));
-        namespaces.flat_map(|namespace| self.sizes.topics_of(namespace)).collect()
-    }
-
-    /// Changes what a topic keeps. `None` evicts all its messages.
-    pub fn set_keep(&mut self, topic: &Topic, keep: Option<Keep>) {
-        let Some(keep) = keep else { return self.evict_all(topic) };
-        let Some(log) = self.topics.get_mut(topic) else { return };
-        log.keep = keep;
-        while log.has_too_much()
-            && let Some(oldest) = log.pop()
-        {
-            self.batches.remove(&oldest.last);
-            self.journal.note(oldest.last);
-        }
-        self.sizes.update(topic, log);
-        self.schedule(topic);
-    }
-
-    /// Evicts all messages. They supersede no message of another log afterwards.
-    pub fn clear(&mut self) {
-        for topic in self.topics(|_| true) {
-            if let Some(log) = self.topics.get_mut(&topic) {
-                log.highest = Stamp::default();
-            }
-            self.evict_all(&topic);
-        }
-    }
-
-    /// Lets `evict_old` find the topic when its oldest batch is too old.
-    fn schedule(&mut self, topic: &Topic) {
-        if let Some(log) = self.topics.get_mut(topic) {
-            log.schedule(topic, &mut self.due);
-        }
-    }
-
-    /// Evicts the oldest batch of the largest topic if the topics exceed a limit together.
-    fn make_room(&mut self) -> bool {
-        let Some(topic) = self.sizes.largest_above_limit() else { return false };
-        self.evict(&topic);
-        true
-    }
-
-    /// Evicts a batch that is too old.
-    fn evict_old(&mut self, now: Time) -> bool {
-        let Some((&(due, id), topic)) = self.due.first_key_value() else { return false };
-        if due > now {
-            return false;
-        }
-        let topic = topic.clone();
-        let Some(log) = self.topics.get_mut(&topic) else { return false };
-        let ends = log.ends().unwrap_or(now);
-        let is_latest = log.keep.latest && log.batches.len() == 1 && !log.is_superseded();
-        if ends <= now && !is_latest {
-            self.evict(&topic);
-            return true;
-        }
-        self.due.remove(&(due, id));
-        log.due = if ends > now { ends } else { now + log.keep.age };
-        self.due.insert((log.due, id), topic);
-        true
-    }
-
-    /// Removes the oldest item without messages, if it is very old or if there are too many.
-    fn forget_trace(&mut self, now: Time) -> bool {
-        let bytes = self.traces.len() as u64 * TRACE_BYTES;
-        let are_too_many = bytes > self.sizes.limits().bytes / TRACES_SHARE;
-        let Some(first) = self.traces.first_entry() else { return false };
-        if !are_too_many && now.since(first.get().at) < TRACE_AGE {
-            return false;
-        }
-        let Item { last, at, content, .. } = first.remove();
-        self.journal.note(last);
-        if let Content::Evicted(topic) = content {
-            self.quiet.remove(&topic);
-        }
-        if last > self.floor.number {
-            self.floor = Floor { number: last, at };
-        }
-        true
-    }
-
-    /// Evicts the oldest batch of a topic.
-    fn evict(&mut self, topic: &Topic) {
-        let Some(log) = self.topics.get_mut(topic) else { return };
-        if let Some(oldest) = log.pop() {
-            self.batches.remove(&oldest.last);
-            self.journal.note(oldest.last);
-        }
-        self.sizes.update(topic, log);
-        if log.batches.is_empty() {
-            let Floor { number, at } = log.floor;
-            self.retire(topic, (number, at));
-        }
-    }
-
-    fn evict_all(&mut self, topic: &Topic) {
-        while self.topics.get(topic).is_some() {
-            self.evict(topic);
-        }
-    }
-
-    /// Replaces a topic without messages by an item in the place of the last one, which was evicted
-    /// or deleted. A copy may have passed the floor, but not that place, and then learns the floor
-    /// from this item. For a topic with `latest`, the item keeps earlier values from being read.
-    fn retire(&mut self, topic: &Topic, last: (u64, Time)) {
-        let Some(log) = self.topics.remove(topic) else { return };
-        self.due.remove(&(log.due, log.listed.id));
-        if (log.floor.number > 0 || log.keep.latest) && last.0 > self.floor.number {
-            let highest = log.latest_stamp().unwrap_or_default();
-            self.leave_trace(topic.clone(), last, log.floor, highest);
-        }
-    }
-
-    /// The topic has no messages up to `last`, which was published at `at`. Those up to the floor
-    /// are evicted, and the others are deleted.
-    fn leave_trace(&mut self, topic: Topic, (last, at): (u64, Time), floor: Floor, highest: Stamp) {
-        if let Some((former, _)) = self.quiet.insert(topic.clone(), (last, floor)) {
-            self.traces.remove(&former);
-            self.journal.note(former);
-        }
-        let content = Content::Evicted(topic);
-        let item = Item { last, before: floor.number, at, user: None, highest, content };
-        self.traces.insert(last, item);
-    }
 }

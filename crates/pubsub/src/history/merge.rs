@@ -12,6 +12,7 @@ mod repeats;
 #[cfg(test)]
 mod tests;
 
+use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::ops::Range;
@@ -55,6 +56,8 @@ pub struct Answers {
     pub age: Duration,
     /// The topic's positions omit starts that ended before this time, in milliseconds since 1970.
     pub omitted_ms: u64,
+    /// The time of the read, in the same form.
+    pub now_ms: u64,
     /// Whether a live node did not answer.
     pub is_incomplete: bool,
     /// Whether the reader has lost at least half of the nodes. They may be live and have the logs.
@@ -73,6 +76,8 @@ pub struct StartInfo {
     pub ended: Position,
     /// How long ago the start ended, at least. `None` if no node knows it.
     pub ended_ago: Option<Duration>,
+    /// A node has found no log of the start, so it lists the start until that may return.
+    pub is_missing: bool,
 }
 
 impl StartInfo {
@@ -165,8 +170,8 @@ pub struct MissedMessages {
 /// - if the position or the bound has a start without any log that counts, `Loss::UnknownStart`. It
 ///   is `Loss::NoAnswer` if another node may have the log, or if the start is `recent`. Nothing is
 ///   missing if no node knows a copy, because then nothing was confirmed;
-/// - the same holds for a read without a position and a bound, unless the start's messages are older
-///   than the topic keeps them;
+/// - the same holds for any listed start that ended after the client's position. Without a
+///   position, it holds if the start may have had a message that the client wants;
 /// - if only other positions have the start, it counts if the client left before its end. Nodes
 ///   that learned of the start after its end are not sure of that. So a client that has a later
 ///   start of the same node gets the messages that are left, but no loss. It has the messages from
@@ -174,20 +179,21 @@ pub struct MissedMessages {
 ///
 /// The position then includes the lost messages, so that the client learns of each loss once.
 pub fn merge(answers: Answers, wanted: &ReadRange) -> MissedMessages {
-    let Answers { parts, heard, recent, age, omitted_ms, is_incomplete, is_cut_off } = answers;
+    let Answers { parts, heard, recent, age, omitted_ms, now_ms, is_incomplete, is_cut_off } =
+        answers;
     let may_be_elsewhere = is_incomplete || is_cut_off;
     let mut logs = counting(parts, &heard);
     for copy in logs.values_mut().filter(|log| log.generation.is_some()) {
         // Its holder judges by the longest age of all topics.
         copy.is_old |= heard.get(&copy.start).and_then(|it| it.ended_ago) >= Some(age + OLD_AFTER);
     }
-    if wanted.since == Since::Latest {
-        remove_superseded(&mut logs);
-    }
     let mut position = Position::default();
     // Without a bound, the messages of an unknown start may be missing.
     let mut losses =
         Vec::from_iter((is_incomplete && wanted.upto.is_none()).then_some(Loss::NoAnswer));
+    if wanted.since == Since::Latest {
+        losses.extend(select_value(&mut logs));
+    }
 
     let known = [wanted.position(), wanted.upto.as_ref()];
     let starts = known.into_iter().flatten().flat_map(Position::iter).map(|(start, _)| start);
@@ -215,32 +221,47 @@ pub fn merge(answers: Answers, wanted: &ReadRange) -> MissedMessages {
     losses.extend(logs.values().any(is_unfinished).then_some(Loss::NoAnswer));
 
     let ended_after_client = |start: &Start| heard.get(start)?.ended_after(wanted.position()?);
-    let is_lost = |(start, it): (&Start, &StartInfo)| {
-        let mut positions = known.into_iter().flatten();
-        let is_known = logs.contains_key(start) || positions.any(|it| it.get(*start).is_some());
-        let is_needed = match (wanted.position(), &wanted.upto) {
-            (Some(_), _) => ended_after_client(start) == Some(true),
-            // The bound has all starts that matter.
-            (None, Some(_)) => false,
-            (None, None) => it.ended_ago.is_none_or(|ago| ago < age + OLD_AFTER),
-        };
-        it.generation > 0 && !is_known && is_needed
-    };
-    if heard.iter().any(is_lost) {
-        losses.push(if may_be_elsewhere { Loss::NoAnswer } else { Loss::UnknownStart });
-    }
-
-    let has_only_later = |start: Start| {
+    let has_later = |start: Start| {
         let Some(StartInfo { node, .. }) = heard.get(&start) else { return false };
         let is_later = |(other, _): (Start, u64)| {
             other > start && heard.get(&other).is_some_and(|other| other.node == *node)
         };
-        wanted.position().is_some_and(|it| it.get(start).is_none() && it.iter().any(is_later))
+        wanted.position().is_some_and(|it| it.iter().any(is_later))
     };
+    // A client that has been back since has learned of a missing log.
+    let was_away =
+        |start: &Start| ended_after_client(start).map(|is_after| is_after && !has_later(*start));
+    let oldest_ms = LazyCell::new(|| oldest_wanted_ms(&logs, &wanted.since));
+    for (start, it) in heard.iter().filter(|(_, it)| it.generation > 0) {
+        let floor = logs.get(start).map(|log| log.items.floor);
+        let is_lost = match (wanted.position(), it.ended_ago) {
+            _ if floor.is_some_and(|floor| floor != NOT_STORED) => false,
+            // `Source::new` judges a log without the topic.
+            (Some(_), _) => floor.is_none() && was_away(start) == Some(true),
+            // A bound has all starts that have not ended.
+            (None, None) => wanted.upto.is_none(),
+            (None, Some(ago)) => {
+                let has_value = it.is_missing && wanted.since == Since::Latest;
+                let ended_ms = u128::from(now_ms).saturating_sub(ago.as_millis());
+                (has_value || ago < age + OLD_AFTER) && ended_ms >= u128::from(*oldest_ms)
+            }
+        };
+        let is_silent = may_be_elsewhere && floor.is_none();
+        losses.extend(is_lost.then_some(if is_silent {
+            Loss::NoAnswer
+        } else {
+            Loss::UnknownStart
+        }));
+    }
+
+    let has_only_later =
+        |start| has_later(start) && wanted.position().is_some_and(|it| it.get(start).is_none());
     let (keys, mut sources) = (repeats::keys(logs.values(), wanted), Vec::new());
     let needed = logs.into_values().filter_map(|log| {
         let start = log.start;
-        let ended_later = ended_after_client(&start).filter(|_| log.generation.is_some());
+        let is_stored = log.items.floor != NOT_STORED;
+        let ended_later = if is_stored { ended_after_client(&start) } else { was_away(&start) };
+        let ended_later = ended_later.filter(|_| log.generation.is_some());
         let (source, loss) = Source::new(log, wanted, ended_later)?;
         Some((source, loss.filter(|_| !has_only_later(start))))
     });
@@ -278,15 +299,36 @@ fn counting(parts: Vec<LogPart>, heard: &HashMap<Start, StartInfo>) -> BTreeMap<
 }
 
 /// Removes the messages that precede the highest stamp of the topic. If the message with this stamp
-/// is gone, none is left.
-fn remove_superseded(logs: &mut BTreeMap<Start, LogPart>) {
+/// is gone, none is left. That is a loss unless the message was deleted.
+fn select_value(logs: &mut BTreeMap<Start, LogPart>) -> Option<Loss> {
     if injected_bugs::is(InjectedBug::DeletionUncoversValue) {
-        return;
+        return None;
     }
     let highest = logs.values().map(|log| log.items.highest).max().unwrap_or_default();
     for log in logs.values_mut() {
         log.items.batches.retain(|batch| !batch.precedes(highest));
     }
+    let is_lost =
+        |it: &TopicItems| it.is_value_lost && it.highest.non_zero().is_none_or(|it| it == highest);
+    let mut items = logs.values().map(|log| &log.items);
+    (items.clone().all(|it| it.batches.is_empty()) && items.any(is_lost)).then_some(Loss::Evicted)
+}
+
+/// Older messages don't matter to a client without a position.
+fn oldest_wanted_ms(logs: &BTreeMap<Start, LogPart>, since: &Since) -> u64 {
+    let (from_ms, most) = match *since {
+        Since::Position(_) => return 0,
+        Since::Time(ms) => return ms,
+        Since::Last(most) => (0, most),
+        Since::Replay { from_ms, most } => (from_ms, most),
+        Since::Latest => (0, 1),
+    };
+    let batches = logs.values().flat_map(|log| &log.items.batches);
+    let mut times: Vec<_> =
+        batches.flat_map(|it| (0..it.count()).map(|_| it.head().time_ms)).collect();
+    times.sort_unstable();
+    let oldest = times.len().checked_sub(most as usize);
+    oldest.map_or(0, |at| times.get(at).copied().unwrap_or(u64::MAX)).max(from_ms)
 }
 
 /// Takes messages in the order of their stamps. Returns whether more follow.
@@ -345,6 +387,8 @@ struct Source {
     batches: VecDeque<(Arc<Batch>, Range<u64>)>,
     /// The log has further messages behind the last batch.
     is_cut: bool,
+    /// The stamp of the first one, if it is known.
+    next: Option<Stamp>,
     /// The client's position does not need the start once everything is read.
     is_omitted: bool,
     /// The last numbers of the batches that the client must not receive.
@@ -411,7 +455,9 @@ impl Source {
             (!numbers.is_empty()).then_some((batch, numbers))
         };
         let batches = items.batches.into_iter().filter_map(needed).collect();
-        let source = Self { start, has, upto, batches, is_cut, is_omitted, ..Self::default() };
+        let next = items.next.non_zero();
+        let source =
+            Self { start, has, upto, batches, is_cut, next, is_omitted, ..Self::default() };
         Some((source, (!is_whole).then_some(loss)))
     }
 
@@ -424,9 +470,9 @@ impl Source {
         self.batches.is_empty() && !self.is_cut
     }
 
-    /// The stamp of the next batch. `None` if the log has to be read again first.
+    /// The stamp of the next batch. `None` if only another read can show it.
     fn next_stamp(&self) -> Option<Stamp> {
-        self.batches.front().map(|(batch, _)| batch.stamp())
+        self.batches.front().map(|(batch, _)| batch.stamp()).or(self.next)
     }
 
     /// Puts into the client's position what it has of the start.

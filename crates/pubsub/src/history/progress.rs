@@ -8,7 +8,8 @@
 //! node did not know a new subscription in time. This node then ignores the markers of the doubted
 //! node. The doubt ends when the log of the doubted node has returned the topics that have messages
 //! after the last number that has certainly arrived. The subscribers of these topics read the
-//! messages. The same happens when a node is gone: then the copy of its log answers.
+//! messages. The same happens when a node is gone: then the copy of its log answers. If
+//! a node has only missed subscriptions, its batches on other topics are delivered meanwhile.
 //!
 //! Invariants:
 //!
@@ -22,7 +23,7 @@
 mod tests;
 
 use std::cell::LazyCell;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use foldhash::fast::RandomState;
@@ -33,6 +34,9 @@ use waxwing_base::types::{Time, Topic};
 use super::OTHER_INSTANCE;
 use super::copies::OMITTED_AFTER;
 use super::position::{Position, Start};
+
+/// With more subscriptions that a node has missed, all topics count as missed.
+const MISSED_MAX: usize = 10_000;
 
 #[derive(Debug, Default)]
 pub struct Progress {
@@ -60,6 +64,8 @@ struct StartProgress {
     heard: u64,
     /// Time of the last one. `None` for a start that had ended before this node began.
     heard_at: Option<Time>,
+    /// Up to which number this node has read the end from a copy. 0 if there was no copy.
+    copied: Option<u64>,
     /// The topics whose positions have the start.
     coverage: Coverage,
 }
@@ -71,6 +77,9 @@ struct NodeProgress {
     /// The last marker that counted.
     ticket: u64,
     is_doubted: bool,
+    /// While the node is doubted: whether it has lost messages, or else the topics that it missed.
+    has_lost: bool,
+    missed: HashSet<Topic, RandomState>,
     /// Number of reasons for doubt so far.
     doubts: u64,
 }
@@ -134,7 +143,7 @@ impl Progress {
         let is_doubted = of_node.is_some_and(|of_node| {
             // If the node has just started, its marker comes later.
             of_node.start = of_node.start.max(Some(start));
-            of_node.is_doubted
+            of_node.is_doubted && (of_node.has_lost || of_node.missed.contains(topic))
         });
         let start = self.start(start, node);
         if last <= start.of(topic) {
@@ -237,8 +246,32 @@ impl Progress {
     /// Messages of this node may never arrive.
     pub fn doubt(&mut self, node: &Arc<str>) {
         let node = self.nodes.entry(node.clone()).or_default();
-        node.is_doubted = true;
+        (node.is_doubted, node.has_lost) = (true, true);
         node.doubts += 1;
+    }
+
+    /// These topics have new subscribers, which the `late` nodes and the doubted ones may not know.
+    pub fn miss<'a>(
+        &mut self,
+        topics: &(impl Iterator<Item = &'a Topic> + Clone),
+        late: &[Arc<str>],
+    ) {
+        for node in late {
+            let node = self.nodes.entry(node.clone()).or_default();
+            node.is_doubted = true;
+            node.doubts += 1;
+        }
+        for node in self.nodes.values_mut().filter(|node| node.is_doubted && !node.has_lost) {
+            node.missed.extend(topics.clone().cloned());
+            node.has_lost = node.missed.len() > MISSED_MAX;
+        }
+    }
+
+    /// Whether subscribers have yet to read messages that a link or a dead node has lost.
+    pub fn has_unread_loss(&self, live: &[Arc<str>]) -> bool {
+        self.unread_ends(live)
+            .iter()
+            .any(|end| self.nodes.get(&end.node).is_some_and(|it| it.has_lost))
     }
 
     /// Whether this node has yet to read lost messages from the log of a peer.
@@ -263,6 +296,11 @@ impl Progress {
         !live.iter().any(|name| **name == *node) || newest > Some(start)
     }
 
+    /// Whether this node has read the end of the start, and has not heard of it since.
+    pub fn has_ended(&self, start: Start) -> bool {
+        self.starts.iter().any(|it| it.start == start && it.ended.is_some())
+    }
+
     pub fn unread_ends(&self, live: &[Arc<str>]) -> Vec<UnreadEnd> {
         let unread = |start: &StartProgress| {
             let node = self.nodes.get(&start.node);
@@ -283,9 +321,11 @@ impl Progress {
     }
 
     /// The subscribers of all topics with messages up to this number have them, or are behind.
+    /// Without a copy of an ended start, the number is 0.
     pub fn end_is_read(&mut self, end: &UnreadEnd, upto: u64, now: Time) {
         let start = self.start(end.start, &end.node);
         start.advance(upto);
+        start.copied = Some(upto).filter(|_| !end.is_live);
         if end.is_live {
             // The node itself has answered.
             start.heard_at = Some(now);
@@ -296,6 +336,9 @@ impl Progress {
         // A node that comes back may not know of the subscriptions since.
         if node.start.is_none_or(|newest| newest == end.start) {
             node.is_doubted = !end.is_live || node.doubts != end.doubts;
+            if !node.is_doubted {
+                (node.has_lost, node.missed) = (false, HashSet::default());
+            }
         }
     }
 
@@ -316,6 +359,14 @@ impl Progress {
         }
     }
 
+    /// Whether a restored log goes on behind its copy, where positions of this node have been.
+    pub fn has_passed(&self, start: Start, upto: u64) -> bool {
+        self.starts.iter().filter(|it| it.start == start).any(|it| {
+            let reached = it.recent.values().fold(it.upto, |all, recent| all.max(*recent));
+            it.copied.is_some_and(|copied| copied < upto.min(reached))
+        })
+    }
+
     /// Like `learn`, for a log that a node has restored. If this node has followed the start, it
     /// reads the end again. Returns whether it had not read the end yet.
     pub fn learn_restored(
@@ -331,6 +382,7 @@ impl Progress {
         };
         let was_unread = known.ended.is_none();
         known.ended.take_if(|_| known.upto < upto);
+        known.copied = None;
         was_unread
     }
 
@@ -358,6 +410,7 @@ impl Progress {
                 is_omitted,
                 heard,
                 heard_at,
+                copied: None,
                 coverage: Coverage::default(),
             });
             self.starts.len() - 1

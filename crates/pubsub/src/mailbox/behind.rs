@@ -36,7 +36,7 @@ use waxwing_base::types::{Time, Topic};
 use self::ahead::Ahead;
 use super::queue::QueueState;
 use super::{Mailbox, MailboxEntry, PushOutcome, wake, wake_writer};
-use crate::history::{Position, Receipts};
+use crate::history::Position;
 use crate::once::KeyUse;
 use crate::{Batch, Gap, GapReason};
 
@@ -55,7 +55,8 @@ pub(super) struct Behind {
 #[derive(Debug)]
 enum Missing {
     /// The client has everything up to this position, and gets nothing for now.
-    Since(Position),
+    /// If the logs lack messages, the gap has this reason.
+    Since(Position, GapReason),
     /// A client that returns, until its subscription is confirmed.
     Joining {
         /// Identifies the join.
@@ -78,6 +79,8 @@ pub struct Hole {
     pub after: Option<Position>,
     /// Everything behind this position arrives by itself.
     pub upto: Position,
+    /// For a gap if the logs lack messages.
+    pub reason: GapReason,
     number: u64,
 }
 
@@ -89,11 +92,8 @@ pub struct Fill {
     pub reached: Option<Position>,
     /// For messages that no node has any more.
     pub gap: Option<Gap>,
-    /// The client's position at the end of the hole, if this node does not hear all members. The
-    /// positions of later messages are then never lower.
-    pub at_least: Option<Position>,
-    /// The client's receipts at the end of the hole.
-    pub receipts: Receipts,
+    /// The client's position at the end of the hole. The positions of later messages cover it.
+    pub position: Position,
     /// See `MissedMessages::keys`.
     pub keys: Arc<[KeyUse]>,
 }
@@ -145,7 +145,7 @@ impl Mailbox {
     /// yet.
     pub(crate) fn fall_behind(&self, topic: &Topic, position: Position) -> bool {
         let mut state = self.state.lock();
-        let is_new = !state.is_closed() && state.fall_behind(topic, position);
+        let is_new = !state.is_closed() && state.fall_behind(topic, position, GapReason::Link);
         wake_after_change(state);
         is_new
     }
@@ -155,7 +155,7 @@ impl Mailbox {
     pub fn take_behind(&self) -> Vec<Topic> {
         let mut state = self.state.lock();
         let Some(behind) = &mut state.behind else { return Vec::new() };
-        let waiting = behind.topics.iter().filter(|(_, one)| matches!(one, Missing::Since(_)));
+        let waiting = behind.topics.iter().filter(|(_, one)| matches!(one, Missing::Since(..)));
         let mut topics: Vec<Topic> = waiting.map(|(topic, _)| topic.clone()).collect();
         // The order of the map differs between runs, and a simulation must repeat exactly.
         topics.sort_unstable_by_key(Topic::hash64);
@@ -180,10 +180,12 @@ impl Mailbox {
         let mut state = self.state.lock();
         let Behind { topics, ahead, begun, .. } = &mut **state.behind.as_mut()?;
         let missing = topics.get_mut(topic)?;
-        let has = match missing {
-            Missing::Since(position) if join.is_none() => std::mem::take(position),
-            Missing::Joining { number, has } if join == Some(*number) => std::mem::take(has),
-            Missing::Since(_) | Missing::Joining { .. } | Missing::Filling { .. } => return None,
+        let (has, reason) = match missing {
+            Missing::Since(has, reason) if join.is_none() => (std::mem::take(has), *reason),
+            Missing::Joining { number, has } if join == Some(*number) => {
+                (std::mem::take(has), GapReason::Link)
+            }
+            Missing::Since(..) | Missing::Joining { .. } | Missing::Filling { .. } => return None,
         };
         let beyond = has.beyond(&upto);
         upto.raise(&beyond);
@@ -193,7 +195,7 @@ impl Mailbox {
             ahead.insert(topic.clone(), Ahead::new(beyond));
         }
         *begun += 1;
-        let hole = Hole { after: join.is_none().then_some(has), upto, number: *begun };
+        let hole = Hole { after: join.is_none().then_some(has), upto, reason, number: *begun };
         *missing = Missing::Filling { hole: hole.clone(), later: Some(Vec::new()) };
         Some(hole)
     }
@@ -286,7 +288,8 @@ impl QueueState {
         if is_mark {
             return skipped;
         }
-        let is_new = self.fall_behind(batch.topic(), batch.position_before());
+        let is_new =
+            self.fall_behind(batch.topic(), batch.position_before(), GapReason::SlowSubscriber);
         PushOutcome::Behind { is_new }
     }
 
@@ -304,7 +307,7 @@ impl QueueState {
                     return PushOutcome::Queued;
                 }
                 Some(Missing::Joining { .. }) => return PushOutcome::Behind { is_new: false },
-                Some(Missing::Since(_) | Missing::Filling { later: None, .. }) => {}
+                Some(Missing::Since(..) | Missing::Filling { later: None, .. }) => {}
             }
         }
         self.count_dropped(batch.count().into());
@@ -332,7 +335,7 @@ impl QueueState {
     }
 
     /// Returns true if no task reads for the mailbox yet.
-    fn fall_behind(&mut self, topic: &Topic, mut position: Position) -> bool {
+    fn fall_behind(&mut self, topic: &Topic, mut position: Position, reason: GapReason) -> bool {
         let behind = self.behind.get_or_insert_default();
         match behind.topics.get_mut(topic) {
             // The task that reads continues after the hole.
@@ -340,12 +343,12 @@ impl QueueState {
                 self.bytes -= cost_of(later.take().as_deref());
                 false
             }
-            Some(Missing::Since(_) | Missing::Joining { .. }) => false,
+            Some(Missing::Since(..) | Missing::Joining { .. }) => false,
             None => {
                 if let Some(ahead) = behind.ahead.get(topic) {
                     ahead.raise(&mut position);
                 }
-                behind.topics.insert(topic.clone(), Missing::Since(position));
+                behind.topics.insert(topic.clone(), Missing::Since(position, reason));
                 !std::mem::replace(&mut behind.is_listed, true)
             }
         }
@@ -355,7 +358,7 @@ impl QueueState {
         let Some(behind) = &mut self.behind else { return false };
         let is_same = |missing: &Missing| match missing {
             Missing::Filling { hole, .. } => hole.number == filled.number,
-            Missing::Since(_) | Missing::Joining { .. } => false,
+            Missing::Since(..) | Missing::Joining { .. } => false,
         };
         if !behind.topics.get(topic).is_some_and(is_same) {
             return false;
@@ -369,11 +372,10 @@ impl QueueState {
         if let Some(later) = &mut later {
             later.retain(|batch| !batch.key_use().is_some_and(is_repeat));
         }
-        if let Some(position) = fill.at_least {
-            behind.ahead.entry(topic.clone()).or_default().show(position, &filled.upto);
-        }
-        if fill.reached.is_none() && !fill.receipts.is_empty() {
-            behind.ahead.entry(topic.clone()).or_default().receipts = fill.receipts;
+        if fill.reached.is_none() {
+            let mut ahead = behind.ahead.remove(topic).unwrap_or_default();
+            ahead.cover(fill.position, &filled.upto);
+            behind.ahead.extend((!ahead.is_empty()).then(|| (topic.clone(), ahead)));
         }
         if let Some(ahead) = behind.ahead.get_mut(topic) {
             // These positions may be raised, so they don't show that the node has caught up.
@@ -388,8 +390,8 @@ impl QueueState {
             self.append(MailboxEntry::Batch(batch));
         }
         match (fill.reached, later) {
-            (Some(reached), _) => self.fall_behind(topic, reached),
-            (None, None) => self.fall_behind(topic, filled.upto.clone()),
+            (Some(reached), _) => self.fall_behind(topic, reached, filled.reason),
+            (None, None) => self.fall_behind(topic, filled.upto.clone(), filled.reason),
             (None, Some(later)) => {
                 later.into_iter().for_each(|batch| self.append(MailboxEntry::Batch(batch)));
                 false

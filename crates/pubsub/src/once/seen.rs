@@ -53,6 +53,10 @@ pub struct SeenKeys {
     evicted_ms: Option<u64>,
     now_ms: u64,
     starts: HashMap<Start, StartState, RandomState>,
+    /// The keys of deleted messages, each with the time of the deletion.
+    deleted: HashMap<OnceKey, (KeyUse, u64), RandomState>,
+    /// The same keys, by the ids of their messages.
+    deleted_ids: HashMap<(Start, u64), KeyUse, RandomState>,
     /// Delivered batches that a kill can still lose, each with the setting `store` of its topic.
     receipts: HashMap<Topic, VecDeque<(KeyUse, bool)>>,
 }
@@ -86,6 +90,12 @@ impl Group {
 impl SeenKeys {
     /// `time_ms` is the time of the batch that may be a repeat.
     pub fn get(&self, namespace: &Namespace, key: OnceKey, time_ms: u64) -> Option<SeenKey> {
+        if let Some((used, _)) = self.deleted.get(&key)
+            && used.time_ms.abs_diff(time_ms) < WINDOW_MS
+        {
+            let durability = Durability { copied: u64::MAX, stored: Some(u64::MAX) };
+            return Some(SeenKey { used: *used, durability, is_lost: false });
+        }
         let used = *self.groups.get(&(namespace.clone(), key.kind()))?.uses.get(&key)?;
         let StartState { durability, has_ended, .. } =
             self.starts.get(&used.start).copied().unwrap_or_default();
@@ -100,6 +110,10 @@ impl SeenKeys {
     /// Returns what this node knew of the key before.
     pub fn insert(&mut self, namespace: &Namespace, mut used: KeyUse) -> Option<SeenKey> {
         let seen = self.get(namespace, used.key, used.time_ms);
+        if seen.is_some_and(|seen| self.deleted.get(&used.key).is_some_and(|it| it.0 == seen.used))
+        {
+            return seen;
+        }
         if seen.is_none() && self.limit.is_some_and(|limit| self.len >= limit) {
             self.evict();
         }
@@ -120,6 +134,17 @@ impl SeenKeys {
         if is_valid && self.get(namespace, used.key, now_ms).is_none_or(|seen| seen.is_lost) {
             self.insert(namespace, used);
         }
+    }
+
+    /// The message is deleted, so no repeat is published.
+    pub fn set_deleted(&mut self, used: KeyUse, now_ms: u64) {
+        self.deleted.insert(used.key, (used, now_ms));
+        self.deleted_ids.insert((used.start, used.first), used);
+    }
+
+    /// The key of a message that was deleted a moment ago.
+    pub fn of_deleted(&self, id: (Start, u64)) -> Option<KeyUse> {
+        self.deleted_ids.get(&id).copied()
     }
 
     fn evict(&mut self) {
@@ -150,6 +175,8 @@ impl SeenKeys {
             group.order.shrink_to(group.uses.capacity() * 2);
             !group.order.is_empty()
         });
+        self.deleted.retain(|_, (_, deleted_ms)| !is_old(*deleted_ms));
+        self.deleted_ids.retain(|_, used| self.deleted.contains_key(&used.key));
         self.starts.retain(|_, state| !is_old(*state.changed_ms.get_or_insert(now_ms)));
         self.receipts.retain(|_, receipts| {
             receipts.retain(|it| !is_old(it.0.time_ms) && is_at_risk(&self.starts, it));

@@ -250,7 +250,7 @@ impl Registry {
     pub fn fill(&self, mailbox: &Arc<Mailbox>, topic: &Topic, hole: &Hole, mut fill: Fill) {
         fill.batches.retain(|batch| !is_excluded(batch, mailbox));
         fill.batches.iter().for_each(|batch| self.meters.count_delivered(batch, 1));
-        self.remove_known(topic, &hole.upto, &mut fill.receipts);
+        self.remove_known(topic, &hole.upto, &mut fill.position.receipts);
         if mailbox.fill(topic, hole, fill) {
             self.history.catch_up.add(mailbox);
         }

@@ -5,6 +5,8 @@ use waxwing_base::types::ClusterName;
 use waxwing_pubsub::MessagesBuilder;
 use waxwing_pubsub::batch::Head;
 
+use waxwing_base::types::SessionId;
+
 use super::*;
 
 fn change() -> impl Strategy<Value = Change> {

@@ -1,47 +1,17 @@
 //! Lost messages: subscribers of topics with history read them, and the others get a gap.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use waxwing_base::history_rules::Keep;
 use waxwing_base::types::Topic;
-use waxwing_pubsub::history::{Loss, Position, Start};
+use waxwing_pubsub::Gap;
+use waxwing_pubsub::history::Start;
 use waxwing_pubsub::mailbox::Marker;
-use waxwing_pubsub::{Gap, GapReason};
 
+use super::super::Router;
 use super::super::peer::PeerState;
-use super::super::{Router, RouterHandle};
-
-impl RouterHandle {
-    /// Reports a gap to all subscribers, because a node that was never linked has published. No log
-    /// of this cluster has its messages.
-    pub fn report_unlinked_messages(&self) {
-        self.0.report_unlinked(false);
-    }
-}
 
 impl Router {
-    /// See `report_unlinked_messages`. With `has_stored`, this node has the stored topics' messages.
-    pub(super) fn report_unlinked(&self, has_stored: bool) {
-        let tasks = &self.history;
-        let number = if has_stored { &tasks.unrelayed_number } else { &tasks.unlinked_number };
-        // A client that returns meanwhile may miss the gap, so no position is complete yet.
-        number.store(u64::MAX, Ordering::SeqCst);
-        let gap = Gap::possible(None, GapReason::MemberLost);
-        self.report_gap_unless(&gap, |keep| has_stored && keep.store);
-        number.store(self.registry.take_number(), Ordering::SeqCst);
-    }
-
-    /// The loss of a client whose position is from before `report_unlinked`.
-    pub(super) fn unlinked_loss(&self, topic: &Topic, position: &Position) -> Option<Loss> {
-        let history = self.registry.history();
-        let has = position.get(history.start())?;
-        let is_unrelayed = has < self.history.unrelayed_number.load(Ordering::SeqCst)
-            && history.keep(topic).is_none_or(|keep| !keep.store);
-        let is_lost = is_unrelayed || has < self.history.unlinked_number.load(Ordering::SeqCst);
-        is_lost.then_some(Loss::UnknownStart)
-    }
-
     /// Messages of this peer may never arrive. Returns whether subscribers of topics with history
     /// read them from the logs. If not, they need a gap like all others.
     ///
@@ -56,7 +26,7 @@ impl Router {
         let peers = self.peers();
         let peer = peers.iter().find(|peer| peer.origin == *origin);
         let has_marker = peer.is_some_and(|peer| peer.state.lock().has_sent_marker);
-        if has_marker || self.history.learned.initialized() {
+        if has_marker || self.history.knows_all_starts() {
             history.progress.lock().doubt(origin);
         }
         true
@@ -70,7 +40,7 @@ impl Router {
     }
 
     /// `is_read` selects the topics whose subscribers read the messages from the logs.
-    fn report_gap_unless(&self, gap: &Gap, is_read: impl Fn(Keep) -> bool) {
+    pub(super) fn report_gap_unless(&self, gap: &Gap, is_read: impl Fn(Keep) -> bool) {
         let history = self.registry.history();
         for mailbox in self.mailboxes.read().iter() {
             let subscriptions = mailbox.subscriptions.lock();
@@ -82,7 +52,9 @@ impl Router {
                     && !mailbox.is_member()
                     && history.keep(topic).is_some_and(&is_read)
             };
-            if !subscriptions.topics.iter().any(|topic| has_history(&topic)) {
+            // A gap without topics would also cover those that a returning client has just sent.
+            let may_return = history.is_on() && gap.topics.is_empty();
+            if !may_return && !subscriptions.topics.iter().any(|topic| has_history(&topic)) {
                 mailbox.push_gap(gap.clone());
                 continue;
             }

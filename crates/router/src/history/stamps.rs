@@ -17,7 +17,7 @@ impl Router {
         let request = async {
             self.request_sync(Some(self.registry.history().stamps.highest())).await;
         };
-        let spread = self.history.spreading.begin_or_join(request);
+        let spread = self.history_links.spreading.begin_or_join(request);
         let _ = tokio::time::timeout(self.confirm_limit(), spread).await;
     }
 

@@ -33,20 +33,33 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
             "look for links that are down, and for nodes with another version: waxwing members";
         all.push(problem(codes::HISTORY_NOT_COPIED, "", message.to_owned(), hint));
     }
-    // One half is for this node's own messages, and the other one for copies.
-    let room = inputs.limits.history as u64 / 2;
-    let oldest = Duration::from_secs(history.oldest.as_secs());
-    let oldest = format!(", and the oldest one is {} old", humantime::format_duration(oldest));
-    for (subject, what, used, more) in [
-        ("own", "its own messages", history.bytes, oldest.as_str()),
-        ("copies", "copies of other nodes' messages", history.copied_bytes, ""),
-    ] {
-        if used.saturating_mul(100) >= room.saturating_mul(NEAR_PERCENT) {
-            let message = format!(
-                "the history of this node is full or almost full, so topics lose messages early: {what} use {used} of {room} bytes{more}"
-            );
-            let hint = "raise limits.history, or keep less: waxwing namespace rule";
-            all.push(problem(codes::HISTORY_FULL, subject, message, hint));
-        }
-    }
+    let (bytes, limit) =
+        (history.bytes.saturating_add(history.copied_bytes), inputs.limits.history as u64);
+    let namespace_limit = inputs.limits.namespace_history as u64;
+    let is_near =
+        |used: u64, room: u64| used.saturating_mul(100) >= room.saturating_mul(NEAR_PERCENT);
+    let (what, hint) = match history.memory_limit.filter(|room| is_near(history.memory, *room)) {
+        _ if is_near(bytes, limit) => (
+            format!("its messages and copies use {bytes} of {limit} bytes"),
+            "raise limits.history, or let the rules keep less",
+        ),
+        _ if is_near(history.namespace_bytes, namespace_limit) => (
+            format!("a namespace uses {} of {namespace_limit} bytes", history.namespace_bytes),
+            "raise limits.namespace_history, or let the rules keep less",
+        ),
+        Some(room) => (
+            format!(
+                "it takes {} bytes of memory, and the node has room for {room}",
+                history.memory
+            ),
+            "give the node more memory, or let the rules keep less",
+        ),
+        None => return,
+    };
+    let oldest = humantime::format_duration(Duration::from_secs(history.oldest.as_secs()));
+    let message = format!(
+        "the history of this node is full or almost full, so topics lose messages early: {what}, and its oldest message is {oldest} old"
+    );
+    let subject = if history.bytes >= history.copied_bytes { "own" } else { "copies" };
+    all.push(problem(codes::HISTORY_FULL, subject, message, hint));
 }

@@ -111,16 +111,24 @@ fn missing_copy_of_history_is_reported() {
 #[test]
 fn full_history_is_reported() {
     let mut inputs = healthy();
-    // One half is for copies.
-    let room = inputs.limits.history as u64 / 2;
-    for (bytes, copied_bytes, expected) in
-        [(room * 9 / 10 - 1, 0, 0), (room, 0, 1), (0, room, 1), (room, room, 2)]
+    let half = inputs.limits.history as u64 / 2;
+    for (bytes, copied_bytes, memory, expected) in
+        [(half, 0, 89, 0), (half, half, 0, 1), (0, 0, 90, 1)]
     {
-        let (is_on, is_copied) = (true, true);
-        inputs.history =
-            HistoryReport { is_on, is_copied, bytes, copied_bytes, ..HistoryReport::default() };
+        let (is_on, is_copied, memory_limit) = (true, true, Some(100));
+        inputs.history = HistoryReport {
+            is_on,
+            is_copied,
+            bytes,
+            copied_bytes,
+            memory,
+            memory_limit,
+            ..HistoryReport::default()
+        };
         assert_eq!(codes(&inputs), vec!["warning history_full"; expected]);
     }
+    (inputs.history.memory, inputs.history.namespace_bytes) = (0, half);
+    assert_eq!(codes(&inputs), ["warning history_full"]);
 }
 
 #[test]

@@ -242,7 +242,7 @@ impl StatusHandle {
         let names: BTreeSet<&TopicName> = names.collect();
         let reads = names.into_iter().take(KEPT_TOPICS_MAX).map(|name| async move {
             let topic = self.topic(&Namespace::parse(&name.namespace).ok()?, &name.topic)?;
-            let read = deps.router.read_history(topic, Since::Last(KEPT_MAX), KEPT_MAX);
+            let read = deps.router.history().read_page(topic, Since::Last(KEPT_MAX), KEPT_MAX);
             let page = tokio::time::timeout(HISTORY_MAX + self.shared.deps.links.margin(), read)
                 .await
                 .ok()?;

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use waxwing_base::types::Time;
+use waxwing_base::types::{Replica, Time};
 
 use super::OMITTED_AFTER;
-use crate::history::log::{Log, LogLimits};
+use crate::history::log::{Log, LogReport};
 use crate::history::position::Start;
 
 /// A copy that does not count is dropped after this time without a new part.
@@ -20,16 +20,17 @@ const AGES_NEEDED: u32 = 3;
 #[derive(Debug)]
 pub(super) struct KnownStart {
     pub(super) node: Arc<str>,
+    /// Like `node`, also for the start of another instance.
+    pub(super) name: Arc<str>,
     /// The highest generation that this node knows. 0: none.
     pub(super) heard: u64,
     pub(super) ended: Option<End>,
     /// When the start ended, if this node has learned of it only afterwards.
     pub(super) inherited_end: Option<Time>,
-    /// When this node last received a deletion while the start was live. The start's own log has
-    /// the deletions up to then.
-    pub(super) lived: Option<Time>,
     /// New positions omit the start.
     pub(super) is_old: bool,
+    /// See `Copies::is_missing`.
+    pub(super) is_missing: bool,
     pub(super) copy: Option<LogCopy>,
 }
 
@@ -57,12 +58,17 @@ pub(super) struct LogCopy {
     pub(super) idle_since: Option<Time>,
     /// Number of deletions that this node has carried out by itself.
     pub(super) deletions: u64,
+    /// Higher for a copy that began later.
+    pub(super) number: u64,
+    /// For a spare copy, the member with the first one.
+    pub(super) first_holder: Option<Replica>,
 }
 
 impl KnownStart {
     pub(super) fn new(node: &Arc<str>) -> Self {
-        let (ended, inherited_end, lived, copy) = (None, None, None, None);
-        Self { node: node.clone(), heard: 0, ended, inherited_end, lived, is_old: false, copy }
+        let (ended, inherited_end, copy) = (None, None, None);
+        let ([node, name], is_old, is_missing) = ([node; 2].map(Arc::clone), false, false);
+        Self { node, name, heard: 0, ended, inherited_end, is_old, is_missing, copy }
     }
 
     /// When the start ended. `None` if it has not ended.
@@ -77,9 +83,8 @@ impl KnownStart {
         self.ended.filter(|noticed| now.since(noticed.at) >= age)
     }
 
-    /// Whether this node has no message of the start.
-    pub(super) fn is_empty(&self) -> bool {
-        self.copy.as_ref().is_none_or(|copy| copy.log.is_empty())
+    pub(super) fn has_messages(&self) -> bool {
+        self.copy.as_ref().is_some_and(|copy| !copy.log.is_empty())
     }
 
     /// The copy, if it is the one that counts.
@@ -104,12 +109,13 @@ impl KnownStart {
     /// Whether no position needs the start any more.
     pub(super) fn is_forgotten(&self, age: Duration, now: Time) -> bool {
         let needed = age * AGES_NEEDED + OMITTED_AFTER;
-        self.is_empty() && self.ended_at().is_some_and(|at| now.since(at) >= needed)
+        self.ended_at().is_some_and(|at| now.since(at) >= needed)
+            && self.copy.as_ref().is_none_or(|copy| !copy.log.is_needed())
     }
 }
 
 impl LogCopy {
-    pub(super) fn new(start: Start) -> Self {
+    pub(super) fn new(start: Start, number: u64) -> Self {
         Self {
             log: Log::new(start),
             generation: None,
@@ -118,6 +124,8 @@ impl LogCopy {
             is_closed: false,
             idle_since: None,
             deletions: 0,
+            number,
+            first_holder: None,
         }
     }
 
@@ -134,14 +142,8 @@ impl LogCopy {
         self.renewed.as_ref().unwrap_or(&self.log).upto()
     }
 
-    pub(super) fn bytes(&self) -> u64 {
-        self.log.report().bytes + self.renewed.as_ref().map_or(0, |log| log.report().bytes)
-    }
-
-    /// Like `bytes`, without superseded messages.
-    pub(super) fn needed_bytes(&self) -> u64 {
-        let logs = [&self.log].into_iter().chain(&self.renewed);
-        self.bytes() - logs.map(Log::superseded_bytes).sum::<u64>()
+    pub(super) fn reports(&self) -> impl Iterator<Item = LogReport> {
+        [&self.log].into_iter().chain(&self.renewed).map(Log::report)
     }
 
     /// A complete copy stays until the new one counts.
@@ -160,9 +162,5 @@ impl LogCopy {
             self.log = log;
         }
         self.generation = Some(generation);
-    }
-
-    pub(super) fn set_limits(&mut self, limits: LogLimits) {
-        self.logs().for_each(|log| log.set_limits(limits));
     }
 }

@@ -9,24 +9,53 @@ use waxwing_base::types::Time;
 use super::{Copies, End, KnownStart, Log, LogCopy, Start};
 
 impl Copies {
-    /// Makes a log from the store the copy that counts. Its start ended at `ended_at`.
+    /// Makes a log from the store the copy that counts. `name` is the node in its header.
     pub fn adopt(
         &mut self,
         log: Log,
-        node: &Arc<str>,
+        [node, name]: [&Arc<str>; 2],
         generation: u64,
         ended_at: Time,
         noticed: End,
     ) {
         let start = log.start();
         let known = self.starts.entry(start).or_insert_with(|| KnownStart::new(node));
-        known.inherited_end = Some(ended_at);
+        (known.inherited_end, known.is_missing) = (Some(ended_at), false);
+        known.name = name.clone();
         known.ended.get_or_insert(noticed);
         if known.counting().is_none() {
             known.heard = known.heard.max(generation).max(1);
-            let copy = known.copy.insert(LogCopy::new(start));
+            let copy = known.copy.insert(LogCopy::new(start, 0));
             (copy.log, copy.generation, copy.is_closed) = (log, Some(known.heard), true);
         }
+    }
+
+    /// Notes that no live node has a log of this start, which may have confirmed messages.
+    /// Positions from before `noticed` cause a loss.
+    pub fn set_missing(&mut self, start: Start, node: &Arc<str>, ended_at: Time, noticed: End) {
+        let known = self.starts.entry(start).or_insert_with(|| KnownStart::new(node));
+        if known.counting().is_none() {
+            known.inherited_end = known.ended_at().or(Some(ended_at));
+            (known.ended, known.heard, known.is_missing) =
+                (Some(noticed), known.heard.max(1), true);
+        }
+    }
+
+    /// Lists an ended start whose log another node has, so that reads miss it without that node.
+    pub fn set_elsewhere(&mut self, start: Start, node: &Arc<str>, ended_at: Time) {
+        let new =
+            || KnownStart { heard: 1, inherited_end: Some(ended_at), ..KnownStart::new(node) };
+        self.starts.entry(start).or_insert_with(new);
+    }
+
+    /// Another node has restored the log of this start.
+    pub fn set_found(&mut self, start: Start) {
+        self.starts.entry(start).and_modify(|known| known.is_missing = false);
+    }
+
+    /// The node of a start, also of another instance.
+    pub fn name_of(&self, start: Start) -> Option<Arc<str>> {
+        Some(self.starts.get(&start)?.name.clone())
     }
 
     pub fn log_mut(&mut self, start: Start) -> Option<&mut Log> {

@@ -5,12 +5,14 @@
 use bytes::Bytes;
 use proptest::prelude::*;
 use waxwing_base::history_rules::Keep;
-use waxwing_base::types::{ClusterName, Incarnation, Namespace, NodeName, Replica, TopicHasher};
+use waxwing_base::types::{
+    ClusterName, Incarnation, Namespace, NodeName, Replica, Topic, TopicHasher,
+};
 
 use super::*;
 use crate::batch::Head;
 use crate::history::log::tests as logs;
-use crate::history::{Position, SecondCopy, Stamp};
+use crate::history::{Position, SecondCopy, Since};
 use crate::{Batch, Messages, Origin};
 
 fn name(name: &str) -> NodeName {
@@ -315,6 +317,7 @@ fn deletion(message: Option<u64>) -> Deletion {
         topic: Some(topic()),
         message: message.map(|number| (start(), number)),
         user: None,
+        key: None,
     }
 }
 
@@ -323,22 +326,29 @@ fn deletion(message: Option<u64>) -> Deletion {
 fn late_copy_lacks_deleted_messages() {
     let mut log = Log::new(start());
     (1..=3).for_each(|number| publish(&mut log, number));
-    for (is_live, message, left) in [
-        (false, Some(2), vec![1, 3]),
-        (false, None, vec![]),
+    for (ended_ms, message, left) in [
+        (0, Some(2), vec![1, 3]),
+        (0, None, vec![]),
         // The log has the deletion, and later messages.
-        (true, None, vec![1, 2, 3]),
+        (2, None, vec![1, 2, 3]),
     ] {
         let mut copies = Copies::default();
-        if is_live {
-            assert!(copies.set_counting(start(), &counting(1, "b"), false));
-        }
         copies.delete(&deletion(message), Time::from_millis(1));
-        append(&mut copies, Sender::Holder, 0, log.after(0, usize::MAX), None).unwrap();
-        let end = Items { items: Vec::new(), ..log.after(3, 1) };
-        append(&mut copies, Sender::Holder, 3, end, Some(1)).unwrap();
+        hold(&mut copies, &log, Time::from_millis(ended_ms), Time::from_millis(3));
         assert_eq!(numbers(copies.log(start()).unwrap().0), left);
     }
+}
+
+/// The log's next message names the deleted one as the one before it.
+#[test]
+fn deletion_in_a_copy_evicts_nothing_later() {
+    let (mut log, mut copies) = (Log::new(start()), Copies::default());
+    (1..=2).for_each(|number| publish(&mut log, number));
+    hold(&mut copies, &log, Time::ZERO, Time::ZERO);
+    copies.delete(&deletion(Some(2)), Time::ZERO);
+    publish(&mut log, 3);
+    append(&mut copies, Sender::Origin, 2, log.after(2, usize::MAX), Some(2)).unwrap();
+    assert_eq!(numbers(copies.log(start()).unwrap().0), [1, 3]);
 }
 
 #[test]
@@ -362,11 +372,9 @@ fn ended_copy_loses_deleted_and_old_messages() {
     }
 
     let age = Keep::DEFAULT.age;
-    let since = Since::Position(Position::default());
     let mut is_old_after = |time: Duration| {
-        while copies.expire(age, Time::ZERO + time) {}
-        let parts = copies.read(&topic(), &since, usize::MAX, &ended);
-        parts.first().map(|part| part.is_old)
+        while copies.expire(age, Time::ZERO + time, &|_| false) {}
+        copies.readable(&ended).next().map(|(.., is_old)| is_old)
     };
     assert_eq!(is_old_after(age), Some(false));
     assert_eq!(is_old_after(age + OMITTED_AFTER), Some(true));
@@ -388,36 +396,28 @@ fn hold(copies: &mut Copies, log: &Log, ended: Time, now: Time) {
     copies.set_ended(&all, now, || 7);
 }
 
-/// The copies have room for two and a half sets of values. Each start publishes a complete set.
-#[test]
-fn superseded_values_leave_room_for_the_latest() {
-    let topics: Vec<Topic> = (0..10).map(|it| logs::topic("default", &it.to_string())).collect();
-    let bytes = logs::log_of_values(1, &topics, 1).report().bytes * 5 / 2;
-    let mut copies = Copies::default();
-    copies.set_limits(LogLimits { bytes, namespace_bytes: bytes });
-    for version in 1..=6 {
-        let log = logs::log_of_values(version, &topics, version);
-        hold(&mut copies, &log, Time::ZERO, Time::ZERO);
-        for topic in &topics {
-            copies.logs().for_each(|log| log.supersede(topic, Stamp(version)));
-        }
-        while copies.expire(Keep::DEFAULT.age, Time::ZERO) {}
-        assert_eq!(copies.log(log.start()).unwrap().0.report().messages, 10, "{version}");
-        assert!(copies.report().1.bytes <= bytes, "{version}");
-    }
-}
-
 #[test]
 fn new_holder_knows_how_old_a_start_is() {
     let (mut copies, now) = (Copies::default(), Time::ZERO + Keep::MAX.age);
     let log = logs::log_of_values(7, &[topic()], 1);
     hold(&mut copies, &log, Time::ZERO, now);
-    copies.expire(Keep::DEFAULT.age, now);
-    let parts = copies.read(&topic(), &Since::Latest, usize::MAX, &BTreeSet::from([start()]));
-    assert_eq!((parts[0].is_old, parts[0].items.batches.len()), (true, 1));
+    copies.expire(Keep::DEFAULT.age, now, &|_| false);
+    let ended = BTreeSet::from([start()]);
+    let held = copies.readable(&ended).map(|(log, _, is_old)| (is_old, numbers(log)));
+    assert_eq!(held.collect::<Vec<_>>(), [(true, vec![1])]);
 
     assert_eq!(copies.delete(&deletion(None), now), [(start(), 1)]);
-    copies.expire(Keep::DEFAULT.age, now);
+    copies.expire(Keep::DEFAULT.age, now, &|_| false);
     assert_eq!(copies.heard().count(), 0);
     assert_eq!(copies.forgotten(), None, "clients that left a moment ago have missed nothing");
+}
+
+#[test]
+fn missing_start_stays_while_its_node_may_return() {
+    let (mut copies, later) = (Copies::default(), Time::ZERO + Keep::MAX.age);
+    copies.set_missing(start(), &origin().name, Time::ZERO, End { number: 7, at: Time::ZERO });
+    for may_return in [true, false] {
+        copies.expire(Keep::DEFAULT.age, later, &|_| may_return);
+        assert_eq!(copies.is_missing(start()), may_return);
+    }
 }

@@ -8,21 +8,22 @@ use waxwing_base::types::{Time, Topic};
 
 use super::topic::LoggedBatch;
 use super::{Content, Deletion, Item, Log, Stamp};
+use crate::once::KeyUse;
 
 impl Deletion {
-    fn concerns(&self, logged: &LoggedBatch) -> bool {
+    /// The messages of a batch that remain. `None` if the deletion does not concern the batch.
+    fn remaining(&self, logged: &LoggedBatch) -> Option<[Range<u64>; 2]> {
+        let (batch, none) = (&logged.batch, [0..0, 0..0]);
+        let (first, end) = (batch.head().first, logged.last + 1);
+        let is_repeat = self.key.zip(batch.key_use()).is_some_and(|(key, it)| key.repeats(&it));
         match self.message {
-            Some((_, number)) if number < logged.batch.head().first => false,
-            _ => self.user.is_none() || self.user == logged.user,
-        }
-    }
-
-    /// The messages of a batch that remain.
-    fn remaining(&self, logged: &LoggedBatch) -> [Range<u64>; 2] {
-        let (first, end) = (logged.batch.head().first, logged.last + 1);
-        match self.message {
-            Some((_, number)) => [first..number, number + 1..end],
-            None => [first..first, end..end],
+            _ if self.user.is_some() && self.user != logged.user => None,
+            Some(_) if is_repeat => Some(none),
+            Some((start, number)) if batch.start() == Some(start) && first <= number => {
+                Some([first..number, number + 1..end])
+            }
+            Some(_) => None,
+            None => Some(none),
         }
     }
 }
@@ -57,7 +58,7 @@ impl Log {
     /// afterwards: the messages around them follow each other.
     pub(in crate::history) fn carry_out(&mut self, deletion: &Deletion) -> u64 {
         let topics = self.topics_of(deletion);
-        topics.iter().map(|topic| self.delete_from(topic, deletion, u64::MAX)).sum()
+        topics.iter().map(|topic| self.delete_alone(topic, deletion, u64::MAX)).sum()
     }
 
     /// Like `carry_out`, for an earlier deletion. Messages with a higher stamp stay.
@@ -65,14 +66,32 @@ impl Log {
         for topic in self.topics_of(deletion) {
             let Some(log) = self.topics.get(&topic) else { continue };
             let last = log.batches.iter().rev().find(|logged| logged.batch.stamp() <= stamp);
-            self.delete_from(&topic, deletion, last.map_or(0, |logged| logged.last));
+            self.delete_alone(&topic, deletion, last.map_or(0, |logged| logged.last));
         }
+    }
+
+    /// Like `delete_from`, although the log that this one copies may still have the messages.
+    fn delete_alone(&mut self, topic: &Topic, deletion: &Deletion, number: u64) -> u64 {
+        let end = |all: &Self| all.topics.get(topic).map(|log| log.last());
+        let (former, deleted) = (end(self), self.delete_from(topic, deletion, number));
+        if end(self) != former {
+            self.deleted_ends.extend(former);
+        }
+        deleted
+    }
+
+    /// The key of the message with this number. Its `first` is that number.
+    pub(in crate::history) fn key_of(&self, topic: &Topic, number: u64) -> Option<KeyUse> {
+        let log = self.topics.get(topic)?;
+        let used = log.batches.get(log.index_after(number.checked_sub(1)?))?.batch.key_use()?;
+        (used.first <= number).then_some(KeyUse { first: number, ..used })
     }
 
     /// The topics that can have messages for the deletion.
     fn topics_of(&self, deletion: &Deletion) -> Vec<Topic> {
+        let is_elsewhere = deletion.message.is_some_and(|(start, _)| start != self.start);
         match &deletion.topic {
-            _ if deletion.message.is_some_and(|(start, _)| start != self.start) => Vec::new(),
+            _ if is_elsewhere && deletion.key.is_none() => Vec::new(),
             Some(topic) => vec![topic.clone()],
             None => self.sizes.topics_of(&deletion.namespace),
         }
@@ -86,23 +105,23 @@ impl Log {
         let last = (newest.last, newest.at);
         let before = log.size.messages;
         let concerned = match deletion.message {
-            Some((_, number)) => {
+            Some((start, number)) if start == self.start => {
                 let at = log.index_after(number.saturating_sub(1));
                 at..log.batches.len().min(at + 1)
             }
-            None => 0..log.index_after(number),
+            _ => 0..log.index_after(number),
         };
         let mut removed = Vec::new();
         let mut later = log.batches.split_off(concerned.end);
         for logged in log.batches.split_off(concerned.start) {
-            if !deletion.concerns(&logged) {
+            let Some(remaining) = deletion.remaining(&logged) else {
                 log.batches.push_back(logged);
                 continue;
-            }
+            };
             log.subtract(&logged);
             self.batches.remove(&logged.last);
             removed.push(logged.last);
-            for numbers in deletion.remaining(&logged).into_iter().filter(|it| !it.is_empty()) {
+            for numbers in remaining.into_iter().filter(|it| !it.is_empty()) {
                 let batch = Arc::new(logged.batch.part(numbers, None));
                 self.batches.insert(batch.last(), topic.clone());
                 self.journal.note_new(batch.last());

@@ -44,6 +44,7 @@ pub struct LogChanges {
     pub keys: Vec<(Namespace, KeyUse)>,
     pub upto: u64,
     pub floor: u64,
+    pub has_lost_values: bool,
     pub coverage: Coverage,
 }
 
@@ -88,6 +89,11 @@ impl Log {
         self.journal.is_begun
     }
 
+    /// The caller removes the rows of the log.
+    pub fn leave_store(&mut self) {
+        self.journal = Journal::default();
+    }
+
     /// Like `extend`, for items from this node's store.
     pub fn restore(&mut self, items: Items, rules: &HistoryRules) {
         self.journal.rows.extend(items.items.iter().map(|item| item.last));
@@ -123,6 +129,7 @@ impl Log {
             keys: std::mem::take(&mut journal.keys),
             upto: self.upto,
             floor: self.floor.number,
+            has_lost_values: self.has_lost_values,
             coverage: if self.is_restored() { coverage } else { coverage.limited_to(topics) },
             ..LogChanges::default()
         };

@@ -4,15 +4,23 @@
 //! Each log knows the highest stamp of its topics, from its own messages and from other logs. Its
 //! messages are *superseded* if they precede this stamp. They then stay only for the age of the
 //! rule, and they are evicted first if room is short. The stamp outlasts its message, so a deletion
-//! uncovers no earlier value.
+//! uncovers no earlier value. A value that is evicted leaves an item, so that readers learn of the
+//! loss.
 
 use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_base::types::Topic;
 
-use super::{LatestStamps, Log, LogContent, Stamp};
+use super::{Item, LatestStamps, Log, LogContent, Stamp};
 
 /// Number of items that one call of `latest_after` visits at most.
 const VISITED_MAX: usize = 2_000;
+
+impl Item {
+    /// Whether the item stands for a latest value that was evicted, and not deleted or superseded.
+    pub(super) fn is_lost_value(&self) -> bool {
+        self.before == self.last && self.highest.non_zero().is_some()
+    }
+}
 
 impl Log {
     /// The topic has, or had, a message with this stamp.
@@ -27,6 +35,12 @@ impl Log {
             log.highest = stamp;
             self.sizes.update(topic, log);
             log.schedule(topic, &mut self.due);
+        } else if let Some(item) = self.quiet.get(topic).and_then(|it| self.traces.get_mut(&it.0))
+            && item.is_lost_value()
+            && item.highest < stamp
+        {
+            item.highest = Stamp::default();
+            self.journal.note(item.last);
         }
     }
 
@@ -52,21 +66,16 @@ impl Log {
         stamps
     }
 
-    /// Size of the messages that are superseded.
-    pub fn superseded_bytes(&self) -> u64 {
-        self.sizes.superseded_bytes()
+    /// Whether the log has messages, or has to report the loss of a latest value.
+    pub(in crate::history) fn is_needed(&self) -> bool {
+        !self.is_empty() || self.has_lost_values || self.traces.values().any(Item::is_lost_value)
     }
 
-    /// Evicts a superseded batch, and returns its size. `None` if there is none.
-    pub fn evict_superseded(&mut self) -> Option<u64> {
-        let (topic, before) = (self.sizes.superseded()?, self.superseded_bytes());
-        self.evict(&topic);
-        Some(before - self.superseded_bytes())
-    }
-
-    /// See `TopicItems::highest`.
-    pub(super) fn highest_of(&self, topic: &Topic) -> Stamp {
-        let of_trace = || self.traces.get(&self.quiet.get(topic)?.0).map(|item| item.highest);
-        self.topics.get(topic).map(|log| log.highest).or_else(of_trace).unwrap_or_default()
+    /// `TopicItems::highest` and `TopicItems::is_value_lost`.
+    pub(super) fn value_of(&self, topic: &Topic) -> (Stamp, bool) {
+        let trace = || self.traces.get(&self.quiet.get(topic)?.0);
+        let of_trace = || trace().map(|item| (item.highest, item.is_lost_value()));
+        let known = self.topics.get(topic).map(|log| (log.highest, false)).or_else(of_trace);
+        known.unwrap_or((Stamp::default(), self.has_lost_values))
     }
 }

@@ -2,8 +2,7 @@
 //!
 //! Topics are sorted by size classes, four for each power of two. A topic moves when it has grown
 //! or shrunk by about a quarter, so most appends move none. The first topic of the highest class
-//! loses messages first. No other topic is more than one and a half times as large. Topics whose
-//! latest value is superseded have a class above all others.
+//! loses messages first. No other topic of its `Rank` is more than one and a half times as large.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -13,13 +12,28 @@ use waxwing_base::types::{Namespace, Topic};
 use super::LogLimits;
 use super::topic::TopicLog;
 
-/// The class of superseded topics.
-const SUPERSEDED: u8 = u8::MAX;
+/// Topics of a higher rank lose messages first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::history) enum Rank {
+    /// The topic has only its latest value.
+    Value,
+    Messages,
+    /// The latest value is in another log.
+    Superseded,
+}
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Size {
-    pub(super) messages: u64,
+pub(in crate::history) struct Size {
+    pub(in crate::history) messages: u64,
     pub(super) bytes: u64,
+}
+
+impl std::ops::Add for Size {
+    type Output = Self;
+
+    fn add(self, other: Self) -> Self {
+        Self { messages: self.messages + other.messages, bytes: self.bytes + other.bytes }
+    }
 }
 
 /// Where a topic is in `Sizes`.
@@ -28,7 +42,7 @@ pub(super) struct SizeEntry {
     /// Differs between all topics of a log.
     pub(super) id: u64,
     /// 0 if the topic is not listed.
-    class: u8,
+    class: u16,
     size: Size,
 }
 
@@ -43,7 +57,6 @@ impl SizeEntry {
 pub(super) struct Sizes {
     limits: LogLimits,
     all: Group,
-    superseded_bytes: u64,
     namespaces: HashMap<Namespace, Group, RandomState>,
     /// Namespaces that may exceed their limit.
     crowded: BTreeSet<Namespace>,
@@ -53,13 +66,13 @@ pub(super) struct Sizes {
 struct Group {
     size: Size,
     /// By class and id. Of one class, the topic with the oldest beginning comes first.
-    topics: BTreeMap<(u8, u64), Topic>,
+    topics: BTreeMap<(u16, u64), Topic>,
 }
 
 impl Sizes {
     pub(super) fn new(limits: LogLimits) -> Self {
         let (all, namespaces) = (Group::default(), HashMap::default());
-        Self { limits, all, superseded_bytes: 0, namespaces, crowded: BTreeSet::new() }
+        Self { limits, all, namespaces, crowded: BTreeSet::new() }
     }
 
     pub(super) fn limits(&self) -> LogLimits {
@@ -84,23 +97,15 @@ impl Sizes {
         self.all.size
     }
 
-    pub(super) fn superseded_bytes(&self) -> u64 {
-        self.superseded_bytes
-    }
-
-    /// One of the superseded topics.
-    pub(super) fn superseded(&self) -> Option<Topic> {
-        self.all.largest().filter(|_| self.superseded_bytes > 0)
-    }
-
     /// Notes the new size of a topic. Call this after each change.
     pub(super) fn update(&mut self, topic: &Topic, log: &mut TopicLog) {
-        let class = if log.is_superseded() { SUPERSEDED } else { class_of(log.size.bytes) };
+        let class = class_of(log.rank(), log.size.bytes);
         let (listed, size) = (&mut log.listed, log.size);
         let before = std::mem::replace(&mut listed.size, size);
-        self.superseded_bytes += if class == SUPERSEDED { size.bytes } else { 0 };
-        self.superseded_bytes -= if listed.class == SUPERSEDED { before.bytes } else { 0 };
         let stays = class == listed.class || (class > 0 && class == listed.class.saturating_sub(1));
+        if stays && size == before {
+            return;
+        }
         let from = (listed.class, listed.id);
         if !stays {
             listed.class = class;
@@ -123,25 +128,30 @@ impl Sizes {
         }
     }
 
-    /// The topic that has to lose messages, if all topics or those of a namespace exceed their
-    /// limit.
-    pub(super) fn largest_above_limit(&mut self) -> Option<Topic> {
-        if self.all.size.bytes > self.limits.bytes {
-            return self.all.largest();
-        }
+    /// The topic that loses messages first, in one namespace or in all.
+    pub(super) fn largest(&self, namespace: Option<&Namespace>) -> Option<&Topic> {
+        namespace.map_or(Some(&self.all), |name| self.namespaces.get(name))?.largest()
+    }
+
+    /// The topic that has to lose messages, if the log `is_full` or a namespace exceeds its limit.
+    pub(super) fn largest_above_limit(&mut self, is_full: bool) -> Option<Topic> {
         while let Some(namespace) = self.crowded.first() {
             let group = self.namespaces.get(namespace);
             if let Some(group) = group.filter(|it| it.size.bytes > self.limits.namespace_bytes) {
-                return group.largest();
+                return group.largest().cloned();
             }
             self.crowded.pop_first();
         }
-        None
+        if is_full { self.all.largest().cloned() } else { None }
     }
 
-    /// The namespaces that have messages.
-    pub(super) fn namespaces(&self) -> impl Iterator<Item = &Namespace> {
-        self.namespaces.keys()
+    /// The namespaces that have messages, with their bytes.
+    pub(super) fn namespaces(&self) -> impl Iterator<Item = (&Namespace, u64)> {
+        self.namespaces.iter().map(|(name, group)| (name, group.size.bytes))
+    }
+
+    pub(super) fn bytes_of(&self, namespace: &Namespace) -> u64 {
+        self.namespaces.get(namespace).map_or(0, |group| group.size.bytes)
     }
 
     /// The topics of a namespace.
@@ -152,16 +162,16 @@ impl Sizes {
 }
 
 impl Group {
-    fn largest(&self) -> Option<Topic> {
+    fn largest(&self) -> Option<&Topic> {
         let ((class, _), _) = self.topics.last_key_value()?;
-        self.topics.range((*class, 0)..).next().map(|(_, topic)| topic.clone())
+        self.topics.range((*class, 0)..).next().map(|(_, topic)| topic)
     }
 }
 
 /// 0 for a topic without messages.
-fn class_of(bytes: u64) -> u8 {
+fn class_of(rank: Rank, bytes: u64) -> u16 {
     let Some(power) = bytes.checked_ilog2() else { return 0 };
     // The two digits behind the first one.
     let quarter = (bytes << 2 >> power) & 3;
-    u8::try_from(1 + 4 * u64::from(power) + quarter).unwrap_or(SUPERSEDED - 2)
+    ((rank as u16) << 9) + 1 + 4 * power as u16 + quarter as u16
 }

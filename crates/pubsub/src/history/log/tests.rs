@@ -12,10 +12,10 @@ use waxwing_base::types::{
 };
 
 use self::model::{EPOCH_MS, Model, Op, op};
-use super::{Content, Deletion, Log, LogLimits};
+use super::{Content, Deletion, Log, LogLimits, Rank};
 use crate::batch::Head;
 use crate::history::{Position, Since, Stamp};
-use crate::{Batch, MessagesBuilder, Origin};
+use crate::{Batch, MessagesBuilder, OnceKey, Origin};
 
 pub(crate) fn origin(incarnation: u64) -> Arc<Origin> {
     Arc::new(Origin::new(&NodeName::parse("a").unwrap(), Incarnation(incarnation)))
@@ -148,11 +148,11 @@ fn superseded_value_goes_first_and_grows_old() {
     for log in [&mut log, &mut copy] {
         let messages = |log: &Log| topics.each_ref().map(|topic| read(log, topic).0.len());
         let bytes = log.report().bytes - 1;
-        log.set_limits(LogLimits { bytes, namespace_bytes: bytes });
+        log.set_limits(LogLimits { bytes, namespace_bytes: bytes, ..LogLimits::NONE });
         log.expire(Time::ZERO);
         assert_eq!(messages(log), [1, 0, 1]);
         log.expire(Time::ZERO + LATEST.age);
-        assert_eq!((messages(log), log.superseded_bytes()), ([1, 0, 0], 0));
+        assert_eq!(messages(log), [1, 0, 0]);
     }
 }
 
@@ -162,7 +162,7 @@ fn value_without_stamp_does_not_supersede_itself() {
     let (mut log, topic) = filled(LATEST, 1);
     for (ahead_ms, is_superseded) in [(30_000, false), (90_000, true)] {
         log.supersede(&topic, Stamp::at(EPOCH_MS + ahead_ms));
-        assert_eq!(log.superseded_bytes() > 0, is_superseded, "{ahead_ms}");
+        assert_eq!(log.largest(None).unwrap().0 == Rank::Superseded, is_superseded, "{ahead_ms}");
     }
 }
 
@@ -171,7 +171,7 @@ fn deleted_value_is_still_announced() {
     let topics = ["deleted", "kept", "unconfirmed"].map(|name| topic("default", name));
     let mut log = log_of_values(7, &topics, 10);
     let (namespace, topic) = (Namespace::default(), Some(topics[0].clone()));
-    let deletion = Arc::new(Deletion { namespace, topic, message: None, user: None });
+    let deletion = Arc::new(Deletion { namespace, topic, message: None, user: None, key: None });
     assert_eq!(log.delete(4, &deletion, Time::ZERO), 1);
     let stamps = log.latest_after(0, 2);
     let expected: Vec<_> = topics[..2].iter().map(|topic| (topic.clone(), Stamp(10))).collect();
@@ -210,10 +210,10 @@ fn largest_topic_loses_messages_first() {
     }
     let bytes = log.report().bytes;
     let messages = |log: &Log| [&large, &small, &other].map(|topic| read(log, topic).0.len());
-    log.set_limits(LogLimits { bytes: bytes / 2, namespace_bytes: bytes });
+    log.set_limits(LogLimits { bytes: bytes / 2, namespace_bytes: bytes, ..LogLimits::NONE });
     assert!(!log.expire(Time::ZERO) && log.report().bytes <= bytes / 2);
     assert_eq!(messages(&log), [20, 5, 5]);
-    log.set_limits(LogLimits { bytes, namespace_bytes: bytes / 60 * 7 });
+    log.set_limits(LogLimits { bytes, namespace_bytes: bytes / 60 * 7, ..LogLimits::NONE });
     assert!(!log.expire(Time::ZERO));
     let [large, small, other] = messages(&log);
     assert!(large + small == 7 && large.abs_diff(small) <= 2 && other == 5);
@@ -229,7 +229,7 @@ fn copy_keeps_user_and_order() {
     }
     let user = Some("ann".into());
     let namespace = Namespace::default();
-    let deletion = Arc::new(Deletion { namespace, topic: None, message: None, user });
+    let deletion = Arc::new(Deletion { namespace, topic: None, message: None, user, key: None });
     assert_eq!(log.delete(7, &deletion, Time::ZERO), 2);
     let items = log.after(0, usize::MAX);
     let seen: Vec<_> =
@@ -255,7 +255,8 @@ fn copy_knows_evictions_before_deleted_message() {
     copy.extend(log.after(1, 1), &HistoryRules::default());
     assert_eq!((copy.upto(), read(&copy, &room)), (3, (vec![1], 0)));
     let (namespace, message) = (Namespace::default(), Some((origin.start(), 4)));
-    let deletion = Deletion { namespace, topic: Some(room.clone()), message, user: None };
+    let deletion =
+        Deletion { namespace, topic: Some(room.clone()), message, user: None, key: None };
     assert_eq!(log.delete(5, &Arc::new(deletion), Time::from_millis(5_000)), 1);
     copy.extend(log.after(3, usize::MAX), &HistoryRules::default());
     // The deleted message is no hole.
@@ -268,7 +269,7 @@ fn copy_knows_evictions_before_deleted_message() {
 fn deletion_keeps_later_messages() {
     let (mut log, topic) = filled(Keep::DEFAULT, 3);
     let (namespace, user) = (Namespace::default(), None);
-    let deletion = Arc::new(Deletion { namespace, topic: None, message: None, user });
+    let deletion = Arc::new(Deletion { namespace, topic: None, message: None, user, key: None });
     let topics = log.begin_deletion(4, deletion.clone(), Time::from_millis(4_000));
     let later = batch(&origin(7), &topic, (5, 1), EPOCH_MS + 5_000, 100);
     log.append(&later, None, Keep::DEFAULT, Time::from_millis(5_000));
@@ -277,4 +278,79 @@ fn deletion_keeps_later_messages() {
     let mut copy = Log::new(origin(7).start());
     copy.extend(log.after(0, usize::MAX), &HistoryRules::default());
     assert_eq!([&log, &copy].map(|log| read(log, &topic)), [(vec![5], 0), (vec![5], 0)]);
+}
+
+/// Each log has 100 messages of 1,000 bytes, and the second log has the older ones.
+fn two_logs() -> ([Log; 2], Topic) {
+    let topic = topic("default", "room:1");
+    let logs = [(7, 1_000), (8, 0)].map(|(incarnation, from_ms)| {
+        let origin = origin(incarnation);
+        let mut log = Log::new(origin.start());
+        for number in 1..=100 {
+            log.append(
+                &batch(&origin, &topic, (number, 1), from_ms + number, 1_000),
+                None,
+                Keep::DEFAULT,
+                Time::ZERO,
+            );
+        }
+        log
+    });
+    (logs, topic)
+}
+
+#[test]
+fn read_spends_its_bytes_on_needed_messages() {
+    let ([newer, older], topic) = two_logs();
+    let cost = newer.report().bytes as usize / 100;
+    for (since, bytes_max, expected) in [
+        (Since::Time(0), 50 * cost, [(1, true), (50, true)]),
+        (Since::Time(0), 150 * cost, [(50, true), (100, false)]),
+        (Since::Last(20), usize::MAX, [(20, false), (0, false)]),
+        (Since::Last(120), usize::MAX, [(100, false), (21, false)]),
+        (Since::Last(1), 0, [(1, false), (1, false)]),
+    ] {
+        let all = Log::read_all(&[&newer, &older], &topic, &since, bytes_max);
+        let found: Vec<_> = all.iter().map(|it| (it.batches.len(), it.more)).collect();
+        assert_eq!(found, expected, "{since:?}");
+    }
+}
+
+#[test]
+fn large_batches_of_several_logs_fit_into_frame() {
+    let topic = topic("default", "room:1");
+    let logs = [(7, 20), (8, 10)].map(|(incarnation, time_ms)| {
+        let mut log = Log::new(origin(incarnation).start());
+        log.append(
+            &batch(&origin(incarnation), &topic, (1, 1), time_ms, 5 << 20),
+            None,
+            Keep::MAX,
+            Time::ZERO,
+        );
+        log
+    });
+    let all = Log::read_all(&logs.each_ref(), &topic, &Since::Last(2), 1);
+    let found: Vec<_> = all.iter().map(|it| (it.batches.len(), it.next)).collect();
+    assert_eq!(found, [(0, Stamp::at(20)), (1, Stamp::default())]);
+}
+
+#[test]
+fn deletion_with_key_covers_repeats_in_other_logs() {
+    let (topic, key) = (topic("default", "room:1"), OnceKey::from_bits(5));
+    let [mut first, mut other] = [7, 8].map(|incarnation| {
+        let mut log = Log::new(origin(incarnation).start());
+        for (number, key) in [(1, None), (2, key)] {
+            let mut batch = batch(&origin(incarnation), &topic, (number, 1), 0, 10);
+            batch.set_key(key, None);
+            log.append(&batch, None, Keep::DEFAULT, Time::ZERO);
+        }
+        log
+    });
+    let (message, key) = (Some((first.start(), 2)), first.key_of(&topic, 2));
+    let deletion =
+        Arc::new(Deletion { topic: Some(topic.clone()), message, key, ..Deletion::default() });
+    for log in [&mut first, &mut other] {
+        assert_eq!(log.delete(3, &deletion, Time::ZERO), 1);
+        assert_eq!(read(log, &topic), (vec![1], 0));
+    }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use waxwing_base::history_rules::Keep;
 use waxwing_base::types::{Time, Topic};
 
-use super::sizes::{Size, SizeEntry};
+use super::sizes::{Rank, Size, SizeEntry};
 use super::{Content, Item};
 use crate::Batch;
 use crate::history::stamp::Stamp;
@@ -61,7 +61,8 @@ impl LoggedBatch {
 impl TopicLog {
     /// `id` differs between all topics of a log.
     pub(super) fn new(id: u64, floor: Floor, keep: Keep, highest: Stamp) -> Self {
-        let (batches, size, listed) = (VecDeque::new(), Size::default(), SizeEntry::new(id));
+        let (batches, size, listed) =
+            (VecDeque::with_capacity(1), Size::default(), SizeEntry::new(id));
         Self {
             batches,
             floor,
@@ -92,6 +93,15 @@ impl TopicLog {
         self.keep.latest && self.batches.back().is_some_and(is_earlier)
     }
 
+    pub(super) fn rank(&self) -> Rank {
+        match self.batches.len() {
+            _ if !self.keep.latest => Rank::Messages,
+            _ if self.is_superseded() => Rank::Superseded,
+            1 => Rank::Value,
+            _ => Rank::Messages,
+        }
+    }
+
     /// `highest`, for a topic with `latest`.
     pub(super) fn latest_stamp(&self) -> Option<Stamp> {
         self.keep.latest.then_some(self.highest)
@@ -106,9 +116,7 @@ impl TopicLog {
     }
 
     pub(super) fn add(&mut self, logged: &LoggedBatch) {
-        let Size { messages, bytes } = logged.size();
-        self.size =
-            Size { messages: self.size.messages + messages, bytes: self.size.bytes + bytes };
+        self.size = self.size + logged.size();
     }
 
     pub(super) fn subtract(&mut self, logged: &LoggedBatch) {
@@ -117,13 +125,14 @@ impl TopicLog {
             Size { messages: self.size.messages - messages, bytes: self.size.bytes - bytes };
     }
 
-    /// Whether the topic has more than its rule keeps. Only complete batches are evicted, and never
-    /// the newest one, so the topic can have slightly more.
-    pub(super) fn has_too_much(&self) -> bool {
-        let Some(oldest) = self.batches.front() else { return false };
-        let others = self.size.messages - oldest.size().messages;
-        self.batches.len() > 1
-            && (others >= u64::from(self.keep.messages) || self.size.bytes > self.keep.bytes)
+    /// Whether the topic has more than its rule keeps, together with the `later` messages of other
+    /// logs. Only complete batches are evicted, and never the newest one, so the topic can have
+    /// slightly more.
+    #[inline]
+    pub(super) fn has_too_much(&self, later: Size) -> bool {
+        let (all, Some(oldest)) = (self.size + later, self.batches.front()) else { return false };
+        let others = all.messages - oldest.size().messages;
+        others > 0 && (others >= u64::from(self.keep.messages) || all.bytes > self.keep.bytes)
     }
 
     /// When the oldest batch is too old.
@@ -157,6 +166,13 @@ impl TopicLog {
         self.batches
             .get(at)
             .map_or(self.last(), |logged| logged.batch.head().first.saturating_sub(1))
+    }
+
+    /// Number of the last batch up to this stamp. 0 if there is none.
+    pub(super) fn last_upto(&self, stamp: Option<Stamp>) -> u64 {
+        let end =
+            stamp.map_or(0, |stamp| self.batches.partition_point(|it| it.batch.stamp() <= stamp));
+        end.checked_sub(1).map_or(0, |at| self.batches[at].last)
     }
 
     /// The number before the newest messages.

@@ -413,22 +413,70 @@ fn highest_stamp_is_the_value_even_if_deleted() {
     assert_eq!(stamps_of_copies(&[&later, &earlier], Since::Last(2)), [10, 20]);
     assert_eq!(stamps_of_copies(&[&later, &earlier], Since::Latest), [20]);
     let namespace = price[0].namespace().clone();
-    let deletion = Deletion { namespace, topic: None, message: None, user: None };
+    let deletion = Deletion { namespace, topic: None, message: None, user: None, key: None };
     later.delete(2, &Arc::new(deletion), Time::ZERO);
     assert_eq!(stamps_of_copies(&[&later, &earlier], Since::Last(1)), [10]);
     assert_eq!(stamps_of_copies(&[&later, &earlier], Since::Latest), [0; 0]);
 }
 
-/// The node of the start and its keeper are both gone.
+/// The node of a start and its keeper have been gone for some time. Another start has a message.
 #[test]
-fn read_without_position_reports_a_lost_log() {
-    let age = Keep::DEFAULT.age;
-    for (ended_ago, loss) in [(age, Some(Loss::UnknownStart)), (age + OLD_AFTER, None)] {
-        for since in [Since::Time(0), Since::Last(5)] {
-            let mut answers = Answers { age, ..Answers::default() };
+fn lost_log_matters_if_its_messages_would() {
+    let (age, now_ms) = (Keep::DEFAULT.age, 10_000_000);
+    let end_ms = now_ms - age.as_millis() as u64;
+    for (since, message_ms, ended_ago, is_missing, is_lost) in [
+        (Since::Time(0), 1, age, false, true),
+        (Since::Time(end_ms + 1), 1, age, false, false),
+        (Since::Time(0), 1, age + OLD_AFTER, true, false),
+        (Since::Last(5), now_ms, age, false, true),
+        (Since::Last(1), now_ms, age, false, false),
+        (Since::Last(5), 1, age + OLD_AFTER, false, false),
+        (Since::Latest, 1, age * 10, true, true),
+        (Since::Latest, now_ms, age * 10, true, false),
+    ] {
+        for upto in [None, Some(position([(origin(2).start(), 3)]))] {
+            let mut answers = Answers { age, now_ms, ..Answers::default() };
+            model(2, [message_ms; 3]).answer(&since, usize::MAX, &mut answers);
             let known = heard(&mut answers, origin(1).start());
-            (known.generation, known.ended_ago) = (1, Some(ended_ago));
-            assert_eq!(merge(answers, &ReadRange { since, upto: None, most: 5 }).loss, loss);
+            (known.generation, known.ended_ago, known.is_missing) =
+                (1, Some(ended_ago), is_missing);
+            let loss = merge(answers, &ReadRange { since: since.clone(), upto, most: 5 }).loss;
+            assert_eq!(loss, is_lost.then_some(Loss::UnknownStart), "{since:?} {ended_ago:?}");
         }
     }
+}
+
+/// The client has all of the lost start that its node has received, which may not be all.
+#[test]
+fn lost_log_matters_to_positions_before_its_end() {
+    let (live, lost) = (model(2, [10, 20, 30]), origin(1).start());
+    for (has, loss) in [(1, Some(Loss::UnknownStart)), (2, None)] {
+        let since = Since::Position(position([(lost, 5), (live.start, has)]));
+        let mut answers = Answers::default();
+        live.answer(&since, usize::MAX, &mut answers);
+        let known = heard(&mut answers, lost);
+        (known.generation, known.ended) = (1, position([(live.start, 2)]));
+        let upto = Some(position([(lost, 5), (live.start, 3)]));
+        assert_eq!(merge(answers, &ReadRange { since, upto, most: 5 }).loss, loss);
+    }
+}
+
+#[test]
+fn evicted_value_is_a_loss_until_superseded() {
+    let price = [topic("default", "price")];
+    let loss = |log: &Log| {
+        let (items, start) = (log.read(&price[0], &Since::Latest, usize::MAX), log.start());
+        let part =
+            LogPart { start, generation: None, upto: 1, items, is_newer: false, is_old: false };
+        let answers = Answers { parts: vec![part], ..Answers::default() };
+        merge(answers, &ReadRange { since: Since::Latest, upto: None, most: 1 }).loss
+    };
+    let [mut superseded, mut forgotten] = [(); 2].map(|()| log_of_values(1, &price, 20));
+    for log in [&mut superseded, &mut forgotten] {
+        log.evict(&price[0]);
+        assert_eq!(loss(log), Some(Loss::Evicted));
+    }
+    superseded.supersede(&price[0], Stamp(21));
+    assert!(forgotten.forget_trace());
+    assert_eq!([&superseded, &forgotten].map(loss), [None, Some(Loss::Evicted)]);
 }

@@ -1,8 +1,9 @@
 //! A client that has messages of a topic which its node lacks.
 //!
 //! The client received them on its former node. The mailbox leaves them out if they still arrive.
-//! A page takes over the position of each message. So while members are silent, the mailbox also
-//! raises these positions. Otherwise the page would receive its messages again on the next node.
+//! A page takes over the position of each message. So the mailbox also raises these positions
+//! until the node has caught up. Otherwise the page would receive its messages again on the next
+//! node.
 
 use std::sync::Arc;
 
@@ -17,9 +18,6 @@ pub(super) struct Ahead {
     higher: Position,
     /// Entries of starts that the node has not heard of.
     unheard: Position,
-    /// Whether the positions of messages show these entries, and not only those of marks. The
-    /// client then shares no encoded form with others.
-    is_shown: bool,
     /// For lost messages whose repeats may still come.
     pub(super) receipts: Receipts,
 }
@@ -35,9 +33,10 @@ impl Ahead {
 
     /// Lets all later positions cover the client's `position`. `known` has the starts that the node
     /// knows.
-    pub(super) fn show(&mut self, mut position: Position, known: &Position) {
+    pub(super) fn cover(&mut self, mut position: Position, known: &Position) {
         position.retain(|start, _| known.get(start).is_none());
-        (self.unheard, self.is_shown) = (position, true);
+        self.receipts = std::mem::take(&mut position.receipts);
+        self.unheard = position;
     }
 
     /// Adds to a position of the node what the client has beyond it.
@@ -66,9 +65,7 @@ impl Ahead {
         let has = batch.start().and_then(|start| self.higher.get(start)).filter(|_| !is_mark);
         let numbers = has.map_or(first, |has| first.max(has + 1))..batch.last() + 1;
         self.higher.retain(|start, number| position.get(start).is_some_and(|it| it < number));
-        let has_receipts = !self.receipts.is_empty() || !position.receipts.is_empty();
-        let is_raised = (is_mark || self.is_shown || has_receipts) && !self.is_empty();
-        if numbers.start == first && !is_raised {
+        if numbers.start == first && self.is_empty() {
             return Some(batch.clone());
         }
         let mut position = position.clone();
@@ -97,7 +94,7 @@ mod tests {
     #[test]
     fn positions_cover_client_until_node_catches_up() {
         let mut ahead = Ahead::new(position(&[(1, 5)]));
-        ahead.show(position(&[(1, 5), (2, 0), (3, 2)]), &position(&[(1, 5), (2, 0)]));
+        ahead.cover(position(&[(1, 5), (2, 0), (3, 2)]), &position(&[(1, 5), (2, 0)]));
         let mut arrive = |start, (first, count), of_node: &[(u64, u64)]| {
             let batch = batch(&origin(start), &topic("default", "room"), (first, count), 0, 1);
             batch.set_position(position(of_node));

@@ -399,7 +399,7 @@ fn position_never_falls_while_members_are_silent() {
     let join = Some(mailbox.begin_join(&topic(0), position(5, 0)));
     let hole = mailbox.begin_fill(&topic(0), position(3, 0), join).unwrap();
     publish(1);
-    mailbox.fill(&topic(0), &hole, Fill { at_least: Some(position(5, 0)), ..Fill::default() });
+    mailbox.fill(&topic(0), &hole, Fill { position: position(5, 0), ..Fill::default() });
     publish(2);
     let mut positions = Vec::new();
     mailbox.take_entries(usize::MAX, &mut |entry| {

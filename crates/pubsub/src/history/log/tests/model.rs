@@ -152,7 +152,11 @@ impl Model {
             }
             Op::Limit { bytes } => {
                 self.is_limited = true;
-                self.log.set_limits(LogLimits { bytes, namespace_bytes: bytes / 2 });
+                self.log.set_limits(LogLimits {
+                    bytes,
+                    namespace_bytes: bytes / 2,
+                    ..LogLimits::NONE
+                });
                 while self.log.expire(self.now) {}
                 assert!(self.log.report().bytes <= bytes);
             }
@@ -175,13 +179,16 @@ impl Model {
     /// Writes the changes. The rows must then restore the same log as a new copy.
     fn store(&mut self) {
         let topics = Arc::new(StoredTopics::of(&self.rules));
-        let LogChanges { items, removed, floor, coverage, .. } =
+        let LogChanges { items, removed, floor, has_lost_values, coverage, .. } =
             self.log.take_changes(&self.rules, &topics, u64::MAX).unwrap();
         self.rows.retain(|number, _| !removed.contains(number));
         self.rows.extend(items.into_iter().map(|item| (item.last, item)));
         let [mut restored, mut copy] = [(); 2].map(|()| Log::new(self.log.start()));
         let items = self.rows.values().cloned().collect();
-        restored.restore(Items { items, upto: self.log.upto(), floor, coverage }, &self.rules);
+        restored.restore(
+            Items { items, upto: self.log.upto(), floor, has_lost_values, coverage },
+            &self.rules,
+        );
         copy.extend(self.log.after(0, usize::MAX), &self.rules);
         for topic in &self.topics {
             let [restored, copy] = [&restored, &copy].map(|log| {
@@ -200,6 +207,7 @@ impl Model {
             topic: topic.map(|topic| self.topics[topic].clone()),
             message: message.map(|number| (self.log.start(), number)),
             user: by_user.then(|| "ann".into()),
+            key: None,
         };
         let concerned = self.published.iter().filter(|it| {
             self.topics[it.topic].namespace() == &deletion.namespace

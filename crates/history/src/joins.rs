@@ -1,0 +1,210 @@
+//! New subscriptions to topics with history: where they begin, and the missed messages of clients
+//! that return.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use waxwing_base::injected_bugs::{self, InjectedBug};
+use waxwing_base::types::{NodeName, Time, Topic};
+use waxwing_pubsub::Mailbox;
+use waxwing_pubsub::history::{Loss, Position, Since};
+use waxwing_pubsub::mailbox::Fill;
+
+use super::fill::{OpenHole, Page, begin_of, end_of};
+use super::reads::lost;
+use super::{HistoryService, Round};
+
+/// How long a client that returns waits for its answer. Phoenix clients give up after 10 s.
+pub(super) const JOIN_MAX: Duration = Duration::from_secs(8);
+/// The part of this time in which the node waits for other members, before it reads.
+const SETTLE_MAX: Duration = Duration::from_secs(7);
+
+/// A new subscription to a topic with history.
+#[derive(Debug, Clone)]
+pub struct Join {
+    pub topic: Topic,
+    /// Which messages come first. `None` for a client that begins with the next message.
+    pub since: Option<Result<Since, Loss>>,
+    /// The client itself has sent `since`. If not, `since` is from the topic's rule.
+    pub is_return: bool,
+    /// The topic's position just before the subscription. The router sets it. Empty if `since` is
+    /// set, or if this node does not know all starts yet.
+    pub position: Position,
+    /// From `Mailbox::begin_join`, if the position is empty. The router sets it. The client may
+    /// unsubscribe and join again before this join is over.
+    pub number: Option<u64>,
+    /// Set if the join reads history, and this node has peers.
+    pub round: Option<Round>,
+}
+
+impl Join {
+    pub fn new(topic: Topic, since: Option<Result<Since, Loss>>, is_return: bool) -> Self {
+        Self { topic, since, is_return, position: Position::default(), number: None, round: None }
+    }
+
+    pub const fn reads(&self) -> bool {
+        matches!(self.since, Some(Ok(_)))
+    }
+
+    /// The client's position. Empty if it has sent none.
+    pub fn has(&self) -> Position {
+        match &self.since {
+            Some(Ok(Since::Position(position))) => position.clone(),
+            _ => Position::default(),
+        }
+    }
+}
+
+/// Where the messages of a new subscription begin.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TopicStart {
+    pub topic: Topic,
+    pub position: Position,
+    /// Only if the client has sent `since`. `Ok`: the mailbox has every message after that.
+    pub recovered: Option<Result<(), Loss>>,
+}
+
+impl HistoryService {
+    /// Finishes the joins of a subscribe, before its answer. For clients that have sent `since`,
+    /// the missed messages are read and put into the mailbox. If they are many, the others follow
+    /// like those of a slow subscriber. `began` is when the client has sent its request. The live
+    /// members in `missing` and the down ones in `absent` have not confirmed the subscribe.
+    pub async fn finish_joins(
+        &self,
+        mailbox: &Arc<Mailbox>,
+        joins: Vec<Join>,
+        [missing, absent]: [&[NodeName]; 2],
+        began: Time,
+    ) -> Vec<TopicStart> {
+        self.until_restored().await;
+        let (now, confirm) = (self.clock.now(), self.confirm_limit());
+        self.until_learned().await;
+        let reading = joins.iter().filter(|join| join.reads());
+        let soon = now + confirm;
+        let until = |join: &Join| if join.is_return { soon.max(began + SETTLE_MAX) } else { soon };
+        let is_settled = match reading.map(until).max() {
+            Some(until) => {
+                (missing.is_empty() && self.settled_by_rounds(&joins, until).await)
+                    || self.settled(until).await
+            }
+            None => missing.is_empty() && absent.is_empty(),
+        };
+        // These members may publish messages before they know of the subscription.
+        let late = missing.iter().chain(absent).filter(|_| !is_settled);
+        let late: Vec<_> = late.map(|name| name.as_str().into()).collect();
+        self.registry.history().progress.lock().miss(&joins.iter().map(|join| &join.topic), &late);
+        let (reading, new): (Vec<_>, Vec<_>) =
+            joins.into_iter().partition(|join| join.since.is_some());
+        let mut starts: Vec<_> = new.into_iter().map(|join| self.begin(mailbox, join)).collect();
+        if !reading.is_empty() {
+            let until = soon.max(began + JOIN_MAX);
+            starts.extend(self.recover(mailbox, reading, is_settled, until).await);
+        }
+        starts
+    }
+
+    /// Like `settled`, without another request.
+    async fn settled_by_rounds(&self, joins: &[Join], until: Time) -> bool {
+        let rounds = async {
+            for join in joins.iter().filter(|join| join.reads()) {
+                join.round.clone()?.await?;
+            }
+            Some(())
+        };
+        injected_bugs::is(InjectedBug::AnswerBeforeInterest)
+            || tokio::time::timeout(until - self.clock.now(), rounds).await == Ok(Some(()))
+    }
+
+    /// Reports a gap to all subscribers, because a node that was never linked has published. With
+    /// `has_stored`, this node has the messages of the stored topics.
+    pub fn report_unlinked(&self, has_stored: bool) {
+        let all = &self.subscribers;
+        let number = if has_stored { &all.unrelayed_number } else { &all.unlinked_number };
+        // A client that returns meanwhile may miss the gap, so no position is complete yet.
+        number.store(u64::MAX, Ordering::SeqCst);
+        self.links().report_unlinked(has_stored);
+        number.store(self.registry.take_number(), Ordering::SeqCst);
+    }
+
+    /// The loss of a client whose position is from before `report_unlinked`.
+    fn unlinked_loss(&self, topic: &Topic, position: &Position) -> Option<Loss> {
+        let history = self.registry.history();
+        let has = position.get(history.start())?;
+        let is_unrelayed = has < self.subscribers.unrelayed_number.load(Ordering::SeqCst)
+            && history.keep(topic).is_none_or(|keep| !keep.store);
+        let is_lost = is_unrelayed || has < self.subscribers.unlinked_number.load(Ordering::SeqCst);
+        is_lost.then_some(Loss::UnknownStart)
+    }
+
+    /// Where a client begins that gets new messages only.
+    fn begin(&self, mailbox: &Arc<Mailbox>, join: Join) -> TopicStart {
+        let Join { topic, mut position, number, .. } = join;
+        if number.is_some()
+            && let Some(hole) = OpenHole::begin(self, mailbox, &topic, number)
+        {
+            position = hole.hole.upto.clone();
+            hole.fill(Fill::default());
+        }
+        TopicStart { topic, position, recovered: None }
+    }
+
+    /// Reads what clients have missed. The first page is in the mailbox when this returns.
+    pub(super) async fn recover(
+        &self,
+        mailbox: &Arc<Mailbox>,
+        joins: Vec<Join>,
+        is_settled: bool,
+        until: Time,
+    ) -> Vec<TopicStart> {
+        let unsure = (!is_settled).then_some(Loss::NoAnswer);
+        let mut page = Page::new(mailbox);
+        let room = page.room;
+        let reads = joins.into_iter().map(|join| async move {
+            let hole = OpenHole::begin(self, mailbox, &join.topic, join.number);
+            let missed = match (&hole, &join.since) {
+                (Some(hole), Some(Ok(since))) => {
+                    let wanted = hole.wanted(since.clone());
+                    // A new subscriber does not wait for the end of a partition.
+                    let is_hurried = !join.is_return && self.cut_off_since().is_some();
+                    let soon = self.clock.now() + self.confirm_limit();
+                    let until = if is_hurried { until.min(soon) } else { until };
+                    let summaries = join.round.as_ref().and_then(|round| round.peek()?.clone());
+                    self.read_until(until, &join.topic, &wanted, room, summaries).await
+                }
+                (_, Some(Err(loss))) => lost(*loss),
+                // The client has unsubscribed.
+                _ => lost(Loss::NoAnswer),
+            };
+            (join, hole, missed)
+        });
+        let mut starts = Vec::new();
+        for (join, hole, missed) in join_all(reads).await {
+            let unlinked = self.unlinked_loss(&join.topic, &join.has());
+            let Join { topic, is_return, .. } = join;
+            let mut position = begin_of(&missed);
+            if let Some(hole) = hole {
+                position.get_or_insert_with(|| {
+                    let mut upto = hole.hole.upto.clone();
+                    for (start, number) in missed.position.iter() {
+                        upto.set(start, upto.get(start).unwrap_or(number));
+                    }
+                    upto.receipts = missed.position.receipts.clone();
+                    upto
+                });
+                let (batches, reached) = page.take(&missed);
+                // The reply reports a loss only to a client that has sent `since`.
+                let gap = missed.loss.filter(|_| !is_return).map(|loss| hole.gap(loss));
+                hole.fill(Fill { batches, reached, gap, ..end_of(&missed) });
+            }
+            let recovered = missed.loss.or(unsure).or(unlinked).map_or(Ok(()), Err);
+            if is_return {
+                self.outcomes.returned(recovered);
+            }
+            let recovered = is_return.then_some(recovered);
+            starts.push(TopicStart { topic, position: position.unwrap_or_default(), recovered });
+        }
+        starts
+    }
+}

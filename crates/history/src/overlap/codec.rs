@@ -1,0 +1,72 @@
+//! The rows of the relay.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use prost::Message as _;
+use waxwing_base::types::{SessionId, Topic, TopicHasher};
+use waxwing_proto::peer as pb;
+use waxwing_pubsub::history::Start;
+use waxwing_pubsub::{Messages, MessagesBuilder, OnceKey};
+
+use crate::wire::{CodecError, parse_topic};
+
+/// See `RelayRow` in history.proto.
+#[derive(Debug)]
+pub(super) struct RelayRow {
+    pub(super) publishes: Vec<Relayed>,
+    /// Each with the number of its first row.
+    pub(super) readers: BTreeMap<Start, u64>,
+    pub(super) has_loss: bool,
+    pub(super) is_last: bool,
+}
+
+/// A publish for another instance, or from one.
+#[derive(Debug)]
+pub struct Relayed {
+    pub topic: Topic,
+    pub messages: Messages,
+    pub exclude: Option<SessionId>,
+    /// Whether the first instance has the messages in its history.
+    pub is_kept: bool,
+}
+
+pub(super) fn row(row: &RelayRow) -> Vec<u8> {
+    let publish = |Relayed { topic, messages, exclude, is_kept }: &Relayed| pb::RelayedPublish {
+        namespace: topic.namespace().as_str().to_owned(),
+        topic: Bytes::copy_from_slice(topic.name()),
+        payloads: messages.iter().map(|(it, _)| messages.buffer().slice_ref(it)).collect(),
+        fields: messages.iter().map(|(_, it)| messages.buffer().slice_ref(it)).collect(),
+        sender: messages.sender().map(str::to_owned),
+        exclude: exclude.map(|it| Bytes::copy_from_slice(&it.0)).unwrap_or_default(),
+        once: messages.once.map_or(0, OnceKey::bits),
+        is_kept: *is_kept,
+    };
+    let publishes = row.publishes.iter().map(publish).collect();
+    let readers = row.readers.iter().map(|(start, first)| (start.to_string(), *first)).collect();
+    pb::RelayRow { publishes, readers, has_loss: row.has_loss, is_last: row.is_last }
+        .encode_to_vec()
+}
+
+pub(super) fn parse_row(row: Vec<u8>, hasher: &TopicHasher) -> Result<RelayRow, CodecError> {
+    let pb::RelayRow { publishes, readers, has_loss, is_last } =
+        pb::RelayRow::decode(Bytes::from(row))?;
+    let publish = |it: &pb::RelayedPublish| {
+        let mut builder = MessagesBuilder::default();
+        it.payloads.iter().zip(&it.fields).for_each(|(it, fields)| builder.push_raw(it, fields));
+        let mut messages =
+            Some(builder.finish()).filter(|it| !it.is_empty()).ok_or(CodecError::Bad("count"))?;
+        messages.set_sender(it.sender.as_deref());
+        messages.once = OnceKey::from_bits(it.once);
+        Ok(Relayed {
+            topic: parse_topic(&it.namespace, &it.topic, hasher)?,
+            messages,
+            exclude: it.exclude[..].try_into().ok().map(SessionId),
+            is_kept: it.is_kept,
+        })
+    };
+    let publishes = publishes.iter().map(publish).collect::<Result<_, CodecError>>()?;
+    let readers =
+        readers.iter().filter_map(|(it, first)| Some((Start::parse(it)?, *first))).collect();
+    Ok(RelayRow { publishes, readers, has_loss, is_last })
+}

@@ -1,0 +1,113 @@
+//! How long this node waits for its peers, and for which of them.
+//!
+//! Invariant: joins, reads and confirmed publishes don't wait for a peer that the membership
+//! reports as slow, and their answers report it as not confirmed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use waxwing_base::types::{NodeName, Time};
+use waxwing_membership::{Member, MemberState};
+use waxwing_pubsub::history::Start;
+use waxwing_pubsub::{Gap, Origin};
+
+use crate::joins::JOIN_MAX;
+use crate::{HistoryService, Relayed};
+
+/// What history needs from the links of the router, and from its subscribers.
+#[async_trait]
+pub trait Links: Send + Sync {
+    /// Whether this node has published to the cluster.
+    fn has_published(&self) -> bool;
+    /// Requests a marker from all peers, waits for them, and returns the number of the request.
+    async fn sync(&self) -> u64;
+    /// Waits until this peer, or all that are not slow, have applied this node's current interest.
+    /// Returns whether all live peers have.
+    async fn until_applied(&self, by: Option<&NodeName>) -> bool;
+    /// Whether messages of peers wait to be put in order.
+    fn has_backlogs(&self) -> bool;
+    /// The start of a member, once it has sent a marker.
+    fn start_of(&self, member: &Member) -> Option<Start>;
+    /// Whether a peer will not come back with the messages that this node lacks.
+    fn is_gone(&self, node: &str) -> bool;
+    /// Reports a gap to the subscribers of topics with history.
+    fn report_lost_history(&self, gap: &Gap);
+    /// Reports a gap to all subscribers. With `has_stored`, stored topics have none.
+    fn report_unlinked(&self, has_stored: bool);
+    /// Publishes what another instance has published.
+    async fn publish(&self, relayed: Relayed);
+}
+
+/// Whether requests wait for the member.
+pub(super) fn is_healthy(member: &Member) -> bool {
+    member.state.is_live() && !member.network.is_slow
+}
+
+impl HistoryService {
+    pub(super) fn links(&self) -> Arc<dyn Links> {
+        self.links.upgrade().expect("each caller and task holds the router")
+    }
+
+    /// Names of the live peers, as batches carry them.
+    pub(super) fn live_origins(&self) -> Vec<Arc<str>> {
+        self.membership.members().live_peers().map(|member| member.name.as_str().into()).collect()
+    }
+
+    /// Members that are down, and may come back with their logs.
+    pub fn silent_members(&self) -> Vec<NodeName> {
+        let members = self.membership.members();
+        let down = members.iter().filter(|member| member.state == MemberState::Down);
+        let silent = down.filter(|member| !self.membership.confirmed_dead(&member.replica()));
+        silent.map(|member| member.name.clone()).collect()
+    }
+
+    /// The starts of live and of silent members.
+    pub(super) fn running_starts(&self) -> Vec<Start> {
+        let may_run = |it: &&Member| match it.state {
+            MemberState::Down => !self.membership.confirmed_dead(&it.replica()),
+            state => state.is_live(),
+        };
+        let start = |it: &Member| Origin::new(&it.name, it.incarnation).start();
+        self.membership.members().iter().filter(may_run).map(start).collect()
+    }
+
+    /// Since when at least half of the members are down, if some may come back. Perhaps only the
+    /// network is down.
+    pub(super) fn cut_off_since(&self) -> Option<Time> {
+        let members = self.membership.members();
+        let down = || members.iter().filter(|member| member.state == MemberState::Down);
+        let is_cut_off =
+            2 * down().count() >= members.iter().count() && !self.silent_members().is_empty();
+        down().map(|member| member.since).max().filter(|_| is_cut_off)
+    }
+
+    /// A node that is cut off waits for the others once. `None` if it is not cut off.
+    pub(super) fn awaits_others(&self) -> Option<bool> {
+        self.cut_off_since().map(|since| self.clock.now().since(since) < JOIN_MAX)
+    }
+
+    /// `limits.confirm` with the margin for the distance.
+    pub(super) fn confirm_limit(&self) -> Duration {
+        self.limits.get().confirm + self.membership.margin()
+    }
+
+    pub(super) fn has_slow_peer(&self) -> bool {
+        self.membership.members().live_peers().any(|member| member.network.is_slow)
+    }
+
+    /// Runs `work` while `is_awaited` holds for the peer. Returns `None` if it ends before.
+    pub(super) async fn while_member<T>(
+        &self,
+        peer: &NodeName,
+        is_awaited: impl Fn(&Member) -> bool,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        let mut members = self.membership.watch();
+        tokio::select! {
+            biased;
+            _ = members.wait_for(|members| !members.get(peer).is_some_and(&is_awaited)) => None,
+            result = work => Some(result),
+        }
+    }
+}

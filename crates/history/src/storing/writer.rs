@@ -1,0 +1,295 @@
+//! Writes the changes of the logs. One write has everything that has happened during the last one.
+//!
+//! Invariant: many changes need several writes, and a kill between them loses no stored message.
+//! So new items come before their header, and removals come after it.
+
+use std::collections::VecDeque;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio::task::coop::consume_budget;
+use tokio::time::{sleep, timeout};
+use waxwing_base::injected_bugs::{self, InjectedBug};
+use waxwing_pubsub::history::copies::HeldCopy;
+use waxwing_pubsub::history::log::LogChanges;
+use waxwing_pubsub::history::{SecondCopy, Start};
+use waxwing_pubsub::once::WINDOW_MS;
+use waxwing_runtime::log;
+use waxwing_store::{Changes, Key, Section, SharedStore};
+
+use super::codec::{self, Header, Moment};
+use super::roster::ListedStart;
+use super::{ERROR_PAUSE, WRITE_WAIT, Written};
+use crate::HistoryService;
+use crate::upkeep::UPKEEP_INTERVAL;
+
+/// Size of one write.
+const WRITE_BYTES: usize = 4 << 20;
+/// A log that a peer has in memory stays on this disk for so long. The peer stores it meanwhile.
+const UNRESTORED_TIME: Duration = Duration::from_secs(30);
+/// Another instance has so many ticks to read a row before the row is evicted.
+const UNREAD_TICKS: usize = 3;
+
+struct Writer<'a> {
+    service: &'a HistoryService,
+    store: &'a SharedStore,
+    changes: Changes,
+    bytes: usize,
+    /// The time of the newest row with keys, while the store may have one.
+    keys_ms: Option<u64>,
+    was_slow: bool,
+}
+
+impl HistoryService {
+    /// Never returns.
+    pub(super) async fn write_changes(&self, store: &SharedStore) {
+        let storing = &self.storing;
+        storing.until(|stage| stage.knows_rules).await;
+        let keys_ms = self.registry.has_keys().then(|| self.clock.unix_ms());
+        let mut writer = Writer {
+            service: self,
+            store,
+            changes: Changes::default(),
+            bytes: 0,
+            keys_ms,
+            was_slow: false,
+        };
+        let (began, mut ticks) = (self.clock.now(), self.clock.ticks(UPKEEP_INTERVAL));
+        // This node's next numbers at the last ticks.
+        let mut numbers = VecDeque::from([0; UNREAD_TICKS]);
+        loop {
+            let is_tick = tokio::select! {
+                biased;
+                _ = ticks.tick() => true,
+                () = storing.has_work.notified() => false,
+            };
+            if is_tick {
+                numbers.pop_front();
+                numbers.push_back(self.registry.next_number());
+            }
+            let flushes = storing.flushes.load(Ordering::SeqCst);
+            let is_flush = flushes > storing.stage.borrow().flushed;
+            let unread = if self.overlap.is_on() { numbers[0] } else { u64::MAX };
+            if storing.is_used() && (is_tick || is_flush) {
+                writer.write_all(unread, self.clock.now() - began >= UNRESTORED_TIME).await;
+            } else if storing.is_used() {
+                writer.write_own_log(unread).await;
+            }
+            if is_flush {
+                storing.stage.send_modify(|stage| stage.flushed = flushes);
+            }
+        }
+    }
+}
+
+impl Writer<'_> {
+    async fn write_own_log(&mut self, unread: u64) {
+        let service = self.service;
+        let (history, storing) = (service.registry.history(), &service.storing);
+        let (changes, upto) = {
+            let mut log = history.own.lock();
+            // With the log's lock, no message has newer rules than these.
+            let (rules, topics) = storing.rules.lock().clone();
+            (log.take_changes(&rules, &topics, unread), log.upto())
+        };
+        if injected_bugs::is(InjectedBug::StoredBeforeSync) {
+            *storing.written.lock() = Written { generation: u64::MAX, alone: upto };
+            storing.acks.set(SecondCopy::Upto(upto));
+        }
+        let is_alone = history.acks.get() == SecondCopy::Alone;
+        let generation = service.copier.generation.load(Ordering::Relaxed);
+        let alone = if is_alone { upto } else { storing.written.lock().alone };
+        if let Some(changes) = changes {
+            // While the node is alone, the header stays the same.
+            let alone = Some(if is_alone { u64::MAX } else { alone });
+            let header = Header { alone, ..Header::of(&changes, &service.node, generation) };
+            self.add_log(history.start(), header, changes).await;
+        }
+        self.commit().await;
+        *storing.written.lock() = Written { generation, alone };
+        *history.stored.lock() = Some(upto);
+        if !self.was_slow {
+            storing.acks.set(SecondCopy::Upto(upto));
+            if storing.error.lock().take().is_some() {
+                log::info!("history is stored");
+            }
+        }
+    }
+
+    /// A stored deletion is not applied again, so its note is taken first and written last.
+    async fn write_all(&mut self, unread: u64, clears_unrestored: bool) {
+        let (service, now_ms) = (self.service, self.service.clock.unix_ms());
+        let (has_deleted, notes) = {
+            let mut notes = service.storing.notes.lock();
+            if !self.store.is_shared() {
+                notes.roster().update(self.listed_starts(), now_ms);
+            }
+            (notes.has_new_deletions(), notes.take_changes(&service.hasher, now_ms))
+        };
+        if let Some(newest_ms) = self.keys_ms {
+            let end_ms = now_ms.saturating_sub(WINDOW_MS);
+            self.keys_ms = Some(newest_ms).filter(|ms| *ms >= end_ms);
+            let end = Section::OnceKeys.key(&[&end_ms.to_be_bytes()]);
+            self.changes.cleared.push(Section::OnceKeys.all().start..end);
+        } else if self.was_slow {
+            // Only a write shows that the store is fast again.
+            self.changes.rows.push((Section::OnceKeys.all().start, None));
+        }
+        self.write_own_log(if has_deleted { u64::MAX } else { unread }).await;
+        self.add_copies().await;
+        self.clear_dropped(clears_unrestored || has_deleted);
+        self.changes.cleared.extend(notes.cleared);
+        self.changes.rows.extend(notes.rows);
+        self.commit().await;
+        self.store.set_caught_up().await;
+    }
+
+    fn listed_starts(&self) -> Vec<ListedStart> {
+        let (history, at) = (self.service.registry.history(), Moment::of(self.service.clock));
+        let copies = history.copies.lock();
+        let others = copies
+            .heard()
+            .filter(|(start, _, generation)| *generation > 0 && *start != history.start());
+        let listed = |(start, node, _): (Start, &Arc<str>, u64)| ListedStart {
+            start,
+            node: node.clone(),
+            ended_ms: copies.ended_at(start).map(|it| at.unix_ms_of(it)),
+        };
+        others.map(listed).collect()
+    }
+
+    /// A restore takes a stored copy for the whole log, so its start must be over.
+    async fn add_copies(&mut self) {
+        let service = self.service;
+        let (copies, running) = (&service.registry.history().copies, service.running_starts());
+        let held: Vec<HeldCopy> = copies.lock().held().collect();
+        for copy in held.into_iter().filter(|it| !service.overlap.follows(it.start)) {
+            let (rules, topics) = service.storing.rules.lock().clone();
+            let changes = copies.lock().log_mut(copy.start).and_then(|log| {
+                if !copy.is_closed {
+                    log.leave_store();
+                }
+                let is_over = copy.is_closed && !running.contains(&copy.start);
+                (is_over || log.is_in_store())
+                    .then(|| log.take_changes(&rules, &topics, u64::MAX))?
+            });
+            let Some(changes) = changes else { continue };
+            let at = Moment::of(service.clock);
+            let (node, ended_at) = {
+                let copies = copies.lock();
+                (copies.name_of(copy.start).unwrap_or(copy.node), copies.ended_at(copy.start))
+            };
+            let ended_ms = Some(at.unix_ms_of(ended_at.unwrap_or(at.now)));
+            let header = Header { ended_ms, ..Header::of(&changes, &node, copy.generation) };
+            self.add_log(copy.start, header, changes).await;
+        }
+    }
+
+    /// Removes the logs that this node no longer has. In a shared store, another node may have them
+    /// while this node knows their start.
+    fn clear_dropped(&mut self, clears_unrestored: bool) {
+        let (history, is_shared) = (self.service.registry.history(), self.store.is_shared());
+        let mut kept = vec![history.start()];
+        let copies = history.copies.lock();
+        let is_kept =
+            |start: &Start| is_shared || copies.log(*start).is_some_and(|it| it.0.is_in_store());
+        kept.extend(copies.heard().map(|(start, ..)| start).filter(is_kept));
+        drop(copies);
+        self.service.storing.headers.lock().retain(|start, header| {
+            let stays = kept.contains(start) || header.is_none() && !clears_unrestored;
+            if !stays {
+                self.clear(*start);
+            }
+            stays
+        });
+    }
+
+    fn clear(&mut self, start: Start) {
+        let sections = [Section::Headers, Section::Items];
+        self.changes.cleared.extend(sections.map(|section| codec::keys_from(section, start, 0)));
+    }
+
+    async fn add_log(&mut self, start: Start, header: Header, changes: LogChanges) {
+        let LogChanges { is_new, items, mut removed, keys, upto, .. } = changes;
+        let at = Moment::of(self.service.clock);
+        let headers = &self.service.storing.headers;
+        let former = headers.lock().get(&start).cloned().flatten().filter(|_| !is_new);
+        let ended_ms = former.as_ref().and_then(|it| it.ended_ms).or(header.ended_ms);
+        let header = Header { ended_ms, ..header };
+        let header_key = codec::key(Section::Headers, start, 0);
+        if is_new && !self.store.is_shared() {
+            self.clear(start);
+            // After a kill, a header that covers no topic lets the next start remove the rows.
+            let coverage = header.coverage.clone().limited_to(&Arc::default());
+            let empty = Header { coverage, generation: 0, ..header.clone() };
+            self.add(header_key.clone(), Some(codec::header(&empty))).await;
+        }
+        if is_new && self.store.is_shared() && ended_ms.is_some() {
+            // The node of the start has left rows that were deleted or evicted since its end.
+            let [first, end] =
+                [0, upto + 1].map(|number| codec::key(Section::Items, start, number));
+            let rows = loop {
+                match self.store.read(first.clone()..end.clone()).await {
+                    Ok(rows) => break rows,
+                    Err(_) => sleep(ERROR_PAUSE).await,
+                }
+            };
+            let numbers = rows.iter().flat_map(|(key, _)| codec::parse_row_key(key)).map(|it| it.1);
+            removed.extend(
+                numbers.filter(|it| items.binary_search_by_key(it, |item| item.last).is_err()),
+            );
+        }
+        for item in items {
+            self.add(codec::key(Section::Items, start, item.last), Some(codec::item(&item, at)))
+                .await;
+        }
+        if former.as_ref() != Some(&header) {
+            self.changes.rows.retain(|(key, _)| *key != header_key);
+            self.add(header_key, Some(codec::header(&header))).await;
+            headers.lock().insert(start, Some(header));
+        }
+        if let Some((_, used)) =
+            keys.last().filter(|_| !injected_bugs::is(InjectedBug::KeysNotStored))
+        {
+            let key = Section::OnceKeys.key(&[&at.unix_ms.to_be_bytes(), &start.id(used.first)]);
+            self.add(key, Some(codec::once_keys(start, &keys))).await;
+            self.keys_ms = Some(at.unix_ms);
+        }
+        for number in removed {
+            self.add(codec::key(Section::Items, start, number), None).await;
+        }
+    }
+
+    async fn add(&mut self, key: Key, value: Option<Vec<u8>>) {
+        self.bytes += key.len() + value.as_ref().map_or(0, Vec::len);
+        self.changes.rows.push((key, value));
+        if self.bytes >= WRITE_BYTES {
+            self.commit().await;
+        }
+        consume_budget().await;
+    }
+
+    /// Repeats the write until it succeeds.
+    async fn commit(&mut self) {
+        let (changes, storing) =
+            (Arc::new(std::mem::take(&mut self.changes)), &self.service.storing);
+        self.bytes = 0;
+        while !changes.is_empty() {
+            let mut write = pin!(self.store.write(changes.clone()));
+            let in_time = timeout(WRITE_WAIT, &mut write).await;
+            self.was_slow = in_time.is_err();
+            let result = match in_time {
+                Ok(result) => result,
+                Err(_) => {
+                    storing.fail(format!("a write takes more than {WRITE_WAIT:?}"));
+                    write.await
+                }
+            };
+            let Err(error) = result else { return };
+            storing.fail(error);
+            sleep(ERROR_PAUSE).await;
+        }
+    }
+}

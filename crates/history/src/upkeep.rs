@@ -1,0 +1,251 @@
+//! Regular work on the logs: limits, ages, markers and marks.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use waxwing_base::history_rules::{HistoryRules, Keep};
+use waxwing_membership::MemberState;
+use waxwing_pubsub::history::Since;
+use waxwing_pubsub::history::budget::Budget;
+use waxwing_pubsub::history::copies::OMITTED_AFTER;
+use waxwing_pubsub::history::log::LogLimits;
+use waxwing_pubsub::registry::STRIPES;
+use waxwing_runtime::supervise::YieldBudget;
+
+use super::codec::ago;
+use crate::HistoryService;
+
+pub(super) const UPKEEP_INTERVAL: Duration = Duration::from_secs(1);
+/// How often this node looks for ends of logs that it has to read.
+const ENDS_INTERVAL: Duration = Duration::from_millis(100);
+/// How often this node applies the budget while the logs use half of it.
+const TRIM_INTERVAL: Duration = Duration::from_millis(100);
+/// Some publishes follow the former rules for this time after a change, in milliseconds.
+const FORMER_RULES_MS: u64 = 2_000;
+
+/// A node remembers one key for so many bytes of `limits.history`.
+const HISTORY_BYTES_PER_KEY: usize = 512;
+
+/// Since when this node has the same rules, in milliseconds since 1970.
+#[derive(Debug, Default)]
+pub(super) struct RulesAge(Mutex<Option<(Arc<HistoryRules>, u64)>>);
+
+impl RulesAge {
+    fn note(&self, rules: &Arc<HistoryRules>, now_ms: u64) {
+        let mut noted = self.0.lock();
+        if !noted.as_ref().is_some_and(|(known, _)| Arc::ptr_eq(known, rules)) {
+            *noted = Some((rules.clone(), now_ms + FORMER_RULES_MS));
+        }
+    }
+
+    /// Whether all messages that a client wants were published under these rules. Only known for a
+    /// client that wants messages since a time.
+    pub(super) fn covers(&self, rules: &Arc<HistoryRules>, since: &Since) -> bool {
+        let Since::Time(ms) = since else { return false };
+        let noted = self.0.lock();
+        noted.as_ref().is_some_and(|(known, from)| Arc::ptr_eq(known, rules) && ms >= from)
+    }
+}
+
+impl HistoryService {
+    /// Never returns. Each second, while a topic has history:
+    ///
+    /// - gives the logs their limits, and removes what is too old;
+    /// - calls `RuleLog::tick` and `Acks::prune`;
+    /// - announces the values of topics with `latest`;
+    /// - requests markers from the peers (`sync`), so that positions stay fresh;
+    /// - sends marks to the subscribers of some stripes, so that each topic gets one before half of
+    ///   the shortest age has passed;
+    /// - forgets starts that ended long ago.
+    ///
+    /// Also reads the ends of lost nodes (`read_ends`), at once when members change.
+    pub(super) async fn maintain(self: Arc<Self>) {
+        // Each of these futures may wait for other nodes, and must not delay the others.
+        tokio::join!(
+            self.tend_logs(),
+            self.follow_latest(),
+            self.request_positions(),
+            self.follow_ends()
+        );
+    }
+
+    /// Sets how much memory the logs may take with their indexes.
+    pub fn set_memory_limit(&self, bytes: u64) {
+        self.memory_limit.store(bytes, Ordering::Relaxed);
+    }
+
+    async fn tend_logs(&self) {
+        let history = self.registry.history();
+        let (mut ticks, mut stripe) = (self.clock.ticks(UPKEEP_INTERVAL), 0);
+        // The rules of the last two ticks, the older ones first.
+        let mut former = [(); 2].map(|()| Arc::<HistoryRules>::default());
+        loop {
+            tokio::select! {
+                biased;
+                _ = ticks.tick() => {}
+                () = tokio::time::sleep(TRIM_INTERVAL), if self.is_half_full() => {
+                    self.trim_logs().await;
+                    continue;
+                }
+            }
+            if self.registry.has_keys() {
+                let limit = self.limits.get().history / HISTORY_BYTES_PER_KEY;
+                self.registry.keys().expire(limit, self.clock.unix_ms());
+            }
+            if !history.is_on() {
+                continue;
+            }
+            let next = self.registry.next_number();
+            let rules = {
+                let mut rules = history.rules.write();
+                rules.tick(next);
+                rules.now().clone()
+            };
+            self.rules_age.note(&rules, self.clock.unix_ms());
+            // Messages that were on their way into a log at a change still have the former rule.
+            self.apply_rules(&former[0]);
+            former = [former[1].clone(), rules.clone()];
+            history.progress.lock().set_ages(rules.clone(), self.clock.now());
+            history.acks.prune();
+            // Without rules of its own, this node can still have copies.
+            let (shortest, longest) =
+                rules.ages().unwrap_or((Keep::DEFAULT.age, Keep::DEFAULT.age));
+            self.expire_logs(longest).await;
+            if self.subscribers.needs_marks.swap(false, Ordering::Relaxed) {
+                self.push_marks(0, Duration::ZERO).await;
+            }
+            stripe = self.push_marks(stripe, shortest).await;
+        }
+    }
+
+    pub(super) fn log_limits(&self) -> LogLimits {
+        let (limits, memory) = (self.limits.get(), self.memory_limit.load(Ordering::Relaxed));
+        LogLimits {
+            bytes: limits.history as u64,
+            namespace_bytes: limits.namespace_history as u64,
+            memory,
+        }
+    }
+
+    fn is_half_full(&self) -> bool {
+        let (history, limits) = (self.registry.history(), self.log_limits());
+        history.is_on() && {
+            let own = history.own.lock().report();
+            let (_, copies) = history.copies.lock().report();
+            own.bytes + copies.bytes > limits.bytes / 2
+                || own.memory + copies.memory > limits.memory / 2
+        }
+    }
+
+    /// Locks all logs, with the current limits and members.
+    pub(super) fn with_budget<T>(&self, act: impl FnOnce(Budget<'_>) -> T) -> T {
+        let (history, limits) = (self.registry.history(), self.log_limits());
+        self.promote_spare_copies();
+        let (mut own, mut copies) = (history.own.lock(), history.copies.lock());
+        own.set_limits(limits);
+        copies.set_limits(limits);
+        act(Budget { node: &self.node, own: &mut own, copies: &mut copies })
+    }
+
+    async fn trim_logs(&self) {
+        // Publishes need the locks in between.
+        while self.with_budget(|mut budget| budget.trim()) {
+            tokio::task::yield_now().await;
+        }
+    }
+
+    pub(super) async fn expire_logs(&self, longest: Duration) {
+        let (history, now) = (self.registry.history(), self.clock.now());
+        self.trim_logs().await;
+        while history.own.lock().expire(now) {
+            tokio::task::yield_now().await;
+        }
+        let awaited = self.disk_nodes_without(|state| state == MemberState::Ready);
+        let may_return = |node: &str| awaited.iter().any(|it| it.as_str() == node);
+        while history.copies.lock().expire(longest, now, &may_return) {
+            tokio::task::yield_now().await;
+        }
+        history.progress.lock().forget_ended(ago(now, longest + OMITTED_AFTER));
+    }
+
+    /// Sends marks for the topics of some stripes, and returns the next stripe. All get their turn
+    /// before half of the shortest age has passed.
+    async fn push_marks(&self, from: usize, shortest: Duration) -> usize {
+        let seconds = (shortest / 2).as_secs().saturating_sub(1).max(1);
+        let count = STRIPES.div_ceil(usize::try_from(seconds).unwrap_or(usize::MAX));
+        let to = STRIPES.min(from + count);
+        // With very many topics, other tasks need the thread in between.
+        let mut budget = YieldBudget::new(self.clock);
+        for stripe in from..to {
+            let (stripes, now) = (stripe..stripe + 1, self.clock.now());
+            budget.next(async { self.registry.push_marks(stripes, &self.origin, now) }).await;
+        }
+        if to == STRIPES { 0 } else { to }
+    }
+
+    async fn follow_latest(&self) {
+        let mut ticks = self.clock.ticks(UPKEEP_INTERVAL);
+        loop {
+            ticks.tick().await;
+            self.announce_latest().await;
+        }
+    }
+
+    async fn request_positions(&self) {
+        let mut ticks = self.clock.ticks(UPKEEP_INTERVAL);
+        loop {
+            ticks.tick().await;
+            if self.registry.history().is_on() {
+                self.links().sync().await;
+            }
+        }
+    }
+
+    async fn follow_ends(&self) {
+        let mut members = self.membership.watch();
+        loop {
+            let is_on = self.registry.history().is_on();
+            if is_on {
+                self.learn_ended_starts().await;
+                self.read_ends().await;
+            }
+            let pause = if is_on { ENDS_INTERVAL } else { UPKEEP_INTERVAL };
+            tokio::select! {
+                changed = members.changed() => {
+                    if changed.is_err() {
+                        return;
+                    }
+                }
+                () = tokio::time::sleep(pause) => {}
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use waxwing_base::history_rules::HistoryRules;
+    use waxwing_pubsub::history::Since;
+
+    use super::{FORMER_RULES_MS, RulesAge};
+
+    #[test]
+    fn rules_cover_times_after_their_change() {
+        let [first, second] = [(); 2].map(|()| Arc::new(HistoryRules::default()));
+        let age = RulesAge::default();
+        assert!(!age.covers(&first, &Since::Time(u64::MAX)), "not noted yet");
+        age.note(&first, 1_000);
+        age.note(&first, 9_000);
+        let from = 1_000 + FORMER_RULES_MS;
+        assert!(age.covers(&first, &Since::Time(from)));
+        assert!(!age.covers(&first, &Since::Time(from - 1)));
+        assert!(!age.covers(&first, &Since::Last(1)));
+        age.note(&second, 9_000);
+        assert!(!age.covers(&first, &Since::Time(9_500)));
+        assert!(!age.covers(&second, &Since::Time(9_500)));
+    }
+}
