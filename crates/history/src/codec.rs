@@ -23,7 +23,7 @@ use self::convert::{
     required_start, to_deletion, to_id, to_item, to_key, to_part, to_read,
 };
 use super::storing::codec::{StoreNotes, parse_coverage, parse_notes, to_coverage, to_notes};
-use crate::wire::{CodecError, parse_topic};
+use crate::convert::{CodecError, parse_topic};
 
 /// A request to another member.
 #[derive(Debug, Clone)]

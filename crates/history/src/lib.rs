@@ -21,6 +21,7 @@
 mod calls;
 mod catch_up;
 mod codec;
+pub mod convert;
 mod copier;
 mod deletion;
 mod ends;
@@ -38,7 +39,6 @@ mod summaries;
 #[cfg(test)]
 mod tests;
 mod upkeep;
-pub mod wire;
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

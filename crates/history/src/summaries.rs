@@ -15,7 +15,7 @@ use waxwing_pubsub::history::{LogPart, ReadRange, Since, Start};
 
 use super::codec::{self, Call, HeardStart, Read, Reply};
 use crate::HistoryService;
-use crate::wire::CodecError;
+use crate::convert::CodecError;
 
 /// Limit for the parts of a summary. It ends before the topic that would exceed it.
 const PARTS_MAX: usize = 2_000;

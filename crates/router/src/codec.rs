@@ -19,8 +19,10 @@ use waxwing_pubsub::{Batch, Gap, GapReason};
 
 use super::groups::{self, Share};
 use super::{PageProbe, PageState, SessionKnown, SessionMoved};
-use waxwing_history::wire::{self, parse_session, parse_start, parse_topic};
-pub(super) use waxwing_history::wire::{CodecError, parse_batch, to_batch};
+pub(super) use waxwing_history::convert::{CodecError, parse_batch, to_batch};
+use waxwing_history::convert::{
+    parse_durability, parse_session, parse_start, parse_topic, to_durability,
+};
 
 /// Control frames between two routers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -301,7 +303,7 @@ pub(super) fn item(entry: &MailboxEntry) -> Bytes {
         }
         MailboxEntry::Marker(marker) => {
             let Marker { ticket, start, next, durability } = **marker;
-            let durability = durability.map(wire::to_durability);
+            let durability = durability.map(to_durability);
             let marker = pb::Marker { ticket, start: start.to_string(), next, durability };
             pb::Item { kind: Some(pb::item::Kind::Marker(marker)) }.encode_to_vec().into()
         }
@@ -359,7 +361,7 @@ pub(super) fn parse_item(
             Ok(Item::Gap { topic, missing: gap.missing, certain: gap.certain })
         }
         pb::item::Kind::Marker(pb::Marker { ticket, start, next, durability }) => {
-            let durability = durability.map(wire::parse_durability);
+            let durability = durability.map(parse_durability);
             Ok(Item::Marker { ticket, start: parse_start(&start)?, next, durability })
         }
         pb::item::Kind::InterestPlace(pb::InterestPlace { version }) => {

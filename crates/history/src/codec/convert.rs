@@ -13,7 +13,7 @@ use waxwing_pubsub::history::{LogPart, Position, Since, Stamp, Start};
 use waxwing_pubsub::once::{KeyUse, OnceKey};
 
 use super::{ago, millis};
-use crate::wire::{CodecError, parse_batch, parse_start, parse_topic, to_batch};
+use crate::convert::{CodecError, parse_batch, parse_start, parse_topic, to_batch};
 
 pub(crate) fn required_start(text: &str) -> Result<Start, CodecError> {
     parse_start(text)?.ok_or(CodecError::Bad("start"))

@@ -9,7 +9,7 @@ use waxwing_proto::peer as pb;
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::{Messages, MessagesBuilder, OnceKey};
 
-use crate::wire::{CodecError, parse_topic};
+use crate::convert::{CodecError, parse_topic};
 
 /// See `RelayRow` in history.proto.
 #[derive(Debug)]

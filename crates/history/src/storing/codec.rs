@@ -25,7 +25,7 @@ use crate::codec::convert::{
     to_key,
 };
 use crate::codec::{ago, millis};
-use crate::wire::CodecError;
+use crate::convert::CodecError;
 
 /// See `StoredHeader` in history.proto.
 #[derive(Debug, Clone, PartialEq, Eq)]

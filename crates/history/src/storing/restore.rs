@@ -31,8 +31,8 @@ use super::roster::ListedStart;
 use crate::HistoryService;
 use crate::catch_up::RETRY;
 use crate::codec::{Call, Read, Reply};
+use crate::convert::CodecError;
 use crate::copier::PART_BYTES;
-use crate::wire::CodecError;
 
 /// How long a node waits for each step of peers that have started with it.
 const PEERS_WAIT: Duration = Duration::from_secs(5);

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_base::types::Time;
 
 use super::{Copies, End, KnownStart, Log, LogCopy, Start};
@@ -43,8 +44,9 @@ impl Copies {
 
     /// Lists an ended start whose log another node has, so that reads miss it without that node.
     pub fn set_elsewhere(&mut self, start: Start, node: &Arc<str>, ended_at: Time) {
-        let new =
-            || KnownStart { heard: 1, inherited_end: Some(ended_at), ..KnownStart::new(node) };
+        let inherited_end =
+            (!injected_bugs::is(InjectedBug::EndOfStartForgotten)).then_some(ended_at);
+        let new = || KnownStart { heard: 1, inherited_end, ..KnownStart::new(node) };
         self.starts.entry(start).or_insert_with(new);
     }
 
