@@ -165,7 +165,7 @@ pub struct MissedMessages {
 ///   confirmed;
 /// - if the bound is higher than the end of the copy, the same is true of the messages in between.
 ///   But `Loss::NoAnswer` if the start is `recent`: its node may have been silent for a short time
-///   only, and then confirms them;
+///   only, and then confirms them. So does a node that is alone behind a cut;
 /// - if the client's number is below the floor, `Loss::Evicted` or `Loss::RuleIsNewer`;
 /// - if the position or the bound has a start without any log that counts, `Loss::UnknownStart`. It
 ///   is `Loss::NoAnswer` if another node may have the log, or if the start is `recent`. Nothing is
@@ -216,7 +216,7 @@ pub fn merge(answers: Answers, wanted: &ReadRange) -> MissedMessages {
     let is_unfinished = |log: &LogPart| {
         let [has, upto] = known.map(|position| position?.get(log.start));
         let is_short = upto > has && upto > Some(log.upto);
-        log.generation.is_some() && is_short && recent.contains(&log.start)
+        log.generation.is_some() && is_short && (may_be_elsewhere || recent.contains(&log.start))
     };
     losses.extend(logs.values().any(is_unfinished).then_some(Loss::NoAnswer));
 
