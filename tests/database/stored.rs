@@ -110,12 +110,17 @@ async fn outage_delays_no_delivery() {
 async fn repeated_rows_of_the_outbox_arrive_once() {
     let app = App::start().await;
     let mut ann = page(&app.node, "stored:1", "").await;
-    app.sql.run("CREATE RULE stay AS ON DELETE TO waxwing.outbox DO INSTEAD NOTHING").await;
+    for statement in [
+        "CREATE FUNCTION stay() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'",
+        "CREATE TRIGGER stay BEFORE DELETE ON waxwing.outbox FOR EACH ROW EXECUTE FUNCTION stay()",
+    ] {
+        app.sql.run(statement).await;
+    }
     let publish = |number: u32| format!("SELECT waxwing.publish('stored:1', 'e', '{number}')");
     app.sql.run(&publish(1)).await;
     assert_eq!(ann.expect_event("e").await, 1);
     app.sql.run(&publish(2)).await;
-    app.sql.run("DROP RULE stay ON waxwing.outbox").await;
+    app.sql.run("DROP TRIGGER stay ON waxwing.outbox").await;
     assert_eq!(ann.expect_event("e").await, 2);
 }
 
