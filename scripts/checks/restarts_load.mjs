@@ -85,16 +85,12 @@ class Sender {
   async publish(n) {
     const [key, message] = [`${this.number}-${n}`, JSON.stringify({ sender: this.number, n })];
     this.attempts[n] = [];
-    let lacksCopy = false;
     for (const end = Date.now() + CALL_MS; Date.now() < end; await sleep(50 + 100 * Math.random())) {
       const address = anyOf(addresses.backend);
       const [status, body] = await post(address, key, message).catch(error => [0, error.message]);
       this.attempts[n].push(entry(`publish ${key} to ${address}: ${status} ${body.trim()}`));
       if (status === 200) {
-        const { stored, repeated, copies } = JSON.parse(body);
-        // The keeper was killed. The manual's loop repeats the publish until it is stored.
-        lacksCopy ||= copies === 1 && addresses.backend.length > 1;
-        if (stored !== true && lacksCopy) continue;
+        const { stored, repeated } = JSON.parse(body);
         if (stored !== true) problem("not stored", key, () => this.trace(n));
         if (repeated) counts.repeated += 1;
         return true;

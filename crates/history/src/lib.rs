@@ -260,7 +260,14 @@ impl HistoryService {
         };
         let (is_copied, is_written) =
             tokio::join!(copied, async { store && self.until_written(last).await });
-        (is_copied, is_written && self.survives_restore(last, is_copied).await)
+        let has_copy = is_copied || is_written && self.until_next_copy(last).await;
+        (is_copied, is_written && self.survives_restore(last, has_copy).await)
+    }
+
+    /// The keeper may have died, and `stored` needs the copy of the next one.
+    async fn until_next_copy(&self, last: u64) -> bool {
+        let copied = self.registry.history().acks.acknowledged(last);
+        !self.has_slow_peer() && tokio::time::timeout(COPY_MAX, copied).await == Ok(true)
     }
 
     /// `COPY_WAIT` with the margin for the distance.
