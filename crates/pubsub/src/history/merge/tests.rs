@@ -127,7 +127,9 @@ impl StartModel {
         let (has, upto) = self.wanted();
         has >= upto
             || match self.case.holder {
-                Holder::Node | Holder::Copy(_) => true,
+                Holder::Node => true,
+                // The silent node may have the messages behind the end of the copy.
+                Holder::Copy(part) => !is_incomplete || upto <= self.place(part),
                 // The silent node may know a copy.
                 Holder::Missing => !is_incomplete,
                 Holder::SilentNode | Holder::EarlierCopy(_) => false,
