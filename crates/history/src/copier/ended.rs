@@ -50,11 +50,12 @@ impl HistoryService {
                 continue;
             }
             self.close_ended_copies();
-            let (held, sent) = (self.held_copies(), &self.copier.sent_copies.0);
+            let (mut held, sent) = (self.held_copies(), &self.copier.sent_copies.0);
+            held.retain(|copy| self.has_ended(copy));
             sent.lock().retain(|key, _| {
                 held.iter().any(|it| (it.start, it.generation) == *key && !it.is_spare)
             });
-            for copy in held.iter().filter(|copy| copy.is_closed) {
+            for copy in &held {
                 let Some(offers) = self.open_offers(copy, OFFER_INTERVAL) else { continue };
                 match self.offer_copy(copy, &offers).await {
                     Ok(()) => {
@@ -92,6 +93,11 @@ impl HistoryService {
     fn held_copies(&self) -> Vec<HeldCopy> {
         self.promote_spare_copies();
         self.registry.history().copies.lock().held().collect()
+    }
+
+    /// A copy stays closed if its node was only silent.
+    fn has_ended(&self, copy: &HeldCopy) -> bool {
+        copy.is_closed && self.registry.history().copies.lock().ended_at(copy.start).is_some()
     }
 
     /// `None` for a spare copy, and if this node has made the same offers within this time.
@@ -148,7 +154,7 @@ impl HistoryService {
             Reply::Full => return Ok(false),
             _ => return Err(wrong_reply()),
         };
-        // Without a part, this node no longer has the copy.
+        // Without a part, this node no longer has the copy, or the start has returned.
         while let Some(part) = self.next_part(copy, &mut cursor, &mut deletions) {
             let is_last = part.generation.is_some();
             cursor.upto = self.send_part(&member.name, start, node, part, offer).await?;
@@ -173,7 +179,8 @@ impl HistoryService {
             *deletions = Some(count);
             *cursor = Cursor::default();
         }
-        let ended_at = copies.ended_at(copy.start);
+        // Without the end, the member would apply deletions from before the messages.
+        let ended_at = Some(copies.ended_at(copy.start)?);
         if !cursor.has_all || cursor.upto < log.upto() {
             return Some(Part { ended_at, ..cursor.part(log, PART_BYTES, self.clock.now()) });
         }
