@@ -118,6 +118,23 @@ async fn node_with_peer_answers_stored_only_with_copy() {
     assert!(node.is_stored(number).await);
 }
 
+/// The keeper has died, and the next one has the message after the time for `copies`.
+#[tokio::test]
+async fn stored_waits_for_the_next_keeper() {
+    let node = Node::restore(1, &Arc::default()).await;
+    let (service, acks) = (&node.service, &node.service.registry.history().acks);
+    acks.set(SecondCopy::Incomplete);
+    let number = node.publish().await;
+    tokio::time::pause();
+    let next_keeper = async {
+        tokio::time::sleep(service.copy_limit() * 3 / 2).await;
+        acks.set(SecondCopy::Upto(number));
+    };
+    let (answer, ()) =
+        tokio::join!(service.confirm(number, true, service.clock.now()), next_keeper);
+    assert_eq!(answer, (false, true));
+}
+
 #[tokio::test]
 async fn listed_start_without_log_is_a_loss() {
     let disk = Arc::new(Disk::default());
