@@ -65,7 +65,8 @@ impl CallHandler for HistoryCallHandler {
             };
             let is_deletion = matches!(call, Call::Delete(..));
             let is_prepared = !is_deletion || service.before_deletion().await;
-            let is_new = matches!(&call, Call::Counts { start, .. } if !service.is_listed(*start));
+            let is_new = matches!(&call, Call::Counts { start, counting }
+                if service.listed_generation(*start) < counting.generation);
             let reply = service.answer_call(&from, call);
             if is_new {
                 service.store_roster().await;
@@ -328,9 +329,9 @@ impl HistoryService {
         parts
     }
 
-    /// Whether this node knows that the start may have confirmed messages.
-    fn is_listed(&self, start: Start) -> bool {
-        self.registry.history().copies.lock().heard().any(|it| it.0 == start && it.2 > 0)
+    /// The generation of the start's copy that counts, as far as this node knows. 0 without one.
+    pub(crate) fn listed_generation(&self, start: Start) -> u64 {
+        self.registry.history().copies.lock().generation(start)
     }
 
     /// What this node knows of the starts of others.

@@ -62,7 +62,7 @@ pub(crate) struct CopierState {
     /// The members at the time when the copier last set `Acks`.
     members: Mutex<SharedMembers>,
     /// Of the newest copy. It never falls while the process runs.
-    pub(super) generation: AtomicU64,
+    generation: AtomicU64,
     announcement: Announcement,
     sent_copies: SentCopies,
 }

@@ -86,7 +86,7 @@ impl HistoryService {
                 CopyLookup::By(holder, tail) => self.catch_up_from(&holder, end, tail).await,
                 CopyLookup::Never => Some(0),
                 CopyLookup::Lost => {
-                    self.set_missing(end.start, &end.node, self.clock.now());
+                    self.set_missing(end.start, &end.node, 1, self.clock.now());
                     self.links().report_lost_history(&lost(end, GapReason::MemberLost));
                     Some(end.upto)
                 }
@@ -204,10 +204,20 @@ impl HistoryService {
         }
     }
 
-    /// No live node has a log of the start.
-    pub(super) fn set_missing(&self, start: Start, node: &Arc<str>, ended_at: Time) {
+    /// No live node has a log of the start with at least this generation.
+    pub(super) fn set_missing(
+        &self,
+        start: Start,
+        node: &Arc<str>,
+        generation: u64,
+        ended_at: Time,
+    ) {
         let noticed = self.notice();
-        self.registry.history().copies.lock().set_missing(start, node, ended_at, noticed);
+        self.registry
+            .history()
+            .copies
+            .lock()
+            .set_missing(start, node, generation, ended_at, noticed);
     }
 
     /// Lets the positions from before this call differ from later ones.

@@ -164,7 +164,7 @@ impl HistoryService {
 
     /// Whether a restore keeps a message that the store has.
     pub(crate) async fn survives_restore(&self, number: u64, is_copied: bool) -> bool {
-        let generation = self.copier.generation.load(Ordering::Relaxed);
+        let generation = self.listed_generation(self.registry.history().start());
         let survives = || {
             let written = *self.storing.written.lock();
             number <= written.alone || is_copied && written.generation >= generation
@@ -174,7 +174,7 @@ impl HistoryService {
         survives() || needs_header() && self.storing.flush().await && survives()
     }
 
-    /// Waits a moment until the store lists a new start, which confirms messages afterwards.
+    /// Waits a moment until the store lists a new copy, with which its start confirms messages.
     pub(crate) async fn store_roster(&self) {
         let (storing, stage) = (&self.storing, *self.storing.stage.borrow());
         if stage.is_restored

@@ -2122,6 +2122,9 @@ pub struct ListedStart {
     pub node: ::prost::alloc::string::String,
     #[prost(uint64, optional, tag = "3")]
     pub ended_ms: ::core::option::Option<u64>,
+    /// of the copy that counts
+    #[prost(uint64, tag = "4")]
+    pub generation: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StoredHeader {

@@ -158,6 +158,7 @@ pub(crate) fn to_notes(notes: &StoreNotes) -> pb::StoreNotes {
         start: it.start.to_string(),
         node: it.node.to_string(),
         ended_ms: it.ended_ms,
+        generation: it.generation,
     };
     pb::StoreNotes {
         starts: notes.roster.starts.iter().map(listed).collect(),
@@ -187,8 +188,9 @@ pub(crate) fn parse_notes(
         listed_ms,
         unlisted_ms,
     } = notes;
-    let listed = |pb::ListedStart { start, node, ended_ms }| {
-        Ok(ListedStart { start: required_start(&start)?, node: parse_node(&node)?, ended_ms })
+    let listed = |pb::ListedStart { start, node, ended_ms, generation }| {
+        let (start, node) = (required_start(&start)?, parse_node(&node)?);
+        Ok(ListedStart { start, node, ended_ms, generation })
     };
     let starts = starts.into_iter().map(listed).collect::<Result<_, CodecError>>()?;
     let deletions =

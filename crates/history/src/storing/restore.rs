@@ -124,13 +124,18 @@ impl HistoryService {
         Ok(())
     }
 
-    /// Notes the starts of which no live node has a log.
+    /// Notes the starts of which no live node has the log or the copy that counts.
     async fn find_listed(&self, listed: Vec<ListedStart>) {
         let peers = self.peer_logs(listed.iter().map(|it| it.start).collect()).await;
-        for ListedStart { start, node, ended_ms } in listed {
-            if peers.logs.iter().all(|(_, log)| log.start != start) {
+        for ListedStart { start, node, ended_ms, generation } in listed {
+            let counts = |(holder, log): &(NodeName, LogPart)| {
+                let is_current = log.generation.is_none_or(|it| it >= generation);
+                log.start == start && (is_current || *holder.as_str() == *node)
+            };
+            if !peers.logs.iter().any(counts) {
                 let at = Moment::of(self.clock);
-                self.set_missing(start, &node, ended_ms.map_or(at.now, |ms| at.time_of(ms)));
+                let ended_at = ended_ms.map_or(at.now, |ms| at.time_of(ms));
+                self.set_missing(start, &node, generation, ended_at);
             }
         }
     }

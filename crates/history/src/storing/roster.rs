@@ -15,6 +15,8 @@ pub(super) struct ListedStart {
     pub(super) start: Start,
     pub(super) node: Arc<str>,
     pub(super) ended_ms: Option<u64>,
+    /// Of the copy that counts. Earlier copies can lack confirmed messages.
+    pub(super) generation: u64,
 }
 
 /// See `StoreNotes` in history.proto.
@@ -27,9 +29,9 @@ pub(super) struct Roster {
 }
 
 impl Roster {
-    /// Changes only if a start has begun, ended or left the list of any node.
+    /// Changes only if a start has begun, ended, changed its keeper or left the list of any node.
     pub(super) fn update(&mut self, starts: Vec<ListedStart>, now_ms: u64) {
-        let state = |it: &ListedStart| (it.start, it.ended_ms.is_some());
+        let state = |it: &ListedStart| (it.start, it.ended_ms.is_some(), it.generation);
         if self.is_outdated() || !self.starts.iter().map(state).eq(starts.iter().map(state)) {
             let is_gone = |old: &&ListedStart| {
                 starts.binary_search_by_key(&old.start, |it| it.start).is_err()
@@ -58,7 +60,7 @@ mod tests {
     const HOUR: u64 = 3_600_000;
 
     fn listed(incarnation: u64, ended_ms: Option<u64>) -> ListedStart {
-        ListedStart { start: Start::new(incarnation, 0), node: "a".into(), ended_ms }
+        ListedStart { start: Start::new(incarnation, 0), node: "a".into(), ended_ms, generation: 1 }
     }
 
     #[test]

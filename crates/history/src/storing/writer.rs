@@ -99,7 +99,7 @@ impl Writer<'_> {
             storing.acks.set(SecondCopy::Upto(upto));
         }
         let is_alone = history.acks.get() == SecondCopy::Alone;
-        let generation = service.copier.generation.load(Ordering::Relaxed);
+        let generation = service.listed_generation(history.start());
         let alone = if is_alone { upto } else { storing.written.lock().alone };
         if let Some(changes) = changes {
             // While the node is alone, the header stays the same.
@@ -152,8 +152,9 @@ impl Writer<'_> {
         let others = copies
             .heard()
             .filter(|(start, _, generation)| *generation > 0 && *start != history.start());
-        let listed = |(start, node, _): (Start, &Arc<str>, u64)| ListedStart {
+        let listed = |(start, node, generation): (Start, &Arc<str>, u64)| ListedStart {
             start,
+            generation,
             node: node.clone(),
             ended_ms: copies.ended_at(start).map(|it| at.unix_ms_of(it)),
         };

@@ -140,12 +140,14 @@ async fn listed_start_without_log_is_a_loss() {
     let disk = Arc::new(Disk::default());
     let node = Node::restore(1, &disk).await;
     assert!(node.is_stored(node.publish().await).await);
-    let counting = CountingCopy { generation: 1, keeper: "c".into(), node: origin().name.clone() };
+    let counting = CountingCopy { generation: 2, keeper: "c".into(), node: origin().name.clone() };
     node.service
         .answer_call(&NodeName::parse("b").unwrap(), Call::Counts { start: start(), counting });
     node.service.store_roster().await;
     drop(node);
-    assert_eq!(Node::restore(2, &disk).await.read_all().await, (1, Some(Loss::UnknownStart)));
+    let node = Node::restore(2, &disk).await;
+    assert_eq!(node.read_all().await, (1, Some(Loss::UnknownStart)));
+    assert_eq!(node.service.listed_generation(start()), 2, "an earlier copy does not count");
 }
 
 /// After a pause, the member is live again before it continues its copy.

@@ -297,6 +297,11 @@ impl Copies {
         self.starts.iter().map(|(start, known)| (*start, &known.node, known.heard))
     }
 
+    /// Like `heard`, for one start.
+    pub fn generation(&self, start: Start) -> u64 {
+        self.starts.get(&start).map_or(0, |known| known.heard)
+    }
+
     /// When this node noticed the end of the start. `None` if it has not ended.
     pub fn end_of(&self, start: Start) -> Option<End> {
         self.starts.get(&start)?.ended

@@ -31,14 +31,21 @@ impl Copies {
         }
     }
 
-    /// Notes that no live node has a log of this start, which may have confirmed messages.
+    /// Notes that no live node has the start's log with this generation or a later one.
     /// Positions from before `noticed` cause a loss.
-    pub fn set_missing(&mut self, start: Start, node: &Arc<str>, ended_at: Time, noticed: End) {
+    pub fn set_missing(
+        &mut self,
+        start: Start,
+        node: &Arc<str>,
+        generation: u64,
+        ended_at: Time,
+        noticed: End,
+    ) {
         let known = self.starts.entry(start).or_insert_with(|| KnownStart::new(node));
         if known.counting().is_none() {
             known.inherited_end = known.ended_at().or(Some(ended_at));
             (known.ended, known.heard, known.is_missing) =
-                (Some(noticed), known.heard.max(1), true);
+                (Some(noticed), known.heard.max(generation), true);
         }
     }
 

@@ -415,7 +415,7 @@ fn new_holder_knows_how_old_a_start_is() {
 #[test]
 fn missing_start_stays_while_its_node_may_return() {
     let (mut copies, later) = (Copies::default(), Time::ZERO + Keep::MAX.age);
-    copies.set_missing(start(), &origin().name, Time::ZERO, End { number: 7, at: Time::ZERO });
+    copies.set_missing(start(), &origin().name, 1, Time::ZERO, End { number: 7, at: Time::ZERO });
     for may_return in [true, false] {
         copies.expire(Keep::DEFAULT.age, later, &|_| may_return);
         assert_eq!(copies.is_missing(start()), may_return);
