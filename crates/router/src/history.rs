@@ -29,7 +29,7 @@ use super::{Confirm, DeliveryScope, Publish, Router, RouterHandle};
 pub(super) struct HistoryLinks {
     next_round: Mutex<Option<rounds::NextRound>>,
     /// Lets confirmed publishes share a request. See `Router::spread_stamp`.
-    spreading: SharedRun<()>,
+    spreading: SharedRun<u32>,
     pub(super) backlogs: backlogs::HeldBacklogs,
 }
 

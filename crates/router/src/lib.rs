@@ -302,12 +302,12 @@ impl Router {
 
     /// See `RouterHandle::sync`.
     async fn sync(&self) -> u64 {
-        self.sync.begin_or_join(self.request_sync(None)).await
+        self.sync.begin_or_join(async { self.request_sync(None).await.0 }).await
     }
 
     /// Requests a marker from all linked peers. With a stamp, they observe it and reply at once
-    /// instead.
-    async fn request_sync(&self, stamp: Option<Stamp>) -> u64 {
+    /// instead. Returns the ticket, and the peers that have answered.
+    async fn request_sync(&self, stamp: Option<Stamp>) -> (u64, Vec<NodeName>) {
         let request = self.syncs.issue();
         let mut recipients = Vec::new();
         for peer in self.peers().iter() {
@@ -319,8 +319,8 @@ impl Router {
             }
         }
         let ticket = request.number;
-        request.answers(&recipients, self.confirm_limit()).await;
-        ticket
+        let answers = request.answers(&recipients, self.confirm_limit()).await;
+        (ticket, answers.into_iter().filter_map(|(peer, answer)| answer.map(|_| peer)).collect())
     }
 }
 

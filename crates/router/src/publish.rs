@@ -194,23 +194,20 @@ impl PendingConfirmation {
                 Answers::Forwarded(answers) => answers.await.unwrap_or_default(),
             }
         };
-        let answers = match kept {
-            None => answers.await,
+        let (answers, without_stamp) = match kept {
+            None => (answers.await, 0),
             Some(last) => {
                 let confirmed = router.history.confirm(last, store, since);
-                let (answers, (is_copied, is_stored), ()) =
+                let (answers, (is_copied, is_stored), without_stamp) =
                     tokio::join!(answers, confirmed, router.spread_stamp());
                 published.is_stored = is_stored;
                 published.copies += u32::from(is_copied);
-                // A slow peer may lack the stamp, even if it needs no message.
-                let is_skipped = |peer: &&Arc<PeerState>| {
-                    peer.is_slow() && interested_peers.iter().all(|it| it.peer.name != peer.name)
-                };
-                published.unknown += router.peers().iter().filter(is_skipped).count() as u32;
-                answers
+                (answers, without_stamp)
             }
         };
         router.count_answers(&mut published, &interested_peers, &answers, since);
+        // The order needs the stamp on each peer, even on one that needs no message.
+        published.unknown = published.unknown.max(without_stamp);
         published
     }
 }

@@ -3,6 +3,8 @@
 //! A peer receives the highest stamp when its link comes up, and before a publish is confirmed by
 //! the cluster. Publishes that wait at the same time share one request.
 
+use waxwing_base::types::NodeName;
+use waxwing_membership::{Member, MemberState};
 use waxwing_pubsub::history::Stamp;
 
 use super::super::Router;
@@ -12,13 +14,20 @@ use super::super::source::Source;
 
 impl Router {
     /// Waits until all linked peers that are not slow have observed this node's stamps so far, or
-    /// until the confirm limit. Their later messages then have higher stamps.
-    pub(crate) async fn spread_stamp(&self) {
+    /// until the confirm limit. Their later messages then have higher stamps. Returns the number of
+    /// members that accept publishes, and may lack the stamps.
+    pub(crate) async fn spread_stamp(&self) -> u32 {
+        let lacking = |answered: &[NodeName]| {
+            // A joining member receives the stamps before it is ready.
+            let lacks =
+                |it: &&Member| it.state != MemberState::Joining && !answered.contains(&it.name);
+            self.membership.members().live_peers().filter(lacks).count() as u32
+        };
         let request = async {
-            self.request_sync(Some(self.registry.history().stamps.highest())).await;
+            lacking(&self.request_sync(Some(self.registry.history().stamps.highest())).await.1)
         };
         let spread = self.history_links.spreading.begin_or_join(request);
-        let _ = tokio::time::timeout(self.confirm_limit(), spread).await;
+        tokio::time::timeout(self.confirm_limit(), spread).await.unwrap_or(1)
     }
 
     /// Answers the request of a peer's `spread_stamp`.
