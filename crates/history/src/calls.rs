@@ -271,14 +271,19 @@ impl HistoryService {
     /// The starts of other nodes that have ended, as far as this node knows.
     pub(super) fn starts_over(&self) -> BTreeSet<Start> {
         let (history, live) = (self.registry.history(), self.live_origins());
-        let known: Vec<(Start, Arc<str>)> =
-            history.copies.lock().heard().map(|(start, node, _)| (start, node.clone())).collect();
+        let copies = history.copies.lock();
+        let known =
+            copies.heard().map(|(start, node, _)| (start, node.clone(), copies.is_missing(start)));
+        let known: Vec<(Start, Arc<str>, bool)> = known.collect();
+        drop(copies);
         let progress = history.progress.lock();
-        let is_over = |(start, node): &(Start, Arc<str>)| {
+        // The node of a missing log is live before this node knows its new start.
+        let is_over = |(start, node, is_missing): &(Start, Arc<str>, bool)| {
             *start != history.start()
-                && (progress.is_over(*start, node, &live) || progress.has_ended(*start))
+                && (progress.is_over(*start, node, &live)
+                    || progress.has_ended(*start).unwrap_or(*is_missing))
         };
-        known.into_iter().filter(is_over).map(|(start, _)| start).collect()
+        known.into_iter().filter(is_over).map(|(start, ..)| start).collect()
     }
 
     fn read_here(&self, read: &Read) -> Reply {

@@ -85,6 +85,10 @@ impl HistoryService {
             }
         };
         let _ = tokio::time::timeout(until.since(self.clock.now()), reading).await;
+        let live = self.live_origins();
+        if self.registry.history().progress.lock().unread_ends(&live).is_empty() {
+            self.end_returns();
+        }
         self.subscribers.has_backlogs.send_replace(false);
     }
 
@@ -115,6 +119,9 @@ impl HistoryService {
         let mut stuck = StuckTopics::new();
         loop {
             mailbox.half_empty().await;
+            while self.awaits_returns() {
+                tokio::time::sleep(RETRY).await;
+            }
             let _ = self.subscribers.has_backlogs.subscribe().wait_for(|has| !has).await;
             let behind = mailbox.take_behind();
             if behind.is_empty() || mailbox.is_closed() {

@@ -135,6 +135,7 @@ struct Subscribers {
     catching_up: Mutex<HashMap<u64, Arc<Mailbox>>>,
     /// See `with_backlogs`.
     has_backlogs: watch::Sender<bool>,
+    absences: Mutex<peers::Absences>,
 }
 
 impl HistoryService {

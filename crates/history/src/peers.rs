@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use waxwing_base::types::{NodeName, Time};
+use parking_lot::MutexGuard;
+use waxwing_base::types::{NodeName, Replica, Time};
 use waxwing_membership::{Member, MemberState};
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::{Gap, Origin};
@@ -37,6 +38,18 @@ pub trait Links: Send + Sync {
     fn report_unlinked(&self, has_stored: bool);
     /// Publishes what another instance has published.
     async fn publish(&self, relayed: Relayed);
+}
+
+/// After a cut, the other members return within this time after the first one.
+const RETURN_MAX: Duration = Duration::from_secs(3);
+
+/// What this node has noticed of the members that are down.
+#[derive(Debug, Default)]
+pub(crate) struct Absences {
+    down: Vec<Replica>,
+    cut_off: Option<Time>,
+    /// When one of several members last returned.
+    returned: Option<Time>,
 }
 
 /// Whether requests wait for the member.
@@ -72,14 +85,43 @@ impl HistoryService {
         self.membership.members().iter().filter(may_run).map(start).collect()
     }
 
+    /// Notes the changes among the members that are down. Call this when the members change.
+    pub(super) fn absences(&self) -> MutexGuard<'_, Absences> {
+        let (members, now) = (self.membership.members(), self.clock.now());
+        let down = members.iter().filter(|member| member.state == MemberState::Down);
+        let down: Vec<Replica> = down.map(Member::replica).collect();
+        let is_cut_off =
+            2 * down.len() >= members.iter().count() && !self.silent_members().is_empty();
+        let mut absences = self.subscribers.absences.lock();
+        if absences.down.len() > 1
+            && members.live_peers().any(|it| absences.down.contains(&it.replica()))
+        {
+            absences.returned = Some(now);
+        }
+        absences.cut_off = is_cut_off.then(|| absences.cut_off.unwrap_or(now));
+        absences.down = down;
+        absences
+    }
+
     /// Since when at least half of the members are down, if some may come back. Perhaps only the
     /// network is down.
     pub(super) fn cut_off_since(&self) -> Option<Time> {
-        let members = self.membership.members();
-        let down = || members.iter().filter(|member| member.state == MemberState::Down);
-        let is_cut_off =
-            2 * down().count() >= members.iter().count() && !self.silent_members().is_empty();
-        down().map(|member| member.since).max().filter(|_| is_cut_off)
+        self.absences().cut_off
+    }
+
+    /// Whether several members are returning. Their messages belong between each other, so
+    /// subscribers read only afterwards.
+    pub(super) fn awaits_returns(&self) -> bool {
+        let (returned, limit) = (self.absences().returned, RETURN_MAX + self.membership.margin());
+        returned.is_some_and(|at| self.clock.now().since(at) < limit)
+    }
+
+    /// Call this when subscribers can read the messages of all linked members.
+    pub(super) fn end_returns(&self) {
+        let mut absences = self.absences();
+        if absences.down.is_empty() {
+            absences.returned = None;
+        }
     }
 
     /// A node that is cut off waits for the others once. `None` if it is not cut off.

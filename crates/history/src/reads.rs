@@ -153,7 +153,10 @@ impl HistoryService {
                 for parts in topics {
                     let Some(group) = groups.pop_front() else { break };
                     let (heard, recent) = (heard.clone(), recent.clone());
-                    let age = self.registry.history().keep(&group.topic).unwrap_or(Keep::MAX).age;
+                    let keep = self.registry.history().keep(&group.topic);
+                    let age = keep.unwrap_or(Keep::MAX).age;
+                    let is_confirmable_elsewhere = is_cut_off
+                        && (keep.is_some_and(|it| it.store) || self.silent_members().len() > 1);
                     let omitted_ms = now_ms.saturating_sub(millis(age + OMITTED_AFTER));
                     let answers = Answers {
                         parts,
@@ -164,6 +167,7 @@ impl HistoryService {
                         now_ms,
                         is_incomplete,
                         is_cut_off,
+                        is_confirmable_elsewhere,
                     };
                     budget.next(async { self.answer_group(group, &answers) }).await;
                 }

@@ -208,6 +208,7 @@ impl HistoryService {
         loop {
             let is_on = self.registry.history().is_on();
             if is_on {
+                drop(self.absences());
                 self.learn_ended_starts().await;
                 self.read_ends().await;
             }

@@ -173,9 +173,10 @@ impl Judge<'_> {
         use TroubleKind::{Away, Double, Isolated, OneWay, Outage, Paused};
         let (from, at) = (*time.start(), *time.end());
         let recently = || from.saturating_sub(AFTER_SILENCE_MS)..=at;
-        let is_silent =
-            [Paused, Isolated, OneWay, Double].iter().any(|it| self.has(*it, recently()))
-                || self.has(Outage, time.clone());
+        let is_silent = [Paused, Isolated, OneWay, Double].iter().any(|it| self.has(*it, recently()))
+                || self.has(Outage, time.clone())
+                // A lone node can't tell a kill from a cut, behind which the other one stores.
+                || self.plan.nodes == 2 && self.topic.is_stored && self.has(Away, time.clone());
         // Stored messages return with their nodes, but a position from that time has passed them.
         let away = if self.topic.is_stored && *since == 0 { from..=at } else { *since..=at };
         let is_gone = self.has(Double, away.clone())
@@ -218,7 +219,7 @@ impl Judge<'_> {
                 }
                 Event::Message(number) if !received.insert(*number) => {
                     // Not all nodes know a key during its deletion, or during a partition.
-                    let Message { begun, nodes, may_be_deleted, deleted, .. } =
+                    let Message { begun, nodes, may_be_deleted, deleted, is_copied, .. } =
                         &self.model.messages[*number];
                     let is_leaving = *may_be_deleted && deleted.is_none_or(|deleted| deleted > *at);
                     let is_cut = |it: &Trouble| match it.kind {
@@ -227,6 +228,8 @@ impl Judge<'_> {
                                 it.time.contains(at) || self.has(TroubleKind::Double, *at..=*at);
                             is_apart && it.time.start() + DOWN_AFTER_MS < *at.min(it.time.end())
                         }
+                        // The first node was alone, and was killed before the other one returned.
+                        TroubleKind::Double => !is_copied && it.time.contains(begun),
                         kind => matches!(kind, TroubleKind::Isolated | TroubleKind::OneWay),
                     };
                     if nodes.len() == 1 || !(is_leaving || self.during(*begun..=*at).any(is_cut)) {

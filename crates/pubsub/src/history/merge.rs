@@ -62,6 +62,9 @@ pub struct Answers {
     pub is_incomplete: bool,
     /// Whether the reader has lost at least half of the nodes. They may be live and have the logs.
     pub is_cut_off: bool,
+    /// Whether the nodes behind such a cut can confirm messages of the topic. One node can do so
+    /// only with `store`.
+    pub is_confirmable_elsewhere: bool,
 }
 
 /// What all nodes together know of a start.
@@ -165,7 +168,7 @@ pub struct MissedMessages {
 ///   confirmed;
 /// - if the bound is higher than the end of the copy, the same is true of the messages in between.
 ///   But `Loss::NoAnswer` if the start is `recent`: its node may have been silent for a short time
-///   only, and then confirms them. So does a node that is alone behind a cut;
+///   only, and then confirms them. So may nodes behind a cut;
 /// - if the client's number is below the floor, `Loss::Evicted` or `Loss::RuleIsNewer`;
 /// - if the position or the bound has a start without any log that counts, `Loss::UnknownStart`. It
 ///   is `Loss::NoAnswer` if another node may have the log, or if the start is `recent`. Nothing is
@@ -179,9 +182,9 @@ pub struct MissedMessages {
 ///
 /// The position then includes the lost messages, so that the client learns of each loss once.
 pub fn merge(answers: Answers, wanted: &ReadRange) -> MissedMessages {
-    let Answers { parts, heard, recent, age, omitted_ms, now_ms, is_incomplete, is_cut_off } =
-        answers;
-    let may_be_elsewhere = is_incomplete || is_cut_off;
+    let may_be_elsewhere = answers.is_incomplete || answers.is_cut_off;
+    let may_be_confirmed = answers.is_incomplete || answers.is_confirmable_elsewhere;
+    let Answers { parts, heard, recent, age, omitted_ms, now_ms, is_incomplete, .. } = answers;
     let mut logs = counting(parts, &heard);
     for copy in logs.values_mut().filter(|log| log.generation.is_some()) {
         // Its holder judges by the longest age of all topics.
@@ -216,7 +219,7 @@ pub fn merge(answers: Answers, wanted: &ReadRange) -> MissedMessages {
     let is_unfinished = |log: &LogPart| {
         let [has, upto] = known.map(|position| position?.get(log.start));
         let is_short = upto > has && upto > Some(log.upto);
-        log.generation.is_some() && is_short && (may_be_elsewhere || recent.contains(&log.start))
+        log.generation.is_some() && is_short && (may_be_confirmed || recent.contains(&log.start))
     };
     losses.extend(logs.values().any(is_unfinished).then_some(Loss::NoAnswer));
 

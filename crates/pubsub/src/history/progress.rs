@@ -296,9 +296,10 @@ impl Progress {
         !live.iter().any(|name| **name == *node) || newest > Some(start)
     }
 
-    /// Whether this node has read the end of the start, and has not heard of it since.
-    pub fn has_ended(&self, start: Start) -> bool {
-        self.starts.iter().any(|it| it.start == start && it.ended.is_some())
+    /// Whether this node has read the end of the start, and has not heard of it since. `None`
+    /// for a start that this node does not follow.
+    pub fn has_ended(&self, start: Start) -> Option<bool> {
+        self.starts.iter().find(|it| it.start == start).map(|it| it.ended.is_some())
     }
 
     pub fn unread_ends(&self, live: &[Arc<str>]) -> Vec<UnreadEnd> {

@@ -13,11 +13,15 @@ use crate::once::{KeyUse, OnceKey};
 
 /// The keys in these logs, up to the bound of the read.
 pub(super) fn keys<'a>(logs: impl Iterator<Item = &'a LogPart>, wanted: &ReadRange) -> Vec<KeyUse> {
-    let all = logs.flat_map(|LogPart { items, .. }| {
-        items.keys.iter().copied().chain(items.batches.iter().filter_map(|batch| batch.key_use()))
-    });
-    let bound = |used: &KeyUse| wanted.upto.as_ref()?.get(used.start);
-    all.filter(|used| bound(used).is_none_or(|upto| used.first <= upto)).collect()
+    let of_log = |LogPart { start, generation, items, .. }: &'a LogPart| {
+        // All messages of a start that is newer than the bound arrive live.
+        let without_bound = if generation.is_some() { u64::MAX } else { 0 };
+        let upto =
+            wanted.upto.as_ref().map_or(u64::MAX, |it| it.get(*start).unwrap_or(without_bound));
+        let of_batches = items.batches.iter().filter_map(|batch| batch.key_use());
+        items.keys.iter().copied().chain(of_batches).filter(move |used| used.first <= upto)
+    };
+    logs.flat_map(of_log).collect()
 }
 
 /// Sets `Source::repeats`. Returns the receipts that the client still needs.
