@@ -139,7 +139,7 @@ seeds_that_find! {
     counted_too_early: 0,
     confirmed_too_early: 3,
     receivers_before_number: 1_000_008,
-    answer_before_interest: 1_000_001,
+    answer_before_interest: 1_000_008,
     copy_with_hole: 1_000_001,
     wall_clocks_decide: 1_000_000,
     end_of_start_forgotten: 1_000_000,
