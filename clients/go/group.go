@@ -1,15 +1,21 @@
 // Members of groups. Each has a stream of its own, whose credit limits the queue. A member never
-// drops a message in silence: without a bye, the node reports a gap to the other members.
+// drops a message in silence: without a bye, the node reports a gap to the other members. So a
+// drain stops taking messages, and sends the bye when the application has handled the last one.
 
 package waxwing
 
 import (
 	"context"
+	"time"
 
 	"waxwing.invalid/waxwing/internal/pb"
 )
 
-const prefetchMax = 1 << 20
+const (
+	prefetchMax = 1 << 20
+	// The node receives the credit of a handled message after this time at the latest.
+	creditDelay = 50 * time.Millisecond
+)
 
 // GroupOptions are the options of JoinGroup.
 type GroupOptions struct {
@@ -28,14 +34,17 @@ type Member struct {
 	streams   map[*stream]int // with the credit that each is owed
 	queue     []delivery
 	running   int // events that are taken and not consumed
+	readers   int // calls that wait for an event
+	hasTimer  bool
 	news      signal
 	isLeaving bool
 	err       error // why no events follow
 }
 
 type delivery struct {
-	event Event
-	from  *stream // nil for a gap
+	event   Event
+	from    *stream // nil for a gap
+	arrived time.Time
 }
 
 // JoinGroup shares the messages of topics with the group's other members: each goes to one of them.
@@ -89,8 +98,7 @@ func (m *Member) Drain() {
 	m.drain()
 }
 
-// Close leaves at once. Unread messages are lost, and the other members receive a gap. If Drain
-// has left the group already, only the returned error reports the loss.
+// Close leaves at once. Unread messages are lost, and the other members receive a gap.
 func (m *Member) Close() error {
 	m.client.mu.Lock()
 	defer m.client.mu.Unlock()
@@ -127,8 +135,9 @@ func (m *Member) join(ctx context.Context, address string, old *stream) (*stream
 	}
 	m.streams[s] = 0
 	s.receive = func(event *pb.Event) {
+		arrived := time.Now()
 		for _, raw := range event.GetBatch().GetMessages() {
-			m.put(delivery{toMessage(event.GetBatch().Topic, raw), s})
+			m.put(delivery{toMessage(event.GetBatch().Topic, raw), s, arrived})
 		}
 		if gap := event.GetGap(); gap != nil {
 			m.put(delivery{event: toGap(gap)})
@@ -143,7 +152,7 @@ func (m *Member) join(ctx context.Context, address string, old *stream) (*stream
 }
 
 func (m *Member) subscribe(ctx context.Context, s *stream) error {
-	join := &pb.Request{Kind: &pb.Request_JoinGroup{JoinGroup: m.group}}
+	join := &pb.Request{Kind: &pb.Request_JoinGroup{JoinGroup: m.group}, Prefetch: uint32(m.prefetch)}
 	if m.isLeaving {
 		return ErrClosed
 	}
@@ -174,11 +183,31 @@ func (m *Member) keep(current *stream) {
 			}
 			return s, err
 		})
-		if !old.leave(false, c.options.Timeout) && m.err == nil && !c.isClosed {
+		hasAll := current == nil && m.awaitHandled(old)
+		if !old.leave(false, c.options.Timeout) && !hasAll && m.err == nil && !c.isClosed {
 			m.put(delivery{event: Gap{Reason: "reconnected"}})
 		}
 		delete(m.streams, old)
 	}
+}
+
+// awaitHandled stops taking messages, and waits until the application wants one after the last. It
+// returns false if further ones may arrive, as from a node of 0.4.0.
+func (m *Member) awaitHandled(s *stream) bool {
+	c, stop := m.client, &pb.Request{Kind: &pb.Request_StopTaking{StopTaking: &pb.StopTaking{}}}
+	if s.isEnded {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(c.life, c.options.Timeout)
+	defer cancel()
+	if _, err := s.await(ctx, s.ask(stop, nil)); err != nil {
+		return false
+	}
+	isHandled := func() bool { return m.err != nil || m.readers > 0 && len(m.queue)+m.running == 0 }
+	if c.wait(c.life, &m.news, isHandled) != nil {
+		s.finish(ErrClosed)
+	}
+	return true
 }
 
 func (m *Member) put(next delivery) {
@@ -190,6 +219,10 @@ func (m *Member) take(ctx context.Context) (delivery, error) {
 	if err := ctx.Err(); err != nil {
 		return delivery{}, err
 	}
+	if m.readers++; m.isLeaving {
+		m.news.notify()
+	}
+	defer func() { m.readers-- }()
 	err := m.client.wait(ctx, &m.news, func() bool {
 		if len(m.queue) == 0 {
 			return m.err != nil
@@ -206,7 +239,7 @@ func (m *Member) take(ctx context.Context) (delivery, error) {
 	return shift(&m.queue), nil
 }
 
-// consume returns credit in halves of the window that running handlers leave free.
+// consume returns credit in halves of the window that running handlers leave free, or soon.
 func (m *Member) consume(done delivery) {
 	m.running--
 	m.news.notify()
@@ -220,6 +253,21 @@ func (m *Member) repay(s *stream) {
 	if owed := m.streams[s]; owed > 0 && 2*owed >= m.prefetch-m.running {
 		s.credit(owed)
 		m.streams[s] = 0
+	} else if owed > 0 && !m.hasTimer {
+		m.hasTimer = true
+		time.AfterFunc(creditDelay, m.repayAll)
+	}
+}
+
+func (m *Member) repayAll() {
+	m.client.mu.Lock()
+	defer m.client.mu.Unlock()
+	m.hasTimer = false
+	for s, owed := range m.streams {
+		if owed > 0 {
+			s.credit(owed)
+			m.streams[s] = 0
+		}
 	}
 }
 

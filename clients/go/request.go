@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"strconv"
 	"strings"
 	"time"
 
@@ -37,11 +38,14 @@ func (c *Client) Request(ctx context.Context, topic string, data []byte) ([]byte
 func (c *Client) RequestWith(
 	ctx context.Context, topic string, data []byte, o RequestOptions,
 ) ([]byte, error) {
-	message := &pb.Request{Kind: &pb.Request_Call{Call: &pb.CallRequest{
-		Topic: topic, Payload: data, Event: o.Event, Headers: c.traced(ctx, o.Headers),
-	}}}
+	call := &pb.CallRequest{Topic: topic, Payload: data, Event: o.Event, Headers: c.traced(ctx, o.Headers)}
+	message := &pb.Request{Kind: &pb.Request_Call{Call: call}}
 	ctx, cancel := withDefaultTimeout(ctx, requestTimeout)
 	defer cancel()
+	deadline, _ := ctx.Deadline()
+	if left := time.Until(deadline).Milliseconds() + 1; left > 0 && left < 1<<32 {
+		call.TimeoutMs = uint32(left)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	reply, err := c.send(ctx, c.callStream(), message, true)
@@ -170,7 +174,9 @@ func (s *Service) run(ctx context.Context) {
 		}
 		m.repay(next.from) // One more handler runs, so the free window is smaller.
 		c.spawn(func() {
-			s.handle(ctx, next.event)
+			if !next.hasExpired() {
+				s.handle(ctx, next.event)
+			}
 			m.consume(next)
 		})
 	}
@@ -181,6 +187,13 @@ func (s *Service) run(ctx context.Context) {
 	close(s.done)
 	delete(c.services, s)
 	c.changed.notify()
+}
+
+// hasExpired is true for a request whose caller has given up.
+func (d delivery) hasExpired() bool {
+	message, _ := d.event.(Message)
+	timeout, err := strconv.ParseInt(message.Headers["waxwing-timeout-ms"], 10, 64)
+	return err == nil && time.Since(d.arrived).Milliseconds() >= timeout
 }
 
 func (s *Service) handle(ctx context.Context, event Event) {

@@ -163,7 +163,7 @@ impl Client {
     /// Sends one request and returns its id.
     pub async fn send(&mut self, kind: RequestKind) -> Result<u64, ClientError> {
         let id = self.next_request_id();
-        self.send_frame(vec![Request { id, kind: Some(kind) }]).await?;
+        self.send_frame(vec![Request { id, kind: Some(kind), prefetch: 0 }]).await?;
         Ok(id)
     }
 

@@ -23,7 +23,12 @@ const FRAME_BYTES_MAX: usize = 64 << 20;
 
 /// Encodes requests with their ids as one frame.
 pub fn frame(requests: Vec<(u64, request::Kind)>) -> Bytes {
-    encode(requests.into_iter().map(|(id, kind)| Request { id, kind: Some(kind) }).collect())
+    encode(
+        requests
+            .into_iter()
+            .map(|(id, kind)| Request { id, kind: Some(kind), prefetch: 0 })
+            .collect(),
+    )
 }
 
 /// Like `frame`, for complete requests.

@@ -35,17 +35,26 @@ enum Change {
     Drain,
     /// The members of a node disconnect without a bye.
     Vanish,
+    /// The members of a node begin to leave in order, and disconnect before their last message.
+    VanishInDrain,
     /// The connections between two nodes break.
     Cut,
     Kill,
 }
 
 impl Change {
-    const ALL: [Self; 6] =
-        [Self::Join, Self::Leave, Self::Drain, Self::Vanish, Self::Cut, Self::Kill];
+    const ALL: [Self; 7] = [
+        Self::Join,
+        Self::Leave,
+        Self::Drain,
+        Self::Vanish,
+        Self::VanishInDrain,
+        Self::Cut,
+        Self::Kill,
+    ];
 
     const fn is_fault(self) -> bool {
-        matches!(self, Self::Vanish | Self::Cut | Self::Kill)
+        matches!(self, Self::Vanish | Self::VanishInDrain | Self::Cut | Self::Kill)
     }
 }
 
@@ -57,7 +66,12 @@ struct Simulation {
 
 /// Whether only these simulations can find the bug.
 pub(crate) fn finds(bug: InjectedBug) -> bool {
-    matches!(bug, InjectedBug::LeavingMemberDropsBacklog | InjectedBug::LostMemberWithoutGap)
+    matches!(
+        bug,
+        InjectedBug::LeavingMemberDropsBacklog
+            | InjectedBug::LostMemberWithoutGap
+            | InjectedBug::DrainWithoutGap
+    )
 }
 
 pub(crate) fn run(seed: u64) -> anyhow::Result<Verdict> {
@@ -129,6 +143,9 @@ impl Simulation {
             Change::Join => _ = progress.borrow_mut().add_member(node),
             Change::Leave => progress.borrow_mut().end_members(&[node, other], Stage::Leaves),
             Change::Vanish => progress.borrow_mut().end_members(&[node], Stage::Vanishes),
+            Change::VanishInDrain => {
+                progress.borrow_mut().end_members(&[node], Stage::LeavesAndVanishes)
+            }
             Change::Cut => {
                 let at = &self.cluster.addresses;
                 self.cluster.shared.switchboard.cut(at[node], at[other]);

@@ -168,4 +168,5 @@ seeds_that_find! {
     unstored_topic_recovered: 1_000_004,
     leaving_member_drops_backlog: 6_000_001,
     lost_member_without_gap: 6_000_000,
+    drain_without_gap: 6_000_000,
 }

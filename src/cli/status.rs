@@ -143,6 +143,18 @@ fn head(out: &mut String, report: &StatusReport) -> std::fmt::Result {
         thousands(pubsub.forwarded_total),
         thousands(pubsub.dropped_total),
     )?;
+    if pubsub.group_members > 0 {
+        let (members, waiting) = (
+            counted(pubsub.group_members, "member"),
+            counted(pubsub.group_waiting, "waiting message"),
+        );
+        let age = format!(", the oldest for {:.1} s", pubsub.group_oldest_ms as f64 / 1e3);
+        writeln!(
+            out,
+            "groups    {members}, {waiting}{}",
+            if pubsub.group_waiting > 0 { &age } else { "" }
+        )?;
+    }
     // After a reconnect or the death of a node, a gap reports a loss that no node has counted.
     if pubsub.gaps_total > 0 {
         let gaps = counted(pubsub.gaps_total, "report");

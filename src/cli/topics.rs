@@ -1,5 +1,7 @@
 //! `waxwing topics`: shows which topics have subscribers, and on which members.
 
+use std::time::Duration;
+
 use clap::Subcommand;
 use waxwing_proto::v1;
 
@@ -29,7 +31,7 @@ enum TopicsCommand {
         #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
         limit: u32,
     },
-    /// Show how many subscriptions a topic has on each member.
+    /// Show how many subscriptions a topic has on each member, and its groups.
     Info {
         /// Name of the topic.
         topic: String,
@@ -101,8 +103,14 @@ async fn read_pages(
 
 fn to_json(topic: &v1::TopicInfo) -> Object {
     let members: Vec<_> = topic.members.iter().map(|it| object!(it: node, subscriptions)).collect();
-    object!(topic: topic, subscriptions, local_subscriptions, members = members, patterns)
+    let group = |it: &v1::TopicGroup| object!(it: name, members, waiting, oldest_ms = oldest(it).as_millis() as u64);
+    let groups: Vec<_> = topic.groups.iter().map(group).collect();
+    object!(topic: topic, subscriptions, local_subscriptions, members = members, patterns, groups = groups)
         .without_empty_lists()
+}
+
+fn oldest(group: &v1::TopicGroup) -> Duration {
+    group.oldest.and_then(|age| age.try_into().ok()).unwrap_or_default()
 }
 
 fn list(topics: &[v1::TopicInfo]) -> String {
@@ -125,6 +133,18 @@ fn info(topic: &v1::TopicInfo) -> String {
     }
     table.row(["(all)".to_owned(), thousands(topic.subscriptions)], Mark::Plain);
     let mut out = table.render();
+    if !topic.groups.is_empty() {
+        let mut table = Table::new(&["GROUP", "MEMBERS", "WAITING HERE", "OLDEST"]);
+        for group in &topic.groups {
+            let age = format!("{:.1} s", oldest(group).as_secs_f64());
+            let age = if group.waiting > 0 { age } else { "-".to_owned() };
+            table.row(
+                [group.name.clone(), thousands(group.members), thousands(group.waiting), age],
+                Mark::Plain,
+            );
+        }
+        out = format!("{out}\n\n{}", table.render());
+    }
     if !topic.patterns.is_empty() {
         let mut table = Table::new(&["PATTERN THAT MATCHES"]);
         for pattern in &topic.patterns {

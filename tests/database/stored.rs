@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use cluster_tests::in_process::TestNode;
+use cluster_tests::in_process::{TestNode, options};
 use cluster_tests::sse::EventSource;
-use cluster_tests::wait::until;
+use cluster_tests::wait::{until, within};
 use serde_json::{Value, json};
+use waxwing_client::{Client, Event, Group, Member, Options};
 use waxwing_node::NodeHandle;
 
 use crate::app::{App, Key, request};
@@ -44,6 +45,41 @@ async fn direct_publishes_reach_both_instances_once() {
             publish(nodes[1], topic, event).await;
         }
     }
+}
+
+async fn member(node: &NodeHandle, group: &str) -> (Member, Client) {
+    let options = Options { key: Some(Key::Backend.text()), ..options(node) };
+    let (client, _) = Client::connect(options).await.unwrap();
+    (client.join(Group::new(group, ["plain", "stored:1"])).await.unwrap(), client)
+}
+
+/// The event of the next message, or `gap`.
+async fn next(member: &mut Member) -> String {
+    match within("the member has an event", member.next()).await.unwrap() {
+        Event::Messages(batch) => batch.messages().map(|it| it.event().to_owned()).collect(),
+        Event::Gap(_) => "gap".to_owned(),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[tokio::test]
+async fn group_receives_publish_once_or_a_gap() {
+    let app = App::start().await;
+    let (old, new) = (&app.node, &next_instance(&app).await);
+    let mut page = page(old, "plain", "").await;
+    publish(new, "plain", "before").await;
+    page.expect_event("before").await;
+    let (mut mail, mut old_billing, mut new_billing) =
+        (member(old, "mail").await, member(old, "billing").await, member(new, "billing").await);
+    publish(new, "plain", "direct").await;
+    assert_eq!([next(&mut mail.0).await, next(&mut new_billing.0).await], ["direct"; 2]);
+    publish(new, "stored:1", "stored").await;
+    assert_eq!([next(&mut mail.0).await, next(&mut old_billing.0).await], ["gap"; 2]);
+    assert_eq!(next(&mut new_billing.0).await, "stored");
+    app.sql.run("SELECT waxwing.publish('plain', 'sql')").await;
+    let mut events = [next(&mut old_billing.0).await, next(&mut new_billing.0).await];
+    events.sort();
+    assert_eq!(events, ["gap", "sql"]);
 }
 
 #[tokio::test]

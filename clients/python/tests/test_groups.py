@@ -82,6 +82,22 @@ async def test_failed_requests_name_their_cause(at: Connect) -> None:
 
 
 @scenario
+async def test_handler_may_be_cancelled_or_return_nothing(cluster: Cluster) -> None:
+    async def handle(message: Message) -> None:
+        if message.text == "cancelled":
+            look_up = asyncio.create_task(asyncio.Event().wait())
+            look_up.cancel()
+            await look_up
+
+    topic = new_topic()
+    async with connect(cluster.grpc[0]) as client, client.serve(topic, handle):
+        with pytest.raises(WaxwingError, match="cancelled") as error:
+            await client.request(topic, "cancelled", timeout=20)
+        assert error.value.code == "request_failed"
+        assert (await client.request(topic, "nothing", timeout=20)).json() is None
+
+
+@scenario
 async def test_large_payloads_fail_alone(cluster: Cluster) -> None:
     topic = new_topic()
     async with connect(cluster.grpc[0]) as client, client.serve(topic, lambda it: bytes(it.json())):

@@ -108,6 +108,7 @@ impl Client {
         requests: Vec<PublishRequest>,
     ) -> Result<Vec<PublishResponse>, ClientError> {
         let with_id = |request| Request {
+            prefetch: 0,
             id: self.next_request_id(),
             kind: Some(RequestKind::Publish(request)),
         };
@@ -134,7 +135,7 @@ impl Client {
         };
         self.record(Kind::Invoke, Op::Publish(message.clone()));
         self.open.insert(id, message);
-        (id, Request { id, kind: Some(RequestKind::Publish(request)) })
+        (id, Request { id, kind: Some(RequestKind::Publish(request)), prefetch: 0 })
     }
 
     /// Stores a reply. A node handles the requests of an attachment in order. So a successful

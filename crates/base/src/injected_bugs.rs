@@ -92,10 +92,12 @@ pub enum InjectedBug {
     LeavingMemberDropsBacklog,
     /// A group receives no gap when one of its members disconnects.
     LostMemberWithoutGap,
+    /// A group receives no gap when one of its members disconnects during its drain.
+    DrainWithoutGap,
 }
 
 impl InjectedBug {
-    pub const ALL: [Self; 41] = [
+    pub const ALL: [Self; 42] = [
         Self::DeliveryAfterGap,
         Self::GapCountOffByOne,
         Self::InterestByTopic,
@@ -137,6 +139,7 @@ impl InjectedBug {
         Self::UnstoredTopicRecovered,
         Self::LeavingMemberDropsBacklog,
         Self::LostMemberWithoutGap,
+        Self::DrainWithoutGap,
     ];
 
     /// Name of the bug on a command line.
@@ -183,6 +186,7 @@ impl InjectedBug {
             Self::UnstoredTopicRecovered => "unstored-topic-recovered",
             Self::LeavingMemberDropsBacklog => "leaving-member-drops-backlog",
             Self::LostMemberWithoutGap => "lost-member-without-gap",
+            Self::DrainWithoutGap => "drain-without-gap",
         }
     }
 }

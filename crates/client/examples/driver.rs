@@ -102,17 +102,23 @@ impl Driver {
                 tokio::time::timeout(self.timeout, untrack).await.map_err(code)?.map_err(code)?;
             }
             ["watch", topic] => client.watch(topic).await.map_err(code)?,
-            ["join", group, topic] => {
+            ["join", group, topic, ref pause_ms @ ..] => {
+                let pause =
+                    Duration::from_millis(pause_ms.first().map_or(0, |it| it.parse().unwrap()));
                 let mut member = client.join(Group::new(group, [topic])).await.map_err(code)?;
                 let (name, stopped) = (topic.to_owned(), stop.clone());
                 let task = tokio::spawn(async move {
                     loop {
                         tokio::select! {
+                            biased;
                             () = stopped.notified() => member.leave(),
                             event = member.next() => match event {
                                 Some(event) => report(event, &name, &mut Roster::new()),
                                 None => break,
                             },
+                        }
+                        if !pause.is_zero() {
+                            tokio::time::sleep(pause).await;
                         }
                     }
                 });
@@ -123,14 +129,23 @@ impl Driver {
                 stop.notify_one();
                 task.await.unwrap();
             }
-            ["serve", topic] => {
-                let echo =
-                    async |request: waxwing_client::Request| Ok::<_, String>(request.payload);
-                let service = client.serve(Serve::new(topic), echo).await.map_err(code)?;
+            ["serve", topic, ref concurrency @ ..] => {
+                let echo = async |request: waxwing_client::Request| {
+                    let text = String::from_utf8_lossy(&request.payload).into_owned();
+                    println!("request {} {text}", request.topic);
+                    if let Some(ms) = text.strip_prefix("wait:") {
+                        tokio::time::sleep(Duration::from_millis(ms.parse().unwrap())).await;
+                    }
+                    Ok::<_, String>(request.payload)
+                };
+                let serve = Serve::new(topic)
+                    .concurrency(concurrency.first().map_or(64, |it| it.parse().unwrap()));
+                let service = client.serve(serve, echo).await.map_err(code)?;
                 tokio::spawn(async move { service.ended().await });
             }
-            ["request", topic, text] => {
-                let call = Call::new(topic, text.as_bytes()).timeout(Duration::from_secs(30));
+            ["request", topic, text, ref timeout @ ..] => {
+                let call = Call::new(topic, text.as_bytes())
+                    .timeout(seconds(timeout.first().unwrap_or(&"30")));
                 return match client.request(call).await {
                     Ok(reply) => Ok(String::from_utf8_lossy(&reply).into_owned()),
                     Err(RequestError::NoResponders) => Err("no_responders".to_owned()),

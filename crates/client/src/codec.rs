@@ -283,7 +283,7 @@ pub(crate) fn put_request(out: &mut BytesMut, request: Request) {
         }
         Request::Bye { keep_session } => (0, Kind::Bye(v1::Bye { keep_session })),
     };
-    let requests = vec![v1::Request { id, kind: Some(kind) }];
+    let requests = vec![v1::Request { id, kind: Some(kind), prefetch: 0 }];
     put_message(out, &v1::ClientFrame { requests });
 }
 
@@ -293,7 +293,7 @@ pub(crate) fn too_large(frame: Bytes, max: usize) -> Reply {
     use v1::request::Kind;
     let size = frame.len();
     let request = v1::ClientFrame::decode(frame).ok().and_then(|mut frame| frame.requests.pop());
-    let v1::Request { id, kind } = request.unwrap_or_default();
+    let v1::Request { id, kind, .. } = request.unwrap_or_default();
     let (code, hint) = match kind {
         Some(Kind::Track(track) | Kind::Update(track)) if track.meta.len() > size / 2 => {
             ("metadata_too_large", "every watcher receives the metadata: keep it small")

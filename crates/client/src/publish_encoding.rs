@@ -169,7 +169,7 @@ mod tests {
                     trace: *trace,
                 };
                 let kind = Some(v1::request::Kind::Publish(publish));
-                expected.requests.push(v1::Request { id: *id, kind });
+                expected.requests.push(v1::Request { id: *id, kind, prefetch: 0 });
             }
             let sealed = seal(frame);
             prop_assert_eq!(sealed[0], 0);

@@ -122,7 +122,10 @@ async fn publish(shared: &Shared, rows: &[Row], is_relayed: bool) -> bool {
             builder.finish()
         };
         batch.once = Some(key.numbered(index));
-        match broker.publish_for_database(namespace, topic, batch, followed.as_ref()).await {
+        let served =
+            if is_relayed { waxwing_router::Served::Unknown } else { waxwing_router::Served::None };
+        match broker.publish_for_database(namespace, topic, batch, followed.as_ref(), served).await
+        {
             Ok(publish) => enqueued.extend(publish),
             Err(error) => dropped.add(
                 run.len(),

@@ -50,7 +50,11 @@ pub(super) enum SessionRequest {
     Unwatch {
         topic: String,
     },
-    JoinGroup(String),
+    JoinGroup {
+        group: String,
+        prefetch: u32,
+    },
+    StopTaking,
     Call(Call),
     Respond(Response),
     /// A request of a later version.
@@ -122,7 +126,7 @@ impl From<prost::DecodeError> for Malformed {
 /// Decodes a request and its id. If the request is well-formed but invalid, only this request
 /// fails.
 pub(super) fn request(bytes: Bytes) -> Result<(u64, Result<Decoded, BrokerError>), Malformed> {
-    let v1::Request { id, kind } = v1::Request::decode(bytes)?;
+    let v1::Request { id, kind, prefetch } = v1::Request::decode(bytes)?;
     let request = match kind {
         Some(RequestKind::Publish(request)) => {
             return Ok((id, publish(request).map(|publish| Decoded::Publish(Box::new(publish)))));
@@ -149,13 +153,15 @@ pub(super) fn request(bytes: Bytes) -> Result<(u64, Result<Decoded, BrokerError>
         Some(RequestKind::Unwatch(request)) => Ok(SessionRequest::Unwatch { topic: request.topic }),
         Some(RequestKind::Credit(messages)) => Ok(SessionRequest::Credit(messages)),
         Some(RequestKind::Bye(bye)) => Ok(SessionRequest::Bye { keep_session: bye.keep_session }),
-        Some(RequestKind::JoinGroup(group)) => Ok(SessionRequest::JoinGroup(group)),
-        Some(RequestKind::Call(v1::CallRequest { topic, payload, event, headers })) => {
+        Some(RequestKind::JoinGroup(group)) => Ok(SessionRequest::JoinGroup { group, prefetch }),
+        Some(RequestKind::StopTaking(_)) => Ok(SessionRequest::StopTaking),
+        Some(RequestKind::Call(v1::CallRequest { topic, payload, event, headers, timeout_ms })) => {
             Ok(SessionRequest::Call(Call {
                 topic,
                 payload,
                 event,
                 headers: headers.into_iter().collect(),
+                timeout: (timeout_ms > 0).then(|| Duration::from_millis(timeout_ms.into())),
             }))
         }
         Some(RequestKind::Respond(v1::CallResponse { reply_to, payload, error })) => {

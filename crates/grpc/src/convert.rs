@@ -163,15 +163,14 @@ pub fn session_info(report: SessionReport, node: &NodeName) -> v1::SessionInfo {
     }
 }
 
-/// A topic as an item of a list, without its members and patterns.
+/// A topic as an item of a list, without its members, patterns and groups.
 pub fn topic_row(report: TopicReport) -> v1::TopicInfo {
     let elsewhere: u64 = report.members.iter().map(|(_, subscriptions)| subscriptions).sum();
     v1::TopicInfo {
         topic: report.topic,
         local_subscriptions: report.local_subscriptions,
         subscriptions: report.local_subscriptions.saturating_add(elsewhere),
-        members: Vec::new(),
-        patterns: Vec::new(),
+        ..v1::TopicInfo::default()
     }
 }
 
@@ -189,7 +188,13 @@ pub fn topic_info(mut report: TopicReport, me: &NodeName) -> v1::TopicInfo {
         .map(|(node, count)| v1::TopicMember { node: node.to_string(), subscriptions: *count })
         .collect();
     members.sort_by(|a, b| a.node.cmp(&b.node));
-    v1::TopicInfo { members, patterns, ..topic_row(report) }
+    let groups = report.groups.iter().map(|(name, group)| v1::TopicGroup {
+        name: name.to_string(),
+        members: group.members,
+        waiting: group.waiting,
+        oldest: group.oldest.as_ref().and_then(|(age, _)| (*age).try_into().ok()),
+    });
+    v1::TopicInfo { members, patterns, groups: groups.collect(), ..topic_row(report) }
 }
 
 pub fn member_info(row: MemberStatus) -> v1::MemberInfo {

@@ -312,10 +312,16 @@ async fn process_request(
         SessionRequest::Unwatch { topic } => {
             pending.events.result(id, pending.attachment.unwatch(&topic))
         }
-        SessionRequest::JoinGroup(group) => {
+        SessionRequest::JoinGroup { group, prefetch } => {
             pending.all_done().await?;
             pending.wait(deps.broker.until_ready()).await?;
-            pending.events.result(id, pending.attachment.join_group(&group));
+            pending.events.result(id, pending.attachment.join_group(&group, prefetch));
+        }
+        SessionRequest::StopTaking => {
+            pending.all_done().await?;
+            pending.flush();
+            let stopped = Box::pin(pending.attachment.stop_taking()).await;
+            pending.events.result(id, stopped);
         }
         SessionRequest::Call(call) => {
             if !deps.broker.is_ready() {

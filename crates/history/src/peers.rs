@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::MutexGuard;
-use waxwing_base::types::{NodeName, Replica, Time};
+use waxwing_base::types::{NodeName, Replica, Time, Topic};
 use waxwing_membership::{Member, MemberState};
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::{Gap, Origin};
@@ -36,6 +36,8 @@ pub trait Links: Send + Sync {
     fn report_lost_history(&self, gap: &Gap);
     /// Reports a gap to all subscribers. With `has_stored`, stored topics have none.
     fn report_unlinked(&self, has_stored: bool);
+    /// Reports a gap to the members of groups that take the topic.
+    fn report_gap_to_groups(&self, topic: &Topic);
     /// Publishes what another instance has published.
     async fn publish(&self, relayed: Relayed);
 }

@@ -156,6 +156,8 @@ impl Links for QuietLinks {
         self.gaps.lock().push(GapReason::MemberLost);
     }
 
+    fn report_gap_to_groups(&self, _: &Topic) {}
+
     async fn publish(&self, _: Relayed) {}
 }
 

@@ -1341,12 +1341,15 @@ pub struct GroupShare {
     /// the number of links that the messages have passed before this one
     #[prost(uint32, tag = "3")]
     pub hops: u32,
+    /// for a request: the time until its caller gives up; 0: unknown
+    #[prost(uint32, tag = "4")]
+    pub timeout_ms: u32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CallReply {
     #[prost(string, tag = "1")]
     pub namespace: ::prost::alloc::string::String,
-    /// 16 random bytes that name the caller's stream
+    /// 16 bytes that name the caller's stream, and prove the request's id
     #[prost(bytes = "bytes", tag = "2")]
     pub inbox: ::prost::bytes::Bytes,
     /// a complete gRPC message for the caller
@@ -1439,6 +1442,9 @@ pub struct Gap {
     pub missing: u64,
     #[prost(bool, tag = "4")]
     pub certain: bool,
+    /// in the gap of a group: the topics that it concerns; empty: all
+    #[prost(bytes = "bytes", tag = "5")]
+    pub group_glob: ::prost::bytes::Bytes,
 }
 /// One control payload. "Down" is from the dialer to the acceptor, and "up" is the reverse.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -2198,4 +2204,7 @@ pub struct RelayedPublish {
     pub once: u64,
     #[prost(bool, tag = "8")]
     pub is_kept: bool,
+    /// the writer's instance has given them the messages
+    #[prost(string, repeated, tag = "9")]
+    pub served_groups: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }

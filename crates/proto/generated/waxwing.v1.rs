@@ -18,9 +18,13 @@ pub struct Request {
     /// fails.
     #[prost(uint64, tag = "1")]
     pub id: u64,
+    /// With `join_group`: the first credit of a member that returns the credit of each handled message
+    /// within 100 ms. Members with fewer unfinished messages then come first. 0: members take turns.
+    #[prost(uint32, tag = "17")]
+    pub prefetch: u32,
     #[prost(
         oneof = "request::Kind",
-        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15"
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16"
     )]
     pub kind: ::core::option::Option<request::Kind>,
 }
@@ -57,20 +61,27 @@ pub mod request {
         /// Makes this stream a member of the group with this name: each message of its later
         /// subscriptions goes to one member. Send it before any subscribe, and wait for the reply.
         ///
-        /// Use `credit`, so that other members receive what this one can't handle yet. After a bye, read
-        /// until the stream ends: these messages are for no other member. To move to another node, join
-        /// there with a new session, and then send the bye.
+        /// Use `credit`, so that other members receive what this one can't handle yet. If the stream
+        /// ends without a bye, the other members receive a gap. To move to another node, join there with
+        /// a new session. Then send the bye, and read until the stream ends.
         #[prost(string, tag = "13")]
         JoinGroup(::prost::alloc::string::String),
-        /// The reply is the first response, and arrives only on this stream. The client sets the time
-        /// limit. Fails with "no_responders" if no group has the topic.
+        /// The reply is the first response, and arrives only on this stream. Fails with "no_responders"
+        /// if no group has the topic, and with "reply_lost" if a queue has no room for the response.
         #[prost(message, tag = "14")]
         Call(super::CallRequest),
         /// Any stream of a backend in the namespace can respond.
         #[prost(message, tag = "15")]
         Respond(super::CallResponse),
+        /// The first step of a member's drain. The reply follows the last message. Send the bye when all
+        /// are handled. Nodes before version 0.5.0 refuse this request: send the bye at once then, and
+        /// read until the stream ends.
+        #[prost(message, tag = "16")]
+        StopTaking(super::StopTaking),
     }
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StopTaking {}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Event {
     #[prost(oneof = "event::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
@@ -186,6 +197,10 @@ pub struct CallRequest {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
+    /// When the client gives up. Nodes then drop the request if it still waits. The member receives the
+    /// remaining time in the header "waxwing-timeout-ms". 0: no limit.
+    #[prost(uint32, tag = "5")]
+    pub timeout_ms: u32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CallResponse {
@@ -294,8 +309,8 @@ pub struct PublishResponse {
     /// members are those that they announced last.
     #[prost(uint64, tag = "3")]
     pub subscriptions: u64,
-    /// Interested members without an answer in time, or without a request. Members that are down don't
-    /// count.
+    /// Interested members without an answer in time, or without a request. On a topic with history,
+    /// CONFIRM_CLUSTER needs the answers of all members. Members that are down don't count.
     #[prost(uint32, tag = "4")]
     pub unknown: u32,
     #[prost(message, repeated, tag = "5")]
@@ -2140,6 +2155,23 @@ pub struct TopicInfo {
     /// MiB.
     #[prost(string, repeated, tag = "5")]
     pub patterns: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// only in DescribeTopic
+    #[prost(message, repeated, tag = "6")]
+    pub groups: ::prost::alloc::vec::Vec<TopicGroup>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TopicGroup {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// in the cluster
+    #[prost(uint64, tag = "2")]
+    pub members: u64,
+    /// messages on the node that responds
+    #[prost(uint64, tag = "3")]
+    pub waiting: u64,
+    /// the age of the oldest of them
+    #[prost(message, optional, tag = "4")]
+    pub oldest: ::core::option::Option<::prost_types::Duration>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TopicMember {

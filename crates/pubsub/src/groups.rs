@@ -15,7 +15,7 @@ use crate::pattern::PatternMap;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Load {
     Ready,
-    /// Messages wait, and the member has no credit, or has taken none for a while.
+    /// Messages wait for the member, or it has finished none of its messages for a while.
     Busy,
     /// The member's mailbox is almost full.
     Full,
@@ -35,11 +35,33 @@ pub(crate) struct PeerGroups(PatternMap<Vec<MemberCount>>);
 
 /// The pattern that matches only this topic.
 pub fn exact_pattern(topic: &Topic) -> Pattern {
+    Pattern { namespace: topic.namespace().clone(), glob: exact_glob(topic.name()).into() }
+}
+
+pub fn exact_glob(name: &[u8]) -> Vec<u8> {
     let escape = |byte: &u8| b"*?[\\".contains(byte).then_some(b'\\').into_iter().chain([*byte]);
-    Pattern {
-        namespace: topic.namespace().clone(),
-        glob: topic.name().iter().flat_map(escape).collect(),
+    name.iter().flat_map(escape).collect()
+}
+
+/// Whether a topic can match both patterns. Compares only the text in front of their wildcards.
+pub fn may_overlap(one: &Pattern, other: &Pattern) -> bool {
+    let ((one, is_one_open), (other, is_other_open)) = (literal(&one.glob), literal(&other.glob));
+    one == other
+        || is_one_open && other.starts_with(&one)
+        || is_other_open && one.starts_with(&other)
+}
+
+/// The text in front of a glob's first wildcard, and whether it has one.
+fn literal(glob: &[u8]) -> (Vec<u8>, bool) {
+    let (mut text, mut bytes) = (Vec::new(), glob.iter().copied());
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'*' | b'?' | b'[' => return (text, true),
+            b'\\' => text.push(bytes.next().unwrap_or(byte)),
+            _ => text.push(byte),
+        }
     }
+    (text, false)
 }
 
 /// The interest of a member.
@@ -57,16 +79,20 @@ fn parse_announced(announced: &Pattern) -> Option<(Pattern, &str, Load)> {
     Some((pattern, std::str::from_utf8(group).ok()?, load))
 }
 
-const GAP_PREFIX: &str = "\0group\0";
+const GAP_PREFIX: &[u8] = b"\0group\0";
 
-/// The namespace and name of the topic that a link's gap has if it is for a group.
-pub fn gap_topic(namespace: &Namespace, group: &str) -> (Namespace, String) {
-    (namespace.sharded(), [GAP_PREFIX, group].concat())
+/// The namespace and name of the topic that a link's gap has if it is for a group. `glob` has the
+/// topics that it concerns, and is empty for all.
+pub fn gap_topic(namespace: &Namespace, group: &str, glob: &[u8]) -> (Namespace, Vec<u8>) {
+    let separator = if glob.is_empty() { &[][..] } else { &[0] };
+    (namespace.sharded(), [GAP_PREFIX, group.as_bytes(), separator, glob].concat())
 }
 
-/// The group of a topic from `gap_topic`.
-pub fn group_of(topic: &Topic) -> Option<&str> {
-    topic.as_str()?.strip_prefix(GAP_PREFIX).filter(|_| topic.namespace().is_sharded())
+/// The group and the glob of a topic from `gap_topic`.
+pub fn group_of(topic: &Topic) -> Option<(&str, &[u8])> {
+    let rest = topic.name().strip_prefix(GAP_PREFIX).filter(|_| topic.namespace().is_sharded())?;
+    let mut parts = rest.splitn(2, |byte| *byte == 0);
+    Some((std::str::from_utf8(parts.next()?).ok()?, parts.next().unwrap_or_default()))
 }
 
 impl PeerGroups {
@@ -100,6 +126,27 @@ mod tests {
     use waxwing_base::types::{ClusterName, TopicHasher};
 
     use super::*;
+
+    #[test]
+    fn patterns_overlap_unless_their_beginnings_differ() {
+        let pattern =
+            |glob: &str| Pattern { namespace: Namespace::default(), glob: glob.as_bytes().into() };
+        for (one, other, overlap) in [
+            ("price", "price", true),
+            ("price", "prices", false),
+            ("orders:*", "orders:1", true),
+            ("orders:*", "order?:*", true),
+            ("orders:*", "orders", false),
+            ("a\\*", "ab", false),
+        ] {
+            let [one, other] = [one, other].map(pattern);
+            assert_eq!(
+                [may_overlap(&one, &other), may_overlap(&other, &one)],
+                [overlap; 2],
+                "{one:?} {other:?}"
+            );
+        }
+    }
 
     #[test]
     fn topic_with_wildcards_matches_only_itself() {

@@ -76,6 +76,16 @@ impl Meter {
         self.published_bytes.fetch_add(messages.payload_bytes() as u64, Relaxed);
     }
 
+    /// A reply counts as one published and one delivered message.
+    pub fn count_reply(&self, bytes: usize) {
+        for (messages, total) in
+            [(&self.published, &self.published_bytes), (&self.delivered, &self.delivered_bytes)]
+        {
+            messages.fetch_add(1, Relaxed);
+            total.fetch_add(bytes as u64, Relaxed);
+        }
+    }
+
     pub fn connect(&self, now: Time) {
         self.connections.lock().advance(now).open += 1;
     }

@@ -11,13 +11,14 @@ use prost::Message as _;
 use waxwing_base::types::{Namespace, Pattern, Topic, TopicHasher, topic::TOPIC_LEN_CEILING};
 use waxwing_proto::peer as pb;
 use waxwing_proto::peer::session_known::Page;
+use waxwing_pubsub::groups::{exact_glob, group_of};
 use waxwing_pubsub::history::{Stamp, Start};
 use waxwing_pubsub::interest::{Change, Subject};
 use waxwing_pubsub::mailbox::{MailboxEntry, Marker};
 use waxwing_pubsub::once::Durability;
 use waxwing_pubsub::{Batch, Gap, GapReason};
 
-use super::groups::{self, Share};
+use super::groups::{self, GroupGap, Share};
 use super::{PageProbe, PageState, SessionKnown, SessionMoved};
 pub(super) use waxwing_history::convert::{CodecError, parse_batch, to_batch};
 use waxwing_history::convert::{
@@ -57,7 +58,9 @@ pub(super) struct NamesWanted {
 #[derive(Debug)]
 pub(super) enum Item {
     Batch(Arc<Batch>),
-    Share(Share),
+    /// With the time that a request has left.
+    Share(Share, Option<std::time::Duration>),
+    GroupGap(Box<GroupGap>),
     /// The encoded reply to a request of this node's client.
     Reply {
         namespace: String,
@@ -292,13 +295,13 @@ pub(super) fn item(entry: &MailboxEntry) -> Bytes {
         MailboxEntry::Batch(batch) => batch.link(encode_batch).clone(),
         MailboxEntry::Gap(gap) => {
             let topic = gap.topics.first();
-            let gap = pb::Gap {
+            let names = topic.and_then(groups::codec::gap_of).unwrap_or_else(|| pb::Gap {
                 namespace: topic
                     .map_or_else(String::new, |topic| topic.namespace().as_str().to_owned()),
                 topic: topic.map_or_else(Bytes::new, |topic| Bytes::copy_from_slice(topic.name())),
-                missing: gap.missing.unwrap_or(0),
-                certain: gap.certain,
-            };
+                ..pb::Gap::default()
+            });
+            let gap = pb::Gap { missing: gap.missing.unwrap_or(0), certain: gap.certain, ..names };
             pb::Item { kind: Some(pb::item::Kind::Gap(gap)) }.encode_to_vec().into()
         }
         MailboxEntry::Marker(marker) => {
@@ -311,8 +314,9 @@ pub(super) fn item(entry: &MailboxEntry) -> Bytes {
             let barrier = pb::item::Kind::InterestPlace(pb::InterestPlace { version });
             pb::Item { kind: Some(barrier) }.encode_to_vec().into()
         }
+        MailboxEntry::Event(item) => Bytes::clone(item),
         // Send queues never contain these.
-        MailboxEntry::Match(_) | MailboxEntry::Event(_) => Bytes::new(),
+        MailboxEntry::Match(_) => Bytes::new(),
     }
 }
 
@@ -325,11 +329,13 @@ pub(super) fn summary(item: &Bytes) -> Bytes {
             topic: Bytes::copy_from_slice(&batch.topic),
             missing: batch.count.into(),
             certain: true,
+            group_glob: Bytes::new(),
         },
         Some(pb::item::Kind::GroupShare(pb::GroupShare { group, batch: Some(batch), .. })) => {
-            groups::codec::gap(&batch.namespace, &group, batch.count)
+            let gap = groups::codec::gap(&batch.namespace, &group, &exact_glob(&batch.topic));
+            pb::Gap { missing: batch.count.into(), certain: true, ..gap }
         }
-        Some(pb::item::Kind::CallReply(reply)) => groups::codec::gap(&reply.namespace, "", 1),
+        Some(pb::item::Kind::CallReply(reply)) => groups::codec::gap(&reply.namespace, "", &[]),
         _ => return item.clone(),
     };
     pb::Item { kind: Some(pb::item::Kind::Gap(gap)) }.encode_to_vec().into()
@@ -358,6 +364,17 @@ pub(super) fn parse_item(
             } else {
                 Some(parse_topic(&gap.namespace, &gap.topic, hasher)?)
             };
+            if let Some((topic, (group, _))) = topic.as_ref().zip(topic.as_ref().and_then(group_of))
+            {
+                let (namespace, missing) =
+                    (topic.namespace().tenant(), gap.certain.then_some(gap.missing));
+                return Ok(Item::GroupGap(Box::new(GroupGap {
+                    namespace,
+                    group: group.into(),
+                    glob: gap.group_glob,
+                    missing,
+                })));
+            }
             Ok(Item::Gap { topic, missing: gap.missing, certain: gap.certain })
         }
         pb::item::Kind::Marker(pb::Marker { ticket, start, next, durability }) => {

@@ -23,7 +23,8 @@ pub fn item(bytes: &[u8]) -> Option<String> {
             let _ = batch.resp(waxwing_pubsub::Resp::Three);
             format!("batch for {:?}", batch.topic())
         }
-        Item::Share(share) => format!("{share:?}"),
+        Item::Share(share, timeout) => format!("{share:?} {timeout:?}"),
+        Item::GroupGap(gap) => format!("{gap:?}"),
         Item::Reply { namespace, inbox, event } => format!("reply {namespace} {inbox} {event:?}"),
         Item::Gap { topic, missing, certain } => format!("gap {topic:?} {missing} {certain}"),
         Item::Marker { ticket, start, next, .. } => format!("marker {ticket} {start:?} {next}"),

@@ -1,32 +1,37 @@
 //! Groups: each message of a topic goes to one member in the cluster.
 //!
 //! Each node announces its members and their load with its interest. The publisher's node cuts a
-//! batch into *shares*, and sends each one to a member with the lowest load, in turns. A node passes
-//! a share on if its own members have left or become busy meanwhile.
+//! batch into *shares*, and sends each one to a node whose members have the lowest load, in turns.
+//! That node chooses the member (`table`). It passes the share on if its members have left or become
+//! busy meanwhile.
 //!
 //! Invariant: a share is never copied. It moves until a client takes it, or a member has a gap.
 
 mod calls;
 pub(super) mod codec;
 mod members;
+mod table;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use smallvec::SmallVec;
+use tokio::sync::Notify;
 use waxwing_base::types::topic::TOPIC_LEN_CEILING;
-use waxwing_base::types::{Namespace, Time, Topic};
+use waxwing_base::types::{Namespace, Pattern, Time, Topic};
 use waxwing_pubsub::batch::Head;
-use waxwing_pubsub::groups::{Load, gap_topic};
+use waxwing_pubsub::groups::{Load, exact_pattern, gap_topic};
 use waxwing_pubsub::mailbox::PushOutcome;
 use waxwing_pubsub::once::KeyUse;
 use waxwing_pubsub::{Batch, Gap, GapReason, Mailbox, Messages, OnceKey};
 
 use super::peer::PeerState;
 use super::{Published, Router};
-pub use calls::{Inbox, ReplyAddress};
-use members::{Member, Members};
+pub use calls::{Inbox, REPLY_TO, ReplyAddress, TIMEOUT};
+pub use table::{GroupReport, GroupTotals};
+use table::{Groups, Loss};
 
 /// A member exceeds its credit by one share at most.
 const SHARE_MESSAGES_MAX: usize = 128;
@@ -35,24 +40,79 @@ const HOPS_TO_BALANCE: u32 = 2;
 /// After this many links, a share without a member becomes a gap.
 const HOPS_MAX: u32 = 16;
 
+/// A loss in more subscriptions than these is reported to the complete group.
+const GAP_PATTERNS_MAX: usize = 16;
+
 #[derive(Debug, Default)]
-pub(super) struct Groups {
-    members: Members,
+pub(super) struct SharedGroups {
+    table: Mutex<Groups>,
+    has_members: AtomicBool,
+    joined: Notify,
     /// Whose turn it is, by the hash of group and topic. The second counter is for shares that move.
     turns: [[AtomicU32; 2]; 32],
     inboxes: calls::Inboxes,
 }
 
 /// Messages for one member.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Share {
     group: Arc<str>,
     batch: Arc<Batch>,
     /// Number of links that the share has passed.
     hops: u32,
+    /// When the caller of a request gives up.
+    deadline: Option<Time>,
 }
 
-/// A member of this node, or the members of a peer.
+impl Share {
+    pub(super) fn until(self, deadline: Option<Time>) -> Self {
+        Self { deadline, ..self }
+    }
+
+    fn has_expired(&self, now: Time) -> bool {
+        self.deadline.is_some_and(|deadline| deadline <= now)
+    }
+
+    /// `None` for a request that has expired. Another request gets the time that is left.
+    fn after_waiting(self, now: Time) -> Option<Self> {
+        let batch = match self.deadline {
+            Some(_) if self.has_expired(now) => return None,
+            Some(deadline) => codec::with_timeout(&self.batch, deadline.since(now)),
+            None => self.batch,
+        };
+        Some(Self { batch, hops: 0, ..self })
+    }
+}
+
+/// A link has lost shares, or a peer has called `report_group_loss`.
+#[derive(Debug)]
+pub(super) struct GroupGap {
+    pub(super) namespace: Namespace,
+    pub(super) group: Arc<str>,
+    /// Empty for all topics.
+    pub(super) glob: Bytes,
+    /// The number of messages that the link has lost.
+    pub(super) missing: Option<u64>,
+}
+
+/// A publish or a request, for the groups of its topic.
+#[derive(Debug)]
+pub(super) struct ForGroups {
+    pub(super) messages: Messages,
+    pub(super) served: Served,
+    pub(super) deadline: Option<Time>,
+}
+
+/// The groups to which another instance has given the messages of a publish.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Served {
+    None,
+    These(Arc<[Arc<str>]>),
+    /// Any group may have them, so the groups of this instance receive a gap instead.
+    Unknown,
+}
+
+/// The members of one node that have the same group and rank.
 struct Candidate {
     group: Arc<str>,
     rank: Rank,
@@ -70,7 +130,7 @@ enum Rank {
 }
 
 enum Target {
-    Here(Arc<Member>),
+    Here,
     Peer(Arc<PeerState>),
 }
 
@@ -78,12 +138,12 @@ type Candidates = SmallVec<[Candidate; 8]>;
 
 impl Candidate {
     const fn is_here(&self) -> bool {
-        matches!(self.target, Target::Here(_))
+        matches!(self.target, Target::Here)
     }
 
     fn order(&self) -> (&str, Rank, bool, u64) {
         let id = match &self.target {
-            Target::Here(member) => member.mailbox.id(),
+            Target::Here => 0,
             Target::Peer(peer) => peer.number.into(),
         };
         (&self.group, self.rank, !self.is_here(), id)
@@ -105,12 +165,23 @@ fn mix(seed: u64, name: &str) -> u64 {
 impl Router {
     #[inline]
     pub(super) fn has_groups(&self) -> bool {
-        self.groups.members.has_any() || self.peer_topics.has_groups()
+        self.groups.has_members.load(Ordering::Acquire) || self.peer_topics.has_groups()
     }
 
     /// Sorted by group and rank, with this node's members first.
     fn candidates(&self, topic: &Topic, group: Option<&str>) -> Candidates {
-        let mut all = self.groups.members.candidates(topic);
+        let mut all = Candidates::new();
+        for (group, rank) in self.groups.table.lock().ranks(topic) {
+            match all.iter_mut().find(|it| it.rank == rank && it.group == *group) {
+                Some(equal) => equal.members += 1,
+                None => all.push(Candidate {
+                    group: group.clone(),
+                    rank,
+                    members: 1,
+                    target: Target::Here,
+                }),
+            }
+        }
         for peer in self.peers.read().iter().filter(|_| self.peer_topics.has_groups()) {
             all.extend(peer.interest.read().members(topic).map(|count| Candidate {
                 group: count.group.clone(),
@@ -124,9 +195,32 @@ impl Router {
         all
     }
 
-    /// Number of subscriptions of this node's members that match the topic.
-    pub(super) fn local_members(&self, topic: &Topic) -> u64 {
-        self.groups.members.candidates(topic).len() as u64
+    /// The groups of a topic, with their members in the cluster and their messages on this node.
+    /// Also returns the number of members on this node.
+    pub(super) fn groups_of(&self, topic: &Topic) -> (Vec<(Arc<str>, GroupReport)>, u64) {
+        if !self.has_groups() {
+            return (Vec::new(), 0);
+        }
+        let mut local = self.groups.table.lock().reports(Some(topic), self.clock.now());
+        let here = local.values().map(|report| report.members).sum();
+        let mut all = self.candidates(topic, None);
+        all.retain(|it| it.rank != Rank::Unlinked);
+        let report = |equal: &[Candidate]| {
+            let key = (topic.namespace().clone(), equal[0].group.clone());
+            let members = equal.iter().map(|it| u64::from(it.members)).sum();
+            (key.1.clone(), GroupReport { members, ..local.remove(&key).unwrap_or_default() })
+        };
+        (all.chunk_by(|a, b| a.group == b.group).map(report).collect(), here)
+    }
+
+    /// The groups to which a publish on this node goes.
+    pub(super) fn group_names(&self, topic: &Topic) -> Vec<Arc<str>> {
+        let all = if self.has_groups() { self.candidates(topic, None) } else { Candidates::new() };
+        all.chunk_by(|a, b| a.group == b.group).map(|equal| equal[0].group.clone()).collect()
+    }
+
+    pub(super) fn group_totals(&self) -> GroupTotals {
+        self.groups.table.lock().totals(self.clock.now())
     }
 
     /// Whether a group receives the topic.
@@ -138,11 +232,19 @@ impl Router {
     pub(super) fn publish_to_groups(
         &self,
         head: &Head,
-        messages: &Messages,
+        ForGroups { messages, served, deadline }: &ForGroups,
         published: &mut Published,
         now: Time,
     ) {
         for group in self.candidates(&head.topic, None).chunk_by(|a, b| a.group == b.group) {
+            match served {
+                Served::These(names) if names.contains(&group[0].group) => continue,
+                Served::Unknown => {
+                    self.report_group_loss(&loss_in(&group[0].group, &head.topic));
+                    continue;
+                }
+                Served::None | Served::These(_) => {}
+            }
             published.subscriptions += u64::from(group[0].rank != Rank::Unlinked);
             let members: usize = best(group).iter().map(|it| it.members as usize).sum();
             let size = messages.len().div_ceil(members).clamp(1, SHARE_MESSAGES_MAX);
@@ -156,7 +258,8 @@ impl Router {
                     (part.once, Head { first, count: part.len() as u32, ..head.clone() });
                 let batch = Arc::new(Batch::local(head, part, self.origin.clone()));
                 self.registry.count_share(&batch);
-                let share = Share { group: group[0].group.clone(), batch, hops: 0 };
+                let share =
+                    Share { group: group[0].group.clone(), batch, hops: 0, deadline: *deadline };
                 let pushed = match key {
                     Some(key) => self.push_keyed(&share, key, group, now),
                     None => self.push_in_turn(&share, best(group), false, now),
@@ -171,13 +274,13 @@ impl Router {
     fn push_keyed(&self, share: &Share, key: OnceKey, group: &[Candidate], now: Time) -> Pushed {
         let weight = |candidate: &&Candidate| {
             let name = match &candidate.target {
-                Target::Here(_) => &self.config.name,
+                Target::Here => &self.config.name,
                 Target::Peer(peer) => &peer.name,
             };
             (candidate.rank < Rank::Leaving, mix(key.bits(), name.as_str()))
         };
         match &group.iter().max_by_key(weight).ok_or(Gone)?.target {
-            Target::Here(_) => Ok(self.receive_share(share, now)),
+            Target::Here => Ok(self.receive_share(share, now)),
             Target::Peer(peer) => self.push_to_peer(peer, share, Some(key), now),
         }
     }
@@ -185,13 +288,19 @@ impl Router {
     /// Returns a mailbox that publishers should wait for.
     pub(super) fn receive_share(&self, share: &Share, now: Time) -> Option<Arc<Mailbox>> {
         if let Some(used) = share.batch.key_use() {
-            let namespace = share.batch.topic().namespace();
-            let key = used.key.scoped(&self.gap_topic(namespace, &share.group)?, None);
+            let (topic, namespace) = (share.batch.topic(), share.batch.topic().namespace());
+            let key = used.key.scoped(&self.gap_topic(namespace, &share.group, &[])?, None);
             let mut keys = self.registry.keys();
             if keys.get(namespace, key, used.time_ms).is_some() {
                 return None;
             }
             keys.insert(namespace, KeyUse { key, ..used });
+            drop(keys);
+            // The key has chosen this node, whatever its number of members.
+            let all = self.candidates(topic, Some(&share.group));
+            if let Ok(slow) = self.push_in_turn(share, best(&all), false, now) {
+                return slow;
+            }
         }
         self.move_share(share, now)
     }
@@ -200,11 +309,11 @@ impl Router {
     fn move_share(&self, share: &Share, now: Time) -> Option<Arc<Mailbox>> {
         let mut all = self.candidates(share.batch.topic(), Some(&share.group));
         all.retain(|candidate| match &candidate.target {
-            Target::Here(member) => !member.mailbox.is_closed(),
+            Target::Here => true,
             Target::Peer(peer) => share.hops < HOPS_MAX && peer.send_queue.read().is_some(),
         });
-        if share.hops >= HOPS_TO_BALANCE && all.iter().any(Candidate::is_here) {
-            all.retain(|candidate| candidate.is_here());
+        if share.hops >= HOPS_TO_BALANCE {
+            all.sort_by_key(|candidate| !candidate.is_here());
         }
         for equal in all.chunk_by(|a, b| (a.rank, a.is_here()) == (b.rank, b.is_here())) {
             // A member can close at any moment.
@@ -214,7 +323,7 @@ impl Router {
                 }
             }
         }
-        self.report_group_loss(share.batch.topic().namespace(), &share.group);
+        self.report_group_loss(&loss_in(&share.group, share.batch.topic()));
         None
     }
 
@@ -238,12 +347,14 @@ impl Router {
         });
         match &chosen.ok_or(Gone)?.target {
             Target::Peer(peer) => self.push_to_peer(peer, share, None, now),
-            Target::Here(member) => {
-                let pushed = self.registry.push_share(&share.batch, &member.mailbox, now);
-                if member.mailbox.is_almost_full() {
-                    self.set_rank(member, Rank::Member(Load::Full));
+            Target::Here => {
+                let (pushed, mailbox) = self.groups.table.lock().offer(share, now).ok_or(Gone)?;
+                if mailbox.is_almost_full() {
+                    self.change_groups(|it, announce, now| {
+                        it.update_load(mailbox.id(), announce, now)
+                    });
                 }
-                result_of(pushed, &member.mailbox)
+                result_of(pushed, &mailbox)
             }
         }
     }
@@ -255,8 +366,12 @@ impl Router {
         key: Option<OnceKey>,
         now: Time,
     ) -> Pushed {
-        let topic = self.gap_topic(share.batch.topic().namespace(), &share.group).ok_or(Gone)?;
-        self.push_item(peer, topic, share.batch.count(), codec::share(share, key), now)
+        let (namespace, glob) =
+            (share.batch.topic().namespace(), exact_pattern(share.batch.topic()).glob);
+        let topic = self.gap_topic(namespace, &share.group, &glob).ok_or(Gone)?;
+        let (pushed, send_queue) =
+            self.push_item(peer, topic, share.batch.count(), codec::share(share, key, now), now)?;
+        result_of(pushed, &send_queue)
     }
 
     /// Queues an encoded item. If the queue drops it, the peer receives a gap for `topic`.
@@ -267,29 +382,65 @@ impl Router {
         count: u32,
         item: Bytes,
         now: Time,
-    ) -> Pushed {
+    ) -> Result<(PushOutcome, Arc<Mailbox>), Gone> {
         let head = Head { topic, first: 0, count, time_ms: 0, exclude: None, ticket: 0 };
         let carrier = Arc::new(Batch::ready_made(head, self.origin.name.clone(), item));
         carrier.link(|carrier| carrier.grpc().clone());
         let send_queue = peer.send_queue.read().clone().ok_or(Gone)?;
-        result_of(send_queue.push(&carrier, now), &send_queue)
+        Ok((send_queue.push(&carrier, now), send_queue))
     }
 
-    fn gap_topic(&self, namespace: &Namespace, group: &str) -> Option<Topic> {
-        let (namespace, name) = gap_topic(namespace, group);
-        self.hasher.binary_topic(&namespace, name.as_bytes(), TOPIC_LEN_CEILING).ok()
+    /// A glob that is too long stands for all topics.
+    fn gap_topic(&self, namespace: &Namespace, group: &str, glob: &[u8]) -> Option<Topic> {
+        [glob, &[]].into_iter().find_map(|glob| {
+            let (namespace, name) = gap_topic(namespace, group, glob);
+            self.hasher.binary_topic(&namespace, &name, TOPIC_LEN_CEILING).ok()
+        })
     }
 
-    /// Sends a possible gap to all members in the cluster.
-    fn report_group_loss(&self, namespace: &Namespace, group: &str) {
+    /// Sends a possible gap to the members in the cluster that it concerns.
+    fn report_group_loss(&self, loss: &Loss) {
         let gap = Gap::possible(None, GapReason::MemberLost);
-        self.report_gap_to_members(namespace, group, &gap);
-        let topics = Vec::from_iter(self.gap_topic(namespace, group));
-        for peer in self.peers().iter() {
-            let Some(queue) = peer.send_queue.read().clone() else { continue };
-            queue.push_gap(Gap { topics: topics.clone(), ..gap.clone() });
+        self.groups.table.lock().report_gap(loss, &gap);
+        let globs: Vec<&[u8]> = match loss.patterns.len() {
+            1..=GAP_PATTERNS_MAX => loss.patterns.iter().map(|it| &it.glob[..]).collect(),
+            _ => vec![&[]],
+        };
+        for topic in globs.iter().filter_map(|it| self.gap_topic(&loss.namespace, &loss.group, it))
+        {
+            for peer in self.peers().iter() {
+                let Some(queue) = peer.send_queue.read().clone() else { continue };
+                queue.push_gap(Gap { topics: vec![topic.clone()], ..gap.clone() });
+            }
         }
     }
+
+    pub(super) fn receive_group_gap(&self, origin: &Arc<str>, gap: GroupGap) {
+        let GroupGap { namespace, group, glob, missing } = gap;
+        let pattern = Pattern { namespace: namespace.clone(), glob: glob[..].into() };
+        let patterns = Vec::from_iter((!glob.is_empty()).then_some(pattern));
+        let gap = match missing {
+            None => Gap::possible(None, GapReason::MemberLost),
+            // Without the topic, the number could go to a member that has lost nothing.
+            Some(_) if glob.is_empty() => Gap::possible(Some(origin.clone()), GapReason::Link),
+            Some(missing) => crate::codec::gap_of(None, missing, true, origin),
+        };
+        let loss = Loss { namespace, group, patterns };
+        let is_reported = self.groups.table.lock().report_gap(&loss, &gap);
+        if !is_reported && missing.is_some() && !loss.group.is_empty() {
+            self.report_group_loss(&loss);
+        }
+    }
+
+    /// Another instance has stored messages of the topic, which reach no group of this one.
+    pub(super) fn report_gap_to_groups(&self, topic: &Topic) {
+        self.groups.table.lock().report_gap_in(topic, &Gap::possible(None, GapReason::MemberLost));
+    }
+}
+
+fn loss_in(group: &Arc<str>, topic: &Topic) -> Loss {
+    let patterns = vec![exact_pattern(topic)];
+    Loss { namespace: topic.namespace().clone(), group: group.clone(), patterns }
 }
 
 /// The member or the peer's queue has closed, and has not taken the share.

@@ -78,10 +78,15 @@ impl Links for Router {
         self.report_gap_unless(&gap, |keep| has_stored && keep.store);
     }
 
-    async fn publish(&self, Relayed { topic, messages, exclude, is_kept }: Relayed) {
+    fn report_gap_to_groups(&self, topic: &Topic) {
+        Router::report_gap_to_groups(self, topic);
+    }
+
+    async fn publish(&self, Relayed { topic, messages, exclude, is_kept, served }: Relayed) {
         let router = RouterHandle(self.me());
         let history = router.kept(&topic, messages.sender()).filter(|_| is_kept);
-        let (reach, confirm) = (DeliveryScope::Instance, Confirm::None);
+        let (reach, confirm) =
+            (DeliveryScope::Instance(crate::Served::These(served.into())), Confirm::None);
         let publish = Publish { topic, messages, exclude, reach, confirm, history };
         if let Ok(Some(slow)) = router.publish(publish, self.clock.now()).await.map(|it| it.slow) {
             super::pace(slow).await;

@@ -52,7 +52,7 @@ use self::peer::PeerState;
 use self::pending_requests::PendingRequests;
 
 pub use self::busy_topics::BusyTopic;
-pub use self::groups::{Inbox, ReplyAddress};
+pub use self::groups::{GroupReport, GroupTotals, Inbox, REPLY_TO, ReplyAddress, Served, TIMEOUT};
 pub use self::names::NAMES_BYTES_MAX;
 pub use self::page_sessions::{AnnouncedSession, PageLookup, PageProbe, PageState};
 pub use self::publish::{
@@ -158,7 +158,7 @@ pub struct Router {
     gaps_of_closed: Mutex<GapCounts>,
     latest_report: Mutex<reports::LatestReport>,
     busy_topics: busy_topics::BusyTopics,
-    groups: groups::Groups,
+    groups: groups::SharedGroups,
     busy_keys: repeats::BusyKeys,
     history: Arc<HistoryService>,
     history_links: history::HistoryLinks,
@@ -234,7 +234,7 @@ impl Router {
             gaps_of_closed: Mutex::default(),
             latest_report: Mutex::default(),
             busy_topics: busy_topics::BusyTopics::default(),
-            groups: groups::Groups::default(),
+            groups: groups::SharedGroups::default(),
             busy_keys: repeats::BusyKeys::default(),
             history_links: history::HistoryLinks::default(),
         });

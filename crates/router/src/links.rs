@@ -7,7 +7,6 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use waxwing_base::types::Topic;
 use waxwing_link::{Direction, LinkHandler, LinkInfo, LinkSource, Pace, ResumeState};
-use waxwing_pubsub::groups::group_of;
 use waxwing_pubsub::{Batch, Gap, GapReason, Mailbox};
 use waxwing_runtime::log;
 use waxwing_runtime::metrics::names;
@@ -321,15 +320,6 @@ impl Router {
         let gap = codec::gap_of(topic.clone(), missing, certain, &peer.origin);
         match topic {
             Some(topic) => {
-                if let Some(group) = group_of(&topic) {
-                    // A possible gap is from `report_group_loss`.
-                    let gap = if certain {
-                        Gap { topics: Vec::new(), ..gap }
-                    } else {
-                        Gap::possible(None, GapReason::MemberLost)
-                    };
-                    return self.report_gap_to_members(topic.namespace(), group, &gap);
-                }
                 let has_history = self.registry.history().keep(&topic).is_some();
                 if has_history && !self.doubt(&peer.origin) {
                     self.report_lost_history(&gap);
@@ -370,7 +360,11 @@ impl Router {
                 self.delivered(peer, &batch, delivery.mailboxes);
                 return Ok(delivery.slow);
             }
-            Item::Share(share) => return Ok(self.receive_share(&share, self.clock.now())),
+            Item::Share(share, timeout) => {
+                let now = self.clock.now();
+                return Ok(self.receive_share(&share.until(timeout.map(|it| now + it)), now));
+            }
+            Item::GroupGap(gap) => self.receive_group_gap(&peer.origin, *gap),
             Item::Marker { ticket, start, next, durability } => {
                 self.note_durability(start, durability);
                 self.on_marker(peer, ticket, start, next);

@@ -17,6 +17,7 @@ use waxwing_pubsub::registry::{KeptPublish, Targets};
 use waxwing_pubsub::{Batch, Mailbox, Messages};
 use waxwing_runtime::supervise::Task;
 
+use super::groups::{ForGroups, Served};
 use super::link_credit::{Checkpoint, at_distance, work_of};
 use super::peer::PeerState;
 use super::pending_requests::{Answer, PendingRequest};
@@ -41,7 +42,7 @@ pub enum DeliveryScope {
     #[default]
     Cluster,
     /// Like `Cluster`, for messages that other instances receive anyway. Their key stays as it is.
-    Instance,
+    Instance(Served),
     /// Only this node's subscribers.
     Here,
     /// Only the subscribers of one other node.
@@ -68,8 +69,8 @@ pub struct Published {
     /// node's subscriptions and the last announced counts of the peers that the messages were sent
     /// to.
     pub subscriptions: u64,
-    /// Interested members without an answer, either in time or because none was requested. Members
-    /// that are down don't count.
+    /// Interested members without an answer, either in time or because none was requested. A topic
+    /// with history needs the answers of all members. Members that are down don't count.
     pub unknown: u32,
     /// With `Confirm::Cluster`, one entry for this node, then one for each other live member.
     pub trace: Vec<MemberTrace>,
@@ -241,7 +242,7 @@ impl Router {
         let mut send_queues = SmallVec::new();
         match reach {
             DeliveryScope::Here => {}
-            DeliveryScope::Cluster | DeliveryScope::Instance => {
+            DeliveryScope::Cluster | DeliveryScope::Instance(_) => {
                 return Ok(self.all_interested_peers(topic));
             }
             DeliveryScope::Node(name) => {
@@ -295,7 +296,7 @@ impl Router {
     /// The steps that only a key or another instance requires. Fails if the publish is unnecessary.
     async fn prepare(&self, publish: &mut Publish) -> Result<Option<Box<KeyGuard>>, SeenKey> {
         let Publish { topic, messages, reach, .. } = &mut *publish;
-        if *reach != DeliveryScope::Instance {
+        if !matches!(reach, DeliveryScope::Instance(_)) {
             messages.once = messages.once.map(|key| key.scoped(topic, messages.sender()));
         }
         let keep = publish.history.as_ref().map(|kept| kept.keep);
@@ -309,7 +310,8 @@ impl Router {
             return Err(seen);
         }
         if publish.reach == DeliveryScope::Cluster {
-            self.history.relay(&publish.topic, &publish.messages, publish.exclude, keep);
+            let served = || self.group_names(&publish.topic);
+            self.history.relay(&publish.topic, &publish.messages, publish.exclude, keep, served);
         }
         Ok(guard.map(Box::new))
     }
@@ -355,8 +357,9 @@ impl Router {
             }
         }
         let Publish { topic, messages, exclude, mut reach, confirm, history } = publish;
-        if reach == DeliveryScope::Instance {
-            reach = DeliveryScope::Cluster;
+        let mut served = Served::None;
+        if let DeliveryScope::Instance(by_other) = reach {
+            (served, reach) = (by_other, DeliveryScope::Cluster);
         }
         let history = history.filter(|_| reach == DeliveryScope::Cluster);
         if reach == DeliveryScope::Cluster {
@@ -412,7 +415,8 @@ impl Router {
         self.registry.meters().of(topic.namespace()).count_published(&messages);
         let has_group =
             self.has_groups() && reach == DeliveryScope::Cluster && self.has_group_for(&topic);
-        let for_groups = has_group.then(|| Box::new(messages.clone()));
+        let for_groups = has_group
+            .then(|| Box::new(ForGroups { messages: messages.clone(), served, deadline: None }));
         let make = |first| {
             let topic = topic.clone();
             let head = Head { topic, first, count, time_ms, exclude, ticket: number };
@@ -465,9 +469,9 @@ impl Router {
             local_subscriptions: local,
             slow: delivery.slow,
         };
-        if let Some(messages) = for_groups.filter(|_| !published.is_repeated) {
+        if let Some(for_groups) = for_groups.filter(|_| !published.is_repeated) {
             let head = Head { topic, first, count, time_ms, exclude: None, ticket: 0 };
-            self.publish_to_groups(&head, &messages, &mut published, now);
+            self.publish_to_groups(&head, &for_groups, &mut published, now);
         }
         let mut outcomes = delivery.send_queues.iter();
         let mut recipients = Vec::new();

@@ -10,8 +10,8 @@ use waxwing_pubsub::gap::GapCounts;
 use waxwing_pubsub::mailbox::MailboxReport;
 use waxwing_pubsub::usage::Meters;
 
-use super::RouterHandle;
 use super::peer::{ActiveLink, PeerState};
+use super::{GroupReport, GroupTotals, RouterHandle};
 
 #[derive(Debug, Clone, Default)]
 pub struct TopicReport {
@@ -23,6 +23,8 @@ pub struct TopicReport {
     pub members: Vec<(NodeName, u64)>,
     /// Patterns of this node's subscribers that match the topic.
     pub patterns: Vec<String>,
+    /// With their members in the cluster, and their messages on this node.
+    pub groups: Vec<(Arc<str>, GroupReport)>,
 }
 
 /// Current values, and counters since the start.
@@ -48,6 +50,7 @@ pub struct RouterReport {
     pub fullest_send_queue: u64,
     /// Messages for peers that were dropped because of their age or the queue's limit.
     pub dropped_for_links: u64,
+    pub groups: GroupTotals,
 }
 
 /// The latest result of `RouterHandle::report`, which visits all mailboxes.
@@ -141,10 +144,19 @@ impl RouterHandle {
         limit: usize,
     ) -> Vec<TopicReport> {
         let mut reports = Vec::new();
+        let mut of_members = self.0.topics_of_members(namespace);
+        of_members.retain(|it| it.name().starts_with(prefix.as_bytes()) && it.name() > after);
+        of_members.sort_by(|a, b| a.name().cmp(b.name()));
+        of_members.dedup();
         let mut after: Box<[u8]> = after.into();
         loop {
             let most = TOPICS_AT_ONCE.min(limit - reports.len());
-            let topics = self.0.registry.topics(namespace, prefix.as_bytes(), &after, most);
+            let mut topics = self.0.registry.topics(namespace, prefix.as_bytes(), &after, most);
+            let next = of_members.partition_point(|it| *it.name() <= *after);
+            topics.extend(of_members[next..].iter().take(most).cloned());
+            topics.sort_by(|a, b| a.name().cmp(b.name()));
+            topics.dedup();
+            topics.truncate(most);
             reports.extend(topics.iter().map(|topic| self.describe_topic(topic)));
             match topics.last() {
                 Some(last) if topics.len() == most && reports.len() < limit => {
@@ -164,11 +176,13 @@ impl RouterHandle {
             (peer.name.clone(), interest.subscriptions(topic) + in_groups)
         });
         let patterns = self.0.registry.patterns_of(topic);
+        let (groups, local_members) = self.0.groups_of(topic);
         TopicReport {
+            groups,
             topic: topic.to_string(),
             name: topic.name().into(),
             local_subscriptions: self.0.registry.subscribers(topic)
-                + self.0.local_members(topic)
+                + local_members
                 + patterns.iter().map(|(_, count)| count).sum::<u64>(),
             members: members.filter(|(_, subscriptions)| *subscriptions > 0).collect(),
             patterns: patterns
@@ -198,16 +212,17 @@ impl RouterHandle {
     }
 
     fn without_mailboxes(&self) -> RouterReport {
-        let counts = self.0.registry.counts();
+        let (counts, groups) = (self.0.registry.counts(), self.0.group_totals());
         RouterReport {
+            groups,
             topics: counts.topics,
-            subscriptions: counts.subscriptions,
-            patterns: counts.patterns,
+            subscriptions: counts.subscriptions + groups.topic_subscriptions,
+            patterns: counts.patterns + groups.pattern_subscriptions,
             published: self.0.published.load(Ordering::Relaxed),
             delivered: counts.delivered,
             delivered_each_match: counts.delivered_each_match,
             forwarded: self.0.forwarded.load(Ordering::Relaxed),
-            dropped: counts.dropped,
+            dropped: counts.dropped + groups.dropped,
             fullest_send_queue: self
                 .send_queues(|_| true)
                 .map(|one| one.bytes + one.unsettled)

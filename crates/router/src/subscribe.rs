@@ -269,7 +269,7 @@ impl RouterHandle {
     pub fn remove_mailbox(&self, mailbox: &Mailbox) -> Subscriptions {
         self.0.mailboxes.write().remove(mailbox);
         if mailbox.is_member() {
-            self.0.lose_member(mailbox);
+            self.0.remove_member(mailbox, false);
         }
         let gaps = mailbox.report().gaps;
         self.0.gaps_of_closed.lock().iter_mut().zip(gaps).for_each(|(sum, gaps)| *sum += gaps);

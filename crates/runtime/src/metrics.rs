@@ -30,6 +30,9 @@ pub mod names {
     pub const GAPS: &str = "waxwing_gaps_total";
     pub const MAILBOX_BYTES: &str = "waxwing_mailbox_bytes";
     pub const SLOW_SESSIONS: &str = "waxwing_slow_sessions";
+    pub const GROUP_MEMBERS: &str = "waxwing_group_members";
+    pub const GROUP_WAITING: &str = "waxwing_group_waiting_messages";
+    pub const GROUP_OLDEST: &str = "waxwing_group_oldest_waiting_seconds";
     pub const MEMORY_LIMIT: &str = "waxwing_memory_limit_bytes";
     pub const MEMORY_SHED: &str = "waxwing_memory_shed_total";
     pub const DISK_FREE: &str = "waxwing_disk_free_bytes";
@@ -200,6 +203,9 @@ pub const TABLE: &[Metric] = {
         row(n::GAPS, Counter, &["reason"], "Gaps reported to subscribers."),
         row(n::MAILBOX_BYTES, Gauge, &[], "Bytes queued for all subscribers."),
         row(n::SLOW_SESSIONS, Gauge, &[], "Sessions whose queue is over half full."),
+        row(n::GROUP_MEMBERS, Gauge, &[], "Members of groups."),
+        row(n::GROUP_WAITING, Gauge, &[], "Messages that wait for a member of their group."),
+        row(n::GROUP_OLDEST, Gauge, &[], "Age of the oldest message that waits for a member."),
         row(n::MEMORY_LIMIT, Gauge, &[], "Memory that this node may use. 0 if it has no limit."),
         row(
             n::MEMORY_SHED,

@@ -219,6 +219,9 @@ fn pubsub(inputs: &StatusInputs) -> PubsubStatus {
         forwarded_total: router.forwarded.saturating_sub(probes.forwarded),
         dropped_total: router.dropped,
         gaps_total: router.gaps.iter().sum(),
+        group_members: router.groups.members,
+        group_waiting: router.groups.waiting,
+        group_oldest_ms: router.groups.oldest.as_millis() as u64,
     }
 }
 

@@ -144,6 +144,11 @@ pub struct PubsubStatus {
     pub forwarded_total: u64,
     pub dropped_total: u64,
     pub gaps_total: u64,
+    pub group_members: u64,
+    /// Messages that wait for a member of their group.
+    pub group_waiting: u64,
+    /// The age of the oldest of them.
+    pub group_oldest_ms: u64,
 }
 
 /// Messages that this node keeps for topics with history.

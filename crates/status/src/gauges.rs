@@ -64,6 +64,9 @@ pub(super) fn set(inputs: &StatusInputs, report: &StatusReport) {
     gauge!(names::SUBSCRIPTIONS, "kind" => "pattern").set(report.pubsub.patterns as f64);
     gauge!(names::MAILBOX_BYTES).set(inputs.router.mailbox_bytes as f64);
     gauge!(names::SLOW_SESSIONS).set(inputs.router.slow_mailboxes as f64);
+    gauge!(names::GROUP_MEMBERS).set(inputs.router.groups.members as f64);
+    gauge!(names::GROUP_WAITING).set(inputs.router.groups.waiting as f64);
+    gauge!(names::GROUP_OLDEST).set(inputs.router.groups.oldest.as_secs_f64());
 
     set_history(&report.history);
     super::handlers::set_gauges(&report.handlers, report.live);

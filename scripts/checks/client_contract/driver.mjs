@@ -1,21 +1,23 @@
 // The driver of the Node.js client; see driver.py. CLIENT_MODULE names another build of the client.
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 const { connect } = await import(process.env.CLIENT_MODULE ?? '../../../clients/typescript/dist/esm/index.js');
 const onWarning = (text) => console.log('warning', text);
 const client = await connect(process.argv[2], { linger: 30, timeout: Number(process.argv[3]), onWarning });
 const [open, loops] = [{}, {}];
 
-async function report(topic, events) {
+async function report(topic, events, pause = 0) {
   for await (const { type, text, person } of events) {
     console.log(type, topic, text?.split('.', 1)[0] ?? person?.key ?? '');
+    if (pause > 0) await sleep(pause);
   }
 }
 
-async function subscribe(topic, options) {
+async function subscribe(topic, options, pause) {
   open[topic] = client.subscribe(topic, options);
   await open[topic].ready;
-  loops[topic] = report(topic, open[topic]);
+  loops[topic] = report(topic, open[topic], pause);
 }
 
 const commands = {
@@ -37,10 +39,17 @@ const commands = {
     for (const { key } of room.people) console.log('joined', topic, key);
     loops[topic] = report(topic, room);
   },
-  join: (group, topic) => subscribe(topic, { group }),
+  join: (group, topic, pause = 0) => subscribe(topic, { group }, Number(pause)),
   leave: (topic) => open[topic].drain().then(() => loops[topic]),
-  serve: (topic) => client.serve(topic, ({ text }) => text).then(() => ''),
-  request: async (topic, text) => (await client.request(topic, text, { timeout: 30 })).text,
+  async serve(topic, concurrency = 64) {
+    const echo = async ({ text }) => {
+      console.log('request', topic, text);
+      if (text.startsWith('wait:')) await sleep(Number(text.slice(5)));
+      return text;
+    };
+    await client.serve(topic, echo, { concurrency: Number(concurrency) });
+  },
+  request: async (topic, text, timeout = 30) => (await client.request(topic, text, { timeout: Number(timeout) })).text,
   async lease(name, ttl, wait) {
     open[name] = await client.lease(name, { ttl: Number(ttl), wait: Number(wait) });
     open[name].signal.addEventListener('abort', () => console.log('lost', name));

@@ -10,7 +10,7 @@ concurrently. The answer is `NUMBER ok`, perhaps with a value, or `NUMBER error 
 are events, with `*` for all topics:
 
     message TOPIC TEXT    gap TOPIC    joined TOPIC KEY    left TOPIC KEY    lost LEASE
-    warning TEXT
+    warning TEXT          request TOPIC TEXT
 
 A payload is its text, filled with dots up to SIZE bytes. Events have no dots at the end.
 """
@@ -41,7 +41,9 @@ class Driver:
         except WaxwingError as error:
             print(id, "error", error.code)
 
-    async def report(self, topic: str, events: AsyncIterable[object]) -> None:
+    async def report(
+        self, topic: str, events: AsyncIterable[object], pause_ms: str = "0"
+    ) -> None:
         async for event in events:
             if isinstance(event, Message):
                 print("message", topic, event.text.rstrip("."))
@@ -49,11 +51,17 @@ class Driver:
                 print("gap", topic)
             elif isinstance(event, Joined | Left):
                 print(type(event).__name__.lower(), topic, event.person.key)
+            if int(pause_ms):
+                await asyncio.sleep(int(pause_ms) / 1000)
 
     async def subscribe(self, topic: str, since: str | None = None) -> None:
-        self.spawn(topic, self.report(topic, await self.client.subscribe(topic, since=since)))
+        self.spawn(
+            topic, self.report(topic, await self.client.subscribe(topic, since=since))
+        )
 
-    async def publish(self, topic: str, text: str, size: str, confirm: Any, key: Any = None) -> str:
+    async def publish(
+        self, topic: str, text: str, size: str, confirm: Any, key: Any = None
+    ) -> str:
         """`confirm` is `none`, `node` or `cluster`. Returns `repeated` if the key was known."""
         data = text.ljust(int(size), ".")
         published = await self.client.publish(topic, data, confirm=confirm, once=key)
@@ -79,20 +87,29 @@ class Driver:
             print("joined", topic, person.key)
         self.spawn(topic, self.report(topic, room))
 
-    async def join(self, group: str, topic: str) -> None:
+    async def join(self, group: str, topic: str, pause_ms: str = "0") -> None:
+        """The member pauses after each event."""
         self.open[topic] = await self.client.subscribe(topic, group=group)
-        self.spawn(topic, self.report(topic, self.open[topic]))
+        self.spawn(topic, self.report(topic, self.open[topic], pause_ms))
 
     async def leave(self, topic: str) -> None:
         """Answers after the member's last message."""
         await self.open[topic].drain()
         await self.tasks[topic]
 
-    async def serve(self, topic: str) -> None:
-        await self.client.serve(topic, lambda request: request.data)
+    async def serve(self, topic: str, concurrency: str = "64") -> None:
+        """Replies with the request's text. After `wait:MS`, it first waits so long."""
 
-    async def request(self, topic: str, text: str) -> str:
-        return (await self.client.request(topic, text, timeout=30)).text
+        async def echo(request: Message) -> bytes:
+            print("request", topic, request.text)
+            if request.text.startswith("wait:"):
+                await asyncio.sleep(int(request.text[5:]) / 1000)
+            return request.data
+
+        await self.client.serve(topic, echo, concurrency=int(concurrency))
+
+    async def request(self, topic: str, text: str, timeout: str = "30") -> str:
+        return (await self.client.request(topic, text, timeout=int(timeout))).text
 
     async def lease(self, name: str, ttl: str, wait: str) -> int:
         """Returns the fencing token, or fails with `lease_busy`."""

@@ -27,7 +27,11 @@ class Client:
 
     def __init__(self, command: list[str]) -> None:
         self.process = subprocess.Popen(
-            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=ENVIRONMENT
+            command,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+            env=ENVIRONMENT,
         )
         self.lines: list[str] = []
         self._ids = itertools.count(1)
@@ -52,7 +56,9 @@ class Client:
 
     def events(self, start: str) -> list[str]:
         """The rest of each line that starts with these words."""
-        return [it[len(start) :].strip() for it in self.lines if it.startswith(start + " ")]
+        return [
+            it[len(start) :].strip() for it in self.lines if it.startswith(start + " ")
+        ]
 
     def expect(self, start: str, seconds: float = PATIENCE) -> str:
         def find() -> list[str]:
@@ -71,10 +77,16 @@ class Client:
 class Run:
     """Each run has a loopback network of its own, so all use the same ports."""
 
-    def __init__(self, program: Path, driver: list[str], folder: Path, is_slow: bool) -> None:
+    def __init__(
+        self, program: Path, driver: list[str], folder: Path, is_slow: bool
+    ) -> None:
         number = next(_numbers)
         self._network = f"127.{1 + os.getpid() % 250}.{number % 250}"
-        self._program, self._driver, self._folder = program, driver, folder / str(number)
+        self._program, self._driver, self._folder = (
+            program,
+            driver,
+            folder / str(number),
+        )
         self.line = Line(round_trip=0.3, bits=1e6) if is_slow else Line()
         self.nodes: list[Node] = []
         self.addresses: dict[str, str] = {}
@@ -84,12 +96,19 @@ class Run:
         """Adds a node for each letter. Nodes advertise addresses that lead through the line."""
         self._folder.mkdir(exist_ok=True)
         for name in names:
-            node, host = Node(name, PORT, self._folder), f"{self._network}.{len(self.nodes) + 1}"
-            node.grpc, node.peer, node.http, node.redis = (f"{host}:{PORT + i}" for i in range(4))
+            node, host = (
+                Node(name, PORT, self._folder),
+                f"{self._network}.{len(self.nodes) + 1}",
+            )
+            node.grpc, node.peer, node.http, node.redis = (
+                f"{host}:{PORT + i}" for i in range(4)
+            )
             self.addresses[name] = self.line.to(node.grpc)
             flags = [*settings, "--development", f"--listen-web={host}:{PORT + 4}"]
             flags += [f"--join={it.peer}" for it in self.nodes if it.is_running()]
-            node.start(self._program, f"--advertise-grpc={self.addresses[name]}", *flags)
+            node.start(
+                self._program, f"--advertise-grpc={self.addresses[name]}", *flags
+            )
             self.nodes.append(node)
         self.converge()
         return self.nodes[-len(names) :]
@@ -112,8 +131,12 @@ class Run:
         return client
 
     def report(self) -> str:
-        clients = [f"client {at}: {it.lines[-20:]}" for at, it in enumerate(self._clients, 1)]
-        return "\n".join(clients + [f"node {it.name}:\n{it.log_end()[-800:]}" for it in self.nodes])
+        clients = [
+            f"client {at}: {it.lines[-20:]}" for at, it in enumerate(self._clients, 1)
+        ]
+        return "\n".join(
+            clients + [f"node {it.name}:\n{it.log_end()[-800:]}" for it in self.nodes]
+        )
 
     def end(self) -> None:
         for client in self._clients:

@@ -45,7 +45,9 @@ def receives(client: Client, topic: str, texts: list[str]) -> None:
     def progress() -> str:
         return f"{len(received())} of {len(texts)} messages of {topic}"
 
-    wait_until(progress, PATIENCE, lambda: len(received()) >= len(texts) or gaps(client, topic))
+    wait_until(
+        progress, PATIENCE, lambda: len(received()) >= len(texts) or gaps(client, topic)
+    )
     equal((gaps(client, topic), received()), ([], texts))
 
 
@@ -112,7 +114,10 @@ def drains_lose_and_repeat_nothing(run: Run) -> None:
     receives(client, "news", [text for it in sent for text in (it, f"own{it}")])
     receives(client, "history:1", ["before", *sent])
     client("leave orders")
-    equal((gaps(client, "orders"), sorted(client.events("message orders"))), ([], sorted(sent)))
+    equal(
+        (gaps(client, "orders"), sorted(client.events("message orders"))),
+        ([], sorted(sent)),
+    )
     equal(other.events("left") + client.events("warning"), [])
 
 
@@ -125,7 +130,9 @@ def drain_waits_for_queued_publishes(run: Run) -> None:
     other.expect("message news 0")
     a.end()
     equal(burst(), "ok")
-    wait_until("all messages", PATIENCE, lambda: len(other.events("message news")) >= 1500)
+    wait_until(
+        "all messages", PATIENCE, lambda: len(other.events("message news")) >= 1500
+    )
     equal(sorted(other.events("message news")), sorted(numbers(1500)))
 
 
@@ -238,7 +245,9 @@ def both_directions_are_busy_at_once(run: Run) -> None:
     client, other = run.client(a), run.near_client(a)
     client("subscribe down")
     other("subscribe up")
-    run.line.bits /= 2  # The node's window of 1 MiB then takes longer than a silence may.
+    run.line.bits /= (
+        2  # The node's window of 1 MiB then takes longer than a silence may.
+    )
     other.begin("burst down 100 10000")
     client.begin("burst up 100 10000")
     receives(client, "down", numbers(100))
@@ -349,7 +358,8 @@ def stays_held(node: Node, holder: Client, seconds: int) -> None:
         node.run("lease", "acquire", "job", "--ttl=5s", f"--wait={seconds}s")
     except Failed as error:
         equal(
-            ("another client holds" in str(error) or str(error), holder.events("lost")), (True, [])
+            ("another client holds" in str(error) or str(error), holder.events("lost")),
+            (True, []),
         )
     else:
         raise Failed("another client has acquired the lease")
@@ -407,7 +417,9 @@ def leaving_member_loses_nothing(run: Run) -> None:
     def handled() -> list[str]:
         return leaving.events("message orders") + staying.events("message orders")
 
-    wait_until(lambda: f"{len(handled())} of 10000", PATIENCE, lambda: len(handled()) >= 10000)
+    wait_until(
+        lambda: f"{len(handled())} of 10000", PATIENCE, lambda: len(handled()) >= 10000
+    )
     equal((sorted(handled()), staying.events("gap")), (sorted(numbers(10000)), []))
 
 
@@ -443,6 +455,65 @@ def member_and_requests_outlive_their_node(run: Run) -> None:
 
     wait_until("the member has joined again", PATIENCE, has_joined)
     equal(len(client.events("message orders second")), 1)
+
+
+@scenario
+def kill_during_drain_causes_gap(run: Run) -> None:
+    [a] = run.start("a")
+    slow, other = run.client(a), run.client(a)
+    slow("join billing orders 500")
+    for number in numbers(20):
+        other(f"publish orders {number} 0 node")
+    other("join billing orders")
+    other("join billing refunds")
+    slow.begin("leave orders")
+    wait_until(
+        "the member drains", PATIENCE, lambda: len(slow.events("message orders")) > 4
+    )
+    equal(gaps(other, "orders"), [])
+    slow.process.kill()
+    other.expect("gap orders")
+    other("publish refunds later 0 node")
+    receives(other, "refunds", ["later"])
+
+
+@scenario
+def service_skips_expired_requests(run: Run) -> None:
+    [a] = run.start("a")
+    service, caller = run.client(a), run.client(a)
+    service("serve echo 1")
+    equal(caller("request echo first"), "first")
+    caller("publish echo wait:2000 0 node")
+    service.expect("request echo wait:2000")
+    equal(caller.begin("request echo late 1")().split()[0], "error")
+    equal(caller("request echo next"), "next")
+    # The last member receives the waiting requests when it leaves, so its client skips this one.
+    caller("publish echo wait:2001 0 node")
+    service.expect("request echo wait:2001")
+    answer = caller.begin("request echo leaving 1")
+    caller.begin("request nothing fence")()
+    service("close")
+    equal(answer().split()[0], "error")
+    equal(service.events("request echo"), ["first", "wait:2000", "next", "wait:2001"])
+
+
+@scenario
+def frozen_service_gets_few_requests(run: Run) -> None:
+    """Credit shows which member finishes its messages, also on another node."""
+    a, b = run.start("ab")
+    caller, healthy, frozen = (
+        run.client(a),
+        run.client(a),
+        [run.client(a), run.client(b)],
+    )
+    for service in healthy, *frozen:
+        service("serve echo")
+    for service in frozen:
+        os.kill(service.process.pid, signal.SIGSTOP)
+    answers = [caller.begin("request echo wait:100 1")() for _ in range(30)]
+    failed = [answer for answer in answers if not answer.startswith("ok")]
+    if len(failed) > 6:
+        raise Failed(f"{len(failed)} of 30 requests went to frozen services")
 
 
 # Closing

@@ -31,6 +31,8 @@ pub(super) enum Stage {
     Finishes,
     /// The member disconnects instead of handling its next message.
     Vanishes,
+    /// The member stops taking messages when it has one, and disconnects without handling it.
+    LeavesAndVanishes,
     Ended,
 }
 
@@ -176,17 +178,33 @@ impl Clients {
             client.subscribe(&[], &["orders:*"]).await?;
         }
         self.set_stage(member, Stage::Works);
+        let (mut has_stopped, mut is_idle) = (false, false);
         loop {
             match self.stage(member) {
                 Stage::MovesTo(next) if self.stage(next) == Stage::Joins => {}
+                // A client of 0.4.0 sends the bye at once.
+                Stage::Leaves if !has_stopped && rng.one_in(2) => {
+                    client.request(Kind::StopTaking(v1::StopTaking {})).await?;
+                    has_stopped = true;
+                }
+                Stage::Leaves if has_stopped && !is_idle => {}
                 Stage::MovesTo(_) | Stage::Leaves => {
                     self.set_stage(member, Stage::Finishes);
                     client.bye(false).await?;
                 }
                 Stage::Ended => return Ok(()),
-                Stage::Joins | Stage::Works | Stage::Finishes | Stage::Vanishes => {}
+                Stage::Joins
+                | Stage::Works
+                | Stage::Finishes
+                | Stage::Vanishes
+                | Stage::LeavesAndVanishes => {}
             }
-            match client.event(POLL_EVERY).await {
+            let event = client.event(POLL_EVERY).await;
+            is_idle = event.is_err();
+            match event {
+                Ok(Got::Message(_)) if self.stage(member) == Stage::LeavesAndVanishes => {
+                    return client.request(Kind::StopTaking(v1::StopTaking {})).await.map(drop);
+                }
                 Ok(Got::Message(_)) if self.stage(member) == Stage::Vanishes => return Ok(()),
                 Ok(Got::Message(message)) => {
                     let number = message.text().parse().expect("a payload is a number");

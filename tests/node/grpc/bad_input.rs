@@ -87,7 +87,7 @@ async fn invalid_requests_fail_without_ending_the_session() {
     for expected in expected {
         assert_eq!(client.error_code().await, expected);
     }
-    let unknown = v1::Request { id: 11, kind: None };
+    let unknown = v1::Request { id: 11, kind: None, prefetch: 0 };
     client.send_frame(encode(vec![unknown])).await;
     assert_eq!(client.error_code().await, (11, "invalid".to_owned()));
     client.subscribe(&["t"], &[]).await;

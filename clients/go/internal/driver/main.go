@@ -28,6 +28,15 @@ func number(text string) int {
 	return value
 }
 
+func either(text, otherwise string) string {
+	if text == "" {
+		return otherwise
+	}
+	return text
+}
+
+func pause(milliseconds string) { time.Sleep(time.Duration(number(milliseconds)) * time.Millisecond) }
+
 func seconds(text string) time.Duration { return time.Duration(number(text)) * time.Second }
 
 // report prints events, and closes the result after the last one.
@@ -95,17 +104,28 @@ func run(verb string, a []string) (value string, err error) {
 	case "join":
 		member, err := client.JoinGroup(ctx, a[0], waxwing.GroupOptions{Topics: a[1:2]})
 		if err == nil {
-			ended := report(a[1], member.Next)
+			last := "0"
+			ended := report(a[1], func(ctx context.Context) (waxwing.Event, error) {
+				pause(last)
+				last = a[2]
+				return member.Next(ctx)
+			})
 			open.Store(a[1], func() { member.Drain(); <-ended })
 		}
 		return "", err
 	case "leave":
 		known.(func())()
 	case "serve":
-		echo := func(_ context.Context, m waxwing.Message) ([]byte, error) { return m.Data, nil }
-		_, err = client.Serve(ctx, a[0], echo)
+		echo := func(_ context.Context, m waxwing.Message) ([]byte, error) {
+			fmt.Println("request", a[0], string(m.Data))
+			if strings.HasPrefix(string(m.Data), "wait:") {
+				pause(string(m.Data[5:]))
+			}
+			return m.Data, nil
+		}
+		_, err = client.ServeWith(ctx, waxwing.ServeOptions{Topics: a[:1], Concurrency: number(a[1])}, echo)
 	case "request":
-		limited, cancel := context.WithTimeout(ctx, 30*time.Second)
+		limited, cancel := context.WithTimeout(ctx, seconds(either(a[2], "30")))
 		defer cancel()
 		reply, err := client.Request(limited, a[0], []byte(a[1]))
 		return string(reply), err

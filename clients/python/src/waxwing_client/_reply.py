@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import inspect
 import logging
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 from ._json import utf8
 from ._trace import in_trace
@@ -22,7 +23,19 @@ async def run_handler(handler: RequestHandler, message: Message) -> tuple[bytes,
     try:
         with in_trace(parent if "-" in parent else None):
             result = handler(message)
-            return encode(await result if inspect.isawaitable(result) else result), ""
+            return encode(await _result(result) if inspect.isawaitable(result) else result), ""
     except Exception as error:
         log.exception("the handler of %s has failed", message.topic)
         return b"", utf8(str(error)[:_ERROR_MAX]).decode() or type(error).__name__
+
+
+async def _result(work: Awaitable[object]) -> object:
+    """In a task of its own, the handler's `CancelledError` differs from that of the service."""
+    task = asyncio.ensure_future(work)
+    try:
+        await asyncio.wait([task])
+    finally:
+        task.cancel()
+    if task.cancelled():
+        raise RuntimeError("the handler was cancelled, or has awaited a cancelled task")
+    return task.result()

@@ -109,8 +109,9 @@ class Client(AsyncResource):
             await asyncio.shield(self._closing)
 
     async def _close(self) -> None:
-        while parts := self._session.services or self._session.members:
-            await asyncio.gather(*(it.close() for it in parts))
+        services, members = self._session.services, self._session.members
+        while ends := [it.close() for it in services] or [it.close_with_client() for it in members]:
+            await asyncio.gather(*ends)
         await asyncio.gather(self._session.close(), self._requests.close())
         await self._calls.close()
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import time
 
 from . import _proto as pb
 from ._reply import RequestHandler, run_handler
@@ -52,13 +53,14 @@ class GroupSubscription(AsyncResource):
     async def __anext__(self) -> Message | Gap:
         try:
             await self._member.open()
-            found = await self._member.get()
+            if not (found := await self._member.get()):
+                await self._member.finish()
         except asyncio.CancelledError:
             del self  # A cancelled task keeps this frame, which must not keep the member.
             raise
         if not found:
             raise StopAsyncIteration
-        event, stream = found
+        event, stream, _ = found
         if isinstance(event, Message):
             self._member.consumed(stream)
         return event
@@ -115,18 +117,18 @@ class Service(AsyncResource):
                 log.warning(text, self._member.names.topics[0], seconds)
                 for handler in self._handlers:
                     handler.cancel()
-                await self._member.close()
+                await self._member.close(is_handled=False)
 
     async def _run(self) -> None:
         [topic] = self._member.names.topics
         try:
             while found := await self._member.get():
-                event, stream = found
+                event, stream, arrived = found
                 if isinstance(event, Gap):
                     log.warning("requests for %s may be lost: %s", topic, event.reason)
                     continue
                 await self._slots.acquire()  # A batch can exceed the credit.
-                handler = spawn(self._handle(event, stream))
+                handler = spawn(self._handle(event, stream, arrived))
                 self._handlers.add(handler)
                 handler.add_done_callback(self._handlers.discard)
         except WaxwingError as error:
@@ -135,9 +137,13 @@ class Service(AsyncResource):
         if self._handlers:
             await asyncio.wait(self._handlers)
         await self._requests.flush()
+        await self._member.finish()
 
-    async def _handle(self, message: Message, stream: Attachment) -> None:
+    async def _handle(self, message: Message, stream: Attachment, arrived: float) -> None:
         try:
+            timeout_ms = message.headers.get("waxwing-timeout-ms", "")
+            if timeout_ms.isdecimal() and (time.monotonic() - arrived) * 1000 >= float(timeout_ms):
+                return  # The caller has given up.
             payload, failure = await run_handler(self._handler, message)
             if reply_to := message.headers.get("waxwing-reply-to"):
                 response = pb.CallResponse(reply_to=reply_to, payload=payload, error=failure)

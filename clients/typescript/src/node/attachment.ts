@@ -139,7 +139,8 @@ export class Attachment {
 
   /** Asks a group. The reply may never arrive, so the attachment forgets the call after its time. */
   call(call: Body['call'], milliseconds: number): Promise<Reply> {
-    const answer = this.ask({ call }, { isRepeatable: false });
+    const timeoutMs = milliseconds < 2 ** 31 ? Math.max(1, Math.ceil(milliseconds)) : 0;
+    const answer = this.ask({ call: { ...call, timeoutMs } }, { isRepeatable: false });
     const id = this.ids;
     const timer = setTimeout(() => {
       const hint = 'the request may have been handled; check the service, or raise timeout';

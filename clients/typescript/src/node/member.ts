@@ -1,4 +1,5 @@
 // Invariant: a member drops no message, and sends a bye only while its loop can receive the rest.
+// A drain stops taking messages, and sends the bye when the application has handled the last one.
 import { WaxwingError } from '../errors.js';
 import { brief } from '../input.js';
 import type { Gap, Message } from '../model.js';
@@ -8,7 +9,7 @@ import type { Event } from './proto.js';
 import { EventQueue } from './queue.js';
 import { toMessage } from './router.js';
 import { isTemporary, streamError, type Streams } from './streams.js';
-import { Backoff, deferred, within } from './time.js';
+import { Backoff, deferred, waitAtMost, within } from './time.js';
 
 interface Membership {
   group: string;
@@ -21,12 +22,18 @@ interface Membership {
 interface Delivery {
   event: Message | Gap;
   credit?: Credit;
+  /** By `performance.now()`. */
+  arrived?: number;
 }
 
-/** Returns credit to a stream when the application has consumed as much as the node has left. */
+/** The node receives the credit of a handled message after so many milliseconds at the latest. */
+const CREDIT_DELAY = 50;
+
+/** Returns credit to a stream when the application has consumed as much as the node has left, or soon. */
 class Credit {
   private consumed = 0;
   private isDue = false;
+  private timer?: NodeJS.Timeout;
 
   constructor(
     private readonly stream: Attachment,
@@ -44,12 +51,16 @@ class Credit {
   }
 
   private renew(): void {
-    if (this.isDue || this.consumed < Math.max(1, this.left)) return;
-    this.isDue = true;
-    setImmediate(() => {
-      this.stream.send({ credit: this.consumed });
-      [this.left, this.consumed, this.isDue] = [this.left + this.consumed, 0, false];
-    });
+    if (this.isDue || this.consumed === 0) return;
+    this.isDue = this.consumed >= this.left;
+    if (this.isDue) setImmediate(() => this.repay());
+    else this.timer ??= setTimeout(() => this.repay(), CREDIT_DELAY).unref();
+  }
+
+  private repay(): void {
+    clearTimeout(this.timer);
+    if (this.consumed > 0) this.stream.send({ credit: this.consumed });
+    [this.left, this.consumed, this.isDue, this.timer] = [this.left + this.consumed, 0, false, undefined];
   }
 }
 
@@ -64,8 +75,12 @@ export class Member implements AsyncIterable<Message | Gap> {
   private readonly queue = new EventQueue<Delivery>({ isLimited: false });
   private readonly open = new Set<Attachment>();
   private readonly leaving = new AbortController();
-  private readonly events = endable(this.read(), () => this.cancel());
+  private readonly events = endable(this.read(), () => this.abandon());
   private readonly ended: Promise<void>;
+  /** The stream that has joined last. */
+  private current?: Attachment;
+  private draining?: Promise<void>;
+  private hasAll = false;
   private isCancelled = false;
   private isAwaited = false;
 
@@ -76,7 +91,7 @@ export class Member implements AsyncIterable<Message | Gap> {
     onEnd: () => void,
   ) {
     this.ready = this.joined.promise;
-    const forget = onAbort(membership.signal, () => this.cancel());
+    const forget = onAbort(membership.signal, () => this.abandon());
     this.ended = this.run().finally(forget).finally(onEnd);
   }
 
@@ -87,15 +102,25 @@ export class Member implements AsyncIterable<Message | Gap> {
   /** Leaves the group without a loss. Let the loop run: it receives the last messages, and ends. */
   async drain(): Promise<void> {
     this.leaving.abort();
-    this.open.forEach((stream) => void this.bye(stream));
-    await this.ended;
+    await (this.draining ??= this.stopTaking());
   }
 
-  /** Leaves the group. The other members receive a gap unless a loop is waiting for a message. */
+  /** Leaves the group. The other members receive a gap unless a loop receives all messages. */
   async close(): Promise<void> {
-    const isReading = this.isAwaited && this.queue.isEmpty;
-    if (!isReading && !this.leaving.signal.aborted) this.open.forEach((stream) => stream.close());
-    await this.drain();
+    if (this.draining) {
+      await this.draining;
+      if (!this.queue.isEmpty) await waitAtMost(this.ended, this.streams.settings.timeout);
+    }
+    const isRead = this.queue.isEmpty && (this.isAwaited || this.hasAll);
+    this.leaving.abort();
+    if (!isRead) this.open.forEach((stream) => stream.close());
+    await this.finish();
+  }
+
+  /** @internal Sends the bye. Call this when the application has handled all messages. */
+  async finish(): Promise<void> {
+    this.open.forEach((stream) => void this.bye(stream));
+    await this.ended;
   }
 
   /** @internal Ends the streams without a bye, so that the nodes report a gap. */
@@ -129,6 +154,25 @@ export class Member implements AsyncIterable<Message | Gap> {
       yield delivery.event;
       delivery.credit?.consume();
     }
+    await this.finish();
+  }
+
+  /** The application reads no further. */
+  private abandon(): void {
+    if (this.hasAll && this.queue.isEmpty) void this.finish();
+    else this.cancel();
+  }
+
+  /** A node of 0.4.0 refuses the request, and sends the last messages after the bye. */
+  private async stopTaking(): Promise<void> {
+    const stop = async (stream: Attachment) => {
+      if (stream !== this.current) return this.bye(stream);
+      const reply = within(this.streams.settings.timeout, stream.ask({ stopTaking: {} }), () => new Error());
+      await reply.catch(() => this.bye(stream));
+    };
+    await Promise.all([...this.open].map(stop));
+    this.hasAll = true;
+    this.queue.close();
   }
 
   private async run(): Promise<void> {
@@ -136,9 +180,11 @@ export class Member implements AsyncIterable<Message | Gap> {
     try {
       for (let old: Attachment | undefined; ;) {
         const { stream, moves } = await this.joinAny(old);
+        this.current = stream;
         this.joined.resolve();
         if (old) void this.bye(old);
         await Promise.race([stream.end, moves]);
+        if (this.draining) await stream.end;
         old = stream;
       }
     } catch (error) {
@@ -178,7 +224,7 @@ export class Member implements AsyncIterable<Message | Gap> {
     stream.listen((event) => (event.goAway ? moves.resolve() : this.receive(event, credit)));
     try {
       this.leaving.signal.throwIfAborted();
-      await within(timeout, stream.ask({ joinGroup: group }), late);
+      await within(timeout, stream.ask({ joinGroup: group, prefetch }), late);
       stream.send({ credit: prefetch });
       const reply = await within(timeout, stream.ask({ subscribe: { topics, patterns } }), late);
       for (const { topic, error } of reply.topics) {
@@ -198,7 +244,8 @@ export class Member implements AsyncIterable<Message | Gap> {
   private receive({ batch, gap }: Event, credit: Credit): void {
     if (batch) {
       credit.receive(batch.messages.length);
-      for (const message of batch.messages) this.queue.push({ event: toMessage(batch.topic, message), credit });
+      const arrived = performance.now();
+      for (const it of batch.messages) this.queue.push({ event: toMessage(batch.topic, it), credit, arrived });
     } else if (gap) {
       const { topics, reason, missing } = gap;
       const count = missing === undefined ? {} : { missing };

@@ -6,14 +6,15 @@ const v1 = {
 Session: {"methods":{"Open":{"requestType":"ClientFrame","requestStream":true,"responseType":"ServerFrame","responseStream":true}}},
 ClientFrame: {"fields":{"requests":{"rule":"repeated","type":"Request","id":1}}},
 ServerFrame: {"fields":{"events":{"rule":"repeated","type":"Event","id":1}}},
-Request: {"oneofs":{"kind":{"oneof":["hello","subscribe","unsubscribe","publish","track","update","untrack","watch","unwatch","credit","bye","joinGroup","call","respond"]}},"fields":{"id":{"type":"uint64","id":1},"hello":{"type":"Hello","id":2},"subscribe":{"type":"SubscribeRequest","id":3},"unsubscribe":{"type":"SubscribeRequest","id":4},"publish":{"type":"PublishRequest","id":5},"track":{"type":"TrackRequest","id":6},"update":{"type":"TrackRequest","id":7},"untrack":{"type":"UntrackRequest","id":8},"watch":{"type":"WatchRequest","id":9},"unwatch":{"type":"WatchRequest","id":10},"credit":{"type":"uint32","id":11},"bye":{"type":"Bye","id":12},"joinGroup":{"type":"string","id":13},"call":{"type":"CallRequest","id":14},"respond":{"type":"CallResponse","id":15}}},
+Request: {"oneofs":{"kind":{"oneof":["hello","subscribe","unsubscribe","publish","track","update","untrack","watch","unwatch","credit","bye","joinGroup","call","respond","stopTaking"]}},"fields":{"id":{"type":"uint64","id":1},"hello":{"type":"Hello","id":2},"subscribe":{"type":"SubscribeRequest","id":3},"unsubscribe":{"type":"SubscribeRequest","id":4},"publish":{"type":"PublishRequest","id":5},"track":{"type":"TrackRequest","id":6},"update":{"type":"TrackRequest","id":7},"untrack":{"type":"UntrackRequest","id":8},"watch":{"type":"WatchRequest","id":9},"unwatch":{"type":"WatchRequest","id":10},"credit":{"type":"uint32","id":11},"bye":{"type":"Bye","id":12},"joinGroup":{"type":"string","id":13},"call":{"type":"CallRequest","id":14},"respond":{"type":"CallResponse","id":15},"stopTaking":{"type":"StopTaking","id":16},"prefetch":{"type":"uint32","id":17}}},
+StopTaking: {"fields":{}},
 Event: {"oneofs":{"kind":{"oneof":["welcome","reply","batch","gap","presence","goAway","mark","endpoints"]}},"fields":{"welcome":{"type":"Welcome","id":1},"reply":{"type":"Reply","id":2},"batch":{"type":"Batch","id":3},"gap":{"type":"Gap","id":4},"presence":{"type":"PresenceEvent","id":5},"goAway":{"type":"GoAway","id":6},"mark":{"type":"Mark","id":7},"endpoints":{"type":"Endpoints","id":8}}},
 Hello: {"fields":{"resumeToken":{"type":"bytes","id":1},"client":{"type":"string","id":2},"linger":{"type":"google.protobuf.Duration","id":3},"epoch":{"type":"uint64","id":4},"overlap":{"type":"bool","id":5}}},
 Bye: {"fields":{"keepSession":{"type":"bool","id":1}}},
 Welcome: {"fields":{"sessionId":{"type":"string","id":1},"resumeToken":{"type":"bytes","id":2},"resumed":{"type":"bool","id":3},"epoch":{"type":"uint64","id":4},"node":{"type":"string","id":5},"endpoints":{"rule":"repeated","type":"string","id":6}}},
 Endpoints: {"fields":{"addresses":{"rule":"repeated","type":"string","id":1}}},
 Reply: {"fields":{"id":{"type":"uint64","id":1},"error":{"type":"Error","id":2},"topics":{"rule":"repeated","type":"TopicResult","id":3},"publish":{"type":"PublishResponse","id":4},"ref":{"type":"string","id":5},"payload":{"type":"bytes","id":6}}},
-CallRequest: {"fields":{"topic":{"type":"string","id":1},"payload":{"type":"bytes","id":2},"event":{"type":"string","id":3},"headers":{"keyType":"string","type":"string","id":4}}},
+CallRequest: {"fields":{"topic":{"type":"string","id":1},"payload":{"type":"bytes","id":2},"event":{"type":"string","id":3},"headers":{"keyType":"string","type":"string","id":4},"timeoutMs":{"type":"uint32","id":5}}},
 CallResponse: {"fields":{"replyTo":{"type":"string","id":1},"payload":{"type":"bytes","id":2},"error":{"type":"string","id":3}}},
 Error: {"fields":{"code":{"type":"string","id":1},"message":{"type":"string","id":2},"hint":{"type":"string","id":3}}},
 TopicResult: {"oneofs":{"_recovered":{"oneof":["recovered"]}},"fields":{"topic":{"type":"string","id":1},"confirmed":{"type":"uint32","id":2},"members":{"type":"uint32","id":3},"error":{"type":"Error","id":4},"position":{"type":"string","id":5},"recovered":{"type":"bool","id":6,"options":{"proto3_optional":true}},"reason":{"type":"string","id":7}}},
@@ -76,7 +77,12 @@ export interface Request {
   joinGroup?: string;
   call?: CallRequest;
   respond?: CallResponse;
-  kind?: 'hello' | 'subscribe' | 'unsubscribe' | 'publish' | 'track' | 'update' | 'untrack' | 'watch' | 'unwatch' | 'credit' | 'bye' | 'joinGroup' | 'call' | 'respond';
+  stopTaking?: StopTaking;
+  prefetch: number;
+  kind?: 'hello' | 'subscribe' | 'unsubscribe' | 'publish' | 'track' | 'update' | 'untrack' | 'watch' | 'unwatch' | 'credit' | 'bye' | 'joinGroup' | 'call' | 'respond' | 'stopTaking';
+}
+
+export interface StopTaking {
 }
 
 export interface Event {
@@ -130,6 +136,7 @@ export interface CallRequest {
   payload: Buffer;
   event: string;
   headers: Record<string, string>;
+  timeoutMs: number;
 }
 
 export interface CallResponse {

@@ -6,6 +6,7 @@ import type { Requests } from './requests.js';
 import { within } from './time.js';
 
 const REPLY_TO = 'waxwing-reply-to';
+const TIMEOUT = 'waxwing-timeout-ms';
 const ERROR_LENGTH_MAX = 500;
 
 /** Returns the reply. If it throws, the request fails with `request_failed` and the error's text. */
@@ -42,9 +43,13 @@ export class Service {
     let wake: (() => void) | undefined;
     try {
       for (let delivery; (delivery = await this.member.next());) {
-        const { event, credit } = delivery;
+        const { event, credit, arrived } = delivery;
         if (event.type === 'gap') {
           this.member.warn(`requests may be lost: ${event.reason}`);
+          continue;
+        }
+        if (performance.now() - arrived! >= Number(event.headers[TIMEOUT] || Infinity)) {
+          credit?.consume(); // the caller has given up
           continue;
         }
         const handling: Promise<void> = this.handle(event).then(() => {
@@ -57,6 +62,7 @@ export class Service {
     } finally {
       await Promise.all(running);
       await this.requests.flush();
+      await this.member.finish();
     }
   }
 

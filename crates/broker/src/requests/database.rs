@@ -11,7 +11,7 @@ use waxwing_base::types::topic::TOPIC_LEN_CEILING;
 use waxwing_config::limits::PAYLOAD_CEILING;
 use waxwing_pubsub::Messages;
 use waxwing_rights::{Handler, Right};
-use waxwing_router::{Confirm, DeliveryScope, EnqueuedPublish, Publish};
+use waxwing_router::{Confirm, DeliveryScope, EnqueuedPublish, Publish, Served};
 
 use super::internal::INTERNAL;
 use crate::{AuthContext, Authenticator, Broker, BrokerError};
@@ -82,9 +82,10 @@ impl Broker {
         topic: &str,
         messages: Messages,
         followed: Option<&Coverage>,
+        served: Served,
     ) -> Result<Option<EnqueuedPublish>, BrokerError> {
         let (router, reach, confirm) =
-            (&self.shared.router, DeliveryScope::Instance, Confirm::Cluster);
+            (&self.shared.router, DeliveryScope::Instance(served), Confirm::Cluster);
         let mut publish = if namespace.as_str() == INTERNAL {
             // The limits of clients don't apply.
             let topic = router.hasher().topic(namespace, topic, TOPIC_LEN_CEILING)?;

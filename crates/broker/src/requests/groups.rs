@@ -3,16 +3,15 @@
 //! Invariant: only a key with the right `serve` receives the messages of a group, and no token can
 //! send a request or a reply.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use waxwing_base::types::NodeName;
 use waxwing_pubsub::MessagesBuilder;
 use waxwing_rights::Right;
-use waxwing_router::ReplyAddress;
+use waxwing_router::{REPLY_TO, ReplyAddress, TIMEOUT};
 
 use crate::{Attachment, BrokerError, RequestKind, check_sizes};
-
-/// The header of a request with the address for its reply.
-const REPLY_TO: &str = "waxwing-reply-to";
 
 /// A request to the groups of a topic.
 #[derive(Debug, Clone)]
@@ -21,6 +20,8 @@ pub struct Call {
     pub payload: Bytes,
     pub event: String,
     pub headers: Vec<(String, String)>,
+    /// When the caller gives up.
+    pub timeout: Option<Duration>,
 }
 
 fn invalid(what: &str) -> BrokerError {
@@ -34,7 +35,7 @@ impl Attachment {
     }
 
     /// Shares the messages of all later subscriptions with the other members of the group.
-    pub fn join_group(&self, group: &str) -> Result<(), BrokerError> {
+    pub fn join_group(&self, group: &str, prefetch: u32) -> Result<(), BrokerError> {
         let (router, mailbox) = (&self.shared.router, &self.state.mailbox);
         let joined = self.check_backend().and_then(|()| {
             if NodeName::parse(group).is_err() {
@@ -47,15 +48,26 @@ impl Attachment {
                     "this stream has a group or a subscription; open another stream for the group",
                 ));
             }
-            router.join_group(mailbox, self.info.auth.namespace(), group);
+            router.join_group(mailbox, self.info.auth.namespace(), group, prefetch);
             Ok(())
         });
         joined.inspect_err(|error| self.refuse(RequestKind::Join, b"", error))
     }
 
+    /// Returns when the member's last message is in its mailbox.
+    pub async fn stop_taking(&self) -> Result<(), BrokerError> {
+        if !self.state.mailbox.is_member() {
+            return Err(invalid("this stream has no group; send join_group first"));
+        }
+        self.shared.router.stop_member(&self.state.mailbox).await;
+        Ok(())
+    }
+
     /// Call this before the bye. It does nothing without a group.
     pub async fn leave_group(&self) {
-        self.shared.router.leave_group(&self.state.mailbox).await;
+        if self.state.mailbox.is_member() {
+            self.shared.router.leave_group(&self.state.mailbox).await;
+        }
     }
 
     /// Sends a request. Its reply has this `id`, and arrives in the mailbox.
@@ -79,21 +91,27 @@ impl Attachment {
         let address = self.state.extras().inbox.get_or_init(open).address(id);
         let headers = call.headers.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         // A service can pass on the headers of the request that it handles.
-        let headers = headers.filter(|(name, _)| *name != REPLY_TO).chain([(REPLY_TO, &*address)]);
+        let headers = headers.filter(|(name, _)| ![REPLY_TO, TIMEOUT].contains(name));
+        let timeout = call.timeout.map(|it| it.as_millis().to_string());
+        let headers = headers
+            .chain([(REPLY_TO, &*address)])
+            .chain(timeout.as_deref().map(|it| (TIMEOUT, it)));
         let mut message = MessagesBuilder::default();
         message.push(&call.payload, &call.event, headers);
         let (message, now) = (message.finish(), self.shared.clock.now());
         check_sizes(call.payload.len(), message.payload_bytes() - call.payload.len(), &limits)?;
         auth.may_publish(&topic, &message, now)?;
-        let published = router.call(topic, &message, now).ok_or(BrokerError::NoResponders)?;
+        let published =
+            router.call(topic, message, call.timeout, now).ok_or(BrokerError::NoResponders)?;
         self.slow = published.slow.or(self.slow.take());
         Ok(())
     }
 
     /// Sends a reply of `bytes` bytes. `encode` receives the caller's id, and the error that the
     /// caller gets in place of a reply that is too large.
+    /// No quota applies, because the request was admitted.
     pub fn respond(
-        &self,
+        &mut self,
         reply_to: &str,
         bytes: usize,
         encode: impl FnOnce(u64, Option<&BrokerError>) -> Bytes,
@@ -103,7 +121,12 @@ impl Attachment {
         let to = ReplyAddress::parse(reply_to).ok_or_else(wrong)?;
         let checked = check_sizes(bytes, 0, &self.limits());
         let event = encode(to.id, checked.as_ref().err());
-        self.shared.router.reply(self.info.auth.namespace(), &to, event, self.shared.clock.now());
+        let (router, namespace) = (&self.shared.router, self.info.auth.namespace());
+        if checked.is_ok() {
+            router.meters().of(namespace).count_reply(bytes);
+        }
+        self.slow =
+            router.reply(namespace, &to, event, self.shared.clock.now()).or(self.slow.take());
         checked
     }
 }

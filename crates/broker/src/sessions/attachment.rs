@@ -98,7 +98,10 @@ impl Attachment {
     }
 
     pub fn add_credit(&self, messages: u32) {
-        self.state.mailbox.add_credit(messages);
+        match &self.state.mailbox {
+            member if member.is_member() => self.shared.router.add_member_credit(member, messages),
+            mailbox => mailbox.add_credit(messages),
+        }
     }
 
     /// Sets the client's name for operators, if the client sends it after the connection is open.

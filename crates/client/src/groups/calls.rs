@@ -145,7 +145,14 @@ impl Calls {
             callers.waiting.insert(callers.last_id, answer);
             Waiting(&outlet, callers.last_id)
         };
-        let frame = codec::call(waiting.1, call.topic, call.payload, call.event, call.headers);
+        let frame = codec::call(
+            waiting.1,
+            call.topic,
+            call.payload,
+            call.event,
+            call.headers,
+            call.timeout,
+        );
         let frame = checked(frame, outlet.frame_max).map_err(ClientError::from)?;
         permit.send(frame);
         reply.await.map_err(|_| RequestError::Unknown)

@@ -1,5 +1,7 @@
 //! Encodes the frames of members, requests and responses. Each frame has one request.
 
+use std::time::Duration;
+
 use bytes::{Bytes, BytesMut};
 use waxwing_proto::frames::put_message;
 use waxwing_proto::v1::{self, request::Kind};
@@ -20,8 +22,12 @@ pub(super) fn credit(messages: u32) -> BytesMut {
     encode(0, Kind::Credit(messages))
 }
 
-pub(super) fn join(group: String) -> BytesMut {
-    encode(AWAITED, Kind::JoinGroup(group))
+pub(super) fn join(group: String, prefetch: u32) -> BytesMut {
+    frame(v1::Request { id: AWAITED, kind: Some(Kind::JoinGroup(group)), prefetch })
+}
+
+pub(super) fn stop_taking() -> BytesMut {
+    encode(AWAITED, Kind::StopTaking(v1::StopTaking {}))
 }
 
 pub(super) fn subscribe(topics: Vec<String>, patterns: Vec<String>) -> BytesMut {
@@ -37,12 +43,14 @@ pub(super) fn call(
     payload: &[u8],
     event: &str,
     headers: &[(&str, &str)],
+    timeout: Duration,
 ) -> BytesMut {
     let request = v1::CallRequest {
         topic: topic.to_owned(),
         payload: Bytes::copy_from_slice(payload),
         event: event.to_owned(),
         headers: headers.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect(),
+        timeout_ms: timeout.as_micros().div_ceil(1_000).try_into().unwrap_or(0),
     };
     encode(id, Kind::Call(request))
 }
@@ -52,7 +60,11 @@ pub(super) fn response(reply_to: &str, payload: Bytes, error: String) -> BytesMu
 }
 
 fn encode(id: u64, kind: Kind) -> BytesMut {
-    let (mut frame, requests) = (BytesMut::new(), vec![v1::Request { id, kind: Some(kind) }]);
-    put_message(&mut frame, &v1::ClientFrame { requests });
+    frame(v1::Request { id, kind: Some(kind), prefetch: 0 })
+}
+
+fn frame(request: v1::Request) -> BytesMut {
+    let mut frame = BytesMut::new();
+    put_message(&mut frame, &v1::ClientFrame { requests: vec![request] });
     frame
 }

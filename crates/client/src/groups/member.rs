@@ -3,11 +3,14 @@
 //! Invariant: the application receives each message of a stream, or a member receives a gap.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::BytesMut;
 use parking_lot::Mutex;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
+use waxwing_base::clock::Clock;
+use waxwing_base::types::Time;
 
 use super::stream::{Dialer, ENDED, FINAL_CODES, Stream, backoff, error};
 use super::{Groups, codec};
@@ -16,6 +19,8 @@ use crate::{Client, ClientError, Event, Gap, TopicResult, spawn};
 
 /// Limit of unread events, at which the client stops reading. Credit usually keeps them far fewer.
 const EVENTS_MAX: usize = 1 << 16;
+/// The node receives the credit of a handled message after this time at the latest.
+const CREDIT_DELAY: Duration = Duration::from_millis(50);
 
 /// A group, and the topics whose messages its members share.
 #[derive(Debug, Clone)]
@@ -49,40 +54,65 @@ impl Group {
     }
 }
 
-/// The credit of one stream. The client returns it when it owes as much as the node has left.
+/// The credit of one stream. The client returns it when it owes as much as the node has left, and
+/// otherwise after `CREDIT_DELAY`.
 #[derive(Debug)]
 pub(super) struct Credit {
     sender: mpsc::WeakSender<BytesMut>,
-    /// What the client owes, and what the node has left.
-    balance: Mutex<(u32, i64)>,
+    balance: Mutex<Balance>,
+    /// The member's messages that are not handled yet, of all its streams.
+    unfinished: watch::Sender<usize>,
+}
+
+#[derive(Debug, Default)]
+struct Balance {
+    owed: u32,
+    /// What the node has left.
+    left: i64,
+    has_timer: bool,
 }
 
 impl Credit {
-    pub(super) fn give(&self, messages: u32) {
-        self.update(messages, 0);
+    /// Call this when so many messages are handled.
+    pub(super) fn give(self: &Arc<Self>, messages: u32) {
+        self.unfinished.send_modify(|unfinished| *unfinished -= messages as usize);
+        self.update(messages, 0, false);
     }
 
-    fn update(&self, handled: u32, received: usize) {
-        let (owed, left) = &mut *self.balance.lock();
+    fn receive(self: &Arc<Self>, messages: usize) {
+        self.unfinished.send_modify(|unfinished| *unfinished += messages);
+        self.update(0, messages, false);
+    }
+
+    fn update(self: &Arc<Self>, handled: u32, received: usize, is_due: bool) {
+        let Balance { owed, left, has_timer } = &mut *self.balance.lock();
         *owed = owed.saturating_add(handled);
         *left -= received as i64;
-        if i64::from(*owed) >= (*left).max(1)
-            && let Some(sender) = self.sender.upgrade()
-            && sender.try_send(codec::credit(*owed)).is_ok()
-        {
+        *has_timer &= !is_due;
+        let Some(sender) = self.sender.upgrade().filter(|it| *owed > 0 && !it.is_closed()) else {
+            return;
+        };
+        if (is_due || i64::from(*owed) >= *left) && sender.try_send(codec::credit(*owed)).is_ok() {
             *left += i64::from(std::mem::take(owed));
+        } else if !std::mem::replace(has_timer, true) {
+            let credit = Arc::clone(self);
+            spawn(async move {
+                tokio::time::sleep(CREDIT_DELAY).await;
+                credit.update(0, 0, true);
+            });
         }
     }
 }
 
-/// An event. Messages come with the credit of their stream.
-type Delivery = (Event, Option<Arc<Credit>>);
+/// An event. Messages come with the credit of their stream, and the time of their arrival.
+type Delivery = (Event, Option<(Arc<Credit>, Time)>);
 
 /// A member of a group. If you drop it without `leave`, the other members receive a gap.
 #[derive(Debug)]
 #[must_use = "dropping a member ends it"]
 pub struct Member {
     pub(super) deliveries: mpsc::Receiver<Delivery>,
+    pub(super) clock: Clock,
     /// The messages that the application is handling.
     current: Option<(Arc<Credit>, u32)>,
     leaving: CancellationToken,
@@ -98,13 +128,13 @@ impl Member {
         }
         let (event, credit) = self.deliveries.recv().await?;
         if let Event::Messages(batch) = &event {
-            self.current = credit.zip(Some(batch.len() as u32));
+            self.current = credit.map(|(credit, _)| (credit, batch.len() as u32));
         }
         Some(event)
     }
 
     /// Begins to leave the group. Call `next` until it returns `None`, because no other member
-    /// receives the remaining messages.
+    /// receives the remaining messages. If the member ends before, the others receive a gap.
     pub fn leave(&self) {
         self.leaving.cancel();
     }
@@ -119,15 +149,17 @@ impl Client {
     /// Joins a group. Each message of its topics goes to one member in the cluster, at most once.
     /// Fails if the node refuses any topic or pattern. The key needs the right `serve`.
     pub async fn join(&self, group: Group) -> Result<Member, ClientError> {
-        self.groups.join(group, CancellationToken::new()).await
+        self.groups.join(group, CancellationToken::new(), self.groups.closing.clone()).await
     }
 }
 
 impl Groups {
+    /// After `hurry`, a leaving member no longer waits for the application.
     pub(super) async fn join(
         &self,
         group: Group,
         leaving: CancellationToken,
+        hurry: CancellationToken,
     ) -> Result<Member, ClientError> {
         let (running, closing) = (self.running.subscribe(), self.closing.clone());
         if closing.is_cancelled() {
@@ -143,9 +175,16 @@ impl Groups {
                 error("invalid", "the group has no topics", "add a topic or a pattern").into()
             );
         }
-        let (out, deliveries) = mpsc::channel(EVENTS_MAX);
-        let task =
-            Membership { dialer: self.calls.dialer.clone(), group, out, leaving: leaving.clone() };
+        let ((out, deliveries), clock) = (mpsc::channel(EVENTS_MAX), Clock::new());
+        let task = Membership {
+            dialer: self.calls.dialer.clone(),
+            group,
+            out,
+            leaving: leaving.clone(),
+            hurry,
+            unfinished: watch::Sender::default(),
+            clock,
+        };
         let (joined, results) = task.join("").await?;
         spawn(async move {
             let abandoned = async {
@@ -163,7 +202,7 @@ impl Groups {
             }
             drop(running);
         });
-        Ok(Member { deliveries, current: None, leaving, results })
+        Ok(Member { deliveries, clock, current: None, leaving, results })
     }
 }
 
@@ -172,22 +211,34 @@ struct Joined {
     credit: Arc<Credit>,
 }
 
+/// An event of a stream that is not for the application.
+enum Notice {
+    /// With its reason.
+    GoAway(String),
+    Reply {
+        is_ok: bool,
+    },
+}
+
 /// The task behind a `Member`.
 struct Membership {
     dialer: Dialer,
     group: Group,
     out: mpsc::Sender<Delivery>,
     leaving: CancellationToken,
+    hurry: CancellationToken,
+    unfinished: watch::Sender<usize>,
+    clock: Clock,
 }
 
 impl Membership {
     async fn join(&self, avoid: &str) -> Result<(Joined, Vec<TopicResult>), ClientError> {
         let Group { name, topics, patterns, prefetch } = self.group.clone();
         let mut stream = self.dialer.dial(avoid).await?;
-        stream.exchange(codec::join(name)).await?;
-        let credit =
-            Arc::new(Credit { sender: stream.sender.downgrade(), balance: Mutex::default() });
-        credit.give(prefetch);
+        stream.exchange(codec::join(name, prefetch)).await?;
+        let (sender, unfinished) = (stream.sender.downgrade(), self.unfinished.clone());
+        let credit = Arc::new(Credit { sender, balance: Mutex::default(), unfinished });
+        credit.update(prefetch, 0, true);
         let results = stream.exchange(codec::subscribe(topics, patterns)).await?.topics;
         if let Some((topic, mut error)) =
             results.iter().find_map(|it| Some((&it.topic, it.error.clone()?)))
@@ -203,11 +254,8 @@ impl Membership {
             let (address, from) = (old.stream.address.clone(), old.stream.node.clone());
             let (next, reason) =
                 match self.leaving.run_until_cancelled(self.forward(&mut old)).await {
-                    None => {
-                        self.finish(old, &self.leaving).await;
-                        return;
-                    }
-                    Some(Ok(Some(reason))) => {
+                    None => return self.drain(old).await,
+                    Some(Ok(Some(Notice::GoAway(reason)))) => {
                         let moved = CancellationToken::new();
                         let rejoin = async {
                             let _moved = moved.clone().drop_guard();
@@ -216,6 +264,7 @@ impl Membership {
                         let (next, is_complete) = tokio::join!(rejoin, self.finish(old, &moved));
                         (next, is_complete.then_some(reason))
                     }
+                    Some(Ok(Some(Notice::Reply { .. }))) => continue,
                     Some(end) => {
                         self.report_break(end.err()).await;
                         (self.rejoin(&address, 1).await, None)
@@ -232,16 +281,21 @@ impl Membership {
         }
     }
 
-    /// Forwards events until the stream ends, or returns the reason of a GOAWAY. Cancel safe.
-    async fn forward(&self, joined: &mut Joined) -> Result<Option<String>, String> {
+    /// Forwards events until the stream ends, or until a notice. Cancel safe.
+    async fn forward(&self, joined: &mut Joined) -> Result<Option<Notice>, String> {
         while let Ok(permit) = self.out.reserve().await {
             let delivery = match joined.stream.next().await? {
                 Some(ServerEvent::Batch(batch)) => {
-                    joined.credit.update(0, batch.len());
-                    (Event::Messages(batch), Some(Arc::clone(&joined.credit)))
+                    joined.credit.receive(batch.len());
+                    (Event::Messages(batch), Some((Arc::clone(&joined.credit), self.clock.now())))
                 }
                 Some(ServerEvent::Gap(gap)) => (Event::Gap(gap), None),
-                Some(ServerEvent::GoAway(go_away)) => return Ok(Some(go_away.reason)),
+                Some(ServerEvent::GoAway(go_away)) => {
+                    return Ok(Some(Notice::GoAway(go_away.reason)));
+                }
+                Some(ServerEvent::Reply(reply)) => {
+                    return Ok(Some(Notice::Reply { is_ok: reply.error.is_none() }));
+                }
                 Some(_) => continue,
                 None => break,
             };
@@ -253,6 +307,32 @@ impl Membership {
     async fn forward_all(&self, joined: &mut Joined) -> Result<(), String> {
         while self.forward(joined).await?.is_some() {}
         Ok(())
+    }
+
+    /// Stops taking messages, and sends the bye when the application has handled the last one.
+    async fn drain(&self, mut joined: Joined) {
+        let _ = joined.stream.sender.send(codec::stop_taking()).await;
+        let has_stopped = loop {
+            match self.forward(&mut joined).await {
+                Ok(Some(Notice::GoAway(_))) => {}
+                Ok(Some(Notice::Reply { is_ok })) => break is_ok,
+                end => return self.report_break(end.err()).await,
+            }
+        };
+        let mut unfinished = self.unfinished.subscribe();
+        let handled = async { _ = unfinished.wait_for(|count| *count == 0 || !has_stopped).await };
+        tokio::select! {
+            biased;
+            () = handled => {}
+            () = self.hurry.cancelled() => {
+                if self.out.capacity() < EVENTS_MAX {
+                    return;
+                }
+            }
+            // The member has all its messages, and the node has reported a gap to the others.
+            _ = self.forward_all(&mut joined) => return,
+        }
+        self.finish(joined, &self.leaving).await;
     }
 
     /// Sends the bye when it is due. Returns whether the stream has then ended without a loss.

@@ -1,6 +1,7 @@
 //! A member of a group that runs a handler for each message.
 //!
-//! Invariant: a service ends only after it has handled each message that it received.
+//! Invariant: a service ends only after it has handled each message that it received, apart from
+//! requests whose callers have given up.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -19,6 +20,7 @@ use super::stream::error;
 use crate::{Client, ClientError, Event, Gap, Group, Message, spawn};
 
 const REPLY_TO: &str = "waxwing-reply-to";
+const TIMEOUT: &str = "waxwing-timeout-ms";
 
 /// A topic to serve, with its options.
 #[derive(Debug, Clone, Copy)]
@@ -110,16 +112,24 @@ impl Client {
         let (leaving, ended) = (self.groups.closing.child_token(), CancellationToken::new());
         let running = (self.groups.running.subscribe(), ended.clone().drop_guard());
         let group = Group::new(serve.group, [serve.topic]).prefetch(limit.into());
-        let mut member = self.groups.join(group, leaving.clone()).await?;
+        let mut member = self.groups.join(group, leaving.clone(), CancellationToken::new()).await?;
         let (calls, handler) = (Arc::clone(&self.groups.calls), Arc::new(handler));
         let slots = Arc::new(Semaphore::new(limit.into()));
         spawn(async move {
             while let Some(delivery) = member.deliveries.recv().await {
                 match delivery {
-                    (Event::Messages(batch), Some(credit)) => {
+                    (Event::Messages(batch), Some((credit, arrived))) => {
                         for message in batch.messages() {
                             let slot = Arc::clone(&slots).acquire_owned().await;
                             let mut request = Request::of(&message);
+                            let timeout =
+                                request.headers.remove(TIMEOUT).and_then(|it| it.parse().ok());
+                            if timeout.is_some_and(|ms| {
+                                member.clock.now().since(arrived).as_millis() >= ms
+                            }) {
+                                credit.give(1);
+                                continue;
+                            }
                             let (topic, reply_to) =
                                 (topic.clone(), request.headers.remove(REPLY_TO));
                             let (calls, handler, credit) =

@@ -297,7 +297,10 @@ impl State {
                     me.send(event::Kind::Batch(batch));
                 }
             }
-            request::Kind::JoinGroup(_) | request::Kind::Call(_) | request::Kind::Respond(_) => {
+            request::Kind::JoinGroup(_)
+            | request::Kind::StopTaking(_)
+            | request::Kind::Call(_)
+            | request::Kind::Respond(_) => {
                 panic!("test groups with a real node")
             }
             request::Kind::Unsubscribe(names) => {

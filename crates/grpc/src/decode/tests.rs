@@ -106,7 +106,8 @@ fn name(request: &SessionRequest) -> &'static str {
         SessionRequest::Untrack(_) => "untrack",
         SessionRequest::Watch { .. } => "watch",
         SessionRequest::Unwatch { .. } => "unwatch",
-        SessionRequest::JoinGroup(_) => "join_group",
+        SessionRequest::JoinGroup { .. } => "join_group",
+        SessionRequest::StopTaking => "stop_taking",
         SessionRequest::Call(_) => "call",
         SessionRequest::Respond(_) => "respond",
         SessionRequest::Unknown => "unknown",
@@ -139,6 +140,7 @@ fn slow_request(request: &v1::Request) -> Step {
         Some(Kind::Watch(_)) => return Step::Other(id, "watch"),
         Some(Kind::Unwatch(_)) => return Step::Other(id, "unwatch"),
         Some(Kind::JoinGroup(_)) => return Step::Other(id, "join_group"),
+        Some(Kind::StopTaking(_)) => return Step::Other(id, "stop_taking"),
         Some(Kind::Call(_)) => return Step::Other(id, "call"),
         Some(Kind::Respond(_)) => return Step::Other(id, "respond"),
         None => return Step::Other(id, "unknown"),
@@ -226,7 +228,11 @@ fn request() -> impl Strategy<Value = v1::Request> {
         1 => any::<bool>().prop_map(|keep_session| Some(Kind::Bye(v1::Bye { keep_session }))),
         1 => Just(None),
     ];
-    (prop_oneof![Just(0), any::<u64>()], kind).prop_map(|(id, kind)| v1::Request { id, kind })
+    (prop_oneof![Just(0), any::<u64>()], kind).prop_map(|(id, kind)| v1::Request {
+        id,
+        kind,
+        prefetch: 0,
+    })
 }
 
 fn frame() -> impl Strategy<Value = v1::ClientFrame> {
@@ -333,7 +339,7 @@ fn to(topic: &str, payload: &str) -> v1::Request {
         payload: Bytes::copy_from_slice(payload.as_bytes()),
         ..v1::PublishRequest::default()
     };
-    v1::Request { id: 0, kind: Some(Kind::Publish(publish)) }
+    v1::Request { id: 0, kind: Some(Kind::Publish(publish)), prefetch: 0 }
 }
 
 fn runs(requests: Vec<v1::Request>) -> Vec<(String, usize)> {
@@ -352,7 +358,7 @@ fn only_neighbours_share_a_run() {
     let check = |topics: &str, expected: &[(&str, usize)]| {
         let requests = topics.split(' ').map(|topic| match topic {
             "!" => to("", "x"),
-            "?" => v1::Request { id: 3, kind: Some(Kind::Credit(1)) },
+            "?" => v1::Request { id: 3, kind: Some(Kind::Credit(1)), prefetch: 0 },
             topic => to(topic, "x"),
         });
         let expected: Vec<_> = expected.iter().map(|(t, n)| ((*t).to_owned(), *n)).collect();
@@ -411,7 +417,8 @@ fn ids_follow_their_messages() {
 
 #[test]
 fn publishes_after_hello_are_kept() {
-    let hello = || v1::Request { id: 1, kind: Some(Kind::Hello(v1::Hello::default())) };
+    let hello =
+        || v1::Request { id: 1, kind: Some(Kind::Hello(v1::Hello::default())), prefetch: 0 };
     let check = |frames: Vec<Vec<v1::Request>>, expected: &[&str]| {
         let mut bytes = BytesMut::new();
         for requests in frames {

@@ -1,6 +1,7 @@
 //! The rows of the relay.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -29,19 +30,23 @@ pub struct Relayed {
     pub exclude: Option<SessionId>,
     /// Whether the first instance has the messages in its history.
     pub is_kept: bool,
+    /// The groups to which the first instance has given the messages.
+    pub served: Vec<Arc<str>>,
 }
 
 pub(super) fn row(row: &RelayRow) -> Vec<u8> {
-    let publish = |Relayed { topic, messages, exclude, is_kept }: &Relayed| pb::RelayedPublish {
-        namespace: topic.namespace().as_str().to_owned(),
-        topic: Bytes::copy_from_slice(topic.name()),
-        payloads: messages.iter().map(|(it, _)| messages.buffer().slice_ref(it)).collect(),
-        fields: messages.iter().map(|(_, it)| messages.buffer().slice_ref(it)).collect(),
-        sender: messages.sender().map(str::to_owned),
-        exclude: exclude.map(|it| Bytes::copy_from_slice(&it.0)).unwrap_or_default(),
-        once: messages.once.map_or(0, OnceKey::bits),
-        is_kept: *is_kept,
-    };
+    let publish =
+        |Relayed { topic, messages, exclude, is_kept, served }: &Relayed| pb::RelayedPublish {
+            namespace: topic.namespace().as_str().to_owned(),
+            topic: Bytes::copy_from_slice(topic.name()),
+            payloads: messages.iter().map(|(it, _)| messages.buffer().slice_ref(it)).collect(),
+            fields: messages.iter().map(|(_, it)| messages.buffer().slice_ref(it)).collect(),
+            sender: messages.sender().map(str::to_owned),
+            exclude: exclude.map(|it| Bytes::copy_from_slice(&it.0)).unwrap_or_default(),
+            once: messages.once.map_or(0, OnceKey::bits),
+            is_kept: *is_kept,
+            served_groups: served.iter().map(ToString::to_string).collect(),
+        };
     let publishes = row.publishes.iter().map(publish).collect();
     let readers = row.readers.iter().map(|(start, first)| (start.to_string(), *first)).collect();
     pb::RelayRow { publishes, readers, has_loss: row.has_loss, is_last: row.is_last }
@@ -63,6 +68,7 @@ pub(super) fn parse_row(row: Vec<u8>, hasher: &TopicHasher) -> Result<RelayRow, 
             messages,
             exclude: it.exclude[..].try_into().ok().map(SessionId),
             is_kept: it.is_kept,
+            served: it.served_groups.iter().map(|name| name.as_str().into()).collect(),
         })
     };
     let publishes = publishes.iter().map(publish).collect::<Result<_, CodecError>>()?;

@@ -115,6 +115,7 @@ impl HistoryService {
             self.registry.catch_up_to(start, topic, upto);
             let gap = Gap { topics: vec![topic.clone()], ..Gap::possible(None, GapReason::Link) };
             self.registry.push_gap(topic, &gap);
+            self.links().report_gap_to_groups(topic);
         }
     }
 
@@ -124,6 +125,8 @@ impl HistoryService {
                 self.report_evicted(start, batch.topic(), before);
                 if !self.registry.history().progress.lock().has(start, batch.topic(), last) {
                     self.registry.deliver(&Arc::new(batch.without_forms()), self.clock.now()).await;
+                    // The log does not show which groups the other instance has served.
+                    self.links().report_gap_to_groups(batch.topic());
                 }
             }
             Content::Evicted(topic) => self.report_evicted(start, &topic, before),

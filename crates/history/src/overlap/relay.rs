@@ -54,13 +54,15 @@ pub(super) struct RelayReader {
 }
 
 impl HistoryService {
-    /// Passes a publish to the whole cluster on to other instances.
+    /// Passes a publish to the whole cluster on to other instances. `served` returns the groups that
+    /// receive it here.
     pub fn relay(
         &self,
         topic: &Topic,
         messages: &Messages,
         exclude: Option<SessionId>,
         keep: Option<Keep>,
+        served: impl FnOnce() -> Vec<Arc<str>>,
     ) {
         let is_stored = keep.is_some_and(|keep| keep.store);
         if !self.overlap.is_on()
@@ -69,13 +71,20 @@ impl HistoryService {
         {
             return;
         }
+        let served = served();
         let mut queue = self.overlap.queue.lock();
         queue.has_loss |= queue.bytes >= QUEUE_BYTES;
         if !queue.has_loss {
             queue.bytes +=
                 topic.name().len() + messages.payload_bytes() + messages.len() * MESSAGE_OVERHEAD;
             let (topic, messages) = (topic.clone(), messages.copied());
-            queue.publishes.push(Relayed { topic, messages, exclude, is_kept: keep.is_some() });
+            queue.publishes.push(Relayed {
+                topic,
+                messages,
+                exclude,
+                is_kept: keep.is_some(),
+                served,
+            });
         }
     }
 

@@ -56,7 +56,7 @@ class Order {
       .map(([, row]) => row);
   }
 }
-const orders = { slow: new Order(), topics: new Order() };
+const orders = { slow: new Order(), topics: new Order(), groups: new Order() };
 
 function figure(label, past, read, format, value, note, marked) {
   const all = past.points.map(read);
@@ -207,6 +207,23 @@ function slowClients(slow) {
   );
 }
 
+function groupsTable(groups) {
+  const rows = orders.groups.apply("groups", groups, group => `${group.namespace} ${group.name}`).slice(0, ROWS_MAX);
+  const hasOthers = groups.some(group => group.namespace !== groups[0].namespace);
+  const oldest = ({ oldest_ms: ms, oldest_topic: topic }) => [`${(ms / 1000).toFixed(1)} s `, el("small", {}, named(topic))];
+  return table(
+    "Groups",
+    ["Group", "Members", "Waiting", "Oldest"],
+    rows.map(group => [
+      [named(group.name), hasOthers && el("small", {}, " ", named(group.namespace))],
+      number(group.members),
+      number(group.waiting),
+      group.waiting > 0 ? oldest(group) : "",
+    ]),
+    groups.length - rows.length,
+  );
+}
+
 function busyTopics(topics) {
   const rows = orders.topics.apply("topics", topics, topic => `${topic.namespace} ${topic.topic}`).slice(0, ROWS_MAX);
   const most = Math.max(...topics.map(topic => topic.published));
@@ -352,6 +369,7 @@ function showCluster({ latest, past, pointer, showsAllNodes }) {
     // Nodes sample one of 16 messages, and only while a page is open.
     part("topics", "Busy topics", topics.length > 0 && busyTopics(topics), "No busy topic in the last 10 seconds"),
     part("slow", "Slow clients", slow.length > 0 && slowClients(slow), "No slow clients"),
+    part("groups", "Groups", latest.groups?.length > 0 && groupsTable(latest.groups)),
     part("handlers", "Handlers", latest.handlers.length > 0 && handlers(latest.handlers)),
     part("checks", "Other checks", otherChecks(latest)),
   ];

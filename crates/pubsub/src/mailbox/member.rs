@@ -1,25 +1,25 @@
-//! The mailbox of a group's member.
+//! The mailbox of a group's member. The group counts the credit, and keeps the messages that wait
+//! for it. They are *reserved*: their bytes count against the mailbox, which doesn't have them.
 //!
-//! Invariant: a batch leaves it either for its client or for another member.
+//! Invariant: `unreserve` follows for the bytes of each reservation.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::Waker;
-use std::time::Duration;
 
 use waxwing_base::types::Time;
 
-use super::{Mailbox, wake_writer};
+use super::queue::UNLIMITED;
+use super::{Mailbox, MailboxEntry, PushOutcome, wake_writer};
 use crate::Batch;
-use crate::groups::Load;
-
-/// A member is busy if it takes no waiting message for this long.
-const BUSY_AFTER: Duration = Duration::from_millis(80);
 
 impl Mailbox {
-    /// Call this before the first subscription.
-    pub fn set_member(&self) {
+    /// Call this before the first subscription. Returns the credit that the client has sent so far.
+    pub fn set_member(&self) -> Option<i64> {
         self.is_member.store(true, Ordering::Relaxed);
+        // With `UNLIMITED`, the writer would take the reserved bytes too.
+        let credit = std::mem::replace(&mut self.state.lock().credit, UNLIMITED - 1);
+        (credit != UNLIMITED).then_some(credit)
     }
 
     pub fn is_member(&self) -> bool {
@@ -31,39 +31,43 @@ impl Mailbox {
         state.bytes > state.limit / 4 * 3 || state.is_dropping()
     }
 
-    /// Call this at intervals. A busy member stays busy until it can take a new message at once.
-    pub fn load(&self, before: Load, now: Time) -> Load {
-        if self.is_almost_full() {
-            return Load::Full;
-        }
-        let lacks_credit = self.state.lock().credit <= 0;
-        let is_busy = match self.backlog(now) {
-            Some((_, waited)) => waited >= BUSY_AFTER || lacks_credit || before > Load::Ready,
-            None => before > Load::Ready && lacks_credit,
-        };
-        if is_busy { Load::Busy } else { Load::Ready }
+    /// Whether the mailbox is open and at most half full, apart from these reserved bytes.
+    pub fn has_room_beside(&self, reserved: usize) -> bool {
+        let state = self.state.lock();
+        !state.is_closed() && state.bytes.saturating_sub(reserved) <= state.half()
     }
 
-    /// The oldest waiting batch.
-    pub fn first_batch(&self) -> Option<Arc<Batch>> {
-        self.state.lock().queue.iter().find_map(|entry| entry.batch().cloned())
-    }
-
-    /// Removes the oldest waiting batches, about `bytes_max` bytes of them.
-    pub fn take_batches(&self, bytes_max: usize) -> Vec<Arc<Batch>> {
+    /// Like `push`, but only the batch's bytes count.
+    pub fn reserve(&self, batch: &Batch, now: Time) -> PushOutcome {
         let mut state = self.state.lock();
-        let (mut taken, mut bytes) = (Vec::new(), 0);
-        state.queue.retain(|entry| {
-            let Some(batch) = entry.batch().filter(|_| bytes < bytes_max) else { return true };
-            bytes += entry.cost();
-            taken.push(batch.clone());
-            false
-        });
-        state.bytes -= bytes;
+        let reserved = state.reserve(batch, now);
+        wake_writer(state);
+        reserved
+    }
+
+    /// Reserves bytes in place of another mailbox, unless this one would be almost full.
+    pub fn take_over(&self, bytes: usize) -> bool {
+        let mut state = self.state.lock();
+        let fits = !state.is_closed() && state.bytes + bytes <= state.limit / 4 * 3;
+        state.bytes += if fits { bytes } else { 0 };
+        fits
+    }
+
+    pub fn unreserve(&self, bytes: usize) {
+        let mut state = self.state.lock();
+        state.bytes = state.bytes.saturating_sub(bytes);
         state.end_dropping();
         let waiters = state.ready_waiters();
         wake_writer(state);
         waiters.into_iter().for_each(Waker::wake);
-        taken
+    }
+
+    /// Queues a batch that was reserved, whatever the limit.
+    pub fn push_reserved(&self, batch: &Arc<Batch>) {
+        let mut state = self.state.lock();
+        if !state.is_closed() {
+            state.append(MailboxEntry::Batch(batch.clone()));
+        }
+        wake_writer(state);
     }
 }

@@ -243,6 +243,22 @@ impl QueueState {
         if self.is_slow(batch, now) { PushOutcome::Slow } else { PushOutcome::Queued }
     }
 
+    /// See `Mailbox::reserve`.
+    pub(super) fn reserve(&mut self, batch: &Batch, now: Time) -> PushOutcome {
+        if self.is_closed() {
+            return PushOutcome::Closed;
+        }
+        if self.is_too_much(batch, batch.cost()) {
+            self.count_dropped(batch.count().into());
+            let dropping = self.rare().dropping.get_or_insert_default();
+            dropping.count(batch.topic(), batch.origin(), batch.count().into());
+            self.end_dropping();
+            return PushOutcome::Dropped;
+        }
+        self.bytes += batch.cost();
+        if self.is_slow(batch, now) { PushOutcome::Slow } else { PushOutcome::Queued }
+    }
+
     /// Bytes that count against the limit.
     pub(super) fn pinned(&self) -> usize {
         self.bytes + self.unsettled()

@@ -182,15 +182,6 @@ impl Registry {
         }
     }
 
-    /// Pushes a batch to one member of a group.
-    pub fn push_share(&self, batch: &Arc<Batch>, mailbox: &Mailbox, now: Time) -> PushOutcome {
-        let pushed = mailbox.push(batch, now);
-        if pushed == PushOutcome::Dropped {
-            self.dropped.fetch_add(batch.count().into(), Ordering::Relaxed);
-        }
-        pushed
-    }
-
     /// Counts a batch for a group as delivered. Call this once, even if it moves between members.
     pub fn count_share(&self, batch: &Batch) {
         self.meters.count_delivered(batch, 1);

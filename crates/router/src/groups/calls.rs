@@ -1,28 +1,56 @@
 //! Requests to groups, and the way back for their replies. A node keeps nothing for a request.
 //!
-//! Invariant: only the members that a stream has called learn the secret of its inbox, and a reply
-//! reaches only an inbox of its own namespace.
+//! Invariant: only a reply with the address of a request reaches its caller, and only in the
+//! caller's namespace. The address has a keyed hash of the request's id, so it reveals no other one.
 
 use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::RwLock;
+use siphasher::sip::SipHasher24;
 use waxwing_base::types::{Namespace, NodeName, Time, Topic};
 use waxwing_pubsub::batch::Head;
+use waxwing_pubsub::mailbox::{MailboxReport, PushOutcome};
 use waxwing_pubsub::{Mailbox, Messages};
 
-use super::{Rank, codec};
+use super::{ForGroups, Rank, Served, codec};
 use crate::{Published, Router, RouterHandle};
 
-pub(super) type Inboxes = RwLock<HashMap<u128, (Namespace, Arc<Mailbox>)>>;
+/// The header of a request with the address for its reply.
+pub const REPLY_TO: &str = "waxwing-reply-to";
+/// The header of a request with the milliseconds until its caller gives up.
+pub const TIMEOUT: &str = "waxwing-timeout-ms";
+
+pub(super) type Inboxes = RwLock<HashMap<u64, (Namespace, Secret, Arc<Mailbox>)>>;
+
+/// The random number of an inbox, and the key for its addresses.
+#[derive(Clone, Copy)]
+pub(super) struct Secret {
+    number: u64,
+    key: [u8; 16],
+}
+
+impl Secret {
+    fn address(&self, id: u64) -> u128 {
+        let hash = SipHasher24::new_with_key(&self.key).hash(&id.to_le_bytes());
+        u128::from(self.number) << 64 | u128::from(hash)
+    }
+}
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Secret").finish_non_exhaustive()
+    }
+}
 
 /// Lets a mailbox receive replies, until it is dropped.
 pub struct Inbox {
     router: Arc<Router>,
-    secret: u128,
+    secret: Secret,
 }
 
 /// Where the reply to one request goes.
@@ -37,7 +65,7 @@ pub struct ReplyAddress {
 impl Inbox {
     /// The text for `ReplyAddress::parse`.
     pub fn address(&self, id: u64) -> String {
-        format!("{}/{:x}/{id}", self.router.config.name, self.secret)
+        format!("{}/{:x}/{id}", self.router.config.name, self.secret.address(id))
     }
 }
 
@@ -49,7 +77,7 @@ impl fmt::Debug for Inbox {
 
 impl Drop for Inbox {
     fn drop(&mut self) {
-        self.router.groups.inboxes.write().remove(&self.secret);
+        self.router.groups.inboxes.write().remove(&self.secret.number);
     }
 }
 
@@ -65,51 +93,82 @@ impl ReplyAddress {
     }
 }
 
+/// A full queue takes errors in place of replies. Beyond twice its limit, its reader takes nothing,
+/// so the requests time out.
+fn takes_error(queue: &Mailbox, reply: &Bytes) -> bool {
+    let MailboxReport { bytes, unsettled, limit, .. } = queue.report();
+    bytes + unsettled < limit.saturating_mul(2).saturating_add(reply.len())
+}
+
 impl Router {
-    /// A caller that is gone or reads nothing loses the reply, and its request times out.
     pub(crate) fn receive_reply(&self, namespace: &str, inbox: u128, event: Bytes) {
-        if let Some((own, mailbox)) = self.groups.inboxes.read().get(&inbox)
-            && own.as_str() == namespace
-            && mailbox.has_room()
-        {
+        let Some(id) = codec::id_of_reply(&event) else { return };
+        let inboxes = self.groups.inboxes.read();
+        let Some((own, secret, mailbox)) = inboxes.get(&((inbox >> 64) as u64)) else { return };
+        if own.as_str() != namespace || secret.address(id) != inbox {
+            return;
+        }
+        if mailbox.has_room() {
             mailbox.push_event(event);
+        } else if takes_error(mailbox, &event) {
+            mailbox.push_event(codec::lost_reply(id, "the caller's queue (limits.mailbox)"));
         }
     }
 }
 
 impl RouterHandle {
     pub fn open_inbox(&self, namespace: &Namespace, mailbox: &Arc<Mailbox>) -> Inbox {
-        let mut bytes = [0; 16];
-        getrandom::fill(&mut bytes).expect("the operating system provides random numbers");
-        let secret = u128::from_le_bytes(bytes);
-        self.0.groups.inboxes.write().insert(secret, (namespace.clone(), mailbox.clone()));
+        let mut key = [0; 16];
+        let number = getrandom::fill(&mut key).and_then(|()| getrandom::u64());
+        let number = number.expect("the operating system provides random numbers");
+        let secret = Secret { number, key };
+        self.0.groups.inboxes.write().insert(number, (namespace.clone(), secret, mailbox.clone()));
         Inbox { router: self.0.clone(), secret }
     }
 
     /// Sends one message to the groups of its topic. `None` if no member can be reached.
-    pub fn call(&self, topic: Topic, message: &Messages, now: Time) -> Option<Published> {
+    pub fn call(
+        &self,
+        topic: Topic,
+        messages: Messages,
+        timeout: Option<Duration>,
+        now: Time,
+    ) -> Option<Published> {
         let router = &self.0;
         router.candidates(&topic, None).iter().find(|it| it.rank < Rank::Leaving)?;
         router.published.fetch_add(1, Ordering::Relaxed);
-        router.registry.meters().of(topic.namespace()).count_published(message);
+        router.registry.meters().of(topic.namespace()).count_published(&messages);
         let (first, time_ms) = (router.registry.take_number(), router.clock.unix_ms());
         let head = Head { topic, first, count: 1, time_ms, exclude: None, ticket: 0 };
         let mut published = Published::default();
-        router.publish_to_groups(&head, message, &mut published, now);
+        let request =
+            ForGroups { messages, served: Served::None, deadline: timeout.map(|it| now + it) };
+        router.publish_to_groups(&head, &request, &mut published, now);
         Some(published)
     }
 
-    /// Sends an encoded reply to its caller.
-    pub fn reply(&self, namespace: &Namespace, to: &ReplyAddress, event: Bytes, now: Time) {
+    /// Sends an encoded reply to its caller. Returns a link's queue that the sender should wait for.
+    pub fn reply(
+        &self,
+        namespace: &Namespace,
+        to: &ReplyAddress,
+        event: Bytes,
+        now: Time,
+    ) -> Option<Arc<Mailbox>> {
         let router = &self.0;
         if to.node == router.config.name {
             router.receive_reply(namespace.as_str(), to.inbox, event);
-        } else if let Some(peer) = router.find_peer(&to.node)
-            // No group has this name, so no client receives the gap of a lost reply.
-            && let Some(topic) = router.gap_topic(namespace, "")
-        {
-            let _ =
-                router.push_item(&peer, topic, 1, codec::reply(namespace, to.inbox, event), now);
+            return None;
         }
+        // No group has this name, so no client receives the gap of a lost reply.
+        let (peer, topic) = (router.find_peer(&to.node)?, router.gap_topic(namespace, "", &[])?);
+        let item = codec::reply(namespace, to.inbox, event);
+        let (pushed, queue) = router.push_item(&peer, topic, 1, item.clone(), now).ok()?;
+        if pushed == PushOutcome::Dropped && takes_error(&queue, &item) {
+            let error =
+                codec::lost_reply(to.id, "the link to the caller's node (limits.link_window)");
+            queue.push_event(codec::reply(namespace, to.inbox, error));
+        }
+        (pushed == PushOutcome::Slow).then_some(queue)
     }
 }

@@ -1,21 +1,27 @@
 //! Converts the shares of groups and the replies to requests, which are content items of links.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use prost::Message as _;
-use waxwing_base::types::{Namespace, TopicHasher};
+use waxwing_base::types::{Namespace, Time, Topic, TopicHasher};
+use waxwing_proto::frames::{PREFIX_LEN, put_message};
 use waxwing_proto::peer as pb;
-use waxwing_pubsub::OnceKey;
-use waxwing_pubsub::groups::gap_topic;
+use waxwing_proto::v1::{self, event::Kind};
+use waxwing_pubsub::groups::{gap_topic, group_of};
+use waxwing_pubsub::{Batch, OnceKey};
 
 use super::Share;
+use super::calls::TIMEOUT;
 use crate::codec::{CodecError, Item, parse_batch, to_batch};
 
 /// `key` is only for the node that drops the repeats.
-pub(super) fn share(share: &Share, key: Option<OnceKey>) -> Bytes {
+pub(super) fn share(share: &Share, key: Option<OnceKey>, now: Time) -> Bytes {
     let batch = Some(pb::Batch { once: key.map_or(0, OnceKey::bits), ..to_batch(&share.batch) });
-    let share = pb::GroupShare { group: share.group.to_string(), batch, hops: share.hops };
+    let timeout_ms = share.deadline.map_or(0, |deadline| millis(deadline.since(now)));
+    let share =
+        pb::GroupShare { group: share.group.to_string(), batch, hops: share.hops, timeout_ms };
     pb::Item { kind: Some(pb::item::Kind::GroupShare(share)) }.encode_to_vec().into()
 }
 
@@ -26,7 +32,50 @@ pub(crate) fn parse_share(
 ) -> Result<Item, CodecError> {
     let batch =
         Arc::new(parse_batch(share.batch.ok_or(CodecError::Bad("share"))?, origin, hasher)?);
-    Ok(Item::Share(Share { group: share.group.into(), batch, hops: share.hops.saturating_add(1) }))
+    let (group, hops) = (share.group.into(), share.hops.saturating_add(1));
+    let timeout = (share.timeout_ms > 0).then(|| Duration::from_millis(share.timeout_ms.into()));
+    Ok(Item::Share(Share { group, batch, hops, deadline: None }, timeout))
+}
+
+/// At least 1, because 0 means no limit.
+fn millis(time: Duration) -> u32 {
+    u32::try_from(time.as_millis()).unwrap_or(u32::MAX).max(1)
+}
+
+fn parse_event(frame: &Bytes) -> Option<Kind> {
+    let frame = frame.slice(PREFIX_LEN.min(frame.len())..);
+    v1::ServerFrame::decode(frame).ok()?.events.pop()?.kind
+}
+
+fn event(kind: Kind) -> Bytes {
+    let mut frame = BytesMut::new();
+    put_message(&mut frame, &v1::ServerFrame { events: vec![v1::Event { kind: Some(kind) }] });
+    frame.freeze()
+}
+
+/// The request with another time in its header.
+pub(super) fn with_timeout(request: &Arc<Batch>, timeout: Duration) -> Arc<Batch> {
+    let Some(Kind::Batch(mut batch)) = parse_event(request.grpc()) else { return request.clone() };
+    for message in &mut batch.messages {
+        message.headers.insert(TIMEOUT.to_owned(), millis(timeout).to_string());
+    }
+    let (head, origin) = (request.head().clone(), request.origin().clone());
+    Arc::new(Batch::ready_made(head, origin, event(Kind::Batch(batch))))
+}
+
+/// The id of the request that an encoded reply answers.
+pub(super) fn id_of_reply(reply: &Bytes) -> Option<u64> {
+    if let Kind::Reply(reply) = parse_event(reply)? { Some(reply.id) } else { None }
+}
+
+/// What a caller receives in place of a reply for which a queue has no room.
+pub(super) fn lost_reply(id: u64, queue: &str) -> Bytes {
+    let error = v1::Error {
+        code: "reply_lost".to_owned(),
+        message: format!("the service has answered, but {queue} is full"),
+        hint: "send fewer requests at a time, or raise the limit".to_owned(),
+    };
+    event(Kind::Reply(v1::Reply { id, error: Some(error), ..v1::Reply::default() }))
 }
 
 pub(super) fn reply(namespace: &Namespace, inbox: u128, event: Bytes) -> Bytes {
@@ -44,13 +93,16 @@ pub(crate) fn parse_reply(reply: pb::CallReply) -> Result<Item, CodecError> {
     })
 }
 
-/// The gap that replaces an expired item.
-pub(crate) fn gap(namespace: &str, group: &str, count: u32) -> pb::Gap {
-    let (namespace, topic) = gap_topic(&Namespace::parse(namespace).unwrap_or_default(), group);
-    pb::Gap {
-        namespace: namespace.to_string(),
-        topic: topic.into(),
-        missing: count.into(),
-        certain: true,
-    }
+/// A gap without a number. `glob` is apart from the topic, which nodes of 0.4.0 compare completely.
+pub(crate) fn gap(namespace: &str, group: &str, glob: &[u8]) -> pb::Gap {
+    let namespace = Namespace::parse(namespace).unwrap_or_default();
+    let (namespace, topic) = gap_topic(&namespace, group, &[]);
+    let (namespace, group_glob) = (namespace.to_string(), Bytes::copy_from_slice(glob));
+    pb::Gap { namespace, topic: topic.into(), group_glob, ..pb::Gap::default() }
+}
+
+/// `None` unless the topic is from `gap_topic`.
+pub(crate) fn gap_of(topic: &Topic) -> Option<pb::Gap> {
+    let (group, glob) = group_of(topic)?;
+    Some(gap(topic.namespace().tenant().as_str(), group, glob))
 }

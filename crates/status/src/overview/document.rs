@@ -36,6 +36,8 @@ pub struct Overview {
     pub problems: Vec<ProblemRow>,
     /// Clients that read too slowly, the fullest queue first.
     pub slow: Vec<SlowClient>,
+    /// The group with the most waiting messages first.
+    pub groups: Vec<GroupRow>,
     /// The busiest topics.
     pub topics: Vec<TopicLoad>,
     pub handlers: Vec<HandlerRow>,
@@ -127,6 +129,18 @@ pub struct ProblemRow {
     pub nodes: Vec<String>,
     #[serde(flatten)]
     pub problem: ProblemStatus,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct GroupRow {
+    pub namespace: String,
+    pub name: String,
+    pub members: u64,
+    pub waiting: u64,
+    /// The age of the oldest waiting message, and its topic.
+    pub oldest_ms: u64,
+    pub oldest_topic: String,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

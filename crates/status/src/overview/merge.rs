@@ -7,7 +7,7 @@ use waxwing_broker::View;
 use waxwing_membership::MemberState;
 
 use super::document::{
-    Figures, HandlerRow, HistoryRow, LeasesRow, NodeRow, Overview, SlowClient, TopicLoad,
+    Figures, GroupRow, HandlerRow, HistoryRow, LeasesRow, NodeRow, Overview, SlowClient, TopicLoad,
 };
 use super::headline::{headline, merge_problems};
 use super::past::total;
@@ -41,6 +41,7 @@ struct Part<'a> {
     now: Figures,
     refused: &'a BTreeMap<String, u64>,
     slow: &'a [SlowClient],
+    groups: &'a [GroupRow],
     topics: &'a [TopicLoad],
     handlers: &'a [HandlerRow],
 }
@@ -49,12 +50,12 @@ impl<'a> Part<'a> {
     /// `None` if the node has not counted this namespace.
     fn of(summary: &'a NodeSummary, view: &View) -> Option<Self> {
         let Some(namespace) = view.namespace() else {
-            let NodeSummary { now, refused, slow, topics, handlers, .. } = summary;
-            return Some(Self { now: *now, refused, slow, topics, handlers });
+            let NodeSummary { now, refused, slow, groups, topics, handlers, .. } = summary;
+            return Some(Self { now: *now, refused, slow, groups, topics, handlers });
         };
         let summary = summary.namespaces.get(namespace.as_str())?;
-        let NamespaceSummary { now, refused, slow, topics, handlers } = summary;
-        Some(Self { now: *now, refused, slow, topics, handlers })
+        let NamespaceSummary { now, refused, slow, groups, topics, handlers } = summary;
+        Some(Self { now: *now, refused, slow, groups, topics, handlers })
     }
 }
 
@@ -85,6 +86,7 @@ pub(super) fn merge(collected: &OverviewInputs, view: &View) -> Overview {
         gaps: add_up(of_all.clone().map(|summary| &summary.gaps)),
         broken_links: summaries.iter().flat_map(|one| &one.broken_links).cloned().collect(),
         slow: merge_slow(&parts),
+        groups: merge_groups(&parts),
         topics: merge_topics(&parts, followed),
         handlers: merge_handlers(&parts),
         live: of_all.fold(LiveStatus::default(), |sum, NodeSummary { live, .. }| LiveStatus {
@@ -155,6 +157,20 @@ fn merge_slow(parts: &[Part<'_>]) -> Vec<SlowClient> {
     let mut all: Vec<_> = parts.iter().flat_map(|part| part.slow).collect();
     all.sort_by_key(|client| std::cmp::Reverse(client.waiting_bytes));
     all.into_iter().take(ROWS_MAX).cloned().collect()
+}
+
+fn merge_groups(parts: &[Part<'_>]) -> Vec<GroupRow> {
+    let mut merged = BTreeMap::<_, GroupRow>::new();
+    for row in parts.iter().flat_map(|part| part.groups) {
+        let sum = merged.entry((&row.namespace, &row.name)).or_default();
+        let (members, waiting) = (sum.members + row.members, sum.waiting + row.waiting);
+        let is_older = sum.waiting == 0 || row.oldest_ms > sum.oldest_ms;
+        *sum = GroupRow { members, waiting, ..if is_older { row } else { &*sum }.clone() };
+    }
+    let mut all: Vec<_> = merged.into_values().collect();
+    all.sort_by_key(|group| std::cmp::Reverse(group.waiting));
+    all.truncate(ROWS_MAX);
+    all
 }
 
 /// Each node estimates the messages that were published on it. Each knows all subscriptions.

@@ -10,12 +10,14 @@ use waxwing_broker::{ClientFigures, FoundClient, View};
 use waxwing_link::{Direction, LinkState};
 use waxwing_router::BusyTopic;
 
-use super::document::{Figures, HandlerRow, HistoryRow, LeasesRow, LinkRow, SlowClient, TopicLoad};
+use super::document::{
+    Figures, GroupRow, HandlerRow, HistoryRow, LeasesRow, LinkRow, SlowClient, TopicLoad,
+};
 use super::samples::Sample;
 use crate::inputs::{StatusInputs, link_state};
 use crate::{LiveStatus, ProblemStatus, StatusHandle, StatusReport};
 
-/// The maximum number of slow clients and of busy topics in a list.
+/// The maximum number of slow clients, of groups and of busy topics in a list.
 pub(super) const ROWS_MAX: usize = 20;
 /// The same for handlers, the worst first.
 pub(super) const HANDLERS_MAX: usize = 50;
@@ -43,6 +45,7 @@ pub(crate) struct NodeSummary {
     pub broken_links: Vec<LinkRow>,
     pub problems: Vec<ProblemStatus>,
     pub slow: Vec<SlowClient>,
+    pub groups: Vec<GroupRow>,
     pub topics: Vec<TopicLoad>,
     pub handlers: Vec<HandlerRow>,
     pub live: LiveStatus,
@@ -60,6 +63,7 @@ pub(crate) struct NamespaceSummary {
     /// All that the node remembers.
     pub refused: BTreeMap<String, u64>,
     pub slow: Vec<SlowClient>,
+    pub groups: Vec<GroupRow>,
     pub topics: Vec<TopicLoad>,
     pub handlers: Vec<HandlerRow>,
 }
@@ -104,6 +108,7 @@ impl StatusHandle {
             broken_links: broken_links(&inputs),
             problems: named(&report.problems, &inputs.node.name),
             slow,
+            groups: self.groups(&View::All),
             topics,
             handlers: handlers(&report, &View::All),
             live: report.live,
@@ -149,6 +154,7 @@ impl StatusHandle {
             now,
             refused,
             slow: self.slow_clients(&view),
+            groups: self.groups(&view),
             topics: self.busy_topics(&view),
             handlers: Vec::new(),
         }
@@ -173,6 +179,24 @@ impl StatusHandle {
             })
         });
         rows.take(ROWS_MAX).collect()
+    }
+
+    fn groups(&self, view: &View) -> Vec<GroupRow> {
+        let mut all = Vec::from_iter(self.shared.deps.router.groups());
+        all.retain(|((namespace, _), _)| view.includes(namespace));
+        all.sort_by_key(|(_, group)| std::cmp::Reverse(group.waiting));
+        let rows = all.into_iter().take(ROWS_MAX).map(|((namespace, name), group)| {
+            let (age, oldest_topic) = group.oldest.unwrap_or_default();
+            GroupRow {
+                namespace: namespace.to_string(),
+                name: name.to_string(),
+                members: group.members,
+                waiting: group.waiting,
+                oldest_ms: age.as_millis() as u64,
+                oldest_topic,
+            }
+        });
+        rows.collect()
     }
 
     fn busy_topics(&self, view: &View) -> Vec<TopicLoad> {

@@ -7,8 +7,8 @@ use waxwing_base::types::Namespace;
 use waxwing_broker::View;
 
 use super::document::{
-    Figures, HandlerRow, HistoryRow, LeasesRow, NodeRow, Overview, ProblemRow, SlowClient,
-    TopicLoad,
+    Figures, GroupRow, HandlerRow, HistoryRow, LeasesRow, NodeRow, Overview, ProblemRow,
+    SlowClient, TopicLoad,
 };
 use super::headline::{headline, merge_problems};
 use super::merge::{NodeAnswer, OverviewInputs, merge};
@@ -83,6 +83,7 @@ fn summary(users: u64) -> NodeSummary {
         now: Figures { delivered: None, ..figures(1) },
         refused: counts("right", 1),
         slow: vec![slow("shop", "sue", 5)],
+        groups: Vec::new(),
         topics: vec![load("shop", "room", 1.0, 3)],
         handlers: vec![handler("shop", "up", 1)],
     };
@@ -93,6 +94,7 @@ fn summary(users: u64) -> NodeSummary {
         refused: counts("expired", users),
         gaps: counts("link", users),
         slow: vec![slow("acme", "adam", users), slow("shop", "sue", 5)],
+        groups: vec![GroupRow { members: 2, waiting: 7, oldest_ms: 900, ..GroupRow::default() }],
         topics: vec![load("acme", "news", users as f64, 7), load("shop", "room", 1.0, 3)],
         handlers: vec![handler("acme", "down", users), handler("shop", "up", 1)],
         leases: LeasesRow { held: users, leader: "b".to_owned(), can_change: true },
@@ -153,6 +155,10 @@ fn document_adds_up_all_nodes() {
     assert_eq!(document.topics, topics);
     let slow: Vec<_> = document.slow.iter().map(|client| &*client.user).collect();
     assert_eq!(slow, ["adam", "adam", "sue", "sue"]);
+    assert_eq!(
+        document.groups,
+        [GroupRow { members: 4, waiting: 14, oldest_ms: 900, ..GroupRow::default() }]
+    );
     let handlers: Vec<_> = document.handlers.iter().map(|row| (&*row.state, row.waiting)).collect();
     assert_eq!(handlers, [("down", 1_554), ("up", 2)]);
     assert_eq!((document.leases.held, &*document.leases.leader), (777, "b"));

@@ -33,7 +33,7 @@ class ServerFrame(_message.Message):
     def __init__(self, events: _Optional[_Iterable[_Union[Event, _Mapping]]] = ...) -> None: ...
 
 class Request(_message.Message):
-    __slots__ = ("id", "hello", "subscribe", "unsubscribe", "publish", "track", "update", "untrack", "watch", "unwatch", "credit", "bye", "join_group", "call", "respond")
+    __slots__ = ("id", "hello", "subscribe", "unsubscribe", "publish", "track", "update", "untrack", "watch", "unwatch", "credit", "bye", "join_group", "call", "respond", "stop_taking", "prefetch")
     id: int
     hello: Hello
     subscribe: SubscribeRequest
@@ -49,7 +49,13 @@ class Request(_message.Message):
     join_group: str
     call: CallRequest
     respond: CallResponse
-    def __init__(self, id: _Optional[int] = ..., hello: _Optional[_Union[Hello, _Mapping]] = ..., subscribe: _Optional[_Union[SubscribeRequest, _Mapping]] = ..., unsubscribe: _Optional[_Union[SubscribeRequest, _Mapping]] = ..., publish: _Optional[_Union[PublishRequest, _Mapping]] = ..., track: _Optional[_Union[TrackRequest, _Mapping]] = ..., update: _Optional[_Union[TrackRequest, _Mapping]] = ..., untrack: _Optional[_Union[UntrackRequest, _Mapping]] = ..., watch: _Optional[_Union[WatchRequest, _Mapping]] = ..., unwatch: _Optional[_Union[WatchRequest, _Mapping]] = ..., credit: _Optional[int] = ..., bye: _Optional[_Union[Bye, _Mapping]] = ..., join_group: _Optional[str] = ..., call: _Optional[_Union[CallRequest, _Mapping]] = ..., respond: _Optional[_Union[CallResponse, _Mapping]] = ...) -> None: ...
+    stop_taking: StopTaking
+    prefetch: int
+    def __init__(self, id: _Optional[int] = ..., hello: _Optional[_Union[Hello, _Mapping]] = ..., subscribe: _Optional[_Union[SubscribeRequest, _Mapping]] = ..., unsubscribe: _Optional[_Union[SubscribeRequest, _Mapping]] = ..., publish: _Optional[_Union[PublishRequest, _Mapping]] = ..., track: _Optional[_Union[TrackRequest, _Mapping]] = ..., update: _Optional[_Union[TrackRequest, _Mapping]] = ..., untrack: _Optional[_Union[UntrackRequest, _Mapping]] = ..., watch: _Optional[_Union[WatchRequest, _Mapping]] = ..., unwatch: _Optional[_Union[WatchRequest, _Mapping]] = ..., credit: _Optional[int] = ..., bye: _Optional[_Union[Bye, _Mapping]] = ..., join_group: _Optional[str] = ..., call: _Optional[_Union[CallRequest, _Mapping]] = ..., respond: _Optional[_Union[CallResponse, _Mapping]] = ..., stop_taking: _Optional[_Union[StopTaking, _Mapping]] = ..., prefetch: _Optional[int] = ...) -> None: ...
+
+class StopTaking(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
 
 class Event(_message.Message):
     __slots__ = ("welcome", "reply", "batch", "gap", "presence", "go_away", "mark", "endpoints")
@@ -103,7 +109,7 @@ class Reply(_message.Message):
     def __init__(self, id: _Optional[int] = ..., error: _Optional[_Union[Error, _Mapping]] = ..., topics: _Optional[_Iterable[_Union[TopicResult, _Mapping]]] = ..., publish: _Optional[_Union[PublishResponse, _Mapping]] = ..., ref: _Optional[str] = ..., payload: _Optional[bytes] = ...) -> None: ...
 
 class CallRequest(_message.Message):
-    __slots__ = ("topic", "payload", "event", "headers")
+    __slots__ = ("topic", "payload", "event", "headers", "timeout_ms")
     class HeadersEntry(_message.Message):
         __slots__ = ("key", "value")
         key: str
@@ -113,7 +119,8 @@ class CallRequest(_message.Message):
     payload: bytes
     event: str
     headers: _containers.ScalarMap[str, str]
-    def __init__(self, topic: _Optional[str] = ..., payload: _Optional[bytes] = ..., event: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ...) -> None: ...
+    timeout_ms: int
+    def __init__(self, topic: _Optional[str] = ..., payload: _Optional[bytes] = ..., event: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., timeout_ms: _Optional[int] = ...) -> None: ...
 
 class CallResponse(_message.Message):
     __slots__ = ("reply_to", "payload", "error")

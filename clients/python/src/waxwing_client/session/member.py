@@ -1,7 +1,8 @@
 """A member of a group, on a stream of its own.
 
 The node's credit limits the queue, so the client drops nothing. A member that abandons messages
-ends its stream without a bye, and the other members receive a gap.
+ends its stream without a bye, and the other members receive a gap. So a drain has two steps: the
+member stops taking messages, and sends the bye when the application has handled the last one.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import logging
 import time
 from collections import deque
 from dataclasses import dataclass
+from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from .. import _proto as pb
@@ -31,6 +33,15 @@ log = logging.getLogger("waxwing_client")
 #: After about 5 seconds.
 _WARN_AT_TRY = 7
 _TEMPORARY_CODES = (*TEMPORARY_CODES, "memory_short")
+#: The node receives the credit of a handled message after so many seconds at the latest.
+_CREDIT_DELAY = 0.05
+
+
+class Delivery(NamedTuple):
+    event: Message | Gap
+    stream: Attachment
+    #: By `time.monotonic`.
+    arrived: float
 
 
 @dataclass
@@ -39,6 +50,7 @@ class _Credit:
 
     left: int
     owed: int = 0
+    has_timer: bool = False
 
 
 class Member:
@@ -49,12 +61,14 @@ class Member:
     ) -> None:
         self.group, self.names, self.window = group, names, window
         self._session = session
-        self._events: deque[tuple[Message | Gap, Attachment]] = deque()
+        self._events: deque[Delivery] = deque()
         #: Has only the streams that take more messages.
         self._credits: WeakKeyDictionary[Attachment, _Credit] = WeakKeyDictionary()
         self._stream: Attachment | None = None
         self._runner: asyncio.Task[None] | None = None
         self._has_news, self._has_joined = asyncio.Event(), asyncio.Event()
+        #: The queue has the last message, and the application has handled it.
+        self._has_all, self._is_handled = asyncio.Event(), asyncio.Event()
         self._is_leaving = self._is_ended = False
         self._readers = 0
         self._error: WaxwingError | None = None
@@ -70,12 +84,12 @@ class Member:
         if self._error and not self._stream:
             raise self._error
 
-    async def get(self) -> tuple[Message | Gap, Attachment] | None:
-        """Return the next event with its stream, or None at the end."""
+    async def get(self) -> Delivery | None:
+        """Return the next event, or None after the last one. Then call `finish`."""
         while not self._events:
             if self._error:
                 raise self._error
-            if self._is_ended:
+            if self._has_all.is_set():
                 return None
             self._has_news.clear()
             self._readers += 1
@@ -94,33 +108,65 @@ class Member:
             credit.left -= received
             credit.owed += consumed
             if credit.owed >= max(1, credit.left):
+                self._repay(stream)
+            elif credit.owed and not credit.has_timer:
+                credit.has_timer = True
+                asyncio.get_running_loop().call_later(_CREDIT_DELAY, self._repay, stream, True)
+
+    def _repay(self, stream: Attachment, is_timer: bool = False) -> None:
+        if credit := self._credits.get(stream):
+            if credit.owed:
                 stream.tell(credit=credit.owed)
-                credit.left, credit.owed = credit.left + credit.owed, 0
+            credit.left, credit.owed = credit.left + credit.owed, 0
+            credit.has_timer &= not is_timer
 
     async def drain(self) -> None:
-        """Leave the group. Afterwards, the queue has all remaining messages."""
+        """Stop taking messages. Afterwards, the queue has all remaining ones."""
         self._is_leaving = True
         if self._stream:
             self._stream.must_leave.set()
         if self._runner:
-            await asyncio.wait([self._runner])
-        self._end()
+            await self._has_all.wait()
+        else:
+            self._end()
 
-    async def close(self) -> None:
-        """Leave in order if a loop waits for messages. Otherwise abandon them."""
+    async def finish(self) -> None:
+        """Leave the group after `drain`, without a gap."""
+        self._is_handled.set()
+        if self._runner:
+            await asyncio.wait([self._runner])
+
+    async def close(self, *, is_handled: bool = True) -> None:
+        """Leave in order if a loop waits, or has read all after `drain`. Else abandon messages."""
         is_read = self._readers > 0
-        if self._runner and not is_read:
+        is_done = is_handled and self._is_leaving and not self._events
+        if self._runner and not is_read and not is_done:
             self._runner.cancel()
         await self.drain()
+        if self._runner and not is_read and self._events:
+            self._runner.cancel()
+        await self.finish()
         if not is_read:
-            if unread := sum(isinstance(event, Message) for event, _ in self._events):
+            if unread := sum(isinstance(event, Message) for event, *_ in self._events):
                 step = "call drain() and read the loop to its end"
                 log.warning("group %s loses %d unread messages; %s", self.group, unread, step)
             self._events.clear()
 
+    async def close_with_client(self) -> None:
+        """After `drain`, the loop keeps its messages. It has the client's timeout for them."""
+        if not (self._runner and self._is_leaving):
+            return await self.close()
+        await self.drain()
+        if self._events:
+            await asyncio.wait([self._runner], timeout=self._session.settings.timeout)
+        if self._events:
+            self._runner.cancel()
+        await self.finish()
+
     def _end(self) -> None:
         self._is_ended = True
         self._session.members.discard(self)
+        self._has_all.set()
         self._has_news.set()
         self._has_joined.set()
 
@@ -135,6 +181,12 @@ class Member:
                 self._stream = new or old
                 self._credits.pop(old, None)
                 is_broken, seconds = old.ended.is_set(), self._session.settings.timeout
+                if not new and await self._stop_taking(old, seconds):
+                    self._has_all.set()
+                    self._has_news.set()
+                    await self._is_handled.wait()
+                    await old.leave(keep_session=False, seconds=seconds)
+                    return
                 if not await old.leave(keep_session=False, seconds=seconds) or is_broken:
                     self._put(Gap((*self.names.topics, *self.names.patterns), "reconnected"), old)
                 if not new:
@@ -144,6 +196,14 @@ class Member:
         finally:
             if self._stream:
                 await self._stream.close()
+
+    async def _stop_taking(self, stream: Attachment, seconds: float) -> bool:
+        """Return whether the last message has arrived. A node of 0.4.0 refuses the request."""
+        try:
+            accepted(await wait_for(stream.ask(stop_taking=pb.StopTaking()), seconds))
+        except (WaxwingError, Interrupted, asyncio.TimeoutError):
+            return False
+        return True
 
     async def _join(self, old: Attachment | None) -> Attachment | None:
         """Return a new stream, or None if the member leaves. Only the first join has a limit."""
@@ -167,7 +227,8 @@ class Member:
         stream = await open_stream(self._session, old, self._receive)
         seconds = self._session.settings.timeout
         try:
-            accepted(await wait_for(stream.ask(join_group=self.group), seconds))
+            joined = stream.ask(join_group=self.group, prefetch=self.window)
+            accepted(await wait_for(joined, seconds))
             self._credits[stream] = _Credit(self.window)
             stream.tell(credit=self.window)
             accepted(await wait_for(stream.ask(subscribe=self.names), seconds))
@@ -189,5 +250,5 @@ class Member:
             self._put(Gap(tuple(gap.topics), reason, missing), stream)
 
     def _put(self, event: Message | Gap, stream: Attachment) -> None:
-        self._events.append((event, stream))
+        self._events.append(Delivery(event, stream, time.monotonic()))
         self._has_news.set()

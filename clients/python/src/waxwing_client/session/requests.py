@@ -30,7 +30,10 @@ class Requests:
     async def call(self, request: pb.CallRequest, seconds: float) -> bytes:
         end = time.monotonic() + seconds
         while True:
-            answer = (await self._ready(end)).ask(call=request)
+            stream = await self._ready(end)
+            left_ms = max(1, (end - time.monotonic()) * 1000 + 1)
+            request.timeout_ms = int(left_ms) if left_ms < 2**32 else 0
+            answer = stream.ask(call=request)
             try:
                 return accepted(await wait_for(answer, end - time.monotonic())).payload
             except Interrupted as interrupted:
