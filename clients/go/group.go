@@ -13,7 +13,7 @@ import (
 
 const (
 	prefetchMax = 1 << 20
-	// The node receives the credit of a handled message after this time at the latest.
+	// Longest delay before the client returns a handled message's credit.
 	creditDelay = 50 * time.Millisecond
 )
 

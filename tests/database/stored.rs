@@ -80,6 +80,8 @@ async fn group_receives_publish_once_or_a_gap() {
     let mut events = [next(&mut old_billing.0).await, next(&mut new_billing.0).await];
     events.sort();
     assert_eq!(events, ["gap", "sql"]);
+    drop(new_billing);
+    assert_eq!(next(&mut old_billing.0).await, "gap");
 }
 
 #[tokio::test]

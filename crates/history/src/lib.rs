@@ -263,7 +263,7 @@ impl HistoryService {
         let (is_copied, is_written) =
             tokio::join!(copied, async { store && self.until_written(last).await });
         let has_copy = is_copied || is_written && self.until_next_copy(last).await;
-        // Behind a cut, positions may have passed a message that left this node without a copy.
+        // Clients across a partition may have advanced past this message, which has no copy.
         let may_be_passed = !has_copy && !was_alone && !self.silent_members().is_empty();
         (is_copied, is_written && !may_be_passed && self.survives_restore(last, has_copy).await)
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::MutexGuard;
-use waxwing_base::types::{NodeName, Replica, Time, Topic};
+use waxwing_base::types::{Namespace, NodeName, Replica, Time, Topic};
 use waxwing_membership::{Member, MemberState};
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::{Gap, Origin};
@@ -38,6 +38,8 @@ pub trait Links: Send + Sync {
     fn report_unlinked(&self, has_stored: bool);
     /// Reports a gap to the members of groups that take the topic.
     fn report_gap_to_groups(&self, topic: &Topic);
+    /// Reports a gap to the members of a group that has lost messages on another instance.
+    fn report_relayed_loss(&self, namespace: Namespace, group: Arc<str>);
     /// Publishes what another instance has published.
     async fn publish(&self, relayed: Relayed);
 }
@@ -111,8 +113,8 @@ impl HistoryService {
         self.absences().cut_off
     }
 
-    /// Whether several members are returning. Their messages belong between each other, so
-    /// subscribers read only afterwards.
+    /// Whether several members are returning. Their messages interleave, so subscribers read only
+    /// after all have returned.
     pub(super) fn awaits_returns(&self) -> bool {
         let (returned, limit) = (self.absences().returned, RETURN_MAX + self.membership.margin());
         returned.is_some_and(|at| self.clock.now().since(at) < limit)

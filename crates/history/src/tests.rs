@@ -158,6 +158,8 @@ impl Links for QuietLinks {
 
     fn report_gap_to_groups(&self, _: &Topic) {}
 
+    fn report_relayed_loss(&self, _: Namespace, _: Arc<str>) {}
+
     async fn publish(&self, _: Relayed) {}
 }
 

@@ -2184,6 +2184,16 @@ pub struct RelayRow {
     /// the node has stopped in order
     #[prost(bool, tag = "4")]
     pub is_last: bool,
+    #[prost(message, repeated, tag = "5")]
+    pub lost_groups: ::prost::alloc::vec::Vec<LostGroup>,
+}
+/// A group that may have lost messages which the writer's instance has served.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LostGroup {
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RelayedPublish {

@@ -18,8 +18,8 @@ pub struct Request {
     /// fails.
     #[prost(uint64, tag = "1")]
     pub id: u64,
-    /// With `join_group`: the first credit of a member that returns the credit of each handled message
-    /// within 100 ms. Members with fewer unfinished messages then come first. 0: members take turns.
+    /// With `join_group`: the member's initial credit. Set it only if the client returns credit within
+    /// 100 ms of handling a message. The node then prefers members with fewer unfinished messages.
     #[prost(uint32, tag = "17")]
     pub prefetch: u32,
     #[prost(
@@ -197,8 +197,8 @@ pub struct CallRequest {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
-    /// When the client gives up. Nodes then drop the request if it still waits. The member receives the
-    /// remaining time in the header "waxwing-timeout-ms". 0: no limit.
+    /// How long the caller waits for the reply; 0: no limit. Nodes then drop the request if it still
+    /// waits. The member receives the remaining time in the header "waxwing-timeout-ms".
     #[prost(uint32, tag = "5")]
     pub timeout_ms: u32,
 }

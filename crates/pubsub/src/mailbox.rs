@@ -351,7 +351,7 @@ impl Mailbox {
     /// the writer only waits for a thread.
     pub fn backlog(&self, now: Time) -> Option<(usize, Duration)> {
         let mut state = self.state.lock();
-        if state.queue.is_empty() {
+        if state.queue.is_empty() && !(self.is_member() && state.bytes > 0) {
             state.seen_at = Time::ZERO;
             return None;
         }

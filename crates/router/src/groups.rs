@@ -2,8 +2,8 @@
 //!
 //! Each node announces its members and their load with its interest. The publisher's node cuts a
 //! batch into *shares*, and sends each one to a node whose members have the lowest load, in turns.
-//! That node chooses the member (`table`). It passes the share on if its members have left or become
-//! busy meanwhile.
+//! That node chooses the member (`table`). It passes the share on if its members have left or
+//! become busy meanwhile.
 //!
 //! Invariant: a share is never copied. It moves until a client takes it, or a member has a gap.
 
@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use bytes::Bytes;
-use parking_lot::Mutex;
+use parking_lot::RwLock;
 use smallvec::SmallVec;
 use tokio::sync::Notify;
 use waxwing_base::types::topic::TOPIC_LEN_CEILING;
@@ -40,12 +40,12 @@ const HOPS_TO_BALANCE: u32 = 2;
 /// After this many links, a share without a member becomes a gap.
 const HOPS_MAX: u32 = 16;
 
-/// A loss in more subscriptions than these is reported to the complete group.
+/// A loss in more than this many subscriptions is reported to all members of the group.
 const GAP_PATTERNS_MAX: usize = 16;
 
 #[derive(Debug, Default)]
 pub(super) struct SharedGroups {
-    table: Mutex<Groups>,
+    table: RwLock<Groups>,
     has_members: AtomicBool,
     joined: Notify,
     /// Whose turn it is, by the hash of group and topic. The second counter is for shares that move.
@@ -73,11 +73,11 @@ impl Share {
         self.deadline.is_some_and(|deadline| deadline <= now)
     }
 
-    /// `None` for a request that has expired. Another request gets the time that is left.
+    /// Updates a request's time-out header, and resets the hops. `None` if the request has expired.
     fn after_waiting(self, now: Time) -> Option<Self> {
         let batch = match self.deadline {
             Some(_) if self.has_expired(now) => return None,
-            Some(deadline) => codec::with_timeout(&self.batch, deadline.since(now)),
+            Some(deadline) => codec::with_timeout(&self.batch, Some(deadline.since(now))),
             None => self.batch,
         };
         Some(Self { batch, hops: 0, ..self })
@@ -171,7 +171,7 @@ impl Router {
     /// Sorted by group and rank, with this node's members first.
     fn candidates(&self, topic: &Topic, group: Option<&str>) -> Candidates {
         let mut all = Candidates::new();
-        for (group, rank) in self.groups.table.lock().ranks(topic) {
+        for (group, rank) in self.groups.table.read().ranks(topic) {
             match all.iter_mut().find(|it| it.rank == rank && it.group == *group) {
                 Some(equal) => equal.members += 1,
                 None => all.push(Candidate {
@@ -201,7 +201,7 @@ impl Router {
         if !self.has_groups() {
             return (Vec::new(), 0);
         }
-        let mut local = self.groups.table.lock().reports(Some(topic), self.clock.now());
+        let mut local = self.groups.table.read().reports(Some(topic), self.clock.now());
         let here = local.values().map(|report| report.members).sum();
         let mut all = self.candidates(topic, None);
         all.retain(|it| it.rank != Rank::Unlinked);
@@ -220,7 +220,7 @@ impl Router {
     }
 
     pub(super) fn group_totals(&self) -> GroupTotals {
-        self.groups.table.lock().totals(self.clock.now())
+        self.groups.table.read().totals(self.clock.now())
     }
 
     /// Whether a group receives the topic.
@@ -236,11 +236,15 @@ impl Router {
         published: &mut Published,
         now: Time,
     ) {
+        // A service can pass on the headers of a request. Clients must not skip such a message.
+        let names_timeout =
+            |fields: &[u8]| fields.windows(TIMEOUT.len()).any(|it| it == TIMEOUT.as_bytes());
+        let has_false_timeout = deadline.is_none() && messages.iter().any(|it| names_timeout(it.1));
         for group in self.candidates(&head.topic, None).chunk_by(|a, b| a.group == b.group) {
             match served {
                 Served::These(names) if names.contains(&group[0].group) => continue,
                 Served::Unknown => {
-                    self.report_group_loss(&loss_in(&group[0].group, &head.topic));
+                    self.report_loss_in_instance(&loss_in(&group[0].group, &head.topic));
                     continue;
                 }
                 Served::None | Served::These(_) => {}
@@ -256,7 +260,10 @@ impl Router {
             for (part, first) in parts.into_iter().zip((head.first..).step_by(size)) {
                 let (key, head) =
                     (part.once, Head { first, count: part.len() as u32, ..head.clone() });
-                let batch = Arc::new(Batch::local(head, part, self.origin.clone()));
+                let mut batch = Arc::new(Batch::local(head, part, self.origin.clone()));
+                if has_false_timeout {
+                    batch = codec::with_timeout(&batch, None);
+                }
                 self.registry.count_share(&batch);
                 let share =
                     Share { group: group[0].group.clone(), batch, hops: 0, deadline: *deadline };
@@ -348,7 +355,7 @@ impl Router {
         match &chosen.ok_or(Gone)?.target {
             Target::Peer(peer) => self.push_to_peer(peer, share, None, now),
             Target::Here => {
-                let (pushed, mailbox) = self.groups.table.lock().offer(share, now).ok_or(Gone)?;
+                let (pushed, mailbox) = self.groups.table.write().offer(share, now).ok_or(Gone)?;
                 if mailbox.is_almost_full() {
                     self.change_groups(|it, announce, now| {
                         it.update_load(mailbox.id(), announce, now)
@@ -398,10 +405,21 @@ impl Router {
         })
     }
 
-    /// Sends a possible gap to the members in the cluster that it concerns.
+    /// Sends a possible gap to the members that it concerns, also on another instance.
     fn report_group_loss(&self, loss: &Loss) {
+        self.history.relay_group_loss(&loss.namespace, &loss.group);
+        self.report_loss_in_instance(loss);
+    }
+
+    /// Another instance has called `report_group_loss`.
+    pub(super) fn report_relayed_loss(&self, namespace: Namespace, group: Arc<str>) {
+        let loss = Loss { namespace, group, patterns: Vec::new() };
+        self.groups.table.read().report_gap(&loss, &Gap::possible(None, GapReason::MemberLost));
+    }
+
+    fn report_loss_in_instance(&self, loss: &Loss) {
         let gap = Gap::possible(None, GapReason::MemberLost);
-        self.groups.table.lock().report_gap(loss, &gap);
+        self.groups.table.read().report_gap(loss, &gap);
         let globs: Vec<&[u8]> = match loss.patterns.len() {
             1..=GAP_PATTERNS_MAX => loss.patterns.iter().map(|it| &it.glob[..]).collect(),
             _ => vec![&[]],
@@ -426,7 +444,7 @@ impl Router {
             Some(missing) => crate::codec::gap_of(None, missing, true, origin),
         };
         let loss = Loss { namespace, group, patterns };
-        let is_reported = self.groups.table.lock().report_gap(&loss, &gap);
+        let is_reported = self.groups.table.read().report_gap(&loss, &gap);
         if !is_reported && missing.is_some() && !loss.group.is_empty() {
             self.report_group_loss(&loss);
         }
@@ -434,7 +452,7 @@ impl Router {
 
     /// Another instance has stored messages of the topic, which reach no group of this one.
     pub(super) fn report_gap_to_groups(&self, topic: &Topic) {
-        self.groups.table.lock().report_gap_in(topic, &Gap::possible(None, GapReason::MemberLost));
+        self.groups.table.read().report_gap_in(topic, &Gap::possible(None, GapReason::MemberLost));
     }
 }
 

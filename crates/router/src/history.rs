@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use waxwing_base::types::{NodeName, Topic};
+use waxwing_base::types::{Namespace, NodeName, Topic};
 use waxwing_history::{HistoryService, Links, Relayed};
 use waxwing_membership::Member;
 use waxwing_pubsub::history::Start;
@@ -80,6 +80,10 @@ impl Links for Router {
 
     fn report_gap_to_groups(&self, topic: &Topic) {
         Router::report_gap_to_groups(self, topic);
+    }
+
+    fn report_relayed_loss(&self, namespace: Namespace, group: Arc<str>) {
+        Router::report_relayed_loss(self, namespace, group);
     }
 
     async fn publish(&self, Relayed { topic, messages, exclude, is_kept, served }: Relayed) {

@@ -41,9 +41,7 @@ class Driver:
         except WaxwingError as error:
             print(id, "error", error.code)
 
-    async def report(
-        self, topic: str, events: AsyncIterable[object], pause_ms: str = "0"
-    ) -> None:
+    async def report(self, topic: str, events: AsyncIterable[object], pause_ms: str = "0") -> None:
         async for event in events:
             if isinstance(event, Message):
                 print("message", topic, event.text.rstrip("."))
@@ -55,13 +53,9 @@ class Driver:
                 await asyncio.sleep(int(pause_ms) / 1000)
 
     async def subscribe(self, topic: str, since: str | None = None) -> None:
-        self.spawn(
-            topic, self.report(topic, await self.client.subscribe(topic, since=since))
-        )
+        self.spawn(topic, self.report(topic, await self.client.subscribe(topic, since=since)))
 
-    async def publish(
-        self, topic: str, text: str, size: str, confirm: Any, key: Any = None
-    ) -> str:
+    async def publish(self, topic: str, text: str, size: str, confirm: Any, key: Any = None) -> str:
         """`confirm` is `none`, `node` or `cluster`. Returns `repeated` if the key was known."""
         data = text.ljust(int(size), ".")
         published = await self.client.publish(topic, data, confirm=confirm, once=key)

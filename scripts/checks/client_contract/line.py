@@ -31,9 +31,7 @@ class Line:
         listener = socket.create_server((host, 0))
         self._listeners.append(listener)
         target = (host, int(port))
-        threading.Thread(
-            target=self._accept, args=(listener, target), daemon=True
-        ).start()
+        threading.Thread(target=self._accept, args=(listener, target), daemon=True).start()
         return f"{host}:{listener.getsockname()[1]}"
 
     def cut(self) -> None:
@@ -70,13 +68,9 @@ class Line:
                 for ends in ((client, node, "up"), (node, client, "down")):
                     threading.Thread(target=self._read, args=ends, daemon=True).start()
 
-    def _read(
-        self, source: socket.socket, target: socket.socket, direction: str
-    ) -> None:
+    def _read(self, source: socket.socket, target: socket.socket, direction: str) -> None:
         packets: queue.SimpleQueue[tuple[float, bytes]] = queue.SimpleQueue()
-        threading.Thread(
-            target=self._write, args=(packets, target, direction), daemon=True
-        ).start()
+        threading.Thread(target=self._write, args=(packets, target, direction), daemon=True).start()
         with contextlib.suppress(OSError):
             source.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(PACKET):
@@ -95,12 +89,8 @@ class Line:
                 time.sleep(max(0, arrival - time.monotonic()))
                 with self._lock:
                     # A late thread of this script must not make the line slower.
-                    start = max(
-                        arrival, self._busy_until[direction], time.monotonic() - 0.1
-                    )
-                    end = self._busy_until[direction] = (
-                        start + 8 * len(data) / self.bits
-                    )
+                    start = max(arrival, self._busy_until[direction], time.monotonic() - 0.1)
+                    end = self._busy_until[direction] = start + 8 * len(data) / self.bits
                 time.sleep(max(0, end - time.monotonic()))
                 if target in self._frozen:
                     return

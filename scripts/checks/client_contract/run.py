@@ -56,9 +56,7 @@ class Client:
 
     def events(self, start: str) -> list[str]:
         """The rest of each line that starts with these words."""
-        return [
-            it[len(start) :].strip() for it in self.lines if it.startswith(start + " ")
-        ]
+        return [it[len(start) :].strip() for it in self.lines if it.startswith(start + " ")]
 
     def expect(self, start: str, seconds: float = PATIENCE) -> str:
         def find() -> list[str]:
@@ -77,9 +75,7 @@ class Client:
 class Run:
     """Each run has a loopback network of its own, so all use the same ports."""
 
-    def __init__(
-        self, program: Path, driver: list[str], folder: Path, is_slow: bool
-    ) -> None:
+    def __init__(self, program: Path, driver: list[str], folder: Path, is_slow: bool) -> None:
         number = next(_numbers)
         self._network = f"127.{1 + os.getpid() % 250}.{number % 250}"
         self._program, self._driver, self._folder = (
@@ -100,15 +96,11 @@ class Run:
                 Node(name, PORT, self._folder),
                 f"{self._network}.{len(self.nodes) + 1}",
             )
-            node.grpc, node.peer, node.http, node.redis = (
-                f"{host}:{PORT + i}" for i in range(4)
-            )
+            node.grpc, node.peer, node.http, node.redis = (f"{host}:{PORT + i}" for i in range(4))
             self.addresses[name] = self.line.to(node.grpc)
             flags = [*settings, "--development", f"--listen-web={host}:{PORT + 4}"]
             flags += [f"--join={it.peer}" for it in self.nodes if it.is_running()]
-            node.start(
-                self._program, f"--advertise-grpc={self.addresses[name]}", *flags
-            )
+            node.start(self._program, f"--advertise-grpc={self.addresses[name]}", *flags)
             self.nodes.append(node)
         self.converge()
         return self.nodes[-len(names) :]
@@ -131,12 +123,8 @@ class Run:
         return client
 
     def report(self) -> str:
-        clients = [
-            f"client {at}: {it.lines[-20:]}" for at, it in enumerate(self._clients, 1)
-        ]
-        return "\n".join(
-            clients + [f"node {it.name}:\n{it.log_end()[-800:]}" for it in self.nodes]
-        )
+        clients = [f"client {at}: {it.lines[-20:]}" for at, it in enumerate(self._clients, 1)]
+        return "\n".join(clients + [f"node {it.name}:\n{it.log_end()[-800:]}" for it in self.nodes])
 
     def end(self) -> None:
         for client in self._clients:

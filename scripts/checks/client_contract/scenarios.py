@@ -45,9 +45,7 @@ def receives(client: Client, topic: str, texts: list[str]) -> None:
     def progress() -> str:
         return f"{len(received())} of {len(texts)} messages of {topic}"
 
-    wait_until(
-        progress, PATIENCE, lambda: len(received()) >= len(texts) or gaps(client, topic)
-    )
+    wait_until(progress, PATIENCE, lambda: len(received()) >= len(texts) or gaps(client, topic))
     equal((gaps(client, topic), received()), ([], texts))
 
 
@@ -130,9 +128,7 @@ def drain_waits_for_queued_publishes(run: Run) -> None:
     other.expect("message news 0")
     a.end()
     equal(burst(), "ok")
-    wait_until(
-        "all messages", PATIENCE, lambda: len(other.events("message news")) >= 1500
-    )
+    wait_until("all messages", PATIENCE, lambda: len(other.events("message news")) >= 1500)
     equal(sorted(other.events("message news")), sorted(numbers(1500)))
 
 
@@ -245,9 +241,7 @@ def both_directions_are_busy_at_once(run: Run) -> None:
     client, other = run.client(a), run.near_client(a)
     client("subscribe down")
     other("subscribe up")
-    run.line.bits /= (
-        2  # The node's window of 1 MiB then takes longer than a silence may.
-    )
+    run.line.bits /= 2  # The node's window of 1 MiB then takes longer than a silence may.
     other.begin("burst down 100 10000")
     client.begin("burst up 100 10000")
     receives(client, "down", numbers(100))
@@ -417,9 +411,7 @@ def leaving_member_loses_nothing(run: Run) -> None:
     def handled() -> list[str]:
         return leaving.events("message orders") + staying.events("message orders")
 
-    wait_until(
-        lambda: f"{len(handled())} of 10000", PATIENCE, lambda: len(handled()) >= 10000
-    )
+    wait_until(lambda: f"{len(handled())} of 10000", PATIENCE, lambda: len(handled()) >= 10000)
     equal((sorted(handled()), staying.events("gap")), (sorted(numbers(10000)), []))
 
 
@@ -467,9 +459,7 @@ def kill_during_drain_causes_gap(run: Run) -> None:
     other("join billing orders")
     other("join billing refunds")
     slow.begin("leave orders")
-    wait_until(
-        "the member drains", PATIENCE, lambda: len(slow.events("message orders")) > 4
-    )
+    wait_until("the member drains", PATIENCE, lambda: len(slow.events("message orders")) > 4)
     equal(gaps(other, "orders"), [])
     slow.process.kill()
     other.expect("gap orders")

@@ -223,6 +223,20 @@ async fn waiting_request_expires_or_has_less_time() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn publish_loses_the_timeout_of_a_request() {
+    let cluster = Cluster::start(&["a"]).await;
+    let mut service = member(&cluster, "a", 1).await;
+    let headers = ["waxwing-timeout-ms", "kept"].map(|name| (name.to_owned(), "1".to_owned()));
+    let request = v1::PublishRequest {
+        headers: headers.into(),
+        confirm: v1::Confirm::Node.into(),
+        ..to(TOPIC, "text")
+    };
+    cluster.recorded("a", "publisher").await.publish_request(request).await.unwrap();
+    assert_eq!(Vec::from_iter(service.message().await.unwrap().headers.keys()), ["kept"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn keys_do_not_decide_the_member() {
     let cluster = Cluster::start(&["a", "b"]).await;
     let mut members = Vec::new();

@@ -255,8 +255,8 @@ type Request struct {
 	//	*Request_Respond
 	//	*Request_StopTaking
 	Kind isRequest_Kind `protobuf_oneof:"kind"`
-	// With `join_group`: the first credit of a member that returns the credit of each handled message
-	// within 100 ms. Members with fewer unfinished messages then come first. 0: members take turns.
+	// With `join_group`: the member's initial credit. Set it only if the client returns credit within
+	// 100 ms of handling a message. The node then prefers members with fewer unfinished messages.
 	Prefetch uint32 `protobuf:"varint,17,opt,name=prefetch,proto3" json:"prefetch,omitempty"`
 }
 
@@ -1098,8 +1098,8 @@ type CallRequest struct {
 	Payload []byte            `protobuf:"bytes,2,opt,name=payload,proto3" json:"payload,omitempty"`
 	Event   string            `protobuf:"bytes,3,opt,name=event,proto3" json:"event,omitempty"`
 	Headers map[string]string `protobuf:"bytes,4,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key,proto3" protobuf_val:"bytes,2,opt,name=value,proto3"`
-	// When the client gives up. Nodes then drop the request if it still waits. The member receives the
-	// remaining time in the header "waxwing-timeout-ms". 0: no limit.
+	// How long the caller waits for the reply; 0: no limit. Nodes then drop the request if it still
+	// waits. The member receives the remaining time in the header "waxwing-timeout-ms".
 	TimeoutMs uint32 `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 }
 

@@ -30,7 +30,7 @@ async def run_handler(handler: RequestHandler, message: Message) -> tuple[bytes,
 
 
 async def _result(work: Awaitable[object]) -> object:
-    """In a task of its own, the handler's `CancelledError` differs from that of the service."""
+    """Run a handler in its own task, so that its `CancelledError` is not the service's."""
     task = asyncio.ensure_future(work)
     try:
         await asyncio.wait([task])

@@ -211,7 +211,8 @@ class Client(AsyncResource):
         """Send a request to the service of a topic, and return its reply. It is never sent twice.
 
         Errors have the code `no_responders` if no group has the topic, `request_failed` if the
-        handler has raised an exception, `timeout`, or `outcome_unknown` if the connection breaks.
+        handler has raised an exception, `reply_lost`, `timeout`, or `outcome_unknown` if the
+        connection breaks.
         """
         check_seconds("timeout", timeout)
         headers = {**trace_header(), **(headers or {})}

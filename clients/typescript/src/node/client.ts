@@ -177,7 +177,8 @@ export class Client {
 
   /**
    * Returns the reply of a service. The client never repeats a request. Error codes include
-   * `no_responders`, `request_failed`, `timeout`, and `outcome_unknown` if the connection breaks.
+   * `no_responders`, `request_failed`, `reply_lost`, `timeout`, and `outcome_unknown` if the
+   * connection breaks.
    */
   async request(topic: string, data?: Data, options: RequestOptions = {}): Promise<Reply> {
     this.check('request(topic, data, options)', options, ['event', 'headers', 'timeout']);

@@ -26,7 +26,7 @@ interface Delivery {
   arrived?: number;
 }
 
-/** The node receives the credit of a handled message after so many milliseconds at the latest. */
+/** Longest delay before the client returns a handled message's credit, in milliseconds. */
 const CREDIT_DELAY = 50;
 
 /** Returns credit to a stream when the application has consumed as much as the node has left, or soon. */
@@ -81,6 +81,9 @@ export class Member implements AsyncIterable<Message | Gap> {
   private current?: Attachment;
   private draining?: Promise<void>;
   private hasAll = false;
+  /** The loop has a message, and has not requested the next one. */
+  private isBusy = false;
+  private taken = 0;
   private isCancelled = false;
   private isAwaited = false;
 
@@ -107,13 +110,17 @@ export class Member implements AsyncIterable<Message | Gap> {
 
   /** Leaves the group. The other members receive a gap unless a loop receives all messages. */
   async close(): Promise<void> {
-    if (this.draining) {
-      await this.draining;
-      if (!this.queue.isEmpty) await waitAtMost(this.ended, this.streams.settings.timeout);
+    if (this.draining || (this.isAwaited && this.queue.isEmpty)) {
+      await this.drain();
+      // The time limit counts only while the loop takes no message.
+      for (let before; !this.isHandled && this.open.size > 0 && before !== this.taken;) {
+        before = this.taken;
+        await waitAtMost(this.ended, this.streams.settings.timeout);
+      }
+      if (!this.isHandled && this.open.size > 0) this.warn('the loop has not ended after drain()');
     }
-    const isRead = this.queue.isEmpty && (this.isAwaited || this.hasAll);
     this.leaving.abort();
-    if (!isRead) this.open.forEach((stream) => stream.close());
+    if (!this.isHandled) this.open.forEach((stream) => stream.close());
     await this.finish();
   }
 
@@ -151,15 +158,22 @@ export class Member implements AsyncIterable<Message | Gap> {
 
   private async *read(): Loop<Message | Gap> {
     for (let delivery; (delivery = await this.next());) {
+      this.isBusy = delivery.credit !== undefined;
+      this.taken += 1;
       yield delivery.event;
+      this.isBusy = false;
       delivery.credit?.consume();
     }
     await this.finish();
   }
 
+  private get isHandled(): boolean {
+    return this.hasAll && this.queue.isEmpty && !this.isBusy;
+  }
+
   /** The application reads no further. */
   private abandon(): void {
-    if (this.hasAll && this.queue.isEmpty) void this.finish();
+    if (this.isHandled) void this.finish();
     else this.cancel();
   }
 

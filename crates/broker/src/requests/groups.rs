@@ -20,7 +20,7 @@ pub struct Call {
     pub payload: Bytes,
     pub event: String,
     pub headers: Vec<(String, String)>,
-    /// When the caller gives up.
+    /// How long the caller waits for the reply.
     pub timeout: Option<Duration>,
 }
 

@@ -19,8 +19,10 @@ use crate::{Client, ClientError, Event, Gap, TopicResult, spawn};
 
 /// Limit of unread events, at which the client stops reading. Credit usually keeps them far fewer.
 const EVENTS_MAX: usize = 1 << 16;
-/// The node receives the credit of a handled message after this time at the latest.
+/// Longest delay before the client returns a handled message's credit.
 const CREDIT_DELAY: Duration = Duration::from_millis(50);
+/// How long a closing client waits for the application of a leaving member.
+const HURRY_MAX: Duration = Duration::from_secs(5);
 
 /// A group, and the topics whose messages its members share.
 #[derive(Debug, Clone)]
@@ -154,7 +156,7 @@ impl Client {
 }
 
 impl Groups {
-    /// After `hurry`, a leaving member no longer waits for the application.
+    /// After `hurry`, a leaving member waits for the application for `HURRY_MAX`.
     pub(super) async fn join(
         &self,
         group: Group,
@@ -321,14 +323,14 @@ impl Membership {
         };
         let mut unfinished = self.unfinished.subscribe();
         let handled = async { _ = unfinished.wait_for(|count| *count == 0 || !has_stopped).await };
+        let given_up = async {
+            self.hurry.cancelled().await;
+            tokio::time::sleep(HURRY_MAX).await;
+        };
         tokio::select! {
             biased;
             () = handled => {}
-            () = self.hurry.cancelled() => {
-                if self.out.capacity() < EVENTS_MAX {
-                    return;
-                }
-            }
+            () = given_up => return,
             // The member has all its messages, and the node has reported a gap to the others.
             _ = self.forward_all(&mut joined) => return,
         }

@@ -1,11 +1,11 @@
 //! The rows of the relay.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
-use waxwing_base::types::{SessionId, Topic, TopicHasher};
+use waxwing_base::types::{Namespace, SessionId, Topic, TopicHasher};
 use waxwing_proto::peer as pb;
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::{Messages, MessagesBuilder, OnceKey};
@@ -20,6 +20,7 @@ pub(super) struct RelayRow {
     pub(super) readers: BTreeMap<Start, u64>,
     pub(super) has_loss: bool,
     pub(super) is_last: bool,
+    pub(super) lost_groups: BTreeSet<(Namespace, Arc<str>)>,
 }
 
 /// A publish for another instance, or from one.
@@ -49,12 +50,22 @@ pub(super) fn row(row: &RelayRow) -> Vec<u8> {
         };
     let publishes = row.publishes.iter().map(publish).collect();
     let readers = row.readers.iter().map(|(start, first)| (start.to_string(), *first)).collect();
-    pb::RelayRow { publishes, readers, has_loss: row.has_loss, is_last: row.is_last }
-        .encode_to_vec()
+    let lost_groups = row.lost_groups.iter().map(|(namespace, name)| pb::LostGroup {
+        namespace: namespace.to_string(),
+        name: name.to_string(),
+    });
+    pb::RelayRow {
+        publishes,
+        readers,
+        has_loss: row.has_loss,
+        is_last: row.is_last,
+        lost_groups: lost_groups.collect(),
+    }
+    .encode_to_vec()
 }
 
 pub(super) fn parse_row(row: Vec<u8>, hasher: &TopicHasher) -> Result<RelayRow, CodecError> {
-    let pb::RelayRow { publishes, readers, has_loss, is_last } =
+    let pb::RelayRow { publishes, readers, has_loss, is_last, lost_groups } =
         pb::RelayRow::decode(Bytes::from(row))?;
     let publish = |it: &pb::RelayedPublish| {
         let mut builder = MessagesBuilder::default();
@@ -74,5 +85,7 @@ pub(super) fn parse_row(row: Vec<u8>, hasher: &TopicHasher) -> Result<RelayRow, 
     let publishes = publishes.iter().map(publish).collect::<Result<_, CodecError>>()?;
     let readers =
         readers.iter().filter_map(|(it, first)| Some((Start::parse(it)?, *first))).collect();
-    Ok(RelayRow { publishes, readers, has_loss, is_last })
+    let group = |it: pb::LostGroup| Some((Namespace::parse(&it.namespace).ok()?, it.name.into()));
+    let lost_groups = lost_groups.into_iter().filter_map(group).collect();
+    Ok(RelayRow { publishes, readers, has_loss, is_last, lost_groups })
 }

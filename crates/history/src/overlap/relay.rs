@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waxwing_base::history_rules::Keep;
-use waxwing_base::types::{SessionId, Time, Topic};
+use waxwing_base::types::{Namespace, SessionId, Time, Topic};
 use waxwing_membership::MemberState;
 use waxwing_pubsub::Messages;
 use waxwing_pubsub::history::Start;
@@ -31,6 +31,7 @@ pub(super) struct RelayQueue {
     publishes: Vec<Relayed>,
     bytes: usize,
     has_loss: bool,
+    lost_groups: BTreeSet<(Namespace, Arc<str>)>,
 }
 
 #[derive(Debug, Default)]
@@ -54,8 +55,15 @@ pub(super) struct RelayReader {
 }
 
 impl HistoryService {
-    /// Passes a publish to the whole cluster on to other instances. `served` returns the groups that
-    /// receive it here.
+    /// Other instances have left the group's messages to this one, so their members need the gap.
+    pub fn relay_group_loss(&self, namespace: &Namespace, group: &Arc<str>) {
+        if self.overlap.is_on() {
+            self.overlap.queue.lock().lost_groups.insert((namespace.clone(), group.clone()));
+        }
+    }
+
+    /// Relays a cluster-wide publish to other instances. `served` returns the groups that receive
+    /// it here.
     pub fn relay(
         &self,
         topic: &Topic,
@@ -96,7 +104,7 @@ impl HistoryService {
     ) -> Result<(), String> {
         let mut writer = self.overlap.writer.lock().await;
         writer.finish_write(database).await?;
-        let RelayQueue { publishes, has_loss, .. } =
+        let RelayQueue { publishes, has_loss, lost_groups, .. } =
             std::mem::take(&mut *self.overlap.queue.lock());
         let (start, number, now) = (self.registry.history().start(), writer.next, self.clock.now());
         let first =
@@ -104,6 +112,7 @@ impl HistoryService {
         let readers: BTreeMap<Start, u64> = listed.iter().map(first).collect();
         let has_news = std::mem::replace(&mut writer.readers, readers.clone()) != readers
             || !publishes.is_empty()
+            || !lost_groups.is_empty()
             || is_last;
         if !has_news || readers.is_empty() {
             return Ok(());
@@ -111,7 +120,7 @@ impl HistoryService {
         writer.written.retain(|at| now.since(*at) < ROW_TIME);
         let oldest = number - writer.written.len() as u64;
         let [begin, end, new] = [0, oldest, number].map(|it| key(Section::Relay, start, it));
-        let row = codec::row(&RelayRow { publishes, readers, has_loss, is_last });
+        let row = codec::row(&RelayRow { publishes, readers, has_loss, is_last, lost_groups });
         writer.written.push_back(now);
         writer.next += 1;
         writer.open =
@@ -165,6 +174,9 @@ impl HistoryService {
                 self.report_unrelayed(start);
             }
             self.publish_relayed(start, row.publishes).await;
+            for (namespace, group) in row.lost_groups {
+                self.links().report_relayed_loss(namespace, group);
+            }
             if row.has_loss {
                 self.report_unrelayed(start);
             }

@@ -1,7 +1,7 @@
 //! The mailbox of a group's member. The group counts the credit, and keeps the messages that wait
 //! for it. They are *reserved*: their bytes count against the mailbox, which doesn't have them.
 //!
-//! Invariant: `unreserve` follows for the bytes of each reservation.
+//! Invariant: each reservation ends with an `unreserve` of the same size.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -29,6 +29,19 @@ impl Mailbox {
     pub fn is_almost_full(&self) -> bool {
         let state = self.state.lock();
         state.bytes > state.limit / 4 * 3 || state.is_dropping()
+    }
+
+    /// Lower for a mailbox with more room.
+    pub fn fullness(&self) -> (bool, usize) {
+        let state = self.state.lock();
+        (state.is_dropping(), state.bytes)
+    }
+
+    /// Queues the gaps for dropped messages at once, because no message follows.
+    pub fn report_dropped(&self) {
+        let mut state = self.state.lock();
+        state.append_dropped();
+        wake_writer(state);
     }
 
     /// Whether the mailbox is open and at most half full, apart from these reserved bytes.

@@ -529,7 +529,7 @@ impl QueueState {
         }
     }
 
-    fn append_dropped(&mut self) {
+    pub(super) fn append_dropped(&mut self) {
         if let Some(dropped) = self.rare.as_mut().and_then(|rare| rare.dropping.take()) {
             if let Some(shared) = &mut self.shared {
                 shared.dropping.clear();

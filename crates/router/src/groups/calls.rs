@@ -1,7 +1,7 @@
 //! Requests to groups, and the way back for their replies. A node keeps nothing for a request.
 //!
 //! Invariant: only a reply with the address of a request reaches its caller, and only in the
-//! caller's namespace. The address has a keyed hash of the request's id, so it reveals no other one.
+//! caller's namespace. The address has a keyed hash of the request's id, so it reveals no other.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -93,8 +93,8 @@ impl ReplyAddress {
     }
 }
 
-/// A full queue takes errors in place of replies. Beyond twice its limit, its reader takes nothing,
-/// so the requests time out.
+/// Whether a full queue has room for `reply_lost`. Above twice its limit it drops the error too,
+/// and the request times out.
 fn takes_error(queue: &Mailbox, reply: &Bytes) -> bool {
     let MailboxReport { bytes, unsettled, limit, .. } = queue.report();
     bytes + unsettled < limit.saturating_mul(2).saturating_add(reply.len())
@@ -147,7 +147,7 @@ impl RouterHandle {
         Some(published)
     }
 
-    /// Sends an encoded reply to its caller. Returns a link's queue that the sender should wait for.
+    /// Sends an encoded reply to its caller. Returns a link's queue that is slow.
     pub fn reply(
         &self,
         namespace: &Namespace,

@@ -53,14 +53,17 @@ fn event(kind: Kind) -> Bytes {
     frame.freeze()
 }
 
-/// The request with another time in its header.
-pub(super) fn with_timeout(request: &Arc<Batch>, timeout: Duration) -> Arc<Batch> {
-    let Some(Kind::Batch(mut batch)) = parse_event(request.grpc()) else { return request.clone() };
-    for message in &mut batch.messages {
-        message.headers.insert(TIMEOUT.to_owned(), millis(timeout).to_string());
+/// The messages with another time in their header, or without the header.
+pub(super) fn with_timeout(old: &Arc<Batch>, timeout: Option<Duration>) -> Arc<Batch> {
+    let Some(Kind::Batch(mut batch)) = parse_event(old.grpc()) else { return old.clone() };
+    for v1::Message { headers, .. } in &mut batch.messages {
+        headers.remove(TIMEOUT);
+        headers.extend(timeout.map(|it| (TIMEOUT.to_owned(), millis(it).to_string())));
     }
-    let (head, origin) = (request.head().clone(), request.origin().clone());
-    Arc::new(Batch::ready_made(head, origin, event(Kind::Batch(batch))))
+    let mut new =
+        Batch::ready_made(old.head().clone(), old.origin().clone(), event(Kind::Batch(batch)));
+    new.set_key(old.once(), None);
+    Arc::new(new)
 }
 
 /// The id of the request that an encoded reply answers.
@@ -93,7 +96,8 @@ pub(crate) fn parse_reply(reply: pb::CallReply) -> Result<Item, CodecError> {
     })
 }
 
-/// A gap without a number. `glob` is apart from the topic, which nodes of 0.4.0 compare completely.
+/// A gap without a count. `glob` has its own field, because nodes of 0.4.0 read the rest of the
+/// topic as the group's name.
 pub(crate) fn gap(namespace: &str, group: &str, glob: &[u8]) -> pb::Gap {
     let namespace = Namespace::parse(namespace).unwrap_or_default();
     let (namespace, topic) = gap_topic(&namespace, group, &[]);

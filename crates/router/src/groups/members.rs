@@ -19,7 +19,7 @@ use super::{Candidates, Gone, Rank, Share};
 use crate::{Router, RouterHandle};
 
 const BALANCE_EVERY: Duration = Duration::from_millis(100);
-/// A group passes on this part of a mailbox at a time, for which a member that is not full has room.
+/// A group moves at most this part of a mailbox at a time. A member that is not full has that room.
 const MAILBOX_PARTS: usize = 8;
 
 impl Router {
@@ -28,7 +28,7 @@ impl Router {
         &self,
         change: impl FnOnce(&mut Groups, Announce<'_>, Time) -> T,
     ) -> (T, u64) {
-        let (mut interest, mut table) = (self.interest.lock(), self.groups.table.lock());
+        let (mut interest, mut table) = (self.interest.lock(), self.groups.table.write());
         let before = interest.version();
         let mut announce = |pattern, adds| match adds {
             true => interest.add_now(Subject::Pattern(pattern)),
@@ -64,10 +64,7 @@ impl Router {
                 self.groups.joined.notified().await;
             }
             tokio::time::sleep(BALANCE_EVERY).await;
-            let (backlogs, _) = self.change_groups(|table, announce, now| {
-                table.tend(announce, now);
-                table.backlogs()
-            });
+            let (backlogs, _) = self.change_groups(Groups::tick);
             let (mut budgets, part) = (HashMap::new(), self.limits.get().mailbox / MAILBOX_PARTS);
             for key in backlogs {
                 let peers = self.peers_with(&key, Load::Ready);
@@ -75,7 +72,7 @@ impl Router {
                     let group = (key.1.namespace().clone(), key.0.clone());
                     let bytes = budgets.entry(group).or_insert(part);
                     let shares =
-                        self.groups.table.lock().take_backlog(&key, bytes, self.clock.now());
+                        self.groups.table.write().take_backlog(&key, bytes, self.clock.now());
                     self.pass_on(&shares, &peers);
                 }
             }
@@ -98,17 +95,18 @@ impl Router {
         }
     }
 
-    /// Gives the orphans of a leaving member to peers, in parts. Between two parts, a peer can
-    /// announce that it is full.
-    async fn pass_orphans(&self, mailbox: &Mailbox) {
+    /// Gives the unclaimed shares of a leaving member to peers, in parts. Between two parts, a peer
+    /// can announce that it is full.
+    async fn pass_unclaimed(&self, mailbox: &Mailbox) {
         let (id, table) = (mailbox.id(), &self.groups.table);
         loop {
             let (mut bytes, keys) =
-                (mailbox.report().limit / MAILBOX_PARTS, table.lock().orphans(id));
+                (mailbox.report().limit / MAILBOX_PARTS, table.read().unclaimed_queues(id));
             for key in keys {
                 let peers = self.peers_with(&key, Load::Busy);
                 if !peers.is_empty() {
-                    let shares = table.lock().take_orphans(id, &key, &mut bytes, self.clock.now());
+                    let shares =
+                        table.write().take_unclaimed(id, &key, &mut bytes, self.clock.now());
                     self.pass_on(&shares, &peers);
                 }
             }
@@ -121,16 +119,16 @@ impl Router {
 
     /// Without a bye, the member's client may have handled only a part of what it has taken.
     pub(crate) fn remove_member(&self, mailbox: &Mailbox, has_said_bye: bool) {
-        let ((orphans, loss), _) =
+        let ((unclaimed, loss), _) =
             self.change_groups(|table, announce, now| table.remove(mailbox.id(), announce, now));
-        self.pass_on(&orphans, &Candidates::new());
+        self.pass_on(&unclaimed, &Candidates::new());
         let is_lost = !has_said_bye && !injected_bugs::is(InjectedBug::LostMemberWithoutGap);
         loss.iter().filter(|_| is_lost).for_each(|loss| self.report_group_loss(loss));
     }
 
     /// The topics that this node's members have subscribed to by name.
     pub(crate) fn topics_of_members(&self, namespace: &Namespace) -> Vec<Topic> {
-        let mailboxes = self.groups.table.lock().mailboxes(namespace);
+        let mailboxes = self.groups.table.read().mailboxes(namespace);
         let topics =
             |it: &Arc<Mailbox>| Vec::from_iter(it.subscriptions.lock().topics.iter().cloned());
         mailboxes.iter().flat_map(topics).collect()
@@ -151,7 +149,7 @@ impl RouterHandle {
     }
 
     pub fn add_member_credit(&self, mailbox: &Mailbox, messages: u32) {
-        self.0.groups.table.lock().add_credit(mailbox.id(), messages, self.0.clock.now());
+        self.0.groups.table.write().add_credit(mailbox.id(), messages, self.0.clock.now());
     }
 
     /// The first step of a drain. Waits for the shares that are on their way to the member. Other
@@ -165,21 +163,21 @@ impl RouterHandle {
         }
         if !self.confirmed(version).await.missing.is_empty() {
             // Shares for this member may wait behind a broken link.
-            let loss = router.groups.table.lock().loss_of(id);
+            let loss = router.groups.table.read().loss_of(id);
             loss.iter().for_each(|loss| router.report_group_loss(loss));
         }
         self.sync().await;
         if injected_bugs::is(InjectedBug::LeavingMemberDropsBacklog) {
             router.change_groups(|table, announce, now| table.remove(id, announce, now));
         }
-        router.pass_orphans(mailbox).await;
+        router.pass_unclaimed(mailbox).await;
         if injected_bugs::is(InjectedBug::DrainWithoutGap) {
-            router.groups.table.lock().stop(id, router.clock.now());
+            router.groups.table.write().stop(id, router.clock.now());
             router.remove_member(mailbox, true);
         }
         // Otherwise the client has disconnected meanwhile.
         if !mailbox.is_closed() {
-            router.groups.table.lock().stop(id, router.clock.now());
+            router.groups.table.write().stop(id, router.clock.now());
         }
     }
 
@@ -193,6 +191,6 @@ impl RouterHandle {
 
     /// This node's groups, by namespace and name.
     pub fn groups(&self) -> BTreeMap<(Namespace, Arc<str>), GroupReport> {
-        self.0.groups.table.lock().reports(None, self.0.clock.now())
+        self.0.groups.table.read().reports(None, self.0.clock.now())
     }
 }

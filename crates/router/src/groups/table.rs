@@ -1,8 +1,8 @@
 //! The members of groups on this node, and the messages that wait for them.
 //!
-//! A share goes to the member with the fewest unfinished messages. If no member has credit, it waits
-//! in the queue of its group and topic. Its bytes then count against the mailbox of one member, its
-//! *payer*. So a group holds `limits.mailbox` for each member, however many topics it has.
+//! A share goes to the member with the fewest unfinished messages. If no member has credit, it
+//! waits in the queue of its group and topic. Its bytes then count against the mailbox of one
+//! member, its *payer*. So a group holds `limits.mailbox` for each member, whatever its topics.
 //!
 //! Invariants:
 //!
@@ -27,6 +27,8 @@ use super::{Rank, Share};
 
 /// A member is busy if it finishes none of its messages for this long.
 const STALLED_AFTER: Duration = Duration::from_millis(500);
+/// Members with a pattern can have a queue for each waiting message.
+const QUEUES_PER_TICK: usize = 1_000;
 
 /// A pattern, and whether it stands for a topic. A client can have both with the same text.
 pub(super) type Subscription = (Pattern, bool);
@@ -44,6 +46,8 @@ pub(super) struct Groups {
     queue_ids: HashMap<(Arc<str>, Topic), u64>,
     /// Numbers the queues, and the turns of members.
     serial: u64,
+    /// The last queue that `tick` has visited.
+    last_ticked: u64,
     totals: GroupTotals,
 }
 
@@ -103,7 +107,7 @@ pub struct GroupTotals {
     pub pattern_subscriptions: u64,
     pub waiting: u64,
     pub oldest: Duration,
-    /// Messages that found the group full.
+    /// Messages dropped because the group's backlog was full.
     pub dropped: u64,
 }
 
@@ -222,7 +226,7 @@ impl Groups {
         }
         self.update_takers(id);
         if !adds {
-            self.deliver_orphans(id, now);
+            self.deliver_unclaimed(id, now);
         }
         self.serve_member(id, now);
     }
@@ -267,7 +271,7 @@ impl Groups {
         let is_open = |id: &u64| !self.members[id].mailbox.is_closed();
         let payer = || {
             let open = takers.iter().copied().filter(is_open);
-            open.min_by_key(|id| self.members[id].reserved)
+            open.min_by_key(|id| self.members[id].mailbox.fullness())
         };
         let leaving = || self.members_for(&key.0, &key.1, false).into_iter().find(is_open);
         let (id, waits) = match self.best(&takers) {
@@ -354,9 +358,12 @@ impl Groups {
 
     /// Call this when the member has changed its subscriptions, or leaves.
     fn update_takers(&mut self, id: u64) {
-        let group = &self.members[&id].group;
-        let of_group = self.queues.iter().filter(|(_, queue)| queue.group == *group);
-        let takes = |it: &Queue| self.members_for(group, &it.topic, true).contains(&id);
+        let member = &self.members[&id];
+        let of_group = self.queues.iter().filter(|(_, queue)| queue.group == member.group);
+        let takes = |it: &Queue| {
+            member.is_taking()
+                && self.by_pattern.matching(&it.topic).any(|(_, ids)| ids.contains(&id))
+        };
         let queues: Vec<_> = of_group.map(|(queue, it)| (*queue, takes(it))).collect();
         for (queue, takes) in &queues {
             self.queues.entry(*queue).and_modify(|queue| {
@@ -368,18 +375,26 @@ impl Groups {
         self.members.entry(id).and_modify(|member| member.queues = taken.collect());
     }
 
-    /// Drops expired requests, serves members whose mailboxes have room again, and announces the
-    /// loads. Call this at intervals.
-    pub(super) fn tend(&mut self, announce: Announce<'_>, now: Time) {
-        for id in Vec::from_iter(self.queues.keys().copied()) {
+    /// Serves members whose mailboxes have room again, and announces the loads. Drops the expired
+    /// requests of the next queues, and returns their groups and topics. Call this at intervals.
+    pub(super) fn tick(&mut self, announce: Announce<'_>, now: Time) -> Vec<(Arc<str>, Topic)> {
+        for id in Vec::from_iter(self.members.keys().copied()) {
+            self.serve_member(id, now);
+        }
+        let (later, earlier) = (self.last_ticked + 1.., ..=self.last_ticked);
+        let next = self.queues.range(later).chain(self.queues.range(earlier));
+        let next: Vec<u64> = next.map(|(id, _)| *id).take(QUEUES_PER_TICK).collect();
+        for &id in &next {
             while self.queues.get(&id).is_some_and(|it| it.shares[0].share.has_expired(now)) {
                 self.pop(id, now);
             }
-            self.serve_queue(id, now);
+            self.last_ticked = id;
         }
         for id in Vec::from_iter(self.members.keys().copied()) {
             self.update_load(id, announce, now);
         }
+        let waiting = next.iter().filter_map(|id| self.queues.get(id));
+        waiting.map(|queue| (queue.group.clone(), queue.topic.clone())).collect()
     }
 
     pub(super) fn update_load(&mut self, id: u64, announce: Announce<'_>, now: Time) {
@@ -387,11 +402,6 @@ impl Groups {
         if let Some(Rank::Member(before)) = member.rank {
             member.set_rank(Rank::Member(member.load(before, now)), announce);
         }
-    }
-
-    /// The groups and topics with waiting messages.
-    pub(super) fn backlogs(&self) -> Vec<(Arc<str>, Topic)> {
-        self.queues.values().map(|queue| (queue.group.clone(), queue.topic.clone())).collect()
     }
 
     /// Takes the oldest shares of a queue for another node, and subtracts their size from `bytes`.
@@ -410,8 +420,8 @@ impl Groups {
         taken
     }
 
-    /// The member then receives only shares that the group can't take otherwise. Returns false if it
-    /// has left before.
+    /// Starts a drain. The member then receives only shares that no other member can take. Returns
+    /// false if it is already leaving.
     pub(super) fn begin_leaving(&mut self, id: u64, announce: Announce<'_>) -> bool {
         let Some(member) = self.members.get_mut(&id).filter(|it| it.is_taking()) else {
             return false;
@@ -421,19 +431,19 @@ impl Groups {
         true
     }
 
-    /// The queues in which a member pays for shares that it no longer takes, its *orphans*.
-    pub(super) fn orphans(&self, id: u64) -> Vec<(Arc<str>, Topic)> {
-        let has_orphans = |queue: &&Queue| {
+    /// The queues in which a member pays for shares that it no longer takes. These are *unclaimed*.
+    pub(super) fn unclaimed_queues(&self, id: u64) -> Vec<(Arc<str>, Topic)> {
+        let has_unclaimed = |queue: &&Queue| {
             !queue.takers.contains(&id) && queue.shares.iter().any(|it| it.payer == id)
         };
         let is_payer = self.members.get(&id).is_some_and(|member| member.reserved > 0);
-        let queues = self.queues.values().filter(|queue| is_payer && has_orphans(queue));
+        let queues = self.queues.values().filter(|queue| is_payer && has_unclaimed(queue));
         queues.map(|queue| (queue.group.clone(), queue.topic.clone())).collect()
     }
 
-    /// Lets other members pay for the orphans in a queue, as far as they have room. Takes the rest
-    /// as `take_backlog` does.
-    pub(super) fn take_orphans(
+    /// Lets other members pay for the unclaimed shares in a queue, as far as they have room.
+    /// Takes the rest as `take_backlog` does.
+    pub(super) fn take_unclaimed(
         &mut self,
         id: u64,
         key: &(Arc<str>, Topic),
@@ -450,7 +460,7 @@ impl Groups {
                 return true;
             }
             let cost = share.batch.cost();
-            let next = takers.iter().copied().min_by_key(|taker| members[taker].reserved);
+            let next = takers.iter().copied().min_by_key(|taker| members[taker].mailbox.fullness());
             let next = next.filter(|taker| members[taker].mailbox.take_over(cost));
             if next.is_none() && *bytes == 0 {
                 return true;
@@ -470,19 +480,20 @@ impl Groups {
         taken
     }
 
-    fn take_all_orphans(&mut self, id: u64, now: Time) -> Vec<Share> {
-        let (keys, mut bytes) = (self.orphans(id), usize::MAX);
-        keys.iter().flat_map(|key| self.take_orphans(id, key, &mut bytes, now)).collect()
+    fn take_all_unclaimed(&mut self, id: u64, now: Time) -> Vec<Share> {
+        let (keys, mut bytes) = (self.unclaimed_queues(id), usize::MAX);
+        keys.iter().flat_map(|key| self.take_unclaimed(id, key, &mut bytes, now)).collect()
     }
 
-    fn deliver_orphans(&mut self, id: u64, now: Time) {
-        self.take_all_orphans(id, now).iter().for_each(|share| self.deliver(id, share, now));
+    fn deliver_unclaimed(&mut self, id: u64, now: Time) {
+        self.take_all_unclaimed(id, now).iter().for_each(|share| self.deliver(id, share, now));
     }
 
-    /// A leaving member receives its orphans, and then nothing more.
+    /// A leaving member receives its unclaimed shares, and then nothing more.
     pub(super) fn stop(&mut self, id: u64, now: Time) {
-        self.deliver_orphans(id, now);
+        self.deliver_unclaimed(id, now);
         let Some(member) = self.members.get_mut(&id) else { return };
+        member.mailbox.report_dropped();
         if member.rank.take().is_some() {
             for one in &member.subscriptions {
                 index(&mut self.by_pattern, &mut self.totals, id, one, false);
@@ -490,7 +501,8 @@ impl Groups {
         }
     }
 
-    /// Returns the member's orphans, and what it may not have finished.
+    /// Removes the member. Returns its unclaimed shares, and the topics in which it may have lost
+    /// messages.
     pub(super) fn remove(
         &mut self,
         id: u64,
@@ -498,11 +510,11 @@ impl Groups {
         now: Time,
     ) -> (Vec<Share>, Option<Loss>) {
         self.begin_leaving(id, announce);
-        let orphans = self.take_all_orphans(id, now);
+        let unclaimed = self.take_all_unclaimed(id, now);
         self.stop(id, now);
         let loss = self.loss_of(id);
         self.members.remove(&id);
-        (orphans, loss)
+        (unclaimed, loss)
     }
 
     /// `None` for a member that never had a subscription.

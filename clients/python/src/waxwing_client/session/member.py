@@ -33,7 +33,7 @@ log = logging.getLogger("waxwing_client")
 #: After about 5 seconds.
 _WARN_AT_TRY = 7
 _TEMPORARY_CODES = (*TEMPORARY_CODES, "memory_short")
-#: The node receives the credit of a handled message after so many seconds at the latest.
+#: Longest delay before the client returns a handled message's credit, in seconds.
 _CREDIT_DELAY = 0.05
 
 
@@ -67,8 +67,12 @@ class Member:
         self._stream: Attachment | None = None
         self._runner: asyncio.Task[None] | None = None
         self._has_news, self._has_joined = asyncio.Event(), asyncio.Event()
-        #: The queue has the last message, and the application has handled it.
-        self._has_all, self._is_handled = asyncio.Event(), asyncio.Event()
+        #: The last message is in the queue.
+        self._has_all = asyncio.Event()
+        #: The application has handled it.
+        self._is_handled = asyncio.Event()
+        #: The application has a message, and has not requested the next one.
+        self._is_busy = False
         self._is_leaving = self._is_ended = False
         self._readers = 0
         self._error: WaxwingError | None = None
@@ -86,6 +90,7 @@ class Member:
 
     async def get(self) -> Delivery | None:
         """Return the next event, or None after the last one. Then call `finish`."""
+        self._is_busy = False
         while not self._events:
             if self._error:
                 raise self._error
@@ -97,6 +102,7 @@ class Member:
                 await self._has_news.wait()
             finally:
                 self._readers -= 1
+        self._is_busy = isinstance(self._events[0].event, Message)
         return self._events.popleft()
 
     def consumed(self, stream: Attachment) -> None:
@@ -138,29 +144,34 @@ class Member:
 
     async def close(self, *, is_handled: bool = True) -> None:
         """Leave in order if a loop waits, or has read all after `drain`. Else abandon messages."""
-        is_read = self._readers > 0
-        is_done = is_handled and self._is_leaving and not self._events
-        if self._runner and not is_read and not is_done:
+        if self._readers and is_handled:
+            return await self._leave_after_loop(self._session.settings.timeout)
+        if self._runner and not (self._is_leaving and is_handled):
             self._runner.cancel()
-        await self.drain()
-        if self._runner and not is_read and self._events:
-            self._runner.cancel()
-        await self.finish()
-        if not is_read:
-            if unread := sum(isinstance(event, Message) for event, *_ in self._events):
-                step = "call drain() and read the loop to its end"
-                log.warning("group %s loses %d unread messages; %s", self.group, unread, step)
-            self._events.clear()
+        await self._leave_after_loop(0)
+        if unread := sum(isinstance(event, Message) for event, *_ in self._events):
+            step = "call drain() and read the loop to its end"
+            log.warning("group %s loses %d unread messages; %s", self.group, unread, step)
+        self._events.clear()
 
     async def close_with_client(self) -> None:
-        """After `drain`, the loop keeps its messages. It has the client's timeout for them."""
-        if not (self._runner and self._is_leaving):
-            return await self.close()
+        """After `drain`, the loop keeps its messages."""
+        if self._is_leaving:
+            await self._leave_after_loop(self._session.settings.timeout)
+        else:
+            await self.close()
+
+    async def _leave_after_loop(self, seconds: float) -> None:
+        """Send no bye if the loop has messages left, and takes none within this time."""
         await self.drain()
-        if self._events:
-            await asyncio.wait([self._runner], timeout=self._session.settings.timeout)
-        if self._events:
-            self._runner.cancel()
+        while self._runner and not self._runner.done() and (self._events or self._is_busy):
+            before = len(self._events)
+            await asyncio.wait([self._runner], timeout=seconds)
+            if len(self._events) == before and not self._is_handled.is_set():
+                if seconds:
+                    log.warning("group %s: the loop has not ended after drain()", self.group)
+                self._runner.cancel()
+                break
         await self.finish()
 
     def _end(self) -> None:

@@ -108,7 +108,7 @@ fn member_with_fewest_unfinished_messages_comes_first() {
     }
     assert_eq!(node.read(frozen).0, [1]);
     node.now = node.now + STALLED_AFTER;
-    node.with(Groups::tend);
+    node.with(Groups::tick);
     let ranks: Vec<_> = node.groups.ranks(&topic("price")).map(|(_, rank)| rank).collect();
     assert_eq!(ranks, [Load::Busy, Load::Ready].map(Rank::Member));
 }
@@ -134,6 +134,17 @@ fn leaving_member_receives_only_what_others_cannot_hold() {
         let [taken, others] = [leaving, staying].map(|id| node.work(id).len());
         assert_eq!((taken > 1, taken + others), (has_rest, count));
     }
+}
+
+#[test]
+fn frozen_member_with_full_mailbox_causes_no_loss() {
+    let mut node = Node::default();
+    node.join(&["orders"], 100);
+    node.publish("orders", 40);
+    let (healthy, dropped) = (node.join(&["orders"], 1), node.groups.totals.dropped);
+    node.work(healthy);
+    node.publish("orders", 5);
+    assert_eq!((node.work(healthy).len(), node.groups.totals.dropped), (5, dropped));
 }
 
 #[test]
@@ -197,14 +208,13 @@ proptest! {
                 2 => read(&node, id),
                 3 => node.groups.add_credit(id, count as u32, node.now),
                 4 | 5 => node.change(id, &[TOPICS[name]], kind == 4),
-                6 => node.with(Groups::tend),
+                6 => _ = node.with(Groups::tick),
                 _ => node.drain(id),
             }
         }
         for id in 0..node.mailboxes.len() as u64 {
             node.drain(id);
-            // The gap of a full mailbox follows when it is half empty.
-            (0..2).for_each(|_| read(&node, id));
+            read(&node, id);
             prop_assert!(node.with(|it, announce, now| it.remove(id, announce, now)).0.is_empty());
             prop_assert_eq!(node.mailboxes[id as usize].report().bytes, 0);
         }
