@@ -251,10 +251,14 @@ export class Attachment {
     return reply.topics.length > 0 || reply.id === 0;
   }
 
-  /** Small messages that are published at the same moment share a frame. */
+  /**
+   * Small messages share a frame if they are published at the same moment, or during a write. A node
+   * ends a connection that has thousands of unread small frames.
+   */
   send(request: DeepPartial<Request>): void {
     const isSmall = (payloadOf(request)?.length ?? Infinity) <= SMALL;
-    if (isSmall && this.unsent.push(request) === 1) queueMicrotask(() => this.flush());
+    const later = this.stream?.writableLength ? setImmediate : queueMicrotask;
+    if (isSmall && this.unsent.push(request) === 1) later(() => this.flush());
     if (!isSmall || this.unsent.length === BATCH) this.flush();
     if (!isSmall) this.write([request]);
   }

@@ -1,5 +1,7 @@
 // Tests what the client does with three healthy nodes.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createConnection, createServer } from 'node:net';
 import { after, before, test } from 'node:test';
 import { connect } from 'waxwing-client';
 import { startCluster, until } from '../nodes.mjs';
@@ -226,4 +228,24 @@ test('wrong call gets the right form', async () => {
   await events.ready;
   for (const topic of ['other:1', 'one:1']) await client.publish(topic, 1, { namespace: 'default' });
   assert.equal((await take(events, 1))[0].topic, 'one:1');
+});
+
+test('burst of small messages needs few frames', async (t) => {
+  const sent = [];
+  const proxy = createServer((socket) => {
+    const [host, port] = cluster.grpc[0].split(':');
+    const node = createConnection(Number(port), host).on('error', () => socket.destroy());
+    socket.on('data', (bytes) => sent.push(bytes)).on('error', () => node.destroy());
+    socket.pipe(node).pipe(socket);
+  }).listen(0, '127.0.0.1');
+  t.after(() => proxy.close());
+  await once(proxy, 'listening');
+  const client = await connect(`127.0.0.1:${proxy.address().port}`);
+  for (let number = 0; number < 5000; number += 1) await client.publish('client:burst', 'x', { confirm: 'none' });
+  await client.close();
+  // The preface of HTTP/2 has 24 bytes, and the head of a frame has 9.
+  const bytes = Buffer.concat(sent);
+  let frames = 0;
+  for (let at = 24; at + 9 <= bytes.length; at += 9 + bytes.readUIntBE(at, 3)) frames += 1;
+  assert.ok(frames > 10 && frames < 1000, `${frames} frames`);
 });
