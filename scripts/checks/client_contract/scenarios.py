@@ -112,10 +112,7 @@ def drains_lose_and_repeat_nothing(run: Run) -> None:
     receives(client, "news", [text for it in sent for text in (it, f"own{it}")])
     receives(client, "history:1", ["before", *sent])
     client("leave orders")
-    equal(
-        (gaps(client, "orders"), sorted(client.events("message orders"))),
-        ([], sorted(sent)),
-    )
+    equal((gaps(client, "orders"), sorted(client.events("message orders"))), ([], sorted(sent)))
     equal(other.events("left") + client.events("warning"), [])
 
 
@@ -352,8 +349,7 @@ def stays_held(node: Node, holder: Client, seconds: int) -> None:
         node.run("lease", "acquire", "job", "--ttl=5s", f"--wait={seconds}s")
     except Failed as error:
         equal(
-            ("another client holds" in str(error) or str(error), holder.events("lost")),
-            (True, []),
+            ("another client holds" in str(error) or str(error), holder.events("lost")), (True, [])
         )
     else:
         raise Failed("another client has acquired the lease")
@@ -488,14 +484,33 @@ def service_skips_expired_requests(run: Run) -> None:
 
 
 @scenario
+def reply_without_room_becomes_an_error(run: Run) -> None:
+    """The link from b holds one reply while a is frozen."""
+    [a] = run.start("a")
+    [b] = run.start("b", "--limits-link-window=64KiB", "--limits-payload=42KiB")
+    caller, service = run.client(a), run.client(b)
+    service("serve echo")
+    service("subscribe fence")
+    equal(caller("request echo first"), "first")
+    service.process.send_signal(signal.SIGSTOP)
+    answers = [caller.begin(f"request echo {'x' * 40_000}") for _ in range(8)]
+    wait_until("a has all requests", PATIENCE, lambda: a.status("pubsub")["published_total"] >= 9)
+    caller("publish fence 0 0 cluster")
+    os.kill(a.pid, signal.SIGSTOP)
+    service.process.send_signal(signal.SIGCONT)
+    wait_until(
+        "the service has answered", PATIENCE, lambda: len(service.events("request echo")) > 4
+    )
+    equal(service.begin("request nothing fence")(), "error no_responders")
+    os.kill(a.pid, signal.SIGCONT)
+    equal({answer().rstrip("x") for answer in answers} - {"ok "}, {"error reply_lost"})
+
+
+@scenario
 def frozen_service_gets_few_requests(run: Run) -> None:
     """Credit shows which member finishes its messages, also on another node."""
     a, b = run.start("ab")
-    caller, healthy, frozen = (
-        run.client(a),
-        run.client(a),
-        [run.client(a), run.client(b)],
-    )
+    caller, healthy, frozen = run.client(a), run.client(a), [run.client(a), run.client(b)]
     for service in healthy, *frozen:
         service("serve echo")
     for service in frozen:
