@@ -12,13 +12,15 @@ import tempfile
 import time
 import urllib.request
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import IO, Any, TypeVar
 
 T = TypeVar("T")
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("WAXWING")}
 PORTS_PER_NODE = 10
+FIRST_PORT, BLOCKS, BLOCK = 23000, 100, 50
+_reserved: dict[int, socket.socket] = {}
 #: The exit code of a script that could run none of its checks.
 NOTHING_CHECKED = 77
 
@@ -44,14 +46,32 @@ def wait_until(
         time.sleep(pause)
 
 
+def reserve(block: int) -> None:
+    """Keeps other scripts from a block of ports, also before a node starts and while it restarts.
+
+    The reservation is the block's last UDP port. Raises `OSError` if another script has it.
+    """
+    if block not in _reserved:
+        with ExitStack() as stack:
+            lock = stack.enter_context(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
+            lock.bind(("127.0.0.1", block + BLOCK - 1))
+            _reserved[block] = lock
+            stack.pop_all()
+
+
 def free_base(count: int) -> int:
     """Returns the first of `count` consecutive ports that are free for TCP and UDP."""
-    # Scripts that start at the same time must not choose the same ports. nodes.mjs uses those from
-    # 28000 on.
-    for base in range(23000 + os.getpid() * 50 % 5000, 60000, 50):
+    # nodes.mjs uses the ports from 28000 on.
+    for at in range(BLOCKS):
+        base = FIRST_PORT + (os.getpid() + at) % BLOCKS * BLOCK
+        if base + count > FIRST_PORT + BLOCKS * BLOCK:
+            continue
         try:
+            for block in range(base, base + count, BLOCK):
+                reserve(block)
             for port in range(base, base + count):
-                for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
+                is_lock = port % BLOCK == BLOCK - 1
+                for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM)[: 1 if is_lock else 2]:
                     with socket.socket(socket.AF_INET, kind) as one:
                         one.bind(("127.0.0.1", port))
             return base
