@@ -11,6 +11,9 @@ pub fn matches(glob: &[u8], text: &[u8]) -> bool {
     loop {
         if glob.get(g) == Some(&b'*') {
             g += 1;
+            if g == glob.len() {
+                return true;
+            }
             star = Some((g, t));
             continue;
         }

@@ -4,10 +4,11 @@
 //! ends slow connections that work. Pings here only make a quiet peer send something.
 
 use std::io;
-use std::pin::Pin;
-use std::task::Context;
+use std::pin::{Pin, pin};
+use std::task::{Context, Waker};
 use std::time::Duration;
 
+use tokio::task::coop::unconstrained;
 use tokio::time::Sleep;
 
 use crate::clock::Clock;
@@ -23,13 +24,15 @@ pub struct Silence {
     /// so a process that was suspended has time for a ping.
     is_second_half: bool,
     timer: Pin<Box<Sleep>>,
+    /// The task that `timer` wakes.
+    registered: Option<Waker>,
 }
 
 impl Silence {
     pub fn new(limit: Duration) -> Self {
         let (half, clock) = (limit / 2, Clock::new());
         let timer = Box::pin(tokio::time::sleep(half));
-        Self { half, clock, heard: Time::ZERO, is_second_half: false, timer }
+        Self { half, clock, heard: Time::ZERO, is_second_half: false, timer, registered: None }
     }
 
     /// Notes that bytes have arrived, and returns the time since `new`.
@@ -40,7 +43,13 @@ impl Silence {
 
     /// Fails if the limit is over. Call it when a read is pending.
     pub fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        while self.timer.as_mut().poll(cx).is_ready() {
+        let is_registered = self.registered.as_ref().is_some_and(|it| it.will_wake(cx.waker()));
+        if is_registered && !self.timer.is_elapsed() {
+            return Ok(());
+        }
+        self.registered = Some(cx.waker().clone());
+        // Without budget, Tokio would not start the timer.
+        while pin!(unconstrained(self.timer.as_mut())).poll(cx).is_ready() {
             if self.is_second_half {
                 let text =
                     format!("no answer within {}", humantime::format_duration(self.half * 2));
@@ -57,8 +66,6 @@ impl Silence {
 
 #[cfg(test)]
 mod tests {
-    use std::task::Waker;
-
     use super::*;
 
     #[tokio::test(start_paused = true)]

@@ -3,6 +3,7 @@
 pub mod address;
 pub mod compact_address;
 pub mod epoch;
+pub mod hex;
 pub mod namespace;
 pub mod node;
 pub mod session;
@@ -12,6 +13,7 @@ pub mod topic;
 
 pub use compact_address::CompactAddress;
 pub use epoch::LinkEpoch;
+pub use hex::Hex;
 pub use namespace::Namespace;
 pub use node::{ClusterName, Incarnation, NodeName, Replica};
 pub use session::{ResumeToken, SessionId, TokenBytes};

@@ -7,12 +7,12 @@ mod rate;
 #[cfg(test)]
 mod tests;
 
-use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use parking_lot::Mutex;
+use foldhash::HashMap;
+use parking_lot::{Mutex, RwLock};
 use waxwing_base::shrink::shrink_map;
 use waxwing_base::types::{Namespace, Time, Topic};
 use waxwing_config::Limits;
@@ -29,7 +29,7 @@ const IDLE_MAX: usize = 4_096;
 const INDEBTED_MAX: usize = 65_536;
 
 #[derive(Default)]
-pub(crate) struct NamespaceUsages(Mutex<UsageMap>);
+pub(crate) struct NamespaceUsages(RwLock<UsageMap>);
 
 #[derive(Default)]
 struct UsageMap {
@@ -127,7 +127,10 @@ impl NamespaceUsages {
         access: &AccessPolicy,
         now: Time,
     ) -> Arc<NamespaceUsage> {
-        let mut all = self.0.lock();
+        if let Some(usage) = self.find(namespace) {
+            return usage;
+        }
+        let mut all = self.0.write();
         if let Some(usage) = all.by_name.get(namespace) {
             return usage.clone();
         }
@@ -140,7 +143,7 @@ impl NamespaceUsages {
 
     /// `None` if this node has had no client of the namespace.
     pub(crate) fn find(&self, namespace: &Namespace) -> Option<Arc<NamespaceUsage>> {
-        self.0.lock().by_name.get(namespace).cloned()
+        self.0.read().by_name.get(namespace).cloned()
     }
 
     /// Applies a new access policy. A namespace over a smaller quota keeps what it has, but gets
@@ -149,7 +152,7 @@ impl NamespaceUsages {
         // Namespaces that are added meanwhile have the quota of this policy or of a later one. A
         // later policy updates them again.
         let mut all: Vec<_> = {
-            let all = self.0.lock();
+            let all = self.0.read();
             all.by_name.iter().map(|(name, usage)| (name.clone(), usage.clone())).collect()
         };
         all.retain(|(namespace, usage)| usage.set(quota_of(namespace, access)));

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a front uses each such header, or refuses the request.
 
-use axum::http::HeaderMap;
+use axum::http::{HeaderMap, HeaderName};
 use waxwing_base::types::Namespace;
 
 use super::request::percent_decode;
@@ -10,6 +10,11 @@ use super::request::percent_decode;
 pub const NAMESPACE: &str = "waxwing-namespace";
 pub const EVENT: &str = "waxwing-event";
 pub const DEV_TOKEN: &str = "waxwing-dev-token";
+
+// A lookup by a text would parse the name in each request.
+static NAMESPACE_HEADER: HeaderName = HeaderName::from_static(NAMESPACE);
+pub static EVENT_HEADER: HeaderName = HeaderName::from_static(EVENT);
+pub static DEV_TOKEN_HEADER: HeaderName = HeaderName::from_static(DEV_TOKEN);
 
 /// Why the headers or the namespace of a request are invalid.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,8 +44,12 @@ pub fn namespace(
     headers: &HeaderMap,
     query: Option<&str>,
 ) -> Result<Option<Namespace>, BadRequest> {
-    let header = headers.get(NAMESPACE).map(|it| parse(&String::from_utf8_lossy(it.as_bytes())));
-    let parameters = query.unwrap_or_default().split('&').filter_map(|it| it.split_once('='));
+    let header =
+        headers.get(&NAMESPACE_HEADER).map(|it| parse(&String::from_utf8_lossy(it.as_bytes())));
+    let Some(query) = query.filter(|it| it.contains("namespace")) else {
+        return header.transpose();
+    };
+    let parameters = query.split('&').filter_map(|it| it.split_once('='));
     parameters.filter(|(name, _)| matches!(*name, "namespace" | NAMESPACE)).try_fold(
         header.transpose()?,
         |named, (_, value)| {

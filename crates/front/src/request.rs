@@ -2,6 +2,7 @@
 //!
 //! Invariant: a body is never longer than its limit, and never takes longer than its time.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -9,6 +10,7 @@ use axum::http::{HeaderMap, Method, header};
 use bytes::{Bytes, BytesMut};
 use http_body::Body as _;
 use http_body_util::BodyExt as _;
+use waxwing_runtime::supervise;
 
 /// The media type of Server-Sent Events.
 pub const EVENT_STREAM: &str = "text/event-stream";
@@ -45,7 +47,7 @@ pub async fn read_body(
     bytes_max: usize,
     within: Duration,
 ) -> Result<Bytes, BodyError> {
-    let collected = tokio::time::timeout(within, collect(&mut body, bytes_max)).await;
+    let collected = supervise::within(within, pin!(collect(&mut body, bytes_max))).await;
     let read = collected.unwrap_or(Err(BodyError::Late));
     if read == Err(BodyError::TooLarge) {
         let _ = tokio::time::timeout(DRAIN_TIME_MAX, discard(&mut body)).await;
@@ -103,6 +105,9 @@ fn accepts(headers: &HeaderMap, wanted: &str) -> bool {
 
 /// Decodes a percent-encoded name. `+` stays `+`.
 pub fn percent_decode(text: &str) -> Result<String, BadName> {
+    if !text.as_bytes().contains(&b'%') {
+        return Ok(text.to_owned());
+    }
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
     while let [first, after @ ..] = rest {

@@ -13,12 +13,11 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use axum::Extension;
-use futures_util::Stream;
 use futures_util::task::AtomicWaker;
+use futures_util::{FutureExt as _, Stream};
 use tokio::io::{AsyncRead as _, ReadBuf};
 use tokio::sync::mpsc;
 use tokio::time::Sleep;
-use tokio_util::sync::WaitForCancellationFutureOwned;
 use tonic::Code;
 use tonic::body::Body;
 use waxwing_base::silence::Silence;
@@ -26,10 +25,10 @@ use waxwing_base::types::Time;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_runtime::memory::{Holding, Pressure};
 use waxwing_runtime::net::{self, AcceptLoop, Guard, Guarded};
-use waxwing_runtime::supervise::Shutdown;
 use waxwing_runtime::supervise::descriptors::{
     Descriptor, Descriptors, Place, ReservedConnections,
 };
+use waxwing_runtime::supervise::{Cancelled, Shutdown};
 use waxwing_runtime::tls::{Front, Tls};
 
 use super::convert;
@@ -40,7 +39,7 @@ const SEND_BUFFER_BYTES: usize = 400 << 10;
 const BURST_BYTES: usize = 32 << 10;
 /// The pause is this long for each connection that pauses. So all read 130 MB a second together.
 const BURST_PAUSE: Duration = Duration::from_micros(250);
-/// The bytes and the time after which an uploading client receives an empty frame.
+/// The bytes and the time after which a client that only uploads receives an empty frame.
 const PROGRESS: (usize, Duration) = (16 << 10, Duration::from_millis(500));
 
 /// Each connection that pauses has a clone.
@@ -63,6 +62,7 @@ struct AuthState {
     /// An empty frame is due; see `PROGRESS`.
     has_progress: AtomicBool,
     progress: AtomicWaker,
+    has_sent: AtomicBool,
 }
 
 impl Caller {
@@ -76,9 +76,14 @@ impl Caller {
         }
     }
 
-    /// The signal that ends the connection of a request.
-    pub(super) fn cut_of(request: &http::Request<Body>) -> Shutdown {
-        request.extensions().get::<Self>().map(|it| it.auth.cut.clone()).unwrap_or_default()
+    /// Notes that the client has received a frame, so it needs no empty one.
+    pub(super) fn note_sent(&self) {
+        self.auth.has_sent.store(true, Ordering::Relaxed);
+    }
+
+    /// The signal that ends the connection.
+    pub(super) fn cut(&self) -> &Shutdown {
+        &self.auth.cut
     }
 
     /// Ends the limits for unauthenticated clients on this connection.
@@ -102,13 +107,13 @@ pub(super) struct ClientGuard {
     deadline: Option<Pin<Box<Sleep>>>,
     /// How many more bytes are read before the client is authenticated.
     unauthenticated_bytes: usize,
-    cut: Pin<Box<WaitForCancellationFutureOwned>>,
+    cut: Cancelled,
     output: Holding,
     /// Bytes since the last pause.
     burst: usize,
     pause: Option<(Pin<Box<Sleep>>, Arc<()>)>,
     silence: Silence,
-    /// The bytes since the last empty frame, and its time.
+    /// The bytes since the node's last frame, and the time of the last empty one.
     unreported: (usize, Time),
     _descriptor: Descriptor,
 }
@@ -192,7 +197,7 @@ impl Acceptor {
             // The TLS handshake also counts against the deadline.
             deadline: Some(Box::pin(tokio::time::sleep(self.limits.get().handshake))),
             unauthenticated_bytes: self.unauthenticated_bytes,
-            cut: Box::pin(cut.cancelled_owned()),
+            cut: Cancelled::new(cut),
             output: Holding::default(),
             burst: 0,
             pause: None,
@@ -218,7 +223,7 @@ impl ClientGuard {
     }
 
     fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        if self.cut.as_mut().poll(cx).is_ready() {
+        if self.cut.poll_unpin(cx).is_ready() {
             return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "closed by the node"));
         }
         let Some(deadline) = &mut self.deadline else { return Ok(()) };
@@ -238,6 +243,9 @@ impl ClientGuard {
 
     fn note_bytes(&mut self, bytes: usize) {
         let now = self.silence.reset();
+        if self.caller.auth.has_sent.swap(false, Ordering::Relaxed) {
+            self.unreported.0 = 0;
+        }
         self.unreported.0 += bytes;
         if self.unreported.0 >= PROGRESS.0 && now >= self.unreported.1 + PROGRESS.1 {
             self.unreported = (0, now);

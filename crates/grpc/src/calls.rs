@@ -2,62 +2,75 @@
 //!
 //! Invariant: the node authenticates the client before it reads the request.
 
-use std::pin::Pin;
+use std::pin::pin;
 use std::sync::Arc;
 
-use http::{Request, Response};
+use http::{HeaderMap, Request, Response};
 use prost::Message;
 use tonic::body::Body;
-use tonic::server::{Grpc, UnaryService};
 use tonic::{Code, Status};
 use waxwing_broker::{Attachment, AuthContext, ConnectRequest};
-use waxwing_proto::frames::PREFIX_LEN;
-use waxwing_runtime::supervise::Task;
+use waxwing_proto::frames::{PREFIX_LEN, message_bytes};
+use waxwing_runtime::supervise::{Task, boxed};
 
-use super::GrpcDeps;
 use super::convert::{authenticate, status};
-use super::reading::FrameReader;
-use super::session::{caller, status_of_reading};
-use super::writing;
+use super::reading::{FrameReader, ReadError};
+use super::routes::Answer;
+use super::session::status_of_reading;
+use super::{Caller, GrpcDeps, deadline, writing};
 
-pub(super) type BoxFuture<T, E> = Pin<Box<dyn Future<Output = Result<T, E>> + Send>>;
-
-/// A unary call of an authenticated client.
+/// A call of a client, before its authentication.
 pub(super) struct Call {
     pub(super) deps: Arc<GrpcDeps>,
-    pub(super) auth: AuthContext,
+    pub(super) caller: Caller,
+    pub(super) request: Request<Body>,
 }
 
-pub(super) async fn unary<R>(deps: Arc<GrpcDeps>, request: Request<Body>) -> Response<Body>
-where
-    R: Message + Default + 'static,
-    Call: UnaryService<R, Response: Message + 'static>,
-{
-    let auth = match authenticate(deps.broker.authenticator(), request.headers()) {
-        Ok(auth) => auth,
-        Err(status) => return status.into_http(),
-    };
-    let frame_max = deps.limits.get().frame;
-    let codec = tonic_prost::ProstCodec::<<Call as UnaryService<R>>::Response, R>::default();
-    let mut grpc = Grpc::new(codec).max_decoding_message_size(frame_max);
-    grpc.unary(Call { deps, auth }, request).await
+/// The request of a unary call.
+pub(super) trait Unary: Message + Default + 'static {
+    type Response: Message;
+
+    fn answer(
+        self,
+        deps: &GrpcDeps,
+        auth: &AuthContext,
+        metadata: &HeaderMap,
+    ) -> impl Future<Output = Result<Self::Response, Status>> + Send;
+}
+
+pub(super) fn unary<R: Unary>(Call { deps, caller, request }: Call) -> Answer {
+    let (parts, body) = request.into_parts();
+    let (metadata, mut reader) = (parts.headers, FrameReader::new(body, caller.cut().clone()));
+    boxed(|| async move {
+        let answer = pin!(async {
+            let auth = authenticate(deps.broker.authenticator(), &metadata)?;
+            let frame_max = deps.limits.get().frame;
+            let request: R = read_request(&mut reader, frame_max).await?;
+            // HTTP/2 resets a stream whose response ends before its request.
+            while !reader.is_at_end() && reader.read(frame_max).await.map_err(unreadable)?.is_some()
+            {
+            }
+            let response = request.answer(&deps, &auth, &metadata).await?;
+            Ok(message_bytes(&response))
+        });
+        Ok(match deadline::within(deadline::time_left(&metadata), answer).await {
+            Ok(Ok(message)) => writing::response_from(Some(message)),
+            Ok(Err(status)) | Err(status) => status.into_http(),
+        })
+    })
 }
 
 /// Answers with the events of a session that cannot be resumed. `open` opens this session.
 pub(super) fn stream<R, F>(
-    deps: Arc<GrpcDeps>,
-    request: Request<Body>,
+    Call { deps, caller, request }: Call,
     open: fn(Arc<GrpcDeps>, ConnectRequest, R) -> F,
-) -> Response<Body>
+) -> Result<Response<Body>, Status>
 where
     R: Message + Default + 'static,
     F: Future<Output = Result<Attachment, Status>> + Send + 'static,
 {
-    let auth = match authenticate(deps.broker.authenticator(), request.headers()) {
-        Ok(auth) => auth,
-        Err(status) => return status.into_http(),
-    };
-    let address = caller(&request);
+    let auth = authenticate(deps.broker.authenticator(), request.headers())?;
+    let address = caller.address.to_string();
     let client = request.headers().get(http::header::USER_AGENT);
     let client = client.map(|agent| String::from_utf8_lossy(agent.as_bytes()).into_owned());
     let connect_request = ConnectRequest {
@@ -71,15 +84,19 @@ where
         linger: Some(std::time::Duration::ZERO),
         overlap: false,
     };
-    let (mut opened, response) = writing::response(super::Caller::cut_of(&request), None);
-    let mut reader = FrameReader::new(request);
+    let (mut opened, response) = writing::response(caller.cut().clone(), None);
+    let mut reader = FrameReader::new(request.into_body(), caller.cut().clone());
     let task = Task::Session(format!("grpc {address}"));
     deps.supervisor.clone().spawn_session(task, async move {
         let result = tokio::select! {
             biased;
             () = opened.closed() => return,
             result = async move {
-                let request = read_request(&deps, &mut reader).await?;
+                let limits = deps.limits.get();
+                let request = read_request(&mut reader, limits.frame);
+                let request = tokio::time::timeout(limits.handshake, request).await.map_err(|_| {
+                    status(Code::FailedPrecondition, "no_request", "no request within limits.handshake")
+                })??;
                 open(deps, connect_request, request).await
             } => result,
         };
@@ -94,22 +111,27 @@ where
             }
         }
     });
-    response
+    Ok(response)
 }
 
 /// Reads the first message. The call has only one.
 async fn read_request<R: Message + Default>(
-    deps: &GrpcDeps,
     reader: &mut FrameReader,
+    frame_max: usize,
 ) -> Result<R, Status> {
-    let limits = deps.limits.get();
-    let first = tokio::time::timeout(limits.handshake, reader.read(limits.frame)).await;
-    let first = first.map_err(|_| {
-        status(Code::FailedPrecondition, "no_request", "no request within limits.handshake")
-    })?;
     let missing = || status(Code::InvalidArgument, "malformed", "the request is missing");
-    let frames = first.map_err(|error| status_of_reading(&error))?.ok_or_else(missing)?;
+    let frames = reader.read(frame_max).await.map_err(unreadable)?.ok_or_else(missing)?;
     let len = frames[1..PREFIX_LEN].iter().fold(0, |len, byte| len << 8 | usize::from(*byte));
-    R::decode(&frames[PREFIX_LEN..PREFIX_LEN + len])
+    R::decode(frames.slice(PREFIX_LEN..PREFIX_LEN + len))
         .map_err(|error| status(Code::InvalidArgument, "malformed", error.to_string()))
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
+fn unreadable(error: ReadError) -> Status {
+    match error {
+        ReadError::TooLarge { max, .. } => {
+            status(Code::ResourceExhausted, "frame_too_large", super::frame_too_large(max))
+        }
+        _ => status_of_reading(&error),
+    }
 }

@@ -1,8 +1,8 @@
 //! Converts the frames of a session. Requests become types of the broker, and replies and events
 //! become protobuf.
 //!
-//! In this front, generated types appear only here, in `convert`, and where tonic's service traits
-//! require them.
+//! In this front, generated types appear only here, in `convert`, and in the requests of unary
+//! calls.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use waxwing_broker::{
     BrokerError, Call, EventEncoder, GoAway, KeepAlive, TrackRequest, TrackResult, UntrackRequest,
     Verb, Welcome,
 };
-use waxwing_proto::frames::{PREFIX_LEN, message_bytes};
+use waxwing_proto::frames::{PREFIX_LEN, event_bytes, message_bytes};
 use waxwing_proto::v1;
 use waxwing_pubsub::{Messages, MessagesBuilder, OnceKey};
 use waxwing_replicator::Update;
@@ -83,7 +83,7 @@ impl Response {
         };
         let error = refusal.map(error_of).or_else(|| (!self.error.is_empty()).then(failed));
         let payload = if error.is_some() { Bytes::new() } else { self.payload.clone() };
-        event(EventKind::Reply(v1::Reply { error, payload, ..reply(id) }))
+        event_bytes(EventKind::Reply(v1::Reply { error, payload, ..reply(id) }))
     }
 }
 
@@ -236,6 +236,9 @@ pub fn duration(duration: Option<prost_types::Duration>) -> Result<Option<Durati
         .transpose()
 }
 
+/// Room for a frame with one ordinary reply.
+const SHORT_FRAME_BYTES: usize = 64;
+
 /// Replies that go into the mailbox as one gRPC message.
 #[derive(Debug, Default)]
 pub(super) struct Events {
@@ -313,6 +316,7 @@ impl Events {
 
     fn put(&mut self, reply: v1::Reply) {
         if self.frame.is_empty() {
+            self.frame = BytesMut::with_capacity(SHORT_FRAME_BYTES);
             self.frame.put_bytes(0, PREFIX_LEN);
         }
         let event = v1::Event { kind: Some(EventKind::Reply(reply)) };
@@ -369,7 +373,7 @@ pub(super) struct ListenerEncoder;
 
 impl EventEncoder for SessionEncoder {
     fn welcome(&self, welcome: &Welcome) -> Option<Bytes> {
-        Some(event(EventKind::Welcome(v1::Welcome {
+        Some(event_bytes(EventKind::Welcome(v1::Welcome {
             session_id: welcome.session.to_string(),
             resume_token: Bytes::copy_from_slice(welcome.token.as_bytes()),
             resumed: welcome.resumed,
@@ -384,7 +388,7 @@ impl EventEncoder for SessionEncoder {
     }
 
     fn endpoints(&self, addresses: &[String]) -> Option<Bytes> {
-        Some(event(EventKind::Endpoints(v1::Endpoints { addresses: addresses.to_vec() })))
+        Some(event_bytes(EventKind::Endpoints(v1::Endpoints { addresses: addresses.to_vec() })))
     }
 
     fn presence(&self, update: &Update) -> Option<Bytes> {
@@ -414,15 +418,11 @@ impl EventEncoder for ListenerEncoder {
 pub(super) const EMPTY_FRAME: &[u8] = &[0; PREFIX_LEN];
 
 fn go_away(away: &GoAway) -> Bytes {
-    event(EventKind::GoAway(v1::GoAway {
+    event_bytes(EventKind::GoAway(v1::GoAway {
         reason: away.reason.clone(),
         grace: away.grace.try_into().ok(),
         endpoints: away.endpoints.clone(),
     }))
-}
-
-fn event(kind: EventKind) -> Bytes {
-    frame(vec![kind])
 }
 
 /// A `ServerFrame` with these events, as a complete gRPC message.

@@ -4,14 +4,16 @@
 
 use std::time::Duration;
 
-use http::{HeaderMap, Response};
-use tonic::Code;
-use tonic::body::Body;
+use http::{HeaderMap, HeaderName};
+use tonic::{Code, Status};
+use waxwing_runtime::supervise;
 
 use super::convert::status;
 
 /// The time limit of a unary call, and of the start of a stream.
 pub const CALL_MAX: Duration = Duration::from_secs(60);
+
+static TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
 
 /// How much earlier than the client's timer this one ends, at most.
 const EARLIER: Duration = Duration::from_millis(5);
@@ -22,19 +24,19 @@ pub(super) fn time_left(headers: &HeaderMap) -> Duration {
 }
 
 /// Waits for the response of a call for the time `left`.
-pub(super) async fn within<E>(
+pub(super) async fn within<F: Future + Unpin>(
     left: Duration,
-    call: impl Future<Output = Result<Response<Body>, E>>,
-) -> Result<Response<Body>, E> {
-    tokio::time::timeout(left, call).await.unwrap_or_else(|_| {
+    call: F,
+) -> Result<F::Output, Status> {
+    supervise::within(left, call).await.ok_or_else(|| {
         let late = "the call did not finish before its deadline";
-        Ok(status(Code::DeadlineExceeded, "deadline_exceeded", late).into_http())
+        status(Code::DeadlineExceeded, "deadline_exceeded", late)
     })
 }
 
 /// The time that the client has left for the call: a number and a unit, such as `100m`.
 fn client_timeout(headers: &HeaderMap) -> Option<Duration> {
-    let timeout = headers.get("grpc-timeout")?.to_str().ok()?;
+    let timeout = headers.get(&TIMEOUT)?.to_str().ok()?;
     let (number, unit) = timeout.split_at_checked(timeout.len().checked_sub(1)?)?;
     let number = u64::from(number.parse::<u32>().ok()?);
     Some(match unit {
@@ -50,10 +52,8 @@ fn client_timeout(headers: &HeaderMap) -> Option<Duration> {
 
 #[cfg(test)]
 mod tests {
-    use std::convert::Infallible;
     use std::future::pending;
 
-    use tonic::Status;
     use waxwing_runtime::supervise::Clock;
 
     use super::*;
@@ -67,9 +67,7 @@ mod tests {
             let request =
                 http::Request::post("/").header("grpc-timeout", timeout).body(()).unwrap();
             let began = clock.now();
-            let response =
-                within::<Infallible>(time_left(request.headers()), pending()).await.unwrap();
-            let status = Status::from_header_map(response.headers()).unwrap();
+            let status = within(time_left(request.headers()), pending::<()>()).await.unwrap_err();
             assert_eq!(status.code(), Code::DeadlineExceeded);
             let took = (clock.now() - began).as_millis();
             assert!((expected_ms..expected_ms + 3).contains(&took), "{timeout}: {took} ms");

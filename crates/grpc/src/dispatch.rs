@@ -3,6 +3,7 @@
 //! Publishes keep that order too. Only the confirmations of publishes and subscribes are awaited in
 //! the background. Processing ends with the attachment.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -254,7 +255,8 @@ async fn publish(
     let confirm = targets.flags.confirm;
     let options = PublishOptions { exclude_self: targets.flags.exclude_self, reach, confirm };
     let enqueued = match pending.attachment.publish(topic, messages, options, now) {
-        Ok(enqueued) => pending.wait(enqueued).await?.map_err(BrokerError::from),
+        // `wait` would hold two more copies of this large future, also while the session is idle.
+        Ok(enqueued) => pending.wait(pin!(enqueued)).await?.map_err(BrokerError::from),
         Err(error) => Err(error),
     };
     match enqueued {

@@ -7,7 +7,7 @@ use std::io::Read as _;
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use flate2::bufread::MultiGzDecoder;
-use http::Request;
+use http::{HeaderName, Request};
 use http_body::Frame;
 use http_body_util::{BodyExt as _, StreamBody};
 use tonic::body::Body;
@@ -18,17 +18,21 @@ use waxwing_runtime::memory::Holding;
 use waxwing_runtime::supervise::Shutdown;
 
 use super::reading::ReadError;
-use super::{Caller, UNAUTHENTICATED_BYTES_MAX, convert};
+use super::{UNAUTHENTICATED_BYTES_MAX, convert};
 
-const ENCODING: &str = "grpc-encoding";
+static ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 
-pub(super) fn inflated(mut request: Request<Body>, limits: &LimitsHandle) -> Request<Body> {
-    if request.headers().get(ENCODING).is_none_or(|encoding| encoding != "gzip") {
+pub(super) fn inflated(
+    mut request: Request<Body>,
+    connection: &Shutdown,
+    limits: &LimitsHandle,
+) -> Request<Body> {
+    if request.headers().get(&ENCODING).is_none_or(|encoding| encoding != "gzip") {
         return request;
     }
-    request.headers_mut().remove(ENCODING);
+    request.headers_mut().remove(&ENCODING);
     let limits = request.uri().path().starts_with("/waxwing.").then(|| limits.clone());
-    let (connection, holding) = (Caller::cut_of(&request), Holding::default());
+    let (connection, holding) = (connection.clone(), Holding::default());
     request.map(|body| {
         let inflater = Inflater { body, limits, unread: BytesMut::new(), holding, connection };
         let messages = futures_util::stream::try_unfold(inflater, |mut inflater| async move {
@@ -129,10 +133,11 @@ mod tests {
     async fn read(sent: &[u8], chunk: usize) -> Result<Vec<u8>, ReadError> {
         let frame = |part| Ok::<_, Status>(Frame::data(Bytes::copy_from_slice(part)));
         let frames: Vec<_> = sent.chunks(chunk).map(frame).collect();
-        let request = Request::post("/waxwing.v1.Session/Open").header(ENCODING, "gzip");
+        let request = Request::post("/waxwing.v1.Session/Open").header(&ENCODING, "gzip");
         let request = request.body(Body::new(StreamBody::new(tokio_stream::iter(frames)))).unwrap();
         let limits = LimitsHandle::new(Limits { frame: 100, ..Limits::default() });
-        let (mut reader, mut all) = (FrameReader::new(inflated(request, &limits)), Vec::new());
+        let body = inflated(request, &Shutdown::new(), &limits).into_body();
+        let (mut reader, mut all) = (FrameReader::new(body, Shutdown::new()), Vec::new());
         while let Some(messages) = reader.read(100).await? {
             all.extend_from_slice(&messages);
         }

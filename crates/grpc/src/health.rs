@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use futures_util::{Stream, stream};
 use tokio::sync::{Notify, watch};
-use tonic::server::NamedService;
 use tonic::{Code, Request, Response, Status};
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_server::Health;
@@ -16,16 +15,14 @@ use waxwing_proto::v1::{admin_server, control_server};
 
 use super::GrpcDeps;
 use super::convert::status;
-use super::presence::PresenceService;
-use super::pubsub::PubSubService;
-use super::session::SessionService;
+use super::{presence, pubsub, session};
 
 /// The services that clients can check. The empty name stands for the node.
 const SERVICES: [&str; 6] = [
     "",
-    SessionService::NAME,
-    PubSubService::NAME,
-    PresenceService::NAME,
+    session::NAME,
+    pubsub::NAME,
+    presence::NAME,
     admin_server::SERVICE_NAME,
     control_server::SERVICE_NAME,
 ];

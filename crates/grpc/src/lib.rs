@@ -16,6 +16,7 @@ mod pending;
 mod presence;
 mod pubsub;
 mod reading;
+mod routes;
 mod server;
 mod session;
 mod subscriptions;
@@ -34,9 +35,7 @@ pub use deadline::CALL_MAX;
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use health::HealthState;
-use presence::PresenceService;
-use pubsub::PubSubService;
-use session::SessionService;
+use routes::Services;
 use tokio::sync::mpsc;
 use tonic::body::Body;
 use tonic::server::NamedService;
@@ -44,10 +43,9 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::service::{Interceptor, LayerExt as _, Layered, Routes};
 use tonic::{Code, Status};
 use tonic_health::pb::health_server::HealthServer;
-use tower::ServiceExt;
 use tower::util::{MapResponse, MapResponseLayer};
 use tower_service::Service;
-use waxwing_broker::{Authenticator, Broker};
+use waxwing_broker::Broker;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_control::service::ControlHandle;
 use waxwing_membership::MembershipHandle;
@@ -128,10 +126,7 @@ impl GrpcFront {
             // On connections with reserved file descriptors, only these services answer.
             let reserved_routes = add_admin(Routes::new(health.clone()), &deps);
             let reserved_routes = reserved_routes.into_axum_router().fallback(accept::refuse);
-            let routes = Routes::new(SessionService { deps: deps.clone() })
-                .add_service(PubSubService { deps: deps.clone() })
-                .add_service(PresenceService { deps: deps.clone() });
-            let routes = add_control(add_admin(routes, &deps), &deps);
+            let routes = add_control(add_admin(Routes::default(), &deps), &deps);
             // These services need no key: an orchestrator's probe has none, and the descriptors are
             // public.
             let routes = add_reflection(routes.add_service(health)).prepare();
@@ -152,9 +147,10 @@ impl GrpcFront {
                 Descriptors::of_process(),
                 to_reserved,
             );
+            let services =
+                |generated, is_reserved| Services { deps: deps.clone(), is_reserved, generated };
             let serve_reserved = server::serve(
-                &deps,
-                Routes::from(reserved_routes).prepare(),
+                services(Routes::from(reserved_routes).prepare(), true),
                 futures_util::stream::poll_fn(move |cx| reserved.poll_recv(cx)),
                 shutdown.clone(),
             );
@@ -168,20 +164,8 @@ impl GrpcFront {
             let connections = connections
                 .take_until(drain.ports_closed.clone().cancelled_owned())
                 .chain(futures_util::stream::pending());
-            let limits = deps.limits.clone();
-            let authenticator = deps.broker.authenticator().clone();
-            let too_large = move || {
-                count_limit("frame");
-                let max = limits.get().frame;
-                format!(
-                    "the message is larger than limits.frame, {max} bytes; split it, or raise limits.frame"
-                )
-            };
-            let routes = ServiceExt::<http::Request<Body>>::map_response(routes, move |response| {
-                name_limit(response, &too_large)
-            });
-            let routes = routes.map_request(move |request| note_request(request, &authenticator));
-            let serve = server::serve(&deps, routes, connections, drain.sessions_ended.clone());
+            let serve =
+                server::serve(services(routes, false), connections, drain.sessions_ended.clone());
             let stop = async {
                 shutdown.cancelled().await;
                 deps.broker.close_all("the node stops");
@@ -266,19 +250,10 @@ pub fn without_key<S: NamedService>(service: S) -> Layered<MapResponse<S, NameLi
 
 type NameLimit = fn(http::Response<Body>) -> http::Response<Body>;
 
-/// Marks the connection as authenticated after its first valid request. If the node requires keys,
-/// the request must have a valid one.
-fn note_request(
-    request: http::Request<Body>,
-    authenticator: &Authenticator,
-) -> http::Request<Body> {
-    if let Some(caller) = request.extensions().get::<Caller>()
-        && !caller.is_authenticated()
-        && convert::is_authenticated(authenticator, request.headers())
-    {
-        caller.mark_authenticated();
-    }
-    request
+/// Counts a message that exceeds `limits.frame`, and returns the text of its error.
+fn frame_too_large(max: usize) -> String {
+    count_limit("frame");
+    format!("the message is larger than limits.frame, {max} bytes; split it, or raise limits.frame")
 }
 
 /// tonic rejects a message that is too large with `OUT_OF_RANGE`, and does not name the limit. No

@@ -8,10 +8,11 @@ use std::future::{poll_fn, ready};
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
 
-use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt};
 use waxwing_broker::{Attachment, BrokerError, NameSteps, PendingSubscribe, Unsubscribed};
 use waxwing_router::{Confirm, Confirmed, EnqueuedPublish, Published};
+use waxwing_runtime::supervise::Cancelled;
 
 use super::codec::{Events, PublishFlags};
 use super::subscriptions::codec::{self, Names};
@@ -30,6 +31,7 @@ const EVENTS_BYTES_MAX: usize = 64 << 10;
 
 pub(super) struct Pending {
     pub(super) attachment: Attachment,
+    closed: Cancelled,
     pub(super) events: Events,
     /// The tracks of the current read.
     pub(super) tracks: TrackBatcher,
@@ -87,6 +89,7 @@ pub(super) struct Ended;
 impl Pending {
     pub(super) fn new(attachment: Attachment) -> Self {
         Self {
+            closed: Cancelled::new(attachment.closed().clone()),
             attachment,
             events: Events::default(),
             tracks: TrackBatcher::default(),
@@ -101,12 +104,11 @@ impl Pending {
     /// Awaits `future`. Pending requests make progress meanwhile.
     pub(super) async fn wait<F: Future>(&mut self, future: F) -> Result<F::Output, Ended> {
         let mut future = pin!(future);
-        let mut closed = pin!(self.attachment.closed().clone().cancelled_owned());
         poll_fn(|cx| {
             if let Poll::Ready(done) = future.as_mut().poll(cx) {
                 return Poll::Ready(Ok(done));
             }
-            if closed.as_mut().poll(cx).is_ready() {
+            if self.closed.poll_unpin(cx).is_ready() {
                 return Poll::Ready(Err(Ended));
             }
             self.poll(cx);
@@ -167,13 +169,12 @@ impl Pending {
     }
 
     async fn wait_until(&mut self, mut is_true: impl FnMut(&Self) -> bool) -> Result<(), Ended> {
-        let mut closed = pin!(self.attachment.closed().clone().cancelled_owned());
         poll_fn(|cx| {
             self.poll(cx);
             if is_true(self) {
                 return Poll::Ready(Ok(()));
             }
-            closed.as_mut().poll(cx).map(|()| Err(Ended))
+            self.closed.poll_unpin(cx).map(|()| Err(Ended))
         })
         .await
     }

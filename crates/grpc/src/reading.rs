@@ -13,8 +13,6 @@ use waxwing_base::grpc::{self, InvalidPrefix};
 use waxwing_runtime::memory::Holding;
 use waxwing_runtime::supervise::Shutdown;
 
-use super::Caller;
-
 /// Smaller reads are copied. So a message in a slow mailbox occupies no more memory than it counts
 /// for.
 const COPIED_BELOW: usize = 8 << 10;
@@ -45,9 +43,13 @@ pub(super) enum ReadError {
 }
 
 impl FrameReader {
-    pub(super) fn new(request: http::Request<Body>) -> Self {
-        let (connection, held_tail) = (Caller::cut_of(&request), Holding::default());
-        Self { body: request.into_body(), tail: BytesMut::new(), held_tail, connection }
+    pub(super) fn new(body: Body, connection: Shutdown) -> Self {
+        Self { body, tail: BytesMut::new(), held_tail: Holding::default(), connection }
+    }
+
+    /// Whether the client has closed its side, and all its messages are read.
+    pub(super) fn is_at_end(&self) -> bool {
+        self.tail.is_empty() && self.body.is_end_stream()
     }
 
     /// Returns one or more complete messages with their prefixes, or `None` if the client has
@@ -121,11 +123,11 @@ mod tests {
     use tonic::body::Body;
     use waxwing_proto::frames::put_prefix;
 
-    use super::{FrameReader, ReadError};
+    use super::{FrameReader, ReadError, Shutdown};
 
     fn reader(parts: Vec<Bytes>) -> FrameReader {
         let frames = parts.into_iter().map(|part| Ok::<_, tonic::Status>(Frame::data(part)));
-        FrameReader::new(http::Request::new(Body::new(StreamBody::new(tokio_stream::iter(frames)))))
+        FrameReader::new(Body::new(StreamBody::new(tokio_stream::iter(frames))), Shutdown::new())
     }
 
     fn messages(sizes: &[usize]) -> Bytes {

@@ -3,30 +3,25 @@
 //! tonic's server runs connections and calls as tasks of Tokio. Here they are tasks of the
 //! scheduler, so that they take turns with those of other namespaces.
 
-use std::convert::Infallible;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::task::{Poll, ready};
 use std::time::Duration;
 
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
-use http::{Request, Response};
-use http_body_util::BodyExt as _;
+use http::Request;
 use hyper::body::Incoming;
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio_util::task::TaskTracker;
 use tonic::body::Body;
-use tower_service::Service;
 use waxwing_config::Limits;
 use waxwing_runtime::log;
-use waxwing_runtime::memory::Holding;
-use waxwing_runtime::supervise::{Shutdown, Supervisor, Task};
+use waxwing_runtime::supervise::{Cancelled, Shutdown, Supervisor, Task};
 
-use super::GrpcDeps;
-use super::accept::{Caller, Connection};
-use super::{deadline, gzip};
+use super::accept::Connection;
+use super::routes::Services;
 
 /// Flow control. The windows are large enough for a fast, distant client. They also bound the
 /// memory that a malicious one can occupy.
@@ -46,35 +41,28 @@ struct Calls(Supervisor);
 
 impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Calls {
     fn execute(&self, call: F) {
-        self.0.spawn_for_client(Task::GrpcCall, Box::pin(call));
+        self.0.spawn_for_client(Task::GrpcCall, call);
     }
 }
 
 /// Serves until `stop` is cancelled. Then sends GOAWAY, and waits until the open calls have ended.
-pub(super) async fn serve<S>(
-    deps: &GrpcDeps,
-    routes: S,
+pub(super) async fn serve(
+    services: Services,
     connections: impl Stream<Item = Connection>,
     stop: Shutdown,
-) where
-    S: Service<Request<Body>, Response = Response<Body>, Error = Infallible, Future: Send>,
-    S: Clone + Send + 'static,
-{
+) {
+    let deps = services.deps.clone();
     let builder = builder(&deps.supervisor, &deps.limits.get());
     let open = TaskTracker::new();
     let mut connections = pin!(connections.take_until(stop.cancelled()));
     while let Some(connection) = connections.next().await {
-        let (caller, routes) = (connection.guard().caller().clone(), routes.clone());
-        let (from, limits) = (caller.address, deps.limits.clone());
-        let service = service_fn(move |mut request: Request<Incoming>| {
-            request.extensions_mut().insert(caller.clone());
-            let left = deadline::time_left(request.headers());
-            let request = held(gzip::inflated(request.map(Body::new), &limits));
-            // The routes are always ready.
-            deadline::within(left, routes.clone().call(request)).boxed()
+        let (caller, services) = (connection.guard().caller().clone(), services.clone());
+        let from = caller.address;
+        let service = service_fn(move |request: Request<Incoming>| {
+            services.call(&caller, request.map(Body::new))
         });
         let mut served = Box::pin(builder.serve_connection(TokioIo::new(connection), service));
-        let mut stopped = Some(Box::pin(stop.clone().cancelled_owned()));
+        let mut stopped = Some(Cancelled::new(stop.clone()));
         let task = open.track_future(poll_fn(move |cx| {
             if stopped.take_if(|stopped| stopped.poll_unpin(cx).is_ready()).is_some() {
                 served.as_mut().graceful_shutdown();
@@ -90,23 +78,6 @@ pub(super) async fn serve<S>(
     open.wait().await;
 }
 
-/// Reports the body of a call to the memory budget, because tonic collects all of it. Streams of
-/// requests keep only their last message.
-fn held(request: Request<Body>) -> Request<Body> {
-    let path = request.uri().path();
-    if path == "/waxwing.v1.Session/Open" || path.ends_with("/RestoreControl") {
-        return request;
-    }
-    let (connection, mut holding, mut bytes) = (Caller::cut_of(&request), Holding::default(), 0);
-    request.map(|body| {
-        Body::new(body.map_frame(move |frame| {
-            bytes += frame.data_ref().map_or(0, |data| data.len());
-            holding.set(bytes, &connection);
-            frame
-        }))
-    })
-}
-
 /// How long a connection may be silent. A ping makes a quiet client answer before that.
 pub(super) fn silence_max(limits: &Limits) -> Duration {
     limits.idle.max(Duration::from_secs(2))
@@ -118,6 +89,8 @@ fn builder(supervisor: &Supervisor, limits: &Limits) -> http2::Builder<Calls> {
     let mut builder = http2::Builder::new(Calls(supervisor.clone()));
     builder
         .timer(TokioTimer::new())
+        // gRPC has no use for it.
+        .auto_date_header(false)
         .max_concurrent_streams(limits.streams)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)

@@ -1,77 +1,44 @@
 //! `Session.Open`: one stream with one attachment. A task of its own reads the stream, so that a
 //! panic there ends only this session.
 
-use std::convert::Infallible;
-use std::future::Ready;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 
-use http::{Request, Response};
+use http::Response;
 use tonic::body::Body;
-use tonic::server::NamedService;
 use tonic::{Code, Status};
-use tower_service::Service;
 use waxwing_broker::{Attachment, AuthContext, ConnectRequest};
 use waxwing_runtime::supervise::Task;
 
 use super::GrpcDeps;
-use super::accept::Caller;
+use super::calls::Call;
 use super::codec::{Hello, SessionEncoder, SessionRequest};
 use super::convert::{self, status};
 use super::decode::{Decoder, Part};
 use super::dispatch::{self, RequestReader};
 use super::pending::Pending;
 use super::reading::{FrameReader, ReadError};
+use super::routes::{Answer, at_once};
 use super::writing::{self, Opened};
 
-#[derive(Debug, Clone)]
-pub(super) struct SessionService {
-    pub(super) deps: Arc<GrpcDeps>,
+pub(super) const NAME: &str = "waxwing.v1.Session";
+
+pub(super) fn call(call: Call) -> Answer {
+    at_once(open(call))
 }
 
-impl NamedService for SessionService {
-    const NAME: &'static str = "waxwing.v1.Session";
-}
-
-impl Service<Request<Body>> for SessionService {
-    type Response = Response<Body>;
-    type Error = Infallible;
-    type Future = Ready<Result<Response<Body>, Infallible>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        Poll::Ready(Ok(()))
+fn open(Call { deps, caller, request }: Call) -> Result<Response<Body>, Status> {
+    if request.uri().path() != "/waxwing.v1.Session/Open" {
+        return Err(Status::unimplemented("the session service has one method, Open"));
     }
-
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
-        std::future::ready(Ok(self.open(request).unwrap_or_else(Status::into_http)))
-    }
-}
-
-impl SessionService {
-    fn open(&self, request: Request<Body>) -> Result<Response<Body>, Status> {
-        if request.uri().path() != "/waxwing.v1.Session/Open" {
-            return Err(Status::unimplemented("the session service has one method, Open"));
-        }
-        let auth = convert::authenticate(self.deps.broker.authenticator(), request.headers())?;
-        let address = caller(&request);
-        let sender = request.extensions().get::<Caller>().cloned();
-        let (opened, mut response) = writing::response(Caller::cut_of(&request), sender);
-        // A larger message ends the stream, so clients must know the limit before they send.
-        response
-            .headers_mut()
-            .insert(waxwing_proto::FRAME_MAX_HEADER, self.deps.limits.get().frame.into());
-        let reader = FrameReader::new(request);
-        let deps = self.deps.clone();
-        let task = Task::Session(format!("grpc {address}"));
-        self.deps.supervisor.spawn_session(task, run(deps, auth, address, reader, opened));
-        Ok(response)
-    }
-}
-
-/// The caller's address, for logs and reports.
-pub(super) fn caller(request: &Request<Body>) -> String {
-    let caller = request.extensions().get::<Caller>();
-    caller.map(|caller| caller.address.to_string()).unwrap_or_default()
+    let auth = convert::authenticate(deps.broker.authenticator(), request.headers())?;
+    let address = caller.address.to_string();
+    let reader = FrameReader::new(request.into_body(), caller.cut().clone());
+    let (opened, mut response) = writing::response(caller.cut().clone(), Some(caller));
+    // A larger message ends the stream, so clients must know the limit before they send.
+    response.headers_mut().insert(waxwing_proto::FRAME_MAX_HEADER, deps.limits.get().frame.into());
+    let (supervisor, task) = (deps.supervisor.clone(), Task::Session(format!("grpc {address}")));
+    supervisor.spawn_session(task, run(deps, auth, address, reader, opened));
+    Ok(response)
 }
 
 async fn run(
@@ -164,5 +131,19 @@ pub(super) fn status_of_reading(error: &ReadError) -> Status {
             status(Code::InvalidArgument, "malformed", error.to_string())
         }
         ReadError::Broken => Status::cancelled(error.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    fn size_returned<A, B, C, D, E, R>(_: fn(A, B, C, D, E) -> R) -> usize {
+        size_of::<R>()
+    }
+
+    /// That is a size class of the allocator. The supervisor adds 32 bytes, and the allocator 7.
+    #[test]
+    fn task_of_an_idle_session_fits_into_7_kib() {
+        let size = size_returned(super::run) + 32 + 7;
+        assert!(size <= 7 << 10, "{size} bytes");
     }
 }

@@ -45,7 +45,10 @@ impl FrameSource for HeldSource {
             (Poll::Pending, Source::Open(_), Some(sender)) => {
                 sender.poll_progress(cx).map(|()| Some(Ok(Bytes::from_static(EMPTY_FRAME))))
             }
-            (next, ..) => next.map_ok(|bytes| self.taken.track(bytes, &self.connection)),
+            (next, _, sender) => next.map_ok(|bytes| {
+                sender.iter().for_each(Caller::note_sent);
+                self.taken.track(bytes, &self.connection)
+            }),
         }
     }
 }
@@ -55,11 +58,14 @@ pub(super) fn response(connection: Shutdown, sender: Option<Caller>) -> (Opened,
     let (opened, opening) = oneshot::channel();
     let source = Source::Opening(opening);
     let source = HeldSource { source, taken: Holding::default(), connection, sender };
-    let body = FrameBody::response(source);
-    let mut response = Response::new(Body::new(body));
-    let grpc = HeaderValue::from_static("application/grpc");
+    (opened, response_from(source))
+}
+
+pub(super) fn response_from(source: impl FrameSource + Unpin) -> Response<Body> {
+    let mut response = Response::new(Body::new(FrameBody::response(source)));
+    let grpc = const { HeaderValue::from_static("application/grpc") };
     response.headers_mut().insert(header::CONTENT_TYPE, grpc);
-    (opened, response)
+    response
 }
 
 impl FrameSource for Source {

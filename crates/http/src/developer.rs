@@ -17,7 +17,7 @@ use axum::{Extension, Router};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use waxwing_broker::AuthContext;
-use waxwing_front::headers::DEV_TOKEN;
+use waxwing_front::headers::DEV_TOKEN_HEADER;
 use waxwing_front::json::Json;
 use waxwing_status::{Developer, StatusHandle};
 
@@ -40,7 +40,9 @@ struct Messages {
 
 /// `None` unless a local request has the token of `waxwing dev`.
 pub(super) fn identify(status: &StatusHandle, headers: &HeaderMap) -> Option<Developer> {
-    status.developer(headers.get(DEV_TOKEN)?.as_bytes()).filter(|_| is_local_request(headers))
+    status
+        .developer(headers.get(&DEV_TOKEN_HEADER)?.as_bytes())
+        .filter(|_| is_local_request(headers))
 }
 
 pub(super) fn routes() -> Router<Arc<HttpContext>> {

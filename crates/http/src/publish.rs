@@ -19,10 +19,12 @@ use serde::{Deserialize, Serialize};
 use waxwing_base::traceparent;
 use waxwing_broker::{AuthContext, BrokerError, check_sizes};
 use waxwing_config::Limits;
-use waxwing_front::json::Json;
+use waxwing_front::headers::EVENT_HEADER;
+use waxwing_front::json::{Json, json_response};
 use waxwing_front::request::{self, BadName};
 use waxwing_pubsub::{Messages, MessagesBuilder, OnceKey};
 use waxwing_router::{Confirm, DeliveryScope, EnqueuedPublish};
+use waxwing_runtime::supervise::within;
 
 use super::body::{self, Bound};
 use super::context::HttpContext;
@@ -54,6 +56,28 @@ impl Published {
         let (stored, repeated) = (published.is_stored, published.is_repeated);
         Self { id: published.id(index), members, subscriptions, unknown, copies, stored, repeated }
     }
+
+    /// The same JSON as serde's, which would escape each name in each response.
+    fn json(&self) -> Vec<u8> {
+        let Self { id, members, subscriptions, unknown, copies, stored, repeated } = self;
+        let (mut json, mut digits) = (String::with_capacity(160), itoa::Buffer::new());
+        let truth = |is_true: bool| if is_true { "true" } else { "false" };
+        json += r#"{"id":""#;
+        json += id;
+        json += r#"","members":"#;
+        json += digits.format(*members);
+        json += r#","subscriptions":"#;
+        json += digits.format(*subscriptions);
+        json += r#","unknown":"#;
+        json += digits.format(*unknown);
+        json += r#","copies":"#;
+        json += digits.format(*copies);
+        json += r#","stored":"#;
+        json += truth(*stored);
+        json += r#","repeated":"#;
+        json += truth(*repeated);
+        (json + "}").into_bytes()
+    }
 }
 
 #[derive(Debug, Serialize)]
@@ -78,18 +102,18 @@ pub(super) async fn publish_one(
     };
     let topic = percent_decode(encoded)?;
     let confirm = confirm(uri)?;
-    let event =
-        match headers.get("waxwing-event").map(|value| std::str::from_utf8(value.as_bytes())) {
-            None => "",
-            Some(Ok(event)) => event,
-            Some(Err(_)) => {
-                return Err(ApiError::bad_request(
-                    "bad_event",
-                    "the header Waxwing-Event is not UTF-8",
-                    "encode the event name as UTF-8",
-                ));
-            }
-        };
+    let event = match headers.get(&EVENT_HEADER).map(|value| std::str::from_utf8(value.as_bytes()))
+    {
+        None => "",
+        Some(Ok(event)) => event,
+        Some(Err(_)) => {
+            return Err(ApiError::bad_request(
+                "bad_event",
+                "the header Waxwing-Event is not UTF-8",
+                "encode the event name as UTF-8",
+            ));
+        }
+    };
     refuse_encoded(headers)?;
     let once = key_in(headers)?;
     let limits = context.limits.get();
@@ -111,7 +135,7 @@ pub(super) async fn publish_one(
     if let Some(slow) = published.slow.take() {
         waxwing_router::pace(slow).await;
     }
-    Ok(Json(Published::of(&published, 0)).into_response())
+    Ok(json_response(Ok(Published::of(&published, 0).json())))
 }
 
 /// Handles `POST /v1/publish`. Publishes the messages in their order. The results have the same
@@ -225,9 +249,9 @@ impl Drop for PublishCount<'_> {
 pub(super) async fn wait_for_result<T>(
     publish: impl Future<Output = Result<T, BrokerError>>,
 ) -> Result<T, ApiError> {
-    match tokio::time::timeout(ANSWER_WITHIN, publish).await {
-        Ok(result) => Ok(result?),
-        Err(_) => {
+    match within(ANSWER_WITHIN, pin!(publish)).await {
+        Some(result) => Ok(result?),
+        None => {
             let message = format!("no result within {} s", ANSWER_WITHIN.as_secs());
             let hint = "the messages may have been published; repeat the request only if it has an Idempotency-Key";
             Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, UNKNOWN_OUTCOME, message, hint))
@@ -432,6 +456,20 @@ pub(super) fn percent_decode(text: &str) -> Result<String, ApiError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn single_result_equals_that_in_an_array() {
+        let published = waxwing_router::Published {
+            members: 2,
+            subscriptions: 30_000,
+            unknown: 4,
+            copies: 1,
+            is_stored: true,
+            ..Default::default()
+        };
+        let published = Published::of(&published, 7);
+        assert_eq!(published.json(), serde_json::to_vec(&published).unwrap());
+    }
 
     #[test]
     fn query_chooses_the_confirmation() {

@@ -27,7 +27,7 @@ use waxwing_runtime::log;
 use waxwing_runtime::metrics::names;
 use waxwing_runtime::net::{self, AcceptLoop, Guarded, StallGuard};
 use waxwing_runtime::supervise::descriptors::{Descriptors, Place, ReservedConnections};
-use waxwing_runtime::supervise::{Shutdown, Supervisor, Task};
+use waxwing_runtime::supervise::{Cancelled, Shutdown, Supervisor, Task};
 use waxwing_runtime::tls::{Front, Tls};
 use waxwing_status::Developer;
 
@@ -161,7 +161,7 @@ async fn connection(
         biased;
         ended = serve.as_mut() => ended,
         Err(_) = tokio::time::timeout(limits.handshake, requested.notified()) => return,
-        () = shutdown.cancelled() => {
+        () = Cancelled::new(shutdown) => {
             serve.as_mut().graceful_shutdown();
             match tokio::time::timeout(STOP_WITHIN, serve).await {
                 Ok(ended) => ended,

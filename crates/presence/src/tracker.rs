@@ -435,7 +435,7 @@ impl Tracker {
 
 /// Whether the id is not the session's own. Another session can then take the presence over.
 fn has_chosen_id(claim: &Claim) -> bool {
-    claim.id() != claim.session().to_string()
+    claim.id() != &*claim.session().text()
 }
 
 /// Hash of a presence, for the untracked presences of sessions.

@@ -30,10 +30,9 @@ impl fmt::Display for Reference {
         const DIGITS: &[u8; 64] =
             b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
         let bits = u128::from(self.0) << 2;
-        (0..11).rev().try_for_each(|at| {
-            let digit = DIGITS[((bits >> (6 * at)) & 63) as usize];
-            write!(f, "{}", char::from(digit))
-        })
+        let text: [u8; 11] =
+            std::array::from_fn(|at| DIGITS[(bits >> (60 - 6 * at)) as usize & 63]);
+        f.write_str(std::str::from_utf8(&text).map_err(|_| fmt::Error)?)
     }
 }
 

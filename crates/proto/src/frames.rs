@@ -12,13 +12,23 @@ use bytes::{BufMut, Bytes, BytesMut};
 use http::{HeaderMap, HeaderValue};
 use http_body::Frame;
 use prost::Message;
-use tonic::Status;
+use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint};
+use tonic::{Code, Status};
 pub use waxwing_base::grpc::PREFIX_LEN;
+
+use crate::v1;
 
 /// Provides the data of a body. Each item is one or more complete gRPC messages.
 pub trait FrameSource: Send + 'static {
     /// `None` ends the stream with `Status::ok`. `Err` ends it with that status.
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>>;
+}
+
+/// One message, as in the response of a unary call.
+impl FrameSource for Option<Bytes> {
+    fn poll_next(&mut self, _: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
+        Poll::Ready(self.take().map(Ok))
+    }
 }
 
 /// An HTTP body of gRPC messages. Responses end with trailers, but requests do not.
@@ -73,8 +83,10 @@ impl<S: FrameSource + Unpin> http_body::Body for FrameBody<S> {
         match this.ended.take() {
             Some(status) => {
                 let mut trailers = HeaderMap::new();
-                if status.add_header(&mut trailers).is_err() {
-                    trailers.insert("grpc-status", HeaderValue::from_static("13"));
+                if status.code() == Code::Ok && status.message().is_empty() {
+                    trailers.insert(Status::GRPC_STATUS, const { HeaderValue::from_static("0") });
+                } else if status.add_header(&mut trailers).is_err() {
+                    trailers.insert(Status::GRPC_STATUS, HeaderValue::from_static("13"));
                 }
                 Poll::Ready(Some(Ok(Frame::trailers(trailers))))
             }
@@ -93,8 +105,23 @@ pub fn put_message(out: &mut BytesMut, message: &impl Message) {
 
 /// Encodes `message` with its gRPC prefix.
 pub fn message_bytes(message: &impl Message) -> Bytes {
-    let mut out = BytesMut::with_capacity(PREFIX_LEN + message.encoded_len());
-    put_message(&mut out, message);
+    let len = message.encoded_len();
+    let mut out = BytesMut::with_capacity(PREFIX_LEN + len);
+    put_prefix(&mut out, len);
+    message.encode_raw(&mut out);
+    out.freeze()
+}
+
+/// A `ServerFrame` with one event, and with its gRPC prefix.
+pub fn event_bytes(kind: v1::event::Kind) -> Bytes {
+    let event = v1::Event { kind: Some(kind) };
+    let event_len = event.encoded_len();
+    let len = 1 + encoded_len_varint(event_len as u64) + event_len;
+    let mut out = BytesMut::with_capacity(PREFIX_LEN + len);
+    put_prefix(&mut out, len);
+    encode_key(1, WireType::LengthDelimited, &mut out);
+    encode_varint(event_len as u64, &mut out);
+    event.encode_raw(&mut out);
     out.freeze()
 }
 

@@ -479,6 +479,11 @@ impl Batch {
 
     /// RESP form: one `message` push for each message.
     pub fn resp(&self, resp: Resp) -> &Bytes {
+        if let (Source::Local(messages, _), Resp::Two) = (&self.source, resp)
+            && let Some(form) = messages.resp_form()
+        {
+            return form;
+        }
         self.resp.get(resp, || resp::messages(self, resp))
     }
 

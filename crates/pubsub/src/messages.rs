@@ -103,8 +103,11 @@ impl Messages {
 
     /// Copies some of the messages. `at` counts them from 0.
     pub(super) fn part(&self, at: Range<usize>) -> Self {
-        let mut builder = MessagesBuilder::default();
-        for (payload, fields) in self.iter().skip(at.start).take(at.len()) {
+        let messages = || self.iter().skip(at.start).take(at.len());
+        let bytes = messages().map(|(payload, fields)| payload.len() + fields.len()).sum();
+        let spans = Vec::with_capacity(messages().len());
+        let mut builder = MessagesBuilder { buffer: Vec::with_capacity(bytes), spans };
+        for (payload, fields) in messages() {
             builder.push_raw(payload, fields);
         }
         Self { sender: self.sender.clone(), once: self.once, ..builder.finish() }
@@ -151,17 +154,21 @@ impl MessagesBuilder {
         &mut self,
         payload: &[u8],
         event: &str,
-        headers: impl IntoIterator<Item = (&'a str, &'a str)>,
+        headers: impl IntoIterator<Item = (&'a str, &'a str), IntoIter: Clone>,
     ) {
-        let start = self.offset();
+        let (start, headers) = (self.offset(), headers.into_iter());
+        let entry_len =
+            |(name, value): (&str, &str)| field_len(name.len()) + field_len(value.len());
+        let event_len = if event.is_empty() { 0 } else { field_len(event.len()) };
+        let headers_len: usize = headers.clone().map(|it| field_len(entry_len(it))).sum();
+        self.buffer.reserve(event_len + headers_len + payload.len());
         if !event.is_empty() {
             put_bytes(&mut self.buffer, 4, event.as_bytes());
         }
         for (name, value) in headers {
-            let mut entry = Vec::new();
-            put_bytes(&mut entry, 1, name.as_bytes());
-            put_bytes(&mut entry, 2, value.as_bytes());
-            put_bytes(&mut self.buffer, 5, &entry);
+            put_head(&mut self.buffer, 5, entry_len((name, value)));
+            put_bytes(&mut self.buffer, 1, name.as_bytes());
+            put_bytes(&mut self.buffer, 2, value.as_bytes());
         }
         let fields = start..self.offset();
         self.buffer.extend_from_slice(payload);
@@ -188,7 +195,16 @@ impl MessagesBuilder {
 
 /// Appends a length-delimited protobuf field.
 pub(crate) fn put_bytes(out: &mut Vec<u8>, field: u32, bytes: &[u8]) {
-    prost::encoding::encode_key(field, prost::encoding::WireType::LengthDelimited, out);
-    prost::encoding::encode_varint(bytes.len() as u64, out);
+    put_head(out, field, bytes.len());
     out.extend_from_slice(bytes);
+}
+
+fn put_head(out: &mut Vec<u8>, field: u32, len: usize) {
+    prost::encoding::encode_key(field, prost::encoding::WireType::LengthDelimited, out);
+    prost::encoding::encode_varint(len as u64, out);
+}
+
+/// The size of a length-delimited field whose number is below 16.
+fn field_len(len: usize) -> usize {
+    1 + prost::encoding::encoded_len_varint(len as u64) + len
 }

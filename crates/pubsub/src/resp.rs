@@ -199,6 +199,9 @@ fn put_length(out: &mut Vec<u8>, len: usize) {
 /// Appends a number in decimal digits. This runs for each message and is faster than `format!`.
 #[inline]
 pub fn put_decimal(out: &mut Vec<u8>, mut number: u64) {
+    if number < 10 {
+        return out.push(b'0' + number as u8);
+    }
     let mut digits = [0; 20];
     let mut at = digits.len();
     loop {

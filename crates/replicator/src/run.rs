@@ -1,11 +1,12 @@
 //! The replicator's task: ticks of watched topics, changes of the membership, and deadlines in the
 //! shards.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use waxwing_presence::SHARDS;
-use waxwing_runtime::supervise::{LazyTicks, Shutdown, Tick};
+use waxwing_runtime::supervise::{Cancelled, LazyTicks, Shutdown, Tick};
 
 use super::Replicator;
 use super::watch::Ticker;
@@ -16,17 +17,47 @@ const CHECK_EVERY: Duration = Duration::from_millis(100);
 impl Replicator {
     pub(super) async fn run(self: Arc<Self>, shutdown: Shutdown) {
         tokio::select! {
-            () = self.follow_changes(shutdown) => {}
+            () = Cancelled::new(shutdown) => {}
+            () = self.follow_changes() => {}
             () = self.send_postponed() => {}
         }
     }
 
-    async fn follow_changes(&self, shutdown: Shutdown) {
+    async fn follow_changes(&self) {
         let mut members = self.directory.watch();
         self.follow_members();
         let mut ticker = Ticker::new(self.config.diff_interval);
         let mut checks = LazyTicks::new(self.clock, CHECK_EVERY);
         let mut has_deadlines = false;
+        loop {
+            let check = async {
+                tokio::select! {
+                    changed = members.changed() => changed.map(|()| None),
+                    check = checks.tick(has_deadlines, &self.shards.new_deadline) => Ok(Some(check)),
+                }
+            };
+            match self.tick_watches_during(pin!(check), &mut ticker).await {
+                Err(_) => return,
+                Ok(None) => self.follow_members(),
+                Ok(Some(Tick::Work)) => {}
+                Ok(Some(Tick::Round)) => {
+                    self.expire_statuses();
+                    self.note_unlinked();
+                    self.expire_requests();
+                    self.expire_partial_transfers();
+                }
+            }
+            has_deadlines = self.tick_shards().await;
+        }
+    }
+
+    /// Passes changes to watchers until `wait` completes. Its timers stay as they are meanwhile.
+    async fn tick_watches_during<F: Future + Unpin>(
+        &self,
+        mut wait: F,
+        ticker: &mut Ticker,
+    ) -> F::Output {
+        let (mut timer, mut timer_at) = (pin!(tokio::time::sleep(Duration::ZERO)), None);
         loop {
             let now = self.now();
             let next = ticker.run(&self.shards, &self.watches, now);
@@ -34,40 +65,31 @@ impl Replicator {
                 match next {
                     // A timer would round this up.
                     Some(at) if at <= now => tokio::task::yield_now().await,
-                    Some(at) => tokio::time::sleep(at.since(now)).await,
+                    Some(at) => {
+                        if timer_at.replace(at) != next {
+                            timer.set(tokio::time::sleep(at.since(now)));
+                        }
+                        timer.as_mut().await;
+                    }
                     None => std::future::pending().await,
                 }
             };
             tokio::select! {
-                () = shutdown.cancelled() => return,
+                biased;
+                done = &mut wait => return done,
                 () = self.shards.changed.notified() => {}
                 () = due => {}
-                changed = members.changed() => {
-                    if changed.is_err() {
-                        return;
-                    }
-                    self.follow_members();
-                }
-                check = checks.tick(has_deadlines, &self.shards.new_deadline) => {
-                    if check == Tick::Round {
-                        self.expire_statuses();
-                        self.note_unlinked();
-                        self.expire_requests();
-                        self.expire_partial_transfers();
-                    }
-                }
             }
-            has_deadlines = self.tick_shards().await;
+            self.tick_shards().await;
         }
     }
 
     /// Handles what is due in the shards. Each lock covers a bounded amount of work, and other
     /// tasks run in between. Returns whether a shard has later deadlines.
     async fn tick_shards(&self) -> bool {
-        let mut has_deadlines = false;
+        let (mut has_deadlines, mut now) = (false, self.now());
         for shard in 0..SHARDS {
             loop {
-                let now = self.now();
                 let due = self.shards.lock(shard).tracker.next_deadline();
                 if due.is_none_or(|due| due > now) {
                     has_deadlines |= due.is_some();
@@ -75,6 +97,7 @@ impl Replicator {
                 }
                 self.change(shard, |tracker, diff, now| tracker.tick(now, diff));
                 tokio::task::yield_now().await;
+                now = self.now();
             }
         }
         has_deadlines

@@ -4,6 +4,7 @@
 //! Every change of a tracker goes through this module, so that watchers and links miss none.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::fmt::Write as _;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -40,7 +41,7 @@ pub(super) struct Shards {
     me: RwLock<Replica>,
     counters: Counters,
     /// Number of visible presences in each namespace that has any.
-    namespaces: Mutex<HashMap<Namespace, isize>>,
+    namespaces: Mutex<foldhash::HashMap<Namespace, isize>>,
     /// Notified when a watched topic has changes or a new watcher.
     pub(super) changed: tokio::sync::Notify,
     /// Notified when a shard without deadlines gets one.
@@ -400,7 +401,9 @@ impl Shard {
     /// changes.
     pub(super) fn version(&self, topic: &Topic) -> Arc<str> {
         let incarnation = self.tracker.me().incarnation;
-        format!("{incarnation}-{}-{}", shard_of(topic), self.tracker.version()).into()
+        let mut text = String::with_capacity(48);
+        let _ = write!(text, "{incarnation}-{}-{}", shard_of(topic), self.tracker.version());
+        text.into()
     }
 }
 

@@ -19,6 +19,7 @@ use waxwing_broker::{AuthContext, DisconnectReason};
 use waxwing_config::Limits;
 use waxwing_pubsub::Resp;
 use waxwing_runtime::metrics::names;
+use waxwing_runtime::supervise::boxed;
 use waxwing_runtime::tls::client_socket::Io;
 use waxwing_runtime::tls::output::Output;
 
@@ -92,7 +93,7 @@ impl Connection {
             let mut is_open = Box::pin(connection.start()).await;
             while is_open {
                 let next = poll_fn(|cx| connection.poll_next(cx)).await;
-                is_open = Box::pin(connection.proceed(next)).await;
+                is_open = boxed(|| connection.proceed(next)).await;
             }
         }
     }
@@ -188,7 +189,8 @@ impl Connection {
         };
         self.process(input).await?;
         // The subscribers write first. That is faster for them, and slows a busy publisher down.
-        if std::mem::take(&mut self.should_yield) || more {
+        let should_yield = std::mem::take(&mut self.should_yield);
+        if more || should_yield && !waxwing_scheduler::run_woken() {
             waxwing_scheduler::yield_now().await;
         }
         Ok(())

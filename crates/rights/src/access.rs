@@ -375,7 +375,7 @@ impl AccessPolicy {
         }
         match &grant.principal {
             Principal::Key(id) => match (self.file.keys.get(id), self.file.derived.get(id)) {
-                (Some(entry), _) => *entry.grant == *grant,
+                (Some(entry), _) => std::ptr::eq(&*entry.grant, grant) || *entry.grant == *grant,
                 (None, Some(key)) => key.still_grants(grant),
                 (None, None) => {
                     let version =

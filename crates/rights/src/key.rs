@@ -4,9 +4,12 @@
 //! 256 random bits, so one round of SHA-256 protects it as well as a slow hash does. Authentication
 //! therefore stays fast.
 
+use std::cell::RefCell;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sha2::{Digest as _, Sha256};
+use subtle::ConstantTimeEq as _;
 
 const PREFIX: &str = "wx_";
 const ID_LEN: usize = 10;
@@ -20,6 +23,15 @@ pub const RANDOM_LEN: usize = ID_LEN + 32;
 pub const KEY_LEN_MAX: usize = 128;
 
 const HASH_PREFIX: &str = "sha256:";
+
+const MATCHED_SLOTS: usize = 16;
+
+thread_local! {
+    /// Recent keys with their hashes. It grants nothing: a caller must have the hash from a valid
+    /// entry, so a key that is revoked or has expired stops working at once.
+    static MATCHED: RefCell<[Option<(KeyHash, PaddedKey)>; MATCHED_SLOTS]> =
+        const { RefCell::new([None; MATCHED_SLOTS]) };
+}
 
 /// Hash of a key, which doesn't reveal the key.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -53,10 +65,39 @@ impl KeyHash {
         Some(Self(hash))
     }
 
-    /// Compares in constant time.
+    /// Compares in constant time. A thread hashes a matching text once, and then remembers it.
     pub fn matches(&self, text: &[u8]) -> bool {
-        use subtle::ConstantTimeEq as _;
-        Self::of(text).0.ct_eq(&self.0).into()
+        let (slot, padded) = (usize::from(self.0[0]) % MATCHED_SLOTS, PaddedKey::of(text));
+        let is_known = |known: &[Option<(Self, PaddedKey)>; MATCHED_SLOTS]| {
+            let both = known[slot].as_ref().zip(padded.as_ref());
+            both.is_some_and(|((hash, key), padded)| hash == self && key.equals(padded))
+        };
+        if MATCHED.with_borrow(is_known) {
+            return true;
+        }
+        let matches = Self::of(text).0.ct_eq(&self.0).into();
+        if matches {
+            MATCHED.with_borrow_mut(|known| known[slot] = padded.map(|key| (*self, key)));
+        }
+        matches
+    }
+}
+
+/// The text of a key with zeros after it, and its length.
+#[derive(Clone, Copy)]
+struct PaddedKey([u8; KEY_LEN_MAX], u8);
+
+impl PaddedKey {
+    fn of(text: &[u8]) -> Option<Self> {
+        let mut padded = [0; KEY_LEN_MAX];
+        padded.get_mut(..text.len())?.copy_from_slice(text);
+        Some(Self(padded, text.len() as u8))
+    }
+
+    /// Compares in constant time.
+    fn equals(&self, other: &Self) -> bool {
+        let bytes = self.0.iter().zip(&other.0);
+        bytes.fold(self.1 ^ other.1, |differs, (a, b)| differs | (a ^ b)).ct_eq(&0).into()
     }
 }
 
@@ -88,7 +129,8 @@ pub fn id_of(text: &[u8]) -> Option<&str> {
     if text.len() > KEY_LEN_MAX {
         return None;
     }
-    let (id, _) = std::str::from_utf8(text).ok()?.strip_prefix(PREFIX)?.split_once('_')?;
+    let rest = std::str::from_utf8(text).ok()?.strip_prefix(PREFIX)?;
+    let id = &rest[..rest.bytes().position(|byte| byte == b'_')?];
     is_id(id).then_some(id)
 }
 
@@ -100,6 +142,24 @@ pub fn is_id(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::{KeyHash, RANDOM_LEN, generate, id_of};
+
+    #[test]
+    fn remembered_key_matches_only_its_own_hash() {
+        let hash = KeyHash::of(b"wx_a_secret");
+        let mut of_same_slot = hash.bytes();
+        of_same_slot[31] ^= 1;
+        for (hash, text, expected) in [
+            (hash, &b"wx_a_secret"[..], true),
+            (hash, b"wx_a_secret", true),
+            (hash, b"wx_a_secreT", false),
+            (hash, b"wx_a_secret\0", false),
+            (hash, b"wx_a_secre", false),
+            (hash, &[b'a'; 300], false),
+            (KeyHash::from_bytes(of_same_slot), b"wx_a_secret", false),
+        ] {
+            assert_eq!(hash.matches(text), expected, "{text:?}");
+        }
+    }
 
     #[test]
     fn key_has_id_and_matches_its_hash() {

@@ -171,7 +171,7 @@ impl Router {
     /// Sorted by group and rank, with this node's members first.
     fn candidates(&self, topic: &Topic, group: Option<&str>) -> Candidates {
         let mut all = Candidates::new();
-        for (group, rank) in self.groups.table.read().ranks(topic) {
+        self.groups.table.read().ranks(topic).for_each(|(group, rank)| {
             match all.iter_mut().find(|it| it.rank == rank && it.group == *group) {
                 Some(equal) => equal.members += 1,
                 None => all.push(Candidate {
@@ -181,7 +181,7 @@ impl Router {
                     target: Target::Here,
                 }),
             }
-        }
+        });
         for peer in self.peers.read().iter().filter(|_| self.peer_topics.has_groups()) {
             all.extend(peer.interest.read().members(topic).map(|count| Candidate {
                 group: count.group.clone(),
@@ -232,6 +232,17 @@ impl Router {
     pub(super) fn publish_to_groups(
         &self,
         head: &Head,
+        publish: &ForGroups,
+        published: &mut Published,
+        now: Time,
+    ) {
+        self.publish_to(&self.candidates(&head.topic, None), head, publish, published, now);
+    }
+
+    fn publish_to(
+        &self,
+        candidates: &[Candidate],
+        head: &Head,
         ForGroups { messages, served, deadline }: &ForGroups,
         published: &mut Published,
         now: Time,
@@ -240,7 +251,7 @@ impl Router {
         let names_timeout =
             |fields: &[u8]| fields.windows(TIMEOUT.len()).any(|it| it == TIMEOUT.as_bytes());
         let has_false_timeout = deadline.is_none() && messages.iter().any(|it| names_timeout(it.1));
-        for group in self.candidates(&head.topic, None).chunk_by(|a, b| a.group == b.group) {
+        for group in candidates.chunk_by(|a, b| a.group == b.group) {
             match served {
                 Served::These(names) if names.contains(&group[0].group) => continue,
                 Served::Unknown => {

@@ -15,7 +15,7 @@ use waxwing_pubsub::mailbox::PushOutcome;
 use waxwing_pubsub::once::{KeyUse, SeenKey};
 use waxwing_pubsub::registry::{KeptPublish, Targets};
 use waxwing_pubsub::{Batch, Mailbox, Messages};
-use waxwing_runtime::supervise::Task;
+use waxwing_runtime::supervise::{Task, boxed};
 
 use super::groups::{ForGroups, Served};
 use super::link_credit::{Checkpoint, at_distance, work_of};
@@ -90,7 +90,7 @@ pub struct Published {
 impl Published {
     /// The id of message `i`, with 26 characters.
     pub fn id(&self, i: u64) -> String {
-        String::from_utf8_lossy(&self.start.id(self.first + i)).into_owned()
+        String::from_utf8(self.start.id(self.first + i).into()).unwrap_or_default()
     }
 
     /// Whether the subscribers should write before the publisher of `count` messages continues.
@@ -442,7 +442,7 @@ impl Router {
                     std::mem::take(&mut send_queues)
                 };
                 // Boxed, because each publish copies its future several times.
-                Box::pin(self.registry.publish_kept(&topic, count, now, kept, choose, make)).await
+                boxed(|| self.registry.publish_kept(&topic, count, now, kept, choose, make)).await
             }
         };
         let before = self.published.fetch_add(count.into(), Ordering::Relaxed);
@@ -572,7 +572,7 @@ impl RouterHandle {
         let count = publish.messages.len();
         let enqueued = self.0.enqueue(publish, now).await?;
         if enqueued.published.should_yield(count) {
-            waxwing_scheduler::yield_now().await;
+            waxwing_scheduler::yield_to_woken().await;
         }
         Ok(enqueued.confirmed().await)
     }

@@ -119,9 +119,15 @@ impl Router {
     }
 
     async fn confirmed(&self, version: u64) -> Confirmed {
-        if injected_bugs::is(InjectedBug::AnswerBeforeInterest) {
-            return self.confirmations(version).0;
+        let (confirmed, wait) = self.confirmations(version);
+        if !wait || injected_bugs::is(InjectedBug::AnswerBeforeInterest) {
+            return confirmed;
         }
+        // Boxed, because each subscribe copies its future several times.
+        Box::pin(self.wait_for_confirmations(version)).await
+    }
+
+    async fn wait_for_confirmations(&self, version: u64) -> Confirmed {
         let deadline = tokio::time::sleep(self.confirm_limit());
         tokio::pin!(deadline);
         loop {

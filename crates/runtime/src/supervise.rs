@@ -4,6 +4,7 @@
 mod blocking;
 mod commands;
 pub mod descriptors;
+mod futures;
 mod lazy_ticks;
 mod log_limit;
 mod policy;
@@ -13,6 +14,7 @@ mod yield_budget;
 
 pub use blocking::blocking;
 pub use commands::{DrainStep, NodeCommands, SharedCommands};
+pub use futures::{Cancelled, boxed, within};
 pub use lazy_ticks::{LazyTicks, Tick};
 pub use log_limit::LogLimit;
 pub use policy::{OnExit, RedisClient, Task};

@@ -10,6 +10,7 @@
 //!   `input_waker` has woken. So a publisher that yields continues after its subscribers.
 //! - No runner is idle while a task is ready and no other runner is active.
 //! - A task that is woken while it runs is polled again, after the tasks that it has woken.
+//! - A woken task bypasses the queues only if they were empty, and only within one namespace.
 
 mod queues;
 mod runner;
@@ -25,14 +26,14 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use slab::Slab;
 use waxwing_base::clock::Clock;
-use waxwing_base::types::Namespace;
+use waxwing_base::types::{Namespace, Time};
 
 pub use queues::NamespaceLoad;
 use queues::{Lane, NO_NAMESPACE, RunQueues};
 use runner::Runners;
 use task::Task;
 pub use task::input_waker;
-pub use turn::{has_woken_few, is_turn_over, move_to, yield_now};
+pub use turn::{has_woken_few, is_turn_over, move_to, run_woken, yield_now, yield_to_woken};
 
 /// The scheduler of a node. Cheap to clone.
 #[derive(Clone)]
@@ -106,6 +107,19 @@ impl Shared {
         drop(state);
         if let Some(runner) = runner {
             runner.wake();
+        }
+    }
+
+    /// Moves a running task to the queue of a namespace. Its turn has lasted since `began`.
+    fn move_task(&self, task: &Task, namespace: &Namespace, began: Time) {
+        let time = self.clock.now().since(began);
+        let mut state = self.state.lock();
+        if state.tasks.is_some() {
+            let queue = state.queues.of(namespace);
+            state.queues.join(queue);
+            state.queues.charge_move(task.queue(), queue, time);
+            state.queues.leave(task.queue());
+            task.set_queue(queue);
         }
     }
 

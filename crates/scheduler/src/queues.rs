@@ -9,9 +9,10 @@
 //!
 //! Invariant: `ready` has exactly the queues with waiting tasks.
 
-use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
+use foldhash::HashMap;
 use slab::Slab;
 use waxwing_base::types::{Namespace, Time};
 
@@ -54,11 +55,32 @@ pub struct NamespaceLoad {
 pub(super) struct RunQueues<T> {
     queues: Slab<RunQueue<T>>,
     by_namespace: HashMap<Namespace, QueueId>,
-    ready: BTreeSet<(Duration, QueueId)>,
+    ready: ReadyQueues,
     /// The highest virtual time with which a queue was chosen.
     virtual_now: Duration,
     period_began: Time,
     last_load: Vec<NamespaceLoad>,
+}
+
+/// Queues, sorted by their virtual times. Most changes are near one of the ends, so a list is
+/// faster than a tree.
+#[derive(Debug, Default)]
+struct ReadyQueues(VecDeque<(Duration, QueueId)>);
+
+impl ReadyQueues {
+    fn insert(&mut self, entry: (Duration, QueueId)) {
+        if self.0.back().is_none_or(|last| *last < entry) {
+            self.0.push_back(entry);
+        } else {
+            self.0.insert(self.0.partition_point(|other| *other < entry), entry);
+        }
+    }
+
+    fn remove(&mut self, entry: (Duration, QueueId)) {
+        if let Ok(at) = self.0.binary_search(&entry) {
+            self.0.remove(at);
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -115,8 +137,8 @@ impl<T> RunQueues<T> {
         queues.insert(RunQueue::new(None));
         Self {
             queues,
-            by_namespace: HashMap::new(),
-            ready: BTreeSet::new(),
+            by_namespace: HashMap::default(),
+            ready: ReadyQueues::default(),
             virtual_now: Duration::ZERO,
             period_began: now,
             last_load: Vec::new(),
@@ -151,7 +173,7 @@ impl<T> RunQueues<T> {
     }
 
     pub(super) fn has_ready(&self) -> bool {
-        !self.ready.is_empty()
+        !self.ready.0.is_empty()
     }
 
     pub(super) fn push(&mut self, id: QueueId, lane: Lane, task: T, now: Time) {
@@ -182,15 +204,18 @@ impl<T> RunQueues<T> {
         tasks: &mut VecDeque<T>,
         now: Time,
     ) -> Option<(QueueId, Lane)> {
-        let (virtual_time, id) = *self.ready.first()?;
+        let (virtual_time, id) = *self.ready.0.front()?;
         self.virtual_now = self.virtual_now.max(virtual_time);
         let queue = &mut self.queues[id.0 as usize];
         let lane = queue.next_lane();
         let waiting = &mut queue.lanes[lane as usize];
-        tasks.extend(waiting.drain(..count(waiting.len()).clamp(1, waiting.len())));
+        for _ in 0..count(waiting.len()).max(1) {
+            let Some(task) = waiting.pop_front() else { break };
+            tasks.push_back(task);
+        }
         if queue.is_empty() {
             queue.waited += now.since(queue.ready_since);
-            self.ready.pop_first();
+            self.ready.0.pop_front();
         }
         Some((id, lane))
     }
@@ -199,7 +224,7 @@ impl<T> RunQueues<T> {
     pub(super) fn charge(&mut self, id: QueueId, lane: Lane, time: Duration) {
         let queue = &mut self.queues[id.0 as usize];
         if !queue.is_empty() {
-            self.ready.remove(&(queue.virtual_time, id));
+            self.ready.remove((queue.virtual_time, id));
             self.ready.insert((queue.virtual_time + time, id));
         }
         queue.virtual_time += time;

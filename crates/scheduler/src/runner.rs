@@ -16,7 +16,7 @@ use waxwing_base::types::Time;
 
 use super::queues::{Lane, QueueId};
 use super::task::Task;
-use super::turn::Turns;
+use super::turn::{Turn, Turns};
 use super::{Shared, State};
 
 /// A runner yields to Tokio after this time. Tokio then looks for ready sockets, and runs its other
@@ -107,10 +107,6 @@ struct Runner {
     number: usize,
     /// Tasks of one queue that have yet to run.
     taken: VecDeque<Arc<Task>>,
-    /// Memory for `Turn::woken`.
-    woken: Vec<Arc<Task>>,
-    /// Tasks that have ended since the last lock.
-    ended: Vec<Arc<Task>>,
 }
 
 #[expect(
@@ -118,10 +114,10 @@ struct Runner {
     reason = "the supervisor spawns its tasks through the runners"
 )]
 pub(super) fn start(shared: &Arc<Shared>, number: usize) {
-    let (shared, taken) = (Arc::downgrade(shared), VecDeque::new());
-    let mut runner = Runner { shared, number, taken, woken: Vec::new(), ended: Vec::new() };
+    let mut turn = Some(Turn::new(shared));
+    let mut runner = Runner { shared: Arc::downgrade(shared), number, taken: VecDeque::new() };
     tokio::spawn(async move {
-        while poll_fn(|cx| runner.poll_slice(cx)).await {
+        while poll_fn(|cx| runner.poll_slice(&Turns::begin(&mut turn), cx)).await {
             tokio::task::yield_now().await;
         }
     });
@@ -139,15 +135,8 @@ impl Drop for Runner {
 impl Runner {
     /// Runs tasks for one slice. Pending if no task is left. Returns false if the scheduler has
     /// ended.
-    fn poll_slice(&mut self, cx: &Context<'_>) -> Poll<bool> {
+    fn poll_slice(&mut self, turns: &Turns<'_>, cx: &Context<'_>) -> Poll<bool> {
         let Some(shared) = self.shared.upgrade() else { return Poll::Ready(false) };
-        let turns = Turns::begin(&shared, std::mem::take(&mut self.woken));
-        let polled = self.run_slice(&shared, &turns, cx);
-        self.woken = turns.with(|turn| std::mem::take(&mut turn.woken));
-        polled
-    }
-
-    fn run_slice(&mut self, shared: &Shared, turns: &Turns, cx: &Context<'_>) -> Poll<bool> {
         let mut now = shared.clock.now();
         let (end, mut tasks_left) = (now + SLICE, SLICE_TASKS_MAX);
         let mut has_time = true;
@@ -178,13 +167,16 @@ impl Runner {
             turns.with(|turn| {
                 turn.namespace = queues.namespace(queue).cloned();
                 turn.is_alone = self.taken.len() == 1 && queues.is_empty(queue);
+                turn.only_queue = (turn.is_alone && !queues.has_ready()).then_some(queue);
             });
             drop(state);
 
             let mut used = Duration::ZERO;
-            while has_time && let Some(task) = self.taken.pop_front() {
-                let began = now;
-                now = self.run_task(shared, turns, task, began);
+            while has_time
+                && let Some(task) = self.taken.pop_front().or_else(|| turns.with(Turn::take_woken))
+            {
+                turns.run(task, now);
+                let began = std::mem::replace(&mut now, shared.clock.now());
                 used += now.since(began).max(COST_MIN);
                 tasks_left -= 1;
                 has_time = now < end && tasks_left > 0 && has_budget_remaining();
@@ -193,46 +185,25 @@ impl Runner {
         }
     }
 
-    /// Gives a task one turn. Returns the time at its end.
-    fn run_task(&mut self, shared: &Shared, turns: &Turns, task: Arc<Task>, began: Time) -> Time {
-        turns.with(|turn| turn.began = began);
-        let continues = task.poll();
-        let now = shared.clock.now();
-        if let Some(namespace) = turns.with(|turn| turn.moved_to.take()) {
-            let mut state = shared.state.lock();
-            if state.tasks.is_some() {
-                let queue = state.queues.of(&namespace);
-                state.queues.join(queue);
-                state.queues.charge_move(task.queue(), queue, now.since(began));
-                state.queues.leave(task.queue());
-                task.set_queue(queue);
-            }
-        }
-        if !continues {
-            self.ended.push(task);
-        } else if !task.sleep() {
-            turns.with(|turn| turn.woken.push(task));
-        }
-        now
-    }
-
     /// Records what the tasks have done since they were taken.
-    fn settle(&mut self, state: &mut State, turns: &Turns, ran: Ran, now: Time) {
+    fn settle(&mut self, state: &mut State, turns: &Turns<'_>, ran: Ran, now: Time) {
         let (State { queues, tasks, .. }, Ran { queue, lane, used }) = (state, ran);
         queues.charge(queue, lane, used);
         queues.leave(queue);
-        self.taken.drain(..).rev().for_each(|task| queues.put_back(queue, lane, task, now));
+        while let Some(task) = self.taken.pop_back() {
+            queues.put_back(queue, lane, task, now);
+        }
         turns.with(|turn| {
-            for task in turn.woken.drain(..) {
+            while let Some(task) = turn.woken.pop_front() {
                 queues.push(task.queue(), Lane::Other, task, now);
             }
-        });
-        for task in self.ended.drain(..) {
-            queues.leave(task.queue());
-            if let Some(tasks) = tasks {
-                tasks.remove(task.key());
+            while let Some(task) = turn.ended.pop() {
+                queues.leave(task.queue());
+                if let Some(tasks) = tasks {
+                    tasks.remove(task.key());
+                }
             }
-        }
+        });
         queues.end_period(now);
     }
 }

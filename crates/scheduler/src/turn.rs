@@ -2,6 +2,7 @@
 //! nothing.
 
 use std::cell::RefCell;
+use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Poll;
@@ -11,6 +12,7 @@ use waxwing_base::clock::Clock;
 use waxwing_base::types::{Namespace, Time};
 
 use super::Shared;
+use super::queues::QueueId;
 use super::task::Task;
 
 /// A task with more work yields after this time. A shorter time would make the writes of its
@@ -19,9 +21,11 @@ const TURN_MAX: Duration = Duration::from_micros(500);
 
 /// See `has_woken_few`.
 const FEW_MAX: usize = 64;
+/// More woken tasks than this go to their queue, where other runners can take them.
+const DIRECT_MAX: usize = 16;
 
 thread_local! {
-    static TURN: RefCell<Option<Turn>> = const { RefCell::new(None) };
+    static TURN: RefCell<Option<Box<Turn>>> = const { RefCell::new(None) };
 }
 
 /// What a runner knows while it polls tasks.
@@ -31,45 +35,94 @@ pub(super) struct Turn {
     clock: Clock,
     /// The namespace of the task's queue.
     pub(super) namespace: Option<Namespace>,
-    pub(super) moved_to: Option<Namespace>,
-    pub(super) began: Time,
+    moved_to: Option<Namespace>,
+    began: Time,
     /// The runner queues these tasks together, under one lock.
-    pub(super) woken: Vec<Arc<Task>>,
+    pub(super) woken: VecDeque<Arc<Task>>,
+    /// Tasks that have ended since the last lock.
+    pub(super) ended: Vec<Arc<Task>>,
     /// No other task of the namespace was ready when the task was taken.
     pub(super) is_alone: bool,
+    /// The task's queue, if no other task of any queue was ready.
+    pub(super) only_queue: Option<QueueId>,
+    /// Whether `run_woken` is still allowed in this turn.
+    may_run_woken: bool,
 }
 
-/// Ends the turns of this thread when it is dropped.
-pub(super) struct Turns(());
-
-impl Turns {
-    pub(super) fn begin(shared: &Arc<Shared>, woken: Vec<Arc<Task>>) -> Self {
-        TURN.set(Some(Turn {
+impl Turn {
+    pub(super) fn new(shared: &Arc<Shared>) -> Box<Self> {
+        Box::new(Self {
             scheduler: Arc::as_ptr(shared).addr(),
             clock: shared.clock,
             namespace: None,
             moved_to: None,
             began: Time::ZERO,
-            woken,
+            woken: VecDeque::new(),
+            ended: Vec::new(),
             is_alone: false,
-        }));
-        Self(())
+            only_queue: None,
+            may_run_woken: false,
+        })
+    }
+
+    /// The next woken task, if the run queues would choose it next anyway.
+    pub(super) fn take_woken(&mut self) -> Option<Arc<Task>> {
+        let woken = &mut self.woken;
+        if self.only_queue != Some(woken.front()?.queue()) || woken.len() > DIRECT_MAX {
+            return None;
+        }
+        self.is_alone = woken.len() == 1;
+        woken.pop_front()
+    }
+
+    fn is_over(&self) -> bool {
+        self.clock.now().since(self.began) >= TURN_MAX
+    }
+}
+
+/// Lends a runner's `Turn` to this thread, until it is dropped.
+pub(super) struct Turns<'a>(&'a mut Option<Box<Turn>>);
+
+impl<'a> Turns<'a> {
+    pub(super) fn begin(turn: &'a mut Option<Box<Turn>>) -> Self {
+        TURN.set(turn.take());
+        Self(turn)
     }
 
     /// `change` must not wake or poll a task.
     pub(super) fn with<T>(&self, change: impl FnOnce(&mut Turn) -> T) -> T {
         with_turn(change).expect("the turn lasts until `Turns` is dropped")
     }
+
+    /// Gives a task one turn.
+    pub(super) fn run(&self, task: Arc<Task>, now: Time) {
+        self.with(|turn| (turn.began, turn.may_run_woken) = (now, true));
+        poll(task);
+    }
 }
 
-impl Drop for Turns {
+impl Drop for Turns<'_> {
     fn drop(&mut self) {
-        TURN.take();
+        *self.0 = TURN.take();
     }
 }
 
 fn with_turn<T>(change: impl FnOnce(&mut Turn) -> T) -> Option<T> {
-    TURN.try_with(|turn| turn.borrow_mut().as_mut().map(change)).ok().flatten()
+    TURN.try_with(|turn| turn.borrow_mut().as_deref_mut().map(change)).ok().flatten()
+}
+
+/// Polls a task, and notes what becomes of it.
+fn poll(task: Arc<Task>) {
+    let continues = task.poll();
+    let moved = with_turn(|turn| Some((turn.moved_to.take()?, turn.began))).flatten();
+    if let Some((namespace, began)) = moved {
+        task.shared.move_task(&task, &namespace, began);
+    }
+    if !continues {
+        with_turn(|turn| turn.ended.push(task));
+    } else if !task.sleep() {
+        with_turn(|turn| turn.woken.push_back(task));
+    }
 }
 
 /// Passes a woken task to the runner of this thread. Returns the task if there is none.
@@ -94,7 +147,7 @@ pub fn move_to(namespace: &Namespace) {
 
 /// Whether the calling task has run for so long that it should yield.
 pub fn is_turn_over() -> bool {
-    with_turn(|turn| turn.clock.now().since(turn.began) >= TURN_MAX).unwrap_or(false)
+    with_turn(|turn| turn.is_over()).unwrap_or(false)
 }
 
 /// Whether the calling task has woken a few tasks in this turn, and no other task of its namespace
@@ -115,4 +168,30 @@ pub async fn yield_now() {
         Poll::Pending
     })
     .await;
+}
+
+/// Polls the tasks that the caller has woken, and those that they wake, within the caller's turn.
+/// That costs less than a yield and a second turn. Returns false if some of them still wait: the
+/// node is busy, they are many, or this is the turn's second call. The caller must hold no lock.
+pub fn run_woken() -> bool {
+    let begin = |turn: &mut Turn| {
+        let may_run = std::mem::take(&mut turn.may_run_woken) && turn.moved_to.is_none();
+        if may_run { turn.take_woken() } else { None }
+    };
+    let Some(first) = with_turn(begin).flatten() else { return false };
+    poll(first);
+    for _ in 1..DIRECT_MAX {
+        let is_done = |turn: &Turn| turn.woken.is_empty() || turn.is_over();
+        let next = with_turn(|turn| if is_done(turn) { None } else { turn.take_woken() });
+        let Some(task) = next.flatten() else { break };
+        poll(task);
+    }
+    with_turn(|turn| turn.woken.is_empty()).unwrap_or(false)
+}
+
+/// Continues after the tasks that the caller has woken.
+pub async fn yield_to_woken() {
+    if !run_woken() {
+        yield_now().await;
+    }
 }

@@ -97,7 +97,29 @@ pub(super) fn label_of(
 ) -> (IpAddr, ClientLabel) {
     let address = shared.address_of(peer, headers);
     let agent = headers.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
-    let agent: String = agent.unwrap_or_default().chars().take(AGENT_LEN_MAX).collect();
-    let from = SocketAddr::new(address, peer.address.port()).to_string();
+    // `to_str` accepts only ASCII.
+    let agent = agent.map_or("", |agent| &agent[..agent.len().min(AGENT_LEN_MAX)]);
+    let from = text_of(SocketAddr::new(address, peer.address.port()));
     (address, ClientLabel { agent: agent.into(), address: from.into() })
+}
+
+/// Like `to_string`, which takes four times as long for IPv4.
+fn text_of(address: SocketAddr) -> String {
+    let SocketAddr::V4(address) = address else { return address.to_string() };
+    let (mut text, mut digits) = (String::with_capacity(21), itoa::Buffer::new());
+    for (part, separator) in address.ip().octets().into_iter().zip(['.', '.', '.', ':']) {
+        text += digits.format(part);
+        text.push(separator);
+    }
+    text + digits.format(address.port())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn address_has_its_usual_text() {
+        for text in ["0.0.0.0:0", "192.168.10.255:65535", "[::1]:443"] {
+            assert_eq!(super::text_of(text.parse().unwrap()), text);
+        }
+    }
 }

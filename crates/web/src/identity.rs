@@ -6,7 +6,7 @@
 use std::fmt;
 
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, StatusCode, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use waxwing_base::types::Namespace;
@@ -22,6 +22,9 @@ use super::{FRONT, WebInner};
 const TOKEN_PROTOCOL: &str = "base64url.bearer.phx.";
 /// The sub-protocol that the server must answer if a client offers it.
 pub(super) const SUB_PROTOCOL: &str = "phoenix";
+
+static PHOENIX_TOKEN: HeaderName = HeaderName::from_static("x-phoenix-authtoken");
+static API_KEY: HeaderName = HeaderName::from_static("apikey");
 
 /// Parameters of a query that can hold a token or key, the first one with precedence.
 const PARAMETERS: [&str; 3] = ["access_token", "token", "apikey"];
@@ -72,12 +75,12 @@ impl Credential {
     /// query.
     pub(super) fn of_request(headers: &HeaderMap, query: Option<&str>) -> Option<Self> {
         let of_header =
-            |name: &str| headers.get(name).and_then(|value| Self::new(value.as_bytes()));
+            |name: &HeaderName| headers.get(name).and_then(|value| Self::new(value.as_bytes()));
         let authorization = headers.get(header::AUTHORIZATION);
         of_protocols(headers)
-            .or_else(|| of_header("x-phoenix-authtoken"))
+            .or_else(|| of_header(&PHOENIX_TOKEN))
             .or_else(|| authorization.and_then(|value| Self::new(bearer(value.as_bytes())?)))
-            .or_else(|| of_header("apikey"))
+            .or_else(|| of_header(&API_KEY))
             .or_else(|| of_query(query?))
     }
 }
@@ -104,9 +107,9 @@ fn of_query(query: &str) -> Option<Credential> {
 /// A parameter of a query.
 pub(super) fn parameter(query: &str, name: &str) -> Option<String> {
     // Decoding costs more than this search.
-    let may_be_it = |pair: &&str| pair.starts_with(name) || pair.contains('%');
-    let pairs = query.split('&').filter(may_be_it);
-    let mut parameters = pairs.flat_map(|pair| form_urlencoded::parse(pair.as_bytes()));
+    let may_be_it = |pair: &&[u8]| pair.starts_with(name.as_bytes()) || pair.contains(&b'%');
+    let pairs = query.as_bytes().split(|byte| *byte == b'&').filter(may_be_it);
+    let mut parameters = pairs.filter_map(|pair| form_urlencoded::parse(pair).next());
     parameters.find(|(found, _)| found == name).map(|(_, value)| value.into_owned())
 }
 

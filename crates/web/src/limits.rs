@@ -2,11 +2,11 @@
 //!
 //! Invariant: a client that reaches a limit slows down or loses only its own requests.
 
-use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
 use axum::http::HeaderMap;
+use foldhash::HashMap;
 use parking_lot::Mutex;
 use waxwing_base::types::Time;
 use waxwing_config::Limits;

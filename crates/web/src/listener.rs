@@ -11,8 +11,10 @@
 
 mod proxy;
 mod spare;
+mod upgrade_head;
 
 use std::convert::Infallible;
+use std::fmt;
 use std::future::poll_fn;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -22,18 +24,24 @@ use std::task::Poll;
 use std::time::Duration;
 
 use axum::body::Body;
+use axum::response::Response;
+use bytes::Bytes;
+use futures_util::FutureExt as _;
 use futures_util::future::OptionFuture;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
+use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioTimer;
+use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
+use tokio::task::coop::unconstrained;
 use waxwing_runtime::log;
 use waxwing_runtime::metrics::names;
 use waxwing_runtime::net::AcceptLoop;
 use waxwing_runtime::supervise::descriptors::{Descriptor, Place};
-use waxwing_runtime::supervise::{Shutdown, Task};
+use waxwing_runtime::supervise::{Shutdown, Task, boxed, within};
 use waxwing_runtime::tls::client_socket::Io;
 use waxwing_runtime::tls::{WebTls, count_failure};
 
@@ -60,6 +68,40 @@ pub(super) struct Peer {
     pub(super) is_encrypted: bool,
     /// Held by the request's task too, if it outlives the HTTP connection.
     _permits: Permits,
+    upgrade: Mutex<Option<Upgrade>>,
+}
+
+/// Serves a WebSocket. It receives the socket, and the bytes that were read with the request.
+pub(super) type ServeSocket = Box<dyn FnOnce(Arc<Peer>, Io, &[u8]) + Send>;
+
+/// What follows the response that opens a WebSocket.
+struct Upgrade(OnUpgrade, ServeSocket);
+
+impl fmt::Debug for Upgrade {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Upgrade").finish_non_exhaustive()
+    }
+}
+
+impl Peer {
+    /// Calls `serve` when the response is written. That needs no task which waits for it.
+    pub(super) fn after_upgrade(&self, upgrade: OnUpgrade, serve: ServeSocket) {
+        *self.upgrade.lock() = Some(Upgrade(upgrade, serve));
+    }
+
+    fn take_upgrade(&self) -> Option<Upgrade> {
+        self.upgrade.lock().take()
+    }
+
+    /// Call this when hyper's connection has ended.
+    fn finish_upgrade(self: &Arc<Self>) -> Option<()> {
+        let Upgrade(mut upgrade, serve) = self.take_upgrade()?;
+        // An error means that the connection was lost before the response.
+        let upgraded = unconstrained(&mut upgrade).now_or_never()?.ok()?;
+        let parts = upgraded.downcast::<HttpIo>().ok()?;
+        serve(self.clone(), parts.io.io, &[parts.read_buf, parts.io.unread].concat());
+        Some(())
+    }
 }
 
 type Permits = (AddressPermit, Descriptor);
@@ -99,7 +141,7 @@ pub(super) async fn run(shared: &Arc<WebInner>, listener: TcpListener, shutdown:
         let (Place::Client(descriptor) | Place::Reserved(descriptor)) =
             shared.descriptors.take_place();
         let (of_task, shutdown) = (shared.clone(), shutdown.clone());
-        let connection = async move {
+        let connection = || async move {
             let permits = (socket, descriptor);
             tokio::select! {
                 biased;
@@ -108,7 +150,7 @@ pub(super) async fn run(shared: &Arc<WebInner>, listener: TcpListener, shutdown:
             }
         };
         // Boxed, because the task of a WebSocket would keep the memory.
-        shared.deps.supervisor.spawn_for_client(Task::WebClient(from), Box::pin(connection));
+        shared.deps.supervisor.spawn_for_client(Task::WebClient(from), boxed(connection));
     }
     drop(listener);
     shutdown.cancelled().await;
@@ -123,11 +165,11 @@ async fn serve(
     shutdown: Shutdown,
 ) {
     let limits = shared.deps.limits.get();
-    let opened = tokio::time::timeout(limits.handshake, open(&shared, stream, from, permits)).await;
+    let opened = within(limits.handshake, pin!(open(&shared, stream, from, permits))).await;
     let (io, peer) = match opened {
-        Ok(Ok((io, peer))) => (io, Arc::new(peer)),
-        Ok(Err(NotOpened::Closed)) => return,
-        Ok(Err(NotOpened::Refused(why))) => {
+        Some(Ok((io, peer))) => (io, Arc::new(peer)),
+        Some(Err(NotOpened::Closed)) => return,
+        Some(Err(NotOpened::Refused(why))) => {
             count_failure(FRONT, &io::Error::new(io::ErrorKind::InvalidData, why));
             if shared.transport_log.allows(shared.deps.clock.now()) {
                 let address = from.ip().to_canonical();
@@ -135,16 +177,55 @@ async fn serve(
             }
             return;
         }
-        Err(_) => {
+        None => {
             metrics::counter!(names::LIMIT_REJECTIONS, "limit" => "handshake").increment(1);
             return;
         }
     };
-    let requested = Notify::new();
+    let (mut io, opened_at) = (HttpIo::new(io, limits.idle), shared.deps.clock.now());
+    let first = poll_fn(|cx| io.poll_receive(cx, HEAD_BYTES_MAX, Bytes::copy_from_slice));
+    let first = tokio::select! {
+        biased;
+        first = within(limits.handshake, first) => first,
+        () = shared.deps.broker.departure() => None,
+    };
+    let Some(Ok(first)) = first else { return };
+    let mut refusal = None;
+    if let Some((request, len)) = spare.is_none().then(|| upgrade_head::parse(&first)).flatten() {
+        let response = respond::respond(&shared, &peer, request).await;
+        if let Some(Upgrade(_, serve)) = peer.take_upgrade() {
+            if io.send(&upgrade_head::response(response.headers())).await.is_ok() {
+                serve(peer, io.io, &first[len..]);
+            }
+            return;
+        }
+        refusal = Some(response);
+    }
+    io.unread = first;
+    let time_left = limits.handshake.saturating_sub(shared.deps.clock.now() - opened_at);
+    // Boxed, because each connection would have room for hyper.
+    boxed(|| serve_http(&shared, (io, &peer), refusal, time_left, spare, shutdown)).await;
+}
+
+/// Serves HTTP with hyper. `first_response` answers the first request, which must arrive within
+/// `time_left`.
+async fn serve_http(
+    shared: &Arc<WebInner>,
+    (io, peer): (HttpIo, &Arc<Peer>),
+    first_response: Option<Response>,
+    time_left: Duration,
+    spare: Option<&SparePlace>,
+    shutdown: Shutdown,
+) {
+    let (limits, from) = (shared.deps.limits.get(), peer.address);
+    let (requested, first_response) = (Notify::new(), Mutex::new(first_response));
     let service = service_fn(|request: hyper::Request<Incoming>| {
         requested.notify_one();
-        let (shared, peer) = (shared.clone(), peer.clone());
+        let (shared, peer, ready) = (shared.clone(), peer.clone(), first_response.lock().take());
         async move {
+            if let Some(response) = ready {
+                return Ok(response);
+            }
             let request = request.map(Body::new);
             if spare.is_some_and(|it| !it.admits(&shared, &request)) {
                 return Ok(Box::pin(spare::refuse(&shared, from, request)).await);
@@ -159,13 +240,13 @@ async fn serve(
         .header_read_timeout(limits.http_idle.max(limits.handshake))
         .max_buf_size(HEAD_BYTES_MAX)
         .max_headers(HEADERS_MAX)
-        .serve_connection(HttpIo::new(io, limits.idle), service)
+        .serve_connection(io, service)
         .with_upgrades();
     tokio::pin!(connection);
     let ended = tokio::select! {
         biased;
         ended = connection.as_mut() => ended,
-        Err(_) = tokio::time::timeout(limits.handshake, requested.notified()) => return,
+        Err(_) = tokio::time::timeout(time_left, requested.notified()) => return,
         () = shared.deps.broker.departure() => {
             // The connection ends after its current response.
             connection.as_mut().graceful_shutdown();
@@ -182,6 +263,7 @@ async fn serve(
     if let Err(error) = ended {
         log::debug!(%error, "a connection to the port for browsers failed");
     }
+    peer.finish_upgrade();
 }
 
 /// Reads the PROXY header if there must be one. Then does the TLS handshake, or accepts plain text.
@@ -215,7 +297,7 @@ async fn open(
         handshake(shared, &io).await.inspect_err(|error| count_failure(FRONT, error))?;
     }
     let is_encrypted = is_tls || sender.ends_tls(tls.is_some());
-    Ok((io, Peer { address, is_encrypted, _permits: permits }))
+    Ok((io, Peer { address, is_encrypted, _permits: permits, upgrade: Mutex::default() }))
 }
 
 /// The other end of a connection.

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::{Namespace, Topic};
+use super::{Hex, Namespace, Topic};
 
 /// Secret of 128 bits that resumes a session. The token is never logged and never sent to a peer.
 #[derive(Clone, PartialEq, Eq)]
@@ -70,6 +70,10 @@ impl SessionId {
         Self(bytes)
     }
 
+    pub fn text(self) -> Hex {
+        Hex::of(self.0)
+    }
+
     pub fn parse(text: &str) -> Option<Self> {
         if text.len() != 32 || !text.is_ascii() {
             return None;
@@ -84,7 +88,7 @@ impl SessionId {
 
 impl fmt::Display for SessionId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        f.write_str(&self.text())
     }
 }
 

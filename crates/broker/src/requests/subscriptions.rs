@@ -266,8 +266,11 @@ impl Attachment {
         let mailbox = self.state.mailbox.clone();
         let mut pending = pending;
         async move {
-            if !injected_bugs::is(InjectedBug::ConfirmedTooEarly) {
-                shared.until_members_known().await;
+            // The rare steps are boxed, because each subscribe copies its future several times.
+            if !shared.is_ready.load(Ordering::Acquire)
+                && !injected_bugs::is(InjectedBug::ConfirmedTooEarly)
+            {
+                Box::pin(shared.until_members_known()).await;
             }
             let confirmed = router.confirmed(pending.inactive.version).await;
             let took = clock.now() - pending.since;
@@ -277,16 +280,10 @@ impl Attachment {
             }
             let joins = std::mem::take(&mut pending.inactive.joins);
             if !joins.is_empty() {
-                let starts = router
-                    .history()
-                    .finish_joins(
-                        &mailbox,
-                        joins,
-                        [&confirmed.missing, &confirmed.absent],
-                        pending.since,
-                    )
-                    .await;
-                pending.starts.extend(starts);
+                let unanswered = [&confirmed.missing, &confirmed.absent].map(Vec::as_slice);
+                let starts =
+                    router.history().finish_joins(&mailbox, joins, unanswered, pending.since);
+                pending.starts.extend(Box::pin(starts).await);
             }
             for topic in std::mem::take(&mut pending.progress) {
                 shared.request_progress(topic);

@@ -122,13 +122,27 @@ impl Attachment {
     pub fn publish(
         &self,
         topic: Topic,
-        mut messages: Messages,
+        messages: Messages,
         options: PublishOptions,
         now: Time,
     ) -> Result<
         impl Future<Output = Result<EnqueuedPublish, PublishError>> + Send + 'static,
         BrokerError,
     > {
+        let (publish, router) =
+            (self.accept(topic, messages, options, now)?, self.shared.router.clone());
+        Ok(async move { router.enqueue(publish, now).await })
+    }
+
+    /// The checks of `publish`, for a caller that passes the result to `RouterHandle::enqueue`. That
+    /// saves copies of the future.
+    pub fn accept(
+        &self,
+        topic: Topic,
+        mut messages: Messages,
+        options: PublishOptions,
+        now: Time,
+    ) -> Result<Publish, BrokerError> {
         self.state.check_not_superseded()?;
         self.info
             .auth
@@ -137,10 +151,9 @@ impl Attachment {
         messages.set_sender(self.info.auth.subject());
         let PublishOptions { exclude_self, reach, confirm } = options;
         let exclude = exclude_self.then(|| self.session());
-        let router = self.shared.router.clone();
         let mut publish = Publish { topic, messages, exclude, reach, confirm, history: None };
         self.shared.set_history(&mut publish, &self.info.auth);
-        Ok(async move { router.enqueue(publish, now).await })
+        Ok(publish)
     }
 
     /// Remembers a slow receiver of this publish for `pace`.

@@ -39,12 +39,12 @@ pub(crate) struct Table {
     pub(crate) users: Users,
     /// One permit per session of an authenticated client. Lingering sessions keep theirs, so that a
     /// client cannot exceed its quota by abandoning sessions.
-    pub(crate) session_permits: HashMap<SessionId, SessionPermit>,
+    pub(crate) session_permits: foldhash::HashMap<SessionId, SessionPermit>,
     pub(crate) http_writers: HttpWriters,
     /// The number of attachments of each front.
     pub(crate) by_front: BTreeMap<&'static str, u64>,
     /// The number of attachments of each namespace.
-    pub(crate) by_namespace: HashMap<Namespace, u64>,
+    pub(crate) by_namespace: foldhash::HashMap<Namespace, u64>,
     /// When the key of each attachment expires.
     pub(crate) expiries: BTreeSet<(Time, AttachmentId)>,
     pub(crate) departures: Departures,

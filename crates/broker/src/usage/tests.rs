@@ -112,7 +112,7 @@ fn idle_namespaces_are_kept_until_rate_recovers() {
     for i in 2..3 * super::IDLE_MAX {
         of(i, 0);
     }
-    assert!(usages.0.lock().by_name.len() <= super::IDLE_MAX + super::IDLE_MAX / 2);
+    assert!(usages.0.read().by_name.len() <= super::IDLE_MAX + super::IDLE_MAX / 2);
     assert!(Arc::ptr_eq(&in_use, &of(1, 0)));
     // The namespace is idle, but its rate is still used up.
     assert!(publish(0).is_err());
@@ -120,6 +120,6 @@ fn idle_namespaces_are_kept_until_rate_recovers() {
         of(i, 100);
     }
     let name = Namespace::parse("n0").unwrap();
-    assert!(!usages.0.lock().by_name.contains_key(&name), "dropped after its rate has recovered");
+    assert!(!usages.0.read().by_name.contains_key(&name), "dropped after its rate has recovered");
     assert!(publish(100).is_ok());
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use waxwing_base::types::Time;
 use waxwing_broker::{BrokerError, TrackRequest, UntrackRequest, page_text};
 use waxwing_presence::{Count, VisiblePresence};
-use waxwing_proto::frames::message_bytes;
+use waxwing_proto::frames::{event_bytes, message_bytes};
 use waxwing_proto::v1;
 use waxwing_replicator::{Listed, Page, Update, UpdateKind};
 
@@ -22,11 +22,7 @@ pub(crate) fn untrack(request: v1::UntrackRequest) -> Result<UntrackRequest, Bro
 
 /// The event as a frame for sessions.
 pub(crate) fn frame(update: &Update) -> Bytes {
-    let encoded = update.frame(|update| {
-        let kind = Some(v1::event::Kind::Presence(event_of(update)));
-        message_bytes(&v1::ServerFrame { events: vec![v1::Event { kind }] })
-    });
-    encoded.clone()
+    update.frame(|update| event_bytes(v1::event::Kind::Presence(event_of(update)))).clone()
 }
 
 /// The event for streams of `Presence.Watch`.

@@ -36,7 +36,7 @@ impl Tracker {
         let id = if let Some(id) = &track.id {
             &**id
         } else {
-            default_id = owner.session.to_string();
+            default_id = owner.session.text();
             &*default_id
         };
         check_name(&track.key).map_err(TrackError::BadKey)?;
@@ -169,7 +169,7 @@ impl Tracker {
         now: Time,
         diff: &mut Diff,
     ) -> Result<Tracked, TrackError> {
-        let default_id = owner.session.to_string();
+        let default_id = owner.session.text();
         let id = track.id.as_deref().unwrap_or(&default_id);
         let found = self.set.find(&track.topic, &track.key, id);
         let presence = found.ok_or(TrackError::NotTracked)?;
@@ -194,7 +194,7 @@ impl Tracker {
         now: Time,
         diff: &mut Diff,
     ) -> Untracked {
-        let default_id = session.to_string();
+        let default_id = session.text();
         let id = untrack.id.as_deref().unwrap_or(&default_id);
         let epoch = self.sessions.get(session).map_or(0, |known| known.epoch);
         let at = self.request_stamp(epoch, 0);

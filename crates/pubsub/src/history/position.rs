@@ -103,7 +103,7 @@ impl fmt::Debug for Start {
     }
 }
 
-fn put(f: &mut fmt::Formatter<'_>, digits: &[u8]) -> fmt::Result {
+fn put(f: &mut impl fmt::Write, digits: &[u8]) -> fmt::Result {
     f.write_str(std::str::from_utf8(digits).unwrap_or_default())
 }
 
@@ -190,6 +190,12 @@ impl Position {
 
 impl fmt::Display for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.write_to(f)
+    }
+}
+
+impl Position {
+    pub(crate) fn write_to(&self, f: &mut impl fmt::Write) -> fmt::Result {
         let receipts = self.receipts.iter().map(|(key, time_ms)| {
             (Start { incarnation: key.bits(), random: RECEIPT }, time_ms / 1_000)
         });

@@ -360,6 +360,9 @@ impl QueueState {
         large_alone: bool,
         take: &mut dyn FnMut(MailboxEntry),
     ) -> bool {
+        if self.queue.is_empty() && self.shared.is_none() && self.soft_limit.is_none() {
+            return false;
+        }
         // The rest of a burst would leave no room for new messages.
         let bytes_max = if self.is_writer_due { usize::MAX } else { bytes_max };
         let mut bytes = 0;

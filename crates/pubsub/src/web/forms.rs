@@ -4,7 +4,6 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::sync::OnceLock;
 
 use base64::Engine as _;
@@ -70,7 +69,10 @@ impl WebForms {
     fn encode(&self, form: WebForm, batch: &Batch) -> Bytes {
         // Only Redis clients can subscribe to other names.
         let Some(name) = batch.topic().as_str() else { return Bytes::new() };
-        let topic = [form.prefix(), name].concat();
+        let topic: Cow<'_, str> = match form.prefix() {
+            "" => name.into(),
+            prefix => [prefix, name].concat().into(),
+        };
         let mut out = Vec::new();
         if batch.count() == 0 {
             put_mark(&mut out, form, &topic, batch.position());
@@ -137,7 +139,9 @@ impl<'a> Meta<'a> {
 /// A position as the `ref` of a message.
 fn reference(position: &Position) -> String {
     let mut text = String::with_capacity(position.iter().len() * (ID_LEN + 1) + 1);
-    let _ = write!(text, "\"{position}\"");
+    text.push('"');
+    let _ = position.write_to(&mut text);
+    text.push('"');
     text
 }
 

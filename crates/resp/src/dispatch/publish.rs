@@ -213,12 +213,12 @@ impl CommandBatch<'_> {
             return Ok(Err(BrokerError::Invalid("not authenticated".to_owned())));
         };
         let options = PublishOptions { confirm: Confirm::None, ..PublishOptions::default() };
-        let enqueued = match client.attachment.publish(topic, messages, options, self.now) {
-            Ok(enqueued) => enqueued,
+        let publish = match client.attachment.accept(topic, messages, options, self.now) {
+            Ok(publish) => publish,
             Err(error) => return Ok(Err(error)),
         };
         shared.deps.status.count_published_by_redis(count);
-        match self.connection.wait(pin!(enqueued)).await? {
+        match self.connection.wait(pin!(shared.deps.router.enqueue(publish, self.now))).await? {
             Err(error) => Ok(Err(error.into())),
             Ok(mut enqueued) => {
                 if let Some(client) = &mut self.connection.client {

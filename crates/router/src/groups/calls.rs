@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::RwLock;
 use siphasher::sip::SipHasher24;
-use waxwing_base::types::{Namespace, NodeName, Time, Topic};
+use waxwing_base::types::{Hex, Namespace, NodeName, Time, Topic};
 use waxwing_pubsub::batch::Head;
 use waxwing_pubsub::mailbox::{MailboxReport, PushOutcome};
 use waxwing_pubsub::{Mailbox, Messages};
@@ -65,7 +65,8 @@ pub struct ReplyAddress {
 impl Inbox {
     /// The text for `ReplyAddress::parse`.
     pub fn address(&self, id: u64) -> String {
-        format!("{}/{:x}/{id}", self.router.config.name, self.secret.address(id))
+        let inbox = Hex::of(self.secret.address(id).to_be_bytes());
+        [self.router.config.name.as_str(), "/", &inbox, "/", &id.to_string()].concat()
     }
 }
 
@@ -135,7 +136,8 @@ impl RouterHandle {
         now: Time,
     ) -> Option<Published> {
         let router = &self.0;
-        router.candidates(&topic, None).iter().find(|it| it.rank < Rank::Leaving)?;
+        let candidates = router.candidates(&topic, None);
+        candidates.iter().find(|it| it.rank < Rank::Leaving)?;
         router.published.fetch_add(1, Ordering::Relaxed);
         router.registry.meters().of(topic.namespace()).count_published(&messages);
         let (first, time_ms) = (router.registry.take_number(), router.clock.unix_ms());
@@ -143,7 +145,7 @@ impl RouterHandle {
         let mut published = Published::default();
         let request =
             ForGroups { messages, served: Served::None, deadline: timeout.map(|it| now + it) };
-        router.publish_to_groups(&head, &request, &mut published, now);
+        router.publish_to(&candidates, &head, &request, &mut published, now);
         Some(published)
     }
 

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use prost::Message as _;
+use waxwing_base::protobuf::{Fields, Value};
 use waxwing_base::types::{Namespace, Time, Topic, TopicHasher};
-use waxwing_proto::frames::{PREFIX_LEN, put_message};
+use waxwing_proto::frames::{PREFIX_LEN, event_bytes};
 use waxwing_proto::peer as pb;
 use waxwing_proto::v1::{self, event::Kind};
 use waxwing_pubsub::groups::{gap_topic, group_of};
@@ -47,12 +48,6 @@ fn parse_event(frame: &Bytes) -> Option<Kind> {
     v1::ServerFrame::decode(frame).ok()?.events.pop()?.kind
 }
 
-fn event(kind: Kind) -> Bytes {
-    let mut frame = BytesMut::new();
-    put_message(&mut frame, &v1::ServerFrame { events: vec![v1::Event { kind: Some(kind) }] });
-    frame.freeze()
-}
-
 /// The messages with another time in their header, or without the header.
 pub(super) fn with_timeout(old: &Arc<Batch>, timeout: Option<Duration>) -> Arc<Batch> {
     let Some(Kind::Batch(mut batch)) = parse_event(old.grpc()) else { return old.clone() };
@@ -60,15 +55,24 @@ pub(super) fn with_timeout(old: &Arc<Batch>, timeout: Option<Duration>) -> Arc<B
         headers.remove(TIMEOUT);
         headers.extend(timeout.map(|it| (TIMEOUT.to_owned(), millis(it).to_string())));
     }
-    let mut new =
-        Batch::ready_made(old.head().clone(), old.origin().clone(), event(Kind::Batch(batch)));
+    let mut new = Batch::ready_made(
+        old.head().clone(),
+        old.origin().clone(),
+        event_bytes(Kind::Batch(batch)),
+    );
     new.set_key(old.once(), None);
     Arc::new(new)
 }
 
 /// The id of the request that an encoded reply answers.
 pub(super) fn id_of_reply(reply: &Bytes) -> Option<u64> {
-    if let Kind::Reply(reply) = parse_event(reply)? { Some(reply.id) } else { None }
+    let frame = reply.get(PREFIX_LEN..)?;
+    let event = Fields::new(frame, 0..frame.len()).next_bytes(1)?;
+    let reply = Fields::new(frame, event).next_bytes(2)?;
+    match Fields::new(frame, reply).next_field().ok()?? {
+        (1, Value::Varint(id)) => Some(id),
+        _ => None,
+    }
 }
 
 /// What a caller receives in place of a reply for which a queue has no room.
@@ -78,7 +82,7 @@ pub(super) fn lost_reply(id: u64, queue: &str) -> Bytes {
         message: format!("the service has answered, but {queue} is full"),
         hint: "send fewer requests at a time, or raise the limit".to_owned(),
     };
-    event(Kind::Reply(v1::Reply { id, error: Some(error), ..v1::Reply::default() }))
+    event_bytes(Kind::Reply(v1::Reply { id, error: Some(error), ..v1::Reply::default() }))
 }
 
 pub(super) fn reply(namespace: &Namespace, inbox: u128, event: Bytes) -> Bytes {

@@ -254,7 +254,10 @@ impl Groups {
     /// The members that take messages, or else those that are leaving.
     fn members_for(&self, group: &str, topic: &Topic, is_taking: bool) -> MemberIds {
         let of_group = self.matching(topic).filter(|(_, it)| *it.group == *group);
-        of_group.filter(|(_, it)| it.is_taking() == is_taking).map(|(id, _)| id).collect()
+        // `collect` would be slower, because the iterators are nested.
+        let mut ids = MemberIds::new();
+        of_group.filter(|(_, it)| it.is_taking() == is_taking).for_each(|(id, _)| ids.push(id));
+        ids
     }
 
     /// Gives the share to a member, or lets it wait. Returns the mailbox that it counts against, or

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 use waxwing_base::types::Time;
 use waxwing_broker::{Attachment, AuthContext, PendingSubscribe, PendingWatch, RequestKind};
@@ -18,6 +19,7 @@ use waxwing_changes::Bindings;
 use waxwing_handlers::Accepted;
 use waxwing_replicator::AnnouncedWatch;
 use waxwing_router::{Confirmed, TopicStart};
+use waxwing_runtime::supervise::{boxed, within};
 
 use super::handlers::with_own_members;
 use super::{Client, Done, Work};
@@ -118,7 +120,7 @@ impl Client {
             }
             None => {
                 let subscribed = self.subscribe(&waiting.join, false)?;
-                self.run(async move { Done::Subscribed(Box::new(subscribed.await)) });
+                self.run(subscribed.map(|it| Done::Subscribed(Box::new(it))));
             }
         }
         Ok(true)
@@ -152,11 +154,10 @@ impl Client {
         let (mut tab, label) = (self.tab.clone(), self.label.clone());
         self.work().is_opening = true;
         self.run(async move {
-            let opening = WebSession::open(&shared, auth, &mut tab, form, &label);
-            let opened = tokio::time::timeout(JOIN_TIME_MAX, Box::pin(opening)).await;
-            let session = match opened {
-                Ok(opened) => opened.map_err(Refusal::from),
-                Err(_) => Err(busy()),
+            let opening = boxed(|| WebSession::open(&shared, auth, &mut tab, form, &label));
+            let session = match within(JOIN_TIME_MAX, opening).await {
+                Some(opened) => opened.map_err(Refusal::from),
+                None => Err(busy()),
             };
             Done::SessionOpened(Box::new(OpenedSession { tab, session }))
         });
@@ -227,10 +228,15 @@ impl Client {
         let confirmed = session.confirmed(begin_subscribe(session, join, has_handler)?);
         let (session_number, join) = (self.session_number, join.clone());
         self.work().subscribing.push(join.topic.clone());
-        Ok(async move {
-            let (pending, confirmed) = confirmed.await;
-            Subscribed { session_number, join, pending, confirmed, expected_watch, accepted: None }
-        })
+        // An `async` block would reserve space for the inner future twice.
+        Ok(confirmed.map(move |(pending, confirmed)| Subscribed {
+            session_number,
+            join,
+            pending,
+            confirmed,
+            expected_watch,
+            accepted: None,
+        }))
     }
 
     pub(super) fn subscribed(&mut self, subscribed: Subscribed) {

@@ -33,7 +33,7 @@ pub(crate) fn reply(
         Status::Error => "error",
     };
     let response = serde_json::to_string(response).unwrap_or_else(|_| "{}".to_owned());
-    let payload = &format!("{{\"status\":\"{status}\",\"response\":{response}}}");
+    let payload = &[r#"{"status":""#, status, r#"","response":"#, &response, "}"].concat();
     let ChannelName { topic, join_ref } = channel;
     WebMessage { join_ref, reference, topic, event: "phx_reply", payload }.encode(form)
 }

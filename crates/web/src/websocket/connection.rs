@@ -123,8 +123,9 @@ impl<C: SocketClient> Connection<C> {
             let has_waiting = receiver.is_none_or(EventReceiver::note_awake);
             if self.has_messages { self.handle() } else { self.read() }?;
             self.poll_client(cx)?;
-            if !has_waiting && waxwing_scheduler::has_woken_few() {
-                // Other clients receive an event sooner if they are written to before its sender.
+            // Other clients receive an event sooner if they are written to before its sender.
+            if !has_waiting && waxwing_scheduler::has_woken_few() && !waxwing_scheduler::run_woken()
+            {
                 cx.waker().wake_by_ref();
                 return Poll::Pending;
             }

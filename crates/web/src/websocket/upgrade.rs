@@ -11,7 +11,6 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header}
 use axum::response::{IntoResponse as _, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use hyper::upgrade::OnUpgrade;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use waxwing_runtime::supervise::Task;
 
@@ -23,7 +22,6 @@ use crate::admission::admit;
 use crate::channel::Channels;
 use crate::client::Client;
 use crate::deflate;
-use crate::http_io::HttpIo;
 use crate::identity::{SUB_PROTOCOL, parameter, protocols};
 use crate::limits::AddressPermit;
 use crate::listener::Peer;
@@ -88,8 +86,22 @@ pub(crate) async fn upgrade<C: SocketClient>(
         shared.deps.config.compression.then(|| deflate::accept(&parts.headers)).flatten();
     let deflates = extension.is_some();
     headers.extend(extension.map(|extension| (header::SEC_WEBSOCKET_EXTENSIONS, extension)));
-    let connection = open(shared.clone(), peer.clone(), upgrade, client, permit, deflates);
-    shared.deps.supervisor.spawn_for_client(Task::WebClient(peer.address), Box::pin(connection));
+    let (shared, address) = (shared.clone(), peer.address);
+    let serve = move |peer, io, unread: &[u8]| {
+        let (supervisor, task) = (shared.deps.supervisor.clone(), Task::WebClient(address));
+        match client {
+            Ok(client) => {
+                let connection =
+                    Connection::new(shared, (peer, permit), io, unread, client, deflates);
+                supervisor.spawn_for_client(task, Box::new(connection).run());
+            }
+            Err(last) => supervisor.spawn_for_client(task, async move {
+                let _held = (peer, permit);
+                ClientSocket::new(io).close(last).await;
+            }),
+        }
+    };
+    peer.after_upgrade(upgrade, Box::new(serve));
     response
 }
 
@@ -107,17 +119,17 @@ fn accept_header(Parts { method, headers, .. }: &Parts) -> Result<HeaderValue, R
     }
     let key = headers.get(header::SEC_WEBSOCKET_KEY).filter(|_| is_upgrade);
     let key = key.ok_or_else(not_websocket)?.as_bytes();
-    if STANDARD.decode(key).map_or(0, |random| random.len()) != 16 {
+    if STANDARD.decode_slice(key, &mut [0; 18]) != Ok(16) {
         return Err(not_websocket());
     }
     let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, &[key, KEY_SUFFIX.as_bytes()].concat());
-    HeaderValue::from_str(&STANDARD.encode(hash)).map_err(|_| not_websocket())
+    HeaderValue::try_from(STANDARD.encode(hash)).map_err(|_| not_websocket())
 }
 
 /// Whether a header has this word in its list.
 fn has_word(headers: &HeaderMap, name: HeaderName, word: &str) -> bool {
-    let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
-    values.flat_map(|value| value.split(',')).any(|found| found.trim().eq_ignore_ascii_case(word))
+    let is_word = |found: &[u8]| found.trim_ascii().eq_ignore_ascii_case(word.as_bytes());
+    headers.get_all(name).iter().any(|value| value.as_bytes().split(|it| *it == b',').any(is_word))
 }
 
 /// The channels of a client that speaks this version.
@@ -128,29 +140,6 @@ fn channels(parts: &Parts) -> Result<Channels, Refusal> {
         let message = "vsn must be 1.0.0 or 2.0.0";
         Refusal::new(StatusCode::FORBIDDEN, "unknown_version", message)
     })
-}
-
-/// Waits until the response is written, and serves the WebSocket. The connection gets a new task,
-/// because this one has room for the upgrade.
-async fn open<C: SocketClient>(
-    shared: Arc<WebInner>,
-    peer: Arc<Peer>,
-    upgrade: OnUpgrade,
-    client: Result<C, LastFrames>,
-    permit: AddressPermit,
-    deflates: bool,
-) {
-    // An error means that the connection was lost before the response.
-    let Ok(upgraded) = upgrade.await else { return };
-    let Ok(parts) = upgraded.downcast::<HttpIo>() else { return };
-    let client = match client {
-        Ok(client) => client,
-        Err(last) => return ClientSocket::new(parts.io.io).close(last).await,
-    };
-    let (supervisor, task) = (shared.deps.supervisor.clone(), Task::WebClient(peer.address));
-    let connection =
-        Connection::new(shared, (peer, permit), parts.io.io, &parts.read_buf, client, deflates);
-    supervisor.spawn_for_client(task, Box::new(connection).run());
 }
 
 #[cfg(test)]

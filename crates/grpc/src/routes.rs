@@ -1,0 +1,91 @@
+//! Finds the service of a call. Those for clients come first, because tonic's router and its layers
+//! would cost more than a publish.
+
+use std::convert::Infallible;
+use std::future::ready;
+use std::pin::pin;
+use std::sync::Arc;
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use http::{Request, Response};
+use http_body_util::BodyExt as _;
+use tonic::Status;
+use tonic::body::Body;
+use tonic::service::Routes;
+use tower_service::Service as _;
+use waxwing_runtime::memory::Holding;
+
+use super::calls::Call;
+use super::{Caller, GrpcDeps, convert, deadline, gzip, name_limit, presence, pubsub, session};
+
+pub(super) type Answer = BoxFuture<'static, Result<Response<Body>, Infallible>>;
+
+/// The services of a connection.
+#[derive(Clone)]
+pub(super) struct Services {
+    pub(super) deps: Arc<GrpcDeps>,
+    /// The connection has a reserved descriptor, so it reaches only `generated`.
+    pub(super) is_reserved: bool,
+    /// The services that tonic generates.
+    pub(super) generated: Routes,
+}
+
+impl Services {
+    pub(super) fn call(&self, caller: &Caller, request: Request<Body>) -> Answer {
+        let deps = &self.deps;
+        // The first valid request ends the limits for strangers. If the node requires keys, the
+        // request must have a valid one.
+        if !self.is_reserved
+            && !caller.is_authenticated()
+            && convert::is_authenticated(deps.broker.authenticator(), request.headers())
+        {
+            caller.mark_authenticated();
+        }
+        let request = gzip::inflated(request, caller.cut(), &deps.limits);
+        let path = request.uri().path().strip_prefix('/').filter(|_| !self.is_reserved);
+        let service = match path.and_then(|path| path.split_once('/')) {
+            Some((pubsub::NAME, _)) => pubsub::call,
+            Some((session::NAME, _)) => session::call,
+            Some((presence::NAME, _)) => presence::call,
+            _ => return self.call_generated(caller, request),
+        };
+        service(Call { deps: deps.clone(), caller: caller.clone(), request })
+    }
+
+    fn call_generated(&self, caller: &Caller, request: Request<Body>) -> Answer {
+        let mut request = held(request, caller);
+        request.extensions_mut().insert(caller.clone());
+        let (left, limits) = (deadline::time_left(request.headers()), self.deps.limits.clone());
+        // The routes are always ready.
+        let call = self.generated.clone().call(request);
+        Box::pin(async move {
+            let Ok(response) = match deadline::within(left, pin!(call)).await {
+                Ok(answer) => answer,
+                Err(late) => return Ok(late.into_http()),
+            };
+            Ok(name_limit(response, || super::frame_too_large(limits.get().frame)))
+        })
+    }
+}
+
+/// The answer to a call that needs no waiting.
+pub(super) fn at_once(response: Result<Response<Body>, Status>) -> Answer {
+    ready(Ok(response.unwrap_or_else(Status::into_http))).boxed()
+}
+
+/// Reports the body of a call to the memory budget, because tonic collects all of it. Streams of
+/// requests keep only their last message.
+fn held(request: Request<Body>, caller: &Caller) -> Request<Body> {
+    if request.uri().path().ends_with("/RestoreControl") {
+        return request;
+    }
+    let (connection, mut holding, mut bytes) = (caller.cut().clone(), Holding::default(), 0);
+    request.map(|body| {
+        Body::new(body.map_frame(move |frame| {
+            bytes += frame.data_ref().map_or(0, |data| data.len());
+            holding.set(bytes, &connection);
+            frame
+        }))
+    })
+}
