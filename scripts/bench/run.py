@@ -107,7 +107,8 @@ def command_line() -> argparse.ArgumentParser:
         "--sizes", type=integers, default="1,3,8,16", help=shown
     )
     add("notify", notify.measure, notify.PARTS, users=1_000, seconds=3, rounds=3)
-    add("instructions", instructions.measure).add_argument("--update", action="store_true")
+    command = add("instructions", instructions.measure, instructions.PARTS, requests=400)
+    command.add_argument("--update", action="store_true", help="store the counts")
     add("churn", churn.measure, nodes=48, pages=10_000, seconds=30.0, kills=8)
     add("live", live.measure, viewers=5_000, seconds=5.0, rounds=9)
     add("compression", compression.measure, pages=1_000, rounds=60)

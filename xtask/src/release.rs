@@ -15,9 +15,10 @@ Prepares the release of the current commit, with the version in Cargo.toml.
 
 Usage: cargo xtask release
 
-The command runs `cargo xtask ci --full`. It then dates the entry in CHANGELOG.md, adds the version
-to docs/upgrading.md, and records files in testdata for the tests of later versions. It commits and
-publishes nothing. testdata/released/README.md has all steps of a release.
+The command runs `cargo xtask ci --full` and `cargo xtask bench instructions`. It then dates the
+entry in CHANGELOG.md, adds the version to docs/upgrading.md, and records files in testdata for the
+tests of later versions. It commits and publishes nothing. testdata/released/README.md has all steps
+of a release.
 ";
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -34,6 +35,7 @@ pub(crate) fn release(arguments: &[&str]) -> Result<()> {
     let commit = clean_commit()?;
     check_unreleased(&names_in(Path::new(RELEASES))?, &fs::read_to_string(CHANGELOG)?)?;
     ci::ci(&["--full"])?;
+    command("cargo xtask bench instructions").env("PYTHON", target("ci/venv/bin/python")).run()?;
     if clean_commit()? != commit {
         return Err(Error::other("the commit changed during the checks; run the command again"));
     }

@@ -75,7 +75,7 @@ Usage: cargo xtask bench NAME [OPTION ...]
   neighbour   what a busy namespace costs another one
   scale       100,000 WebSockets on eight nodes: memory, a message to all, a killed node
   cost        cost of a message, compared with an earlier program
-  instructions  instruction counts of complete requests
+  instructions  instruction counts of six kinds of single requests
   tls         cost of TLS
   raft        times in which the Raft group accepts no changes
 

@@ -21,23 +21,31 @@ from measurements.tools import ROOT
 COUNTS = ROOT / "crates/hot-paths/requests.json"
 #: The counts include the node's timers, and its wake-ups vary.
 TOLERANCE = 1.15
-REQUESTS, ROUNDS = 50, 5
+ROUNDS = 5
+PARTS = {
+    "http": "HTTP publish",
+    "redis": "Redis publish",
+    "join": "connect and join",
+    "request": "request and reply",
+    "unary": "unary gRPC publish",
+    "track": "track a presence",
+}
 
 
-def count(node: Node, request: Callable[[], object]) -> int:
+def count(node: Node, request: Callable[[], object], requests: int) -> int:
     """The instructions of one request, in the round with the fewest."""
     counts: list[int] = []
     for _ in range(ROUNDS):
-        for _ in range(REQUESTS):
+        for _ in range(requests):
             request()
         run(Path("vgdb"), f"--pid={node.pid}", "--max-invoke-ms=0", "dump")
         [dump] = node.folder.glob("calls.*")
         counts += map(int, re.findall(r"^totals: (\d+)", dump.read_text(), re.MULTILINE))
         dump.unlink()
-    return min(counts) // REQUESTS
+    return min(counts) // requests
 
 
-def count_all(program: Path) -> dict[str, int]:
+def count_all(program: Path, only: list[str], requests: int) -> dict[str, int]:
     with temporary_nodes(1) as [node], ExitStack() as stack:
         valgrind = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={node.folder}/calls"]
         launch, users = node.launch, (f"u{number}" for number in itertools.count())
@@ -65,26 +73,32 @@ def count_all(program: Path) -> dict[str, int]:
         def join() -> None:
             stack.enter_context(site.open_page(node, next(users)))
 
-        requests = {
-            "HTTP publish": over_http,
-            "Redis publish": over_redis,
-            "connect and join": join,
-        }
-        return {name: count(node, request) for name, request in requests.items()}
+        def prepare(part: str) -> Callable[[], object]:
+            if plain := {"http": over_http, "redis": over_redis, "join": join}.get(part):
+                return plain
+            # Only these parts need a package.
+            from measurements.grpc_requests import REQUESTS, Session
+
+            return REQUESTS[part](*(Session(stack, node.grpc, site.key) for _ in range(2)))
+
+        return {PARTS[part]: count(node, prepare(part), requests) for part in only}
 
 
-def measure(program: Path, report: Report, update: bool) -> None:
-    """Instructions of an HTTP publish, a Redis publish, and a connect with its join.
+def measure(program: Path, report: Report, only: list[str], requests: int, update: bool) -> None:
+    """Instructions of single requests, which hardly depend on the machine.
 
-    The stored counts are those of the unoptimized program that CI builds for its tests. They are
-    compared only with the same compiler, target and C library. --update stores new ones.
+    Each profile has its own stored counts. They are compared only with the same compiler, target
+    and C library. --update stores new ones. The parts for gRPC need Waxwing's Python package.
     """
-    counts, current = count_all(program), {**environment(), "profile": program.parent.name}
+    counts, profile = count_all(program, only, requests), program.parent.name
+    current, profiles = {**environment(), "requests": requests}, json.loads(COUNTS.read_text())
     if update:
-        COUNTS.write_text(json.dumps({"of": current, "instructions": counts}, indent=2) + "\n")
-    stored = json.loads(COUNTS.read_text())
-    if stored["of"] != current:
-        progress(f"comparison: not run (the stored counts are of {stored['of']})")
+        profiles[profile] = {"of": current, "instructions": counts}
+        COUNTS.write_text(json.dumps(profiles, indent=2) + "\n")
+    stored = profiles.get(profile, {})
+    if stored.get("of") != current:
+        progress(f"comparison: not run (the stored counts of {profile} are of {stored.get('of')})")
+    known = stored["instructions"] if stored.get("of") == current else {}
     for name, instructions in counts.items():
-        most = round(TOLERANCE * stored["instructions"][name]) if stored["of"] == current else None
+        most = round(TOLERANCE * known[name]) if name in known else None
         report.figure(name, instructions, "instructions", most)

@@ -520,7 +520,7 @@ pub(super) fn eslint(folder: &str) -> Result<()> {
 }
 
 fn requests() -> Result<()> {
-    python_script("scripts/bench/run.py instructions").run()
+    python_script("scripts/bench/run.py instructions --only http,redis,join --requests 50").run()
 }
 
 fn viewers() -> Result<()> {
