@@ -47,8 +47,8 @@ pub(super) fn unary<R: Unary>(Call { deps, caller, request }: Call) -> Answer {
             let frame_max = deps.limits.get().frame;
             let request: R = read_request(&mut reader, frame_max).await?;
             // HTTP/2 resets a stream whose response ends before its request.
-            while !reader.is_at_end() && reader.read(frame_max).await.map_err(unreadable)?.is_some()
-            {
+            if !reader.is_at_end() {
+                reader.discard_rest(request.encoded_len(), frame_max).await.map_err(unreadable)?;
             }
             let response = request.answer(&deps, &auth, &metadata).await?;
             Ok(message_bytes(&response))

@@ -97,9 +97,10 @@ impl From<ReadError> for StreamEnd {
                 DisconnectReason::FrameTooLarge { size, max }
             }
             ReadError::Broken => DisconnectReason::Lost,
-            ReadError::Compressed | ReadError::BadPrefix(_) | ReadError::Cut => {
-                DisconnectReason::Malformed(error.to_string())
-            }
+            ReadError::Compressed
+            | ReadError::BadGzip
+            | ReadError::BadPrefix(_)
+            | ReadError::Cut => DisconnectReason::Malformed(error.to_string()),
         })
     }
 }

@@ -93,7 +93,7 @@ impl Inflater {
         let mut plain = vec![0; PREFIX_LEN];
         let mut decoder = MultiGzDecoder::new(&message[PREFIX_LEN..]).take(max as u64 + 1);
         let len = decoder.read_to_end(&mut plain).map_err(|_| {
-            convert::status(Code::InvalidArgument, "malformed", ReadError::Compressed.to_string())
+            convert::status(Code::InvalidArgument, "malformed", ReadError::BadGzip.to_string())
         })?;
         if len > max {
             return Ok(self.end_with(len));
@@ -152,7 +152,7 @@ mod tests {
             (mixed, Ok(plain)),
             (compressed(&[7; 9_000]), Err(ReadError::TooLarge { size: 101, max: 100 })),
             (message(1, &[7; 200]), Err(ReadError::TooLarge { size: 200, max: 100 })),
-            (message(1, b"this is no gzip"), Err(ReadError::Compressed)),
+            (message(1, b"this is no gzip"), Err(ReadError::BadGzip)),
             (compressed(b"cut")[..9].to_vec(), Err(ReadError::Cut)),
         ] {
             for chunk in [1, 7, 1_000] {

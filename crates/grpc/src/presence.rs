@@ -19,7 +19,7 @@ use waxwing_replicator::{Query, Update};
 use super::GrpcDeps;
 use super::calls::{Call, Unary, stream, unary};
 use super::convert::{self, status};
-use super::routes::{Answer, at_once};
+use super::routes::{Answer, in_own_task};
 
 pub(super) const NAME: &str = "waxwing.v1.Presence";
 
@@ -27,8 +27,8 @@ pub(super) fn call(call: Call) -> Answer {
     match call.request.uri().path() {
         "/waxwing.v1.Presence/List" => unary::<v1::ListRequest>(call),
         "/waxwing.v1.Presence/Count" => unary::<v1::CountRequest>(call),
-        "/waxwing.v1.Presence/Watch" => at_once(stream(call, watch)),
-        _ => at_once(Err(Status::unimplemented("the methods are List, Count and Watch"))),
+        "/waxwing.v1.Presence/Watch" => in_own_task(|| stream(call, watch)),
+        _ => in_own_task(|| Err(Status::unimplemented("the methods are List, Count and Watch"))),
     }
 }
 

@@ -33,6 +33,8 @@ pub(super) enum ReadError {
     TooLarge { size: usize, max: usize },
     #[error("a compressed message is not valid gzip; use grpc-encoding gzip, or no compression")]
     Compressed,
+    #[error("a compressed message is not valid gzip")]
+    BadGzip,
     #[error("the stream has the byte {0:#04x} instead of a gRPC message")]
     BadPrefix(u8),
     #[error("the stream ended within a message")]
@@ -70,7 +72,7 @@ impl FrameReader {
                 },
                 // HTTP/2 has no error with this code, so it comes from `gzip`.
                 Some(Err(status)) if status.code() == tonic::Code::InvalidArgument => {
-                    return Err(ReadError::Compressed);
+                    return Err(ReadError::BadGzip);
                 }
                 Some(Err(_)) => return Err(ReadError::Broken),
                 None if self.tail.is_empty() => return Ok(None),
@@ -81,6 +83,18 @@ impl FrameReader {
                 return Ok(Some(messages));
             }
         }
+    }
+
+    /// Reads to the end of the stream. Meanwhile, the memory budget counts `held` more bytes.
+    pub(super) async fn discard_rest(
+        &mut self,
+        held: usize,
+        frame_max: usize,
+    ) -> Result<(), ReadError> {
+        let mut holding = Holding::default();
+        holding.set(held, &self.connection);
+        while self.read(frame_max).await?.is_some() {}
+        Ok(())
     }
 
     fn take(&mut self, data: &Bytes, frame_max: usize) -> Result<Option<Bytes>, ReadError> {

@@ -2,12 +2,11 @@
 //! would cost more than a publish.
 
 use std::convert::Infallible;
-use std::future::ready;
 use std::pin::pin;
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, lazy};
 use http::{Request, Response};
 use http_body_util::BodyExt as _;
 use tonic::Status;
@@ -34,8 +33,8 @@ pub(super) struct Services {
 impl Services {
     pub(super) fn call(&self, caller: &Caller, request: Request<Body>) -> Answer {
         let deps = &self.deps;
-        // The first valid request ends the limits for strangers. If the node requires keys, the
-        // request must have a valid one.
+        // The first valid request ends the limits for unauthenticated clients. If the node requires
+        // keys, the request must have a valid one.
         if !self.is_reserved
             && !caller.is_authenticated()
             && convert::is_authenticated(deps.broker.authenticator(), request.headers())
@@ -69,9 +68,12 @@ impl Services {
     }
 }
 
-/// The answer to a call that needs no waiting.
-pub(super) fn at_once(response: Result<Response<Body>, Status>) -> Answer {
-    ready(Ok(response.unwrap_or_else(Status::into_http))).boxed()
+/// Answers in the call's own task. The connection's task must not authenticate a call, because it
+/// would move to the call's namespace.
+pub(super) fn in_own_task(
+    answer: impl FnOnce() -> Result<Response<Body>, Status> + Send + 'static,
+) -> Answer {
+    lazy(|_| Ok(answer().unwrap_or_else(Status::into_http))).boxed()
 }
 
 /// Reports the body of a call to the memory budget, because tonic collects all of it. Streams of

@@ -17,13 +17,13 @@ use super::decode::{Decoder, Part};
 use super::dispatch::{self, RequestReader};
 use super::pending::Pending;
 use super::reading::{FrameReader, ReadError};
-use super::routes::{Answer, at_once};
+use super::routes::{Answer, in_own_task};
 use super::writing::{self, Opened};
 
 pub(super) const NAME: &str = "waxwing.v1.Session";
 
 pub(super) fn call(call: Call) -> Answer {
-    at_once(open(call))
+    in_own_task(|| open(call))
 }
 
 fn open(Call { deps, caller, request }: Call) -> Result<Response<Body>, Status> {
@@ -127,7 +127,7 @@ pub(super) fn status_of_reading(error: &ReadError) -> Status {
             status(Code::ResourceExhausted, "frame_too_large", error.to_string())
         }
         ReadError::Compressed => Status::unimplemented(error.to_string()),
-        ReadError::BadPrefix(_) | ReadError::Cut => {
+        ReadError::BadGzip | ReadError::BadPrefix(_) | ReadError::Cut => {
             status(Code::InvalidArgument, "malformed", error.to_string())
         }
         ReadError::Broken => Status::cancelled(error.to_string()),
@@ -140,9 +140,9 @@ mod tests {
         size_of::<R>()
     }
 
-    /// That is a size class of the allocator. The supervisor adds 32 bytes, and the allocator 7.
+    /// 7 KiB is a size class of the allocator. The supervisor adds 32 bytes, and the allocator 7.
     #[test]
-    fn task_of_an_idle_session_fits_into_7_kib() {
+    fn idle_session_task_fits_into_7_kib() {
         let size = size_returned(super::run) + 32 + 7;
         assert!(size <= 7 << 10, "{size} bytes");
     }

@@ -57,7 +57,7 @@ impl Published {
         Self { id: published.id(index), members, subscriptions, unknown, copies, stored, repeated }
     }
 
-    /// The same JSON as serde's, which would escape each name in each response.
+    /// The same JSON as serde's, but faster. `id` needs no escaping.
     fn json(&self) -> Vec<u8> {
         let Self { id, members, subscriptions, unknown, copies, stored, repeated } = self;
         let (mut json, mut digits) = (String::with_capacity(160), itoa::Buffer::new());

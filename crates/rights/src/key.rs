@@ -2,7 +2,8 @@
 //!
 //! A key has the format `wx_ID_SECRET`. The id is public and identifies the entry. The secret has
 //! 256 random bits, so one round of SHA-256 protects it as well as a slow hash does. Authentication
-//! therefore stays fast.
+//! therefore stays fast. Each thread also keeps a few recent keys in memory, so a core dump can
+//! contain keys, as its receive buffers can.
 
 use std::cell::RefCell;
 

@@ -149,7 +149,7 @@ async fn only_lone_task_has_woken_few() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn woken_tasks_run_within_a_turn_only_while_idle() {
+async fn woken_tasks_run_directly_only_while_idle() {
     // Who else is ready, the namespace and number of woken tasks, and how many of them run.
     for (other, name, woken, expected) in [
         (None, "a", 3, 3),

@@ -65,10 +65,12 @@ impl Turn {
         })
     }
 
-    /// The next woken task, if the run queues would choose it next anyway.
+    /// The next woken task, if the queues were empty when the runner last looked, and the woken
+    /// tasks are few and of its namespace. The runner looks again after its slice at the latest.
     pub(super) fn take_woken(&mut self) -> Option<Arc<Task>> {
-        let woken = &mut self.woken;
-        if self.only_queue != Some(woken.front()?.queue()) || woken.len() > DIRECT_MAX {
+        let (woken, queue) = (&mut self.woken, self.only_queue?);
+        let is_few = (1..=DIRECT_MAX).contains(&woken.len());
+        if !is_few || woken.iter().any(|task| task.queue() != queue) {
             return None;
         }
         self.is_alone = woken.len() == 1;
@@ -171,8 +173,10 @@ pub async fn yield_now() {
 }
 
 /// Polls the tasks that the caller has woken, and those that they wake, within the caller's turn.
-/// That costs less than a yield and a second turn. Returns false if some of them still wait: the
-/// node is busy, they are many, or this is the turn's second call. The caller must hold no lock.
+/// That costs less than a yield and a second turn. The caller must hold no lock.
+///
+/// Returns false if none was woken, or if some still wait: the node is busy, they are many, the
+/// caller has just moved, or this is the turn's second call.
 pub fn run_woken() -> bool {
     let begin = |turn: &mut Turn| {
         let may_run = std::mem::take(&mut turn.may_run_woken) && turn.moved_to.is_none();

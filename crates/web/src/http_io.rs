@@ -29,8 +29,21 @@ impl HttpIo {
         Self { io, stall: StallGuard::new(stall), unread: Bytes::new() }
     }
 
-    /// Reads once, and passes at most `most` bytes to `take`. No bytes are the end of the stream.
-    pub(super) fn poll_receive<T>(
+    /// Reads once. An empty result means the end of the stream.
+    pub(super) fn poll_bytes(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Bytes>> {
+        self.poll_receive(cx, READ_BYTES, Bytes::copy_from_slice)
+    }
+
+    /// Returns if the client closes the connection. If it sends bytes, they become `unread`.
+    pub(super) async fn closed(&mut self) {
+        self.unread = poll_fn(|cx| self.poll_bytes(cx)).await.unwrap_or_default();
+        if !self.unread.is_empty() {
+            std::future::pending().await
+        }
+    }
+
+    /// Reads once, and passes at most `most` bytes to `take`.
+    fn poll_receive<T>(
         &mut self,
         cx: &mut Context<'_>,
         most: usize,

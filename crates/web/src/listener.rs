@@ -25,7 +25,6 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::response::Response;
-use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::OptionFuture;
 use hyper::body::Incoming;
@@ -84,7 +83,7 @@ impl fmt::Debug for Upgrade {
 }
 
 impl Peer {
-    /// Calls `serve` when the response is written. That needs no task which waits for it.
+    /// Stores `serve`. The connection's task calls it after writing the response.
     pub(super) fn after_upgrade(&self, upgrade: OnUpgrade, serve: ServeSocket) {
         *self.upgrade.lock() = Some(Upgrade(upgrade, serve));
     }
@@ -183,16 +182,26 @@ async fn serve(
         }
     };
     let (mut io, opened_at) = (HttpIo::new(io, limits.idle), shared.deps.clock.now());
-    let first = poll_fn(|cx| io.poll_receive(cx, HEAD_BYTES_MAX, Bytes::copy_from_slice));
+    // A head that is longer than one read goes to hyper.
+    let first = poll_fn(|cx| io.poll_bytes(cx));
     let first = tokio::select! {
         biased;
         first = within(limits.handshake, first) => first,
         () = shared.deps.broker.departure() => None,
     };
-    let Some(Ok(first)) = first else { return };
+    let Some(Ok(mut first)) = first else { return };
     let mut refusal = None;
     if let Some((request, len)) = spare.is_none().then(|| upgrade_head::parse(&first)).flatten() {
-        let response = respond::respond(&shared, &peer, request).await;
+        // A refusal waits for some seconds.
+        let response = tokio::select! {
+            biased;
+            response = respond::respond(&shared, &peer, request) => response,
+            () = io.closed() => return,
+            () = shutdown.cancelled() => return,
+        };
+        if !io.unread.is_empty() {
+            first = [first, std::mem::take(&mut io.unread)].concat().into();
+        }
         if let Some(Upgrade(_, serve)) = peer.take_upgrade() {
             if io.send(&upgrade_head::response(response.headers())).await.is_ok() {
                 serve(peer, io.io, &first[len..]);
@@ -203,7 +212,7 @@ async fn serve(
     }
     io.unread = first;
     let time_left = limits.handshake.saturating_sub(shared.deps.clock.now() - opened_at);
-    // Boxed, because each connection would have room for hyper.
+    // Boxed, so that a plain upgrade reserves no memory for hyper.
     boxed(|| serve_http(&shared, (io, &peer), refusal, time_left, spare, shutdown)).await;
 }
 

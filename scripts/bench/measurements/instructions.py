@@ -11,7 +11,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 from instructions import environment
-from nodes import Node, run, temporary_nodes
+from nodes import Failed, Node, run, temporary_nodes
 
 from measurements.report import Report, progress
 from measurements.servers import port_of
@@ -92,13 +92,16 @@ def measure(program: Path, report: Report, only: list[str], requests: int, updat
     """
     counts, profile = count_all(program, only, requests), program.parent.name
     current, profiles = {**environment(), "requests": requests}, json.loads(COUNTS.read_text())
-    if update:
-        profiles[profile] = {"of": current, "instructions": counts}
-        COUNTS.write_text(json.dumps(profiles, indent=2) + "\n")
     stored = profiles.get(profile, {})
-    if stored.get("of") != current:
-        progress(f"comparison: not run (the stored counts of {profile} are of {stored.get('of')})")
     known = stored["instructions"] if stored.get("of") == current else {}
+    if update:
+        known = {**known, **counts}
+        profiles[profile] = {"of": current, "instructions": known}
+        COUNTS.write_text(json.dumps(profiles, indent=2) + "\n")
+    elif not known:
+        progress(f"comparison: not run (the stored counts of {profile} are of {stored.get('of')})")
+    elif missing := counts.keys() - known.keys():
+        raise Failed(f"no count is stored for {', '.join(sorted(missing))}; run with --update")
     for name, instructions in counts.items():
         most = round(TOLERANCE * known[name]) if name in known else None
         report.figure(name, instructions, "instructions", most)

@@ -130,13 +130,13 @@ impl Attachment {
         BrokerError,
     > {
         let (publish, router) =
-            (self.accept(topic, messages, options, now)?, self.shared.router.clone());
+            (self.check_publish(topic, messages, options, now)?, self.shared.router.clone());
         Ok(async move { router.enqueue(publish, now).await })
     }
 
-    /// The checks of `publish`, for a caller that passes the result to `RouterHandle::enqueue`. That
-    /// saves copies of the future.
-    pub fn accept(
+    /// The checks of `publish`, for a caller that passes the result to `RouterHandle::enqueue`.
+    /// That saves copies of the future.
+    pub fn check_publish(
         &self,
         topic: Topic,
         mut messages: Messages,

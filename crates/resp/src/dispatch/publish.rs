@@ -213,7 +213,7 @@ impl CommandBatch<'_> {
             return Ok(Err(BrokerError::Invalid("not authenticated".to_owned())));
         };
         let options = PublishOptions { confirm: Confirm::None, ..PublishOptions::default() };
-        let publish = match client.attachment.accept(topic, messages, options, self.now) {
+        let publish = match client.attachment.check_publish(topic, messages, options, self.now) {
             Ok(publish) => publish,
             Err(error) => return Ok(Err(error)),
         };

@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use crate::route::Route;
 
-/// Browsers send about 15.
+/// Maximum number of headers without hyper. Browsers send about 15.
 const HEADERS_MAX: usize = 32;
 
 /// Returns the request and its length, if `bytes` begin with one for a WebSocket of Phoenix.
