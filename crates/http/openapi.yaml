@@ -217,6 +217,7 @@ paths:
       tags: [state]
       summary: Send an event to a topic with state
       parameters:
+        - $ref: "#/components/parameters/IdempotencyKey"
         - $ref: "#/components/parameters/Traceparent"
         - name: wait
           in: query
@@ -264,6 +265,7 @@ paths:
       tags: [jobs]
       summary: Add a job, or all jobs of a list
       parameters:
+        - $ref: "#/components/parameters/IdempotencyKey"
         - $ref: "#/components/parameters/Traceparent"
       requestBody:
         required: true
@@ -395,6 +397,7 @@ paths:
       tags: [batches]
       summary: Add a batch of jobs
       parameters:
+        - $ref: "#/components/parameters/IdempotencyKey"
         - $ref: "#/components/parameters/Traceparent"
       requestBody:
         required: true
@@ -426,6 +429,7 @@ paths:
       tags: [batches]
       summary: Add jobs to a batch that has not ended
       parameters:
+        - $ref: "#/components/parameters/IdempotencyKey"
         - $ref: "#/components/parameters/Traceparent"
       requestBody:
         required: true

@@ -488,7 +488,7 @@ mod tests {
         let topic = |namespace: &Namespace| hasher.topic(namespace, "t", 10).unwrap();
         let may_publish = |topic: &_| {
             let message = waxwing_pubsub::Messages::single(bytes::Bytes::new());
-            auth.may_publish(topic, &message, waxwing_base::types::Time::ZERO)
+            auth.may_publish(topic, &message)
         };
         assert_eq!(may_publish(&topic(&acme)), Ok(()));
         assert_eq!(may_publish(&topic(&acme.sharded())), Ok(()));

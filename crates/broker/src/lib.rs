@@ -10,6 +10,7 @@
 //!
 //! Invariant: no lock is held while an attachment closes or while the node waits for a peer.
 
+mod admission;
 mod auth;
 mod diagnosis;
 pub mod error;
@@ -29,6 +30,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
+pub use admission::Admission;
 pub use auth::context::AuthContext;
 pub use auth::{AuthReport, Authenticator, UnreadKeys, bearer};
 pub use diagnosis::clients::{
@@ -200,40 +202,24 @@ impl Broker {
         reach: DeliveryScope,
         confirm: Confirm,
     ) -> Result<Published, BrokerError> {
-        let publish = self.accepted(auth, topic, messages, reach, confirm).await?;
+        let admission = &mut Admission::default();
+        let publish = self.accepted(auth, topic, messages, (reach, confirm), admission).await?;
         Ok(self.shared.router.publish(publish, self.shared.clock.now()).await?)
     }
 
-    /// The first half of `publish_once` for all nodes. See `RouterHandle::enqueue`.
+    /// The first half of `publish_once` for all nodes. See `RouterHandle::enqueue`. The publishes
+    /// of one request share `admission`.
     pub async fn enqueue_once(
         &self,
         auth: &AuthContext,
         topic: &str,
         messages: Messages,
         confirm: Confirm,
+        admission: &mut Admission,
     ) -> Result<EnqueuedPublish, BrokerError> {
-        let publish = self.accepted(auth, topic, messages, DeliveryScope::Cluster, confirm).await?;
+        let delivery = (DeliveryScope::Cluster, confirm);
+        let publish = self.accepted(auth, topic, messages, delivery, admission).await?;
         Ok(self.shared.router.enqueue(publish, self.shared.clock.now()).await?)
-    }
-
-    async fn accepted(
-        &self,
-        auth: &AuthContext,
-        topic: &str,
-        messages: Messages,
-        reach: DeliveryScope,
-        confirm: Confirm,
-    ) -> Result<Publish, BrokerError> {
-        // The body of a request can arrive long after its token.
-        let auth = &*self.authenticator().remaining(auth)?;
-        let checked = self.checked(auth, topic, messages, reach, confirm);
-        let mut publish = checked
-            .inspect_err(|error| self.shared.refuse(auth, RequestKind::Publish, topic, error))?;
-        publish.messages.set_sender(auth.subject());
-        self.until_ready().await;
-        // A node that starts receives the topic rules while this waits.
-        self.shared.set_history(&mut publish, auth);
-        Ok(publish)
     }
 
     /// Publishes for a backend to all subscribers but one session. The cluster confirms the result.
@@ -243,16 +229,34 @@ impl Broker {
         topic: &str,
         messages: Messages,
         exclude: Option<SessionId>,
+        admission: &mut Admission,
     ) -> Result<EnqueuedPublish, BrokerError> {
-        let checked = self.checked(auth, topic, messages, DeliveryScope::Cluster, Confirm::Cluster);
-        let publish = checked
-            .inspect_err(|error| self.shared.refuse(auth, RequestKind::Publish, topic, error))?;
-        self.until_ready().await;
-        let router = &self.shared.router;
-        let history = router.kept_messages(&publish.topic, &publish.messages, None);
-        Ok(router.enqueue(Publish { exclude, history, ..publish }, self.shared.clock.now()).await?)
+        let delivery = (DeliveryScope::Cluster, Confirm::Cluster);
+        let publish = self.accepted(auth, topic, messages, delivery, admission).await?;
+        let now = self.shared.clock.now();
+        Ok(self.shared.router.enqueue(Publish { exclude, ..publish }, now).await?)
     }
 
+    async fn accepted(
+        &self,
+        auth: &AuthContext,
+        name: &str,
+        messages: Messages,
+        (reach, confirm): (DeliveryScope, Confirm),
+        admission: &mut Admission,
+    ) -> Result<Publish, BrokerError> {
+        // The body of a request can arrive long after its token.
+        let auth = &*self.authenticator().remaining(auth)?;
+        let refuse = |error: &_| self.shared.refuse(auth, RequestKind::Publish, name, error);
+        let mut publish = self.checked(auth, name, messages, reach, confirm).inspect_err(refuse)?;
+        // A node that starts receives the topic rules while this waits.
+        self.until_ready().await;
+        let now = self.shared.clock.now();
+        self.shared.admit(auth, &mut publish, admission, now).inspect_err(refuse)?;
+        Ok(publish)
+    }
+
+    /// Checks the sizes and the right. It charges no rate.
     fn checked(
         &self,
         auth: &AuthContext,
@@ -266,7 +270,7 @@ impl Broker {
         for (payload, fields) in messages.iter() {
             check_sizes(payload.len(), fields.len(), &limits)?;
         }
-        auth.may_publish(&topic, &messages, self.shared.clock.now())?;
+        auth.may_publish(&topic, &messages)?;
         Ok(Publish { topic, messages, exclude: None, reach, confirm, history: None })
     }
 
@@ -356,19 +360,6 @@ pub fn check_sizes(
 }
 
 impl BrokerInner {
-    /// Decides whether history keeps the messages. Pusher's cache channels keep only the backend's.
-    #[inline]
-    fn set_history(&self, publish: &mut Publish, auth: &AuthContext) {
-        let Publish { topic, messages, .. } = &*publish;
-        let is_left_out = || {
-            waxwing_rights::apps::is_cache_channel(topic.name())
-                && messages.sender().is_some()
-                && self.authenticator.policy().is_some_and(|it| it.has_pusher(topic.namespace()))
-        };
-        let kept = self.router.kept_messages(topic, messages, auth.subject());
-        publish.history = kept.filter(|_| !is_left_out());
-    }
-
     async fn until_ready(&self) {
         if !self.is_ready.load(Ordering::Acquire) {
             // This cannot fail: `self` owns the sender.

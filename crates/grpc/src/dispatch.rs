@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tonic::Status;
 use waxwing_base::types::Time;
-use waxwing_broker::{BrokerError, DisconnectReason, PublishOptions};
+use waxwing_broker::{Admission, BrokerError, DisconnectReason, PublishOptions};
 use waxwing_router::Confirm;
 use waxwing_runtime::supervise::YieldBudget;
 
@@ -192,6 +192,7 @@ async fn process_requests(
             }
             pending.room().await?;
         }
+        pending.keyed = None;
         // Collect confirmations once per read, even if the client sends without a pause.
         pending.process_ready().await;
         pending.pace().await?;
@@ -255,7 +256,12 @@ async fn publish(
     };
     let confirm = targets.flags.confirm;
     let options = PublishOptions { exclude_self: targets.flags.exclude_self, reach, confirm };
-    let enqueued = match pending.attachment.publish(topic, messages, options, now) {
+    let keyed = pending.keyed.take().filter(|(last, _)| messages.once.is_some() && *last == topic);
+    let mut admission = keyed.map_or_else(Admission::default, |(_, admission)| admission);
+    let keyed_topic = messages.once.map(|_| topic.clone());
+    let enqueued = pending.attachment.publish(topic, messages, options, &mut admission, now);
+    pending.keyed = keyed_topic.map(|topic| (topic, admission));
+    let enqueued = match enqueued {
         // `wait` would hold two more copies of this large future, also while the session is idle.
         Ok(enqueued) => pending.wait(pin!(enqueued)).await?.map_err(BrokerError::from),
         Err(error) => Err(error),

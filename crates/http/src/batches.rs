@@ -16,6 +16,7 @@ use super::ITEMS_MAX;
 use super::body::parse_json;
 use super::context::HttpContext;
 use super::error::ApiError;
+use super::idempotency::Once;
 use super::jobs::{call, call_in_trace, read, respond};
 use super::publish::trace_in;
 
@@ -32,14 +33,15 @@ pub(super) fn routes() -> Router<Arc<HttpContext>> {
 }
 
 async fn create(context: Context, auth: Auth, request: Request) -> Result<Response, ApiError> {
-    let trace = trace_in(request.headers());
-    let json = permitted_body(&context, &auth, request).await?;
+    let (trace, once) = (trace_in(request.headers()), Once::of(request.headers())?);
+    let json = once.in_object(permitted_body(&context, &auth, request).await?);
     call_in_trace(&context, &auth, trace, "batch_create", &[&json]).await.map(respond)
 }
 
 async fn add(context: Context, auth: Auth, request: Request) -> Result<Response, ApiError> {
     let (uri, trace) = (request.uri().clone(), trace_in(request.headers()));
-    let json = permitted_body(&context, &auth, request).await?;
+    let once = Once::of(request.headers())?;
+    let json = once.in_addition(permitted_body(&context, &auth, request).await?, id_in(&uri));
     permitted_batch(&context, &auth, &uri).await?;
     call_in_trace(&context, &auth, trace, "batch_add", &[id_in(&uri), &json]).await.map(respond)
 }

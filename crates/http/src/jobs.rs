@@ -21,6 +21,7 @@ use waxwing_front::json::json_response;
 use super::body::{self, Bound};
 use super::context::HttpContext;
 use super::error::ApiError;
+use super::idempotency::Once;
 use super::publish::{percent_decode, refuse_encoded, trace_in};
 
 type Context = State<Arc<HttpContext>>;
@@ -70,14 +71,15 @@ async fn add(
     request: Request,
 ) -> Result<Response, ApiError> {
     let queue = permitted_queue(&auth, request.uri())?;
-    let trace = trace_in(request.headers());
+    let (trace, once) = (trace_in(request.headers()), Once::of(request.headers())?);
     let json = read(&context, request, JOB).await?;
     if json.starts_with('[') {
+        let json = once.in_list(json);
         let ids = call_in_trace(&context, &auth, trace, "job_add", &[&queue, &json]).await?;
         return Ok(respond(format!(r#"{{"ids":{ids}}}"#)));
     }
-    let ids =
-        call_in_trace(&context, &auth, trace, "job_add", &[&queue, &format!("[{json}]")]).await?;
+    let json = format!("[{}]", once.in_object(json));
+    let ids = call_in_trace(&context, &auth, trace, "job_add", &[&queue, &json]).await?;
     Ok(respond(format!(r#"{{"id":{}}}"#, ids.trim_matches(['[', ']']))))
 }
 

@@ -15,6 +15,7 @@ mod developer;
 mod error;
 mod events;
 mod history;
+mod idempotency;
 mod jobs;
 mod operator;
 mod page;

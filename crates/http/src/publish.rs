@@ -17,7 +17,7 @@ use prost::encoding::encoded_len_varint;
 use serde::de::{Deserializer, Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Serialize};
 use waxwing_base::traceparent;
-use waxwing_broker::{AuthContext, BrokerError, check_sizes};
+use waxwing_broker::{Admission, AuthContext, BrokerError, check_sizes};
 use waxwing_config::Limits;
 use waxwing_front::headers::EVENT_HEADER;
 use waxwing_front::json::{Json, json_response};
@@ -29,6 +29,7 @@ use waxwing_runtime::supervise::within;
 use super::body::{self, Bound};
 use super::context::HttpContext;
 use super::error::{ApiError, ErrorBody, UNKNOWN_OUTCOME};
+use super::idempotency::{key_in, parse_key};
 use super::{ANSWER_WITHIN, ITEMS_MAX, pages};
 
 /// Size limit of a run. A run is sent as one gRPC message to subscribers and as one item over
@@ -36,7 +37,6 @@ use super::{ANSWER_WITHIN, ITEMS_MAX, pages};
 const RUN_BYTES_MAX: usize = 256 << 10;
 /// Runs of an array that wait for their confirmations together.
 const OPEN_RUNS_MAX: usize = 32;
-static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 static TRACEPARENT: HeaderName = HeaderName::from_static(traceparent::NAME);
 
 #[derive(Debug, Clone, Serialize, PartialEq, Eq)]
@@ -162,6 +162,7 @@ pub(super) async fn publish_many(
     }
 
     let (mut results, mut open) = (Vec::new(), Vec::new());
+    let (broker, admission) = (&context.broker, &mut Admission::default());
     for run in runs(items.0, key_in(&headers)?, &limits) {
         match run {
             Run::Invalid(error) => open.push(results_of(1, Err(error))),
@@ -169,7 +170,7 @@ pub(super) async fn publish_many(
                 for messages in split(&context, &auth, &topic, messages) {
                     let count = messages.len() as u64;
                     let enqueue =
-                        pin!(context.broker.enqueue_once(&auth, &topic, messages, confirm));
+                        pin!(broker.enqueue_once(&auth, &topic, messages, confirm, admission));
                     let mut enqueued = counted(&context, count, enqueue).await;
                     if let Some(slow) = enqueued.as_mut().ok().and_then(EnqueuedPublish::take_slow)
                     {
@@ -356,22 +357,6 @@ fn runs(items: Vec<Item>, of_request: Option<OnceKey>, limits: &Limits) -> Vec<R
 /// the first applies.
 pub(super) fn trace_in(headers: &HeaderMap) -> Option<String> {
     traceparent::parse(headers.get(&TRACEPARENT)?.as_bytes().split(|byte| *byte == b',').next()?)
-}
-
-fn parse_key(text: &[u8]) -> Result<OnceKey, ApiError> {
-    Ok(OnceKey::parse(text).map_err(BrokerError::Invalid)?)
-}
-
-/// The standard of this header puts the key in quotes, and most programs don't.
-fn key_in(headers: &HeaderMap) -> Result<Option<OnceKey>, ApiError> {
-    let Some(value) = headers.get(&IDEMPOTENCY_KEY) else { return Ok(None) };
-    if headers.get_all(&IDEMPOTENCY_KEY).iter().any(|other| other != value) {
-        let message = "the header Idempotency-Key has two values";
-        return Err(ApiError::bad_request("bad_header", message, "send one"));
-    }
-    match value.as_bytes() {
-        [b'"', key @ .., b'"'] | key => parse_key(key).map(Some),
-    }
 }
 
 /// Decodes the payload of an item. It also checks the sizes, so that one message that is too large

@@ -17,6 +17,7 @@ use waxwing_front::request::presence_path;
 use super::context::HttpContext;
 use super::error::ApiError;
 use super::history::history_path;
+use super::idempotency::Once;
 use super::jobs::{call, read, respond};
 use super::publish::{percent_decode, trace_in};
 
@@ -81,8 +82,9 @@ async fn send(
         let message = "invalid query; it may only have wait";
         ApiError::bad_request("bad_query", message, "?wait=true or false")
     })?;
-    let trace = trace_in(request.headers());
-    let json = traceparent::with_member(read(context, request, EVENT).await?, trace.as_deref());
+    let (trace, once) = (trace_in(request.headers()), Once::of(request.headers())?);
+    let json = once.in_object(read(context, request, EVENT).await?);
+    let json = traceparent::with_member(json, trace.as_deref());
     context.broker.recheck_auth(auth)?;
     let dispatcher = context.dispatcher()?;
     if !auth.has_state(topic) {

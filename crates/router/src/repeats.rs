@@ -15,7 +15,7 @@ use waxwing_pubsub::Mailbox;
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::once::{Durability, OnceKey, SeenKey};
 
-use super::{Publish, Router};
+use super::{Publish, Router, RouterHandle};
 
 /// The other publish with the key waits only if a link or a large topic is busy.
 const BUSY_PAUSE: Duration = Duration::from_millis(5);
@@ -37,15 +37,30 @@ impl Drop for KeyGuard {
     }
 }
 
+impl RouterHandle {
+    /// Whether `enqueue` would drop this publish of a client, because the node has seen its key.
+    #[inline]
+    pub fn is_repeat(&self, publish: &Publish) -> bool {
+        let Publish { topic, messages, .. } = publish;
+        let Some(key) = messages.once else { return false };
+        let seen = self.0.seen(publish, key.scoped(topic, messages.sender()));
+        seen.is_some_and(|seen| self.0.replaces(&seen, publish))
+    }
+}
+
 impl Router {
+    fn seen(&self, publish: &Publish, key: OnceKey) -> Option<SeenKey> {
+        let seen = self.registry.keys().get(publish.topic.namespace(), key, self.clock.unix_ms());
+        seen.filter(|seen| !seen.is_lost)
+    }
+
     /// `None` for a publish without a key.
     pub(super) async fn lock_key(&self, publish: &Publish) -> Option<KeyGuard> {
         let (key, busy) = (publish.messages.once?, self.busy_keys.clone());
         while !busy.lock().insert(key) {
             tokio::time::sleep(BUSY_PAUSE).await;
         }
-        let seen = self.registry.keys().get(publish.topic.namespace(), key, self.clock.unix_ms());
-        Some(KeyGuard { busy, key, seen: seen.filter(|seen| !seen.is_lost) })
+        Some(KeyGuard { busy, key, seen: self.seen(publish, key) })
     }
 
     /// Whether the batch that this node has seen makes the publish unnecessary.

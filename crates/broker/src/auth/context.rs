@@ -162,18 +162,16 @@ impl AuthContext {
             || self.check(Action::Subscribe(name)).is_ok() && !is_closed()
     }
 
-    /// Checks the client's right to publish. Unlike `may_publish`, it charges no rate.
+    /// Checks the client's right to publish.
     pub fn may_publish_to(&self, topic: &Topic) -> Result<(), BrokerError> {
         self.check_in_namespace(topic.namespace(), Action::Publish(topic.name()))
     }
 
-    /// Checks the client's right and its namespace's rate. If both allow the publish, the rate is
-    /// charged.
+    /// Also checks that the client may give these messages their key.
     pub(crate) fn may_publish(
         &self,
         topic: &Topic,
         messages: &Messages,
-        now: Time,
     ) -> Result<(), BrokerError> {
         self.may_publish_to(topic)?;
         // Such clients can't be told apart, so one could suppress the messages of another.
@@ -183,7 +181,7 @@ impl AuthContext {
                 "this client has no user, so its publish can't have a key; add sub to its token";
             return Err(BrokerError::Invalid(why.to_owned()));
         }
-        self.usage.as_ref().map_or(Ok(()), |usage| usage.publish(messages, now))
+        Ok(())
     }
 
     /// The node's limits, lowered to the namespace's quota.

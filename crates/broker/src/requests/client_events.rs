@@ -125,11 +125,18 @@ impl Broker {
         ) {
             return Err(refused);
         }
-        let (messages, reach) = (event.messages(&[]), DeliveryScope::Cluster);
-        match self.checked(auth, event.topic, messages, reach, Confirm::None) {
+        match self.charged(auth, event) {
             Err(BrokerError::Forbidden(_)) => Err(refused),
             checked => checked,
         }
+    }
+
+    /// Checks the event as a backend's publish, and charges the rate.
+    fn charged(&self, auth: &AuthContext, event: ClientEvent<'_>) -> Result<Publish, BrokerError> {
+        let (messages, reach) = (event.messages(&[]), DeliveryScope::Cluster);
+        let publish = self.checked(auth, event.topic, messages, reach, Confirm::None)?;
+        auth.charge(&publish.messages, self.shared.clock.now())?;
+        Ok(publish)
     }
 
     /// Publishes a message from the answer of a handler. The rights of the client do not matter.
@@ -139,9 +146,9 @@ impl Broker {
         client: &AuthContext,
         event: ClientEvent<'_>,
     ) -> Result<EnqueuedPublish, BrokerError> {
-        let (topic, messages, auth) = (event.topic, event.messages(&[]), client.for_backend());
-        let checked = self.checked(&auth, topic, messages, DeliveryScope::Cluster, Confirm::None);
-        let mut publish = checked
+        let (topic, auth) = (event.topic, client.for_backend());
+        let mut publish = self
+            .charged(&auth, event)
             .inspect_err(|error| self.shared.refuse(&auth, RequestKind::Publish, topic, error))?;
         self.shared.client_events.fetch_add(1, Ordering::Relaxed);
         self.until_ready().await;

@@ -100,7 +100,8 @@ impl Attachment {
         message.push(&call.payload, &call.event, headers);
         let (message, now) = (message.finish(), self.shared.clock.now());
         check_sizes(call.payload.len(), message.payload_bytes() - call.payload.len(), &limits)?;
-        auth.may_publish(&topic, &message, now)?;
+        auth.may_publish_to(&topic)?;
+        auth.charge(&message, now)?;
         let published =
             router.call(topic, message, call.timeout, now).ok_or(BrokerError::NoResponders)?;
         self.slow = published.slow.or(self.slow.take());

@@ -15,7 +15,9 @@ use waxwing_runtime::supervise::Shutdown;
 
 use crate::sessions::decisions::{AttachmentId, Input};
 use crate::sessions::state::{AttachmentState, ClientInfo};
-use crate::{AuthContext, BrokerError, BrokerInner, DisconnectReason, EventReceiver, RequestKind};
+use crate::{
+    Admission, AuthContext, BrokerError, BrokerInner, DisconnectReason, EventReceiver, RequestKind,
+};
 
 #[derive(Debug)]
 pub struct Attachment {
@@ -124,13 +126,14 @@ impl Attachment {
         topic: Topic,
         messages: Messages,
         options: PublishOptions,
+        admission: &mut Admission,
         now: Time,
     ) -> Result<
-        impl Future<Output = Result<EnqueuedPublish, PublishError>> + Send + 'static,
+        impl Future<Output = Result<EnqueuedPublish, PublishError>> + Send + use<>,
         BrokerError,
     > {
-        let (publish, router) =
-            (self.check_publish(topic, messages, options, now)?, self.shared.router.clone());
+        let publish = self.check_publish(topic, messages, options, admission, now)?;
+        let router = self.shared.router.clone();
         Ok(async move { router.enqueue(publish, now).await })
     }
 
@@ -139,20 +142,18 @@ impl Attachment {
     pub fn check_publish(
         &self,
         topic: Topic,
-        mut messages: Messages,
+        messages: Messages,
         options: PublishOptions,
+        admission: &mut Admission,
         now: Time,
     ) -> Result<Publish, BrokerError> {
         self.state.check_not_superseded()?;
-        self.info
-            .auth
-            .may_publish(&topic, &messages, now)
-            .inspect_err(|error| self.refuse(RequestKind::Publish, topic.name(), error))?;
-        messages.set_sender(self.info.auth.subject());
         let PublishOptions { exclude_self, reach, confirm } = options;
-        let exclude = exclude_self.then(|| self.session());
+        let (auth, exclude) = (&self.info.auth, exclude_self.then(|| self.session()));
         let mut publish = Publish { topic, messages, exclude, reach, confirm, history: None };
-        self.shared.set_history(&mut publish, &self.info.auth);
+        auth.may_publish(&publish.topic, &publish.messages)
+            .and_then(|()| self.shared.admit(auth, &mut publish, admission, now))
+            .inspect_err(|error| self.refuse(RequestKind::Publish, publish.topic.name(), error))?;
         Ok(publish)
     }
 

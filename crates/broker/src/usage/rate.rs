@@ -9,7 +9,7 @@ use waxwing_rights::bucket::Bucket;
 use waxwing_runtime::supervise::Clock;
 
 use super::{NamespaceUsage, UsageState};
-use crate::BrokerError;
+use crate::{Admission, BrokerError};
 
 /// A publish is rejected at once if the namespace would have to wait longer.
 const RATE_WAIT_MAX: Duration = Duration::from_millis(250);
@@ -63,9 +63,19 @@ impl NamespaceUsage {
         )
     }
 
-    /// Charges all messages or none. A run can exceed the rest of the rate, which delays later
-    /// publishes. So a client's read is never split.
+    /// Charges a request that has only these messages.
     pub(crate) fn publish(&self, messages: &Messages, now: Time) -> Result<(), BrokerError> {
+        self.charge(messages, &mut Admission::default(), now)
+    }
+
+    /// Charges all messages or none. A request can exceed the rest of the rate, which delays later
+    /// publishes. So it is never split.
+    pub(crate) fn charge(
+        &self,
+        messages: &Messages,
+        admission: &mut Admission,
+        now: Time,
+    ) -> Result<(), BrokerError> {
         if !self.is_counting.load(Ordering::Relaxed) {
             return Ok(());
         }
@@ -76,7 +86,7 @@ impl NamespaceUsage {
         let bytes = || -> u64 {
             messages.iter().map(|(payload, fields)| (payload.len() + fields.len()) as u64).sum()
         };
-        let mut refusal = None;
+        let is_decided = !matches!(admission, Admission::Undecided);
         let mut charges = [None, None];
         for ((rate, bucket, limit), charge) in [
             (quota.publish, of_messages, "namespace_publish_rate"),
@@ -87,16 +97,15 @@ impl NamespaceUsage {
         {
             let Some(rate) = rate else { continue };
             let bucket = bucket.get_or_insert_with(|| Bucket::full(rate, now_us));
-            match bucket.has_any(rate, now_us) {
-                Ok(()) => *charge = Some(bucket),
-                Err(left) => {
-                    refusal = Some(BrokerError::Rate { limit, retry_ms: left.div_ceil(1_000) })
-                }
+            if let (Err(left), false) = (bucket.has_any(rate, now_us), is_decided) {
+                *admission = Admission::Refused { limit, retry_ms: left.div_ceil(1_000) };
             }
+            *charge = Some(bucket);
         }
-        if let Some(error) = refusal {
-            return Err(error);
+        if let Admission::Refused { limit, retry_ms } = *admission {
+            return Err(BrokerError::Rate { limit, retry_ms });
         }
+        *admission = Admission::Accepted;
         *published += messages.len() as u64;
         let [of_messages, of_bytes] = charges;
         if let Some(bucket) = of_messages {

@@ -13,7 +13,8 @@ use futures_util::future::join_all;
 use serde_json::{Map, Value, json};
 use waxwing_base::types::Topic;
 use waxwing_broker::{
-    AuthContext, BrokerError, RemoveError, RemoveFailure, RemoveRequest, View, check_sizes,
+    Admission, AuthContext, BrokerError, RemoveError, RemoveFailure, RemoveRequest, View,
+    check_sizes,
 };
 use waxwing_front::json::Json;
 use waxwing_front::request::{BodyError, read_body};
@@ -154,13 +155,14 @@ impl PusherApi<'_> {
                 ..error.into()
             })?;
         }
-        let mut confirmations = Vec::new();
+        let (mut confirmations, admission) = (Vec::new(), &mut Admission::default());
         for (index, Event { name, data, channels, except, .. }) in events.iter().enumerate() {
             let mut messages = Messages::of_event(name, [data.as_bytes()]);
             messages.once = self.once.map(|key| key.numbered(index));
             for channel in channels {
+                let (broker, messages) = (&self.deps.broker, messages.clone());
                 let enqueued =
-                    self.deps.broker.publish_except(&self.auth, channel, messages.clone(), *except);
+                    broker.publish_except(&self.auth, channel, messages, *except, admission);
                 let mut enqueued = enqueued.await.map_err(|error| {
                     let sent = confirmations.len();
                     let message = format!("{channel}: {error} ({sent} earlier events were sent)");
