@@ -21,6 +21,23 @@ async fn start() -> (Postgres, Sql, Sql) {
 }
 
 #[tokio::test]
+async fn watch_needs_every_namespace_of_its_template() {
+    let (_postgres, _, shop) = start().await;
+    shop.run("CREATE TABLE orders (id int, team text)").await;
+    let watch =
+        |template| format!("SELECT waxwing.watch('orders', 't', namespace => '{template}')");
+    shop.run(&watch("team-{team}")).await;
+    for (template, expected) in [
+        ("{team}", ["WX403", "all of *"]),
+        ("team{team}", ["WX403", "--grant shop"]),
+        ("team-*{team}", ["WX400", "is invalid"]),
+        ("team-{tenant}", ["WX400", "no column 'tenant'"]),
+    ] {
+        assert_contains(shop.error(&watch(template)).await, &expected);
+    }
+}
+
+#[tokio::test]
 async fn role_reaches_only_its_namespaces() {
     let (postgres, owner, shop) = start().await;
     shop.run("CREATE TABLE orders (id int)").await;

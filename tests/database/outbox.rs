@@ -102,6 +102,25 @@ async fn watch_publishes_changed_rows() {
 }
 
 #[tokio::test]
+async fn column_selects_the_namespace_of_a_row() {
+    let app = App::start().await;
+    let mut events = app.subscribe(&["orders"]).await;
+    app.sql
+        .run(
+            "CREATE TABLE orders (id int PRIMARY KEY, team text, note text);
+             SELECT waxwing.watch('orders', 'orders', '{id}', namespace => '{team}');
+             INSERT INTO orders VALUES (1, 'other'), (2, NULL), (3, 'no name'), (4, '_sharded');
+             INSERT INTO orders VALUES (5, 'default', repeat('x', 1100000));
+             UPDATE orders SET team = 'default' WHERE id = 3;
+             UPDATE orders SET team = 'other' WHERE id = 3",
+        )
+        .await;
+    assert_eq!(events.expect_event("insert").await["new"], json!({"id": 5}));
+    assert_eq!(events.expect_event("insert").await["new"], json!({"id": 3}));
+    assert_eq!(events.expect_event("delete").await["old"], json!({"id": 3}));
+}
+
+#[tokio::test]
 async fn settings_of_writer_change_no_json() {
     let postgres = Postgres::start().await;
     let sql = postgres.connect().await;

@@ -29,7 +29,8 @@ $$;
 
 -- The first trigger of a watch. It has only the writer's rights, because `to_json` runs the casts
 -- of the table's owner. It reads no JSON, so no value of a row can make the write fail. The
--- argument is the topic. changes/formats.sql adds the settings for the format of values.
+-- argument names the columns of the topic and the namespace. changes/formats.sql adds the settings
+-- for the format of values.
 CREATE OR REPLACE FUNCTION waxwing.read_change()
 RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
@@ -94,27 +95,48 @@ BEGIN
   END IF;
 END $$;
 
+-- Like `_granted`, for a namespace with `{column}`. The caller needs every name that it can give.
+CREATE OR REPLACE FUNCTION waxwing._granted_template(template text)
+RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+  caller name := waxwing._caller();
+  wanted text := regexp_replace(template, '\{[^{}]*\}', '*', 'g');
+BEGIN
+  PERFORM waxwing._check_name('namespace', regexp_replace(template, '\{[^{}]*\}', 'x', 'g'));
+  IF NOT pg_has_role(caller, current_user, 'USAGE') AND NOT EXISTS (
+    SELECT FROM waxwing.grants g JOIN pg_roles r ON r.rolname = g.role, unnest(g.namespaces) pattern
+    WHERE pg_has_role(caller, r.oid, 'USAGE') AND waxwing._matches(wanted, pattern)
+  ) THEN
+    PERFORM waxwing._refuse(403, format('the role %I may not use all of %s', caller, wanted),
+      format('name another namespace, or run: waxwing database migrate --grant %s --namespaces %L',
+        caller, wanted));
+  END IF;
+  RETURN template;
+END $$;
+
 -- The half of `watch` that needs the rights of the schema's owner.
 CREATE OR REPLACE FUNCTION waxwing.store_watch(
   relation regclass, topic text, columns text[], namespace text
 ) RETURNS bigint LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 #variable_conflict use_variable
 DECLARE
+  named text[] := waxwing._topic_columns(topic) || waxwing._topic_columns(namespace);
   missing text;
   watch bigint;
 BEGIN
-  namespace := waxwing._granted(namespace);
+  namespace := CASE WHEN namespace LIKE '%{%}%' THEN waxwing._granted_template(namespace)
+    ELSE waxwing._granted(namespace) END;
   PERFORM waxwing._check_owner(relation), waxwing._check_text('topic', topic, 1, 1024);
-  SELECT c INTO missing FROM unnest(waxwing._topic_columns(topic) || columns) c
+  SELECT c INTO missing FROM unnest(named || columns) c
   WHERE NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = relation AND attname = c AND attnum > 0);
   IF FOUND THEN
     PERFORM waxwing._refuse(400, format('the table %s has no column %L', relation, missing),
-      'correct the topic or the list of columns; for postgres_changes, write roles => ''{ROLE}''');
+      'correct the topic, the namespace or the list of columns; for postgres_changes, write roles => ''{ROLE}''');
   END IF;
   -- A trigger does not receive the value of a virtual column.
   SELECT attname INTO missing FROM pg_attribute
   WHERE attrelid = relation AND attgenerated = 'v' AND NOT attisdropped
-    AND (columns IS NULL OR attname = ANY (waxwing._topic_columns(topic) || columns));
+    AND (columns IS NULL OR attname = ANY (named || columns));
   IF FOUND THEN
     PERFORM waxwing._refuse(400, format('the column %I of %s is virtual', missing, relation),
       'generate it as STORED, or give a topic and a list of columns without it');
@@ -154,7 +176,8 @@ BEGIN
   -- The triggers of a row run in the order of their names.
   IF topic IS NOT NULL THEN
     watch := waxwing.store_watch(relation, topic, columns, namespace);
-    EXECUTE format(command, 'waxwing_' || watch || '_read', relation, 'read_change', topic);
+    EXECUTE format(command, 'waxwing_' || watch || '_read', relation, 'read_change',
+      concat(topic, substring(namespace FROM '\{.*\}')));
     EXECUTE format(command, 'waxwing_' || watch || '_store', relation, 'changed', watch);
   END IF;
   IF roles IS NOT NULL THEN

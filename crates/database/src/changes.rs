@@ -1,6 +1,7 @@
 //! Turns a change of a watched table into messages.
 //!
-//! Invariant: a topic receives only rows whose values give this topic, and only listed columns.
+//! Invariant: a topic receives only rows whose values give this topic and its namespace, and only
+//! listed columns.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -13,8 +14,9 @@ type Columns<'a> = BTreeMap<Cow<'a, str>, &'a RawValue>;
 /// A row of the outbox that the trigger of a watch has written.
 #[derive(Debug, Clone)]
 pub(crate) struct Change<'a> {
-    /// A topic in which `{column}` stands for a value.
-    pub(crate) template: &'a str,
+    /// In the namespace and the topic, `{column}` stands for a value.
+    pub(crate) namespace: &'a str,
+    pub(crate) topic: &'a str,
     pub(crate) new: Option<&'a str>,
     pub(crate) old: Option<&'a str>,
     /// `None` for all.
@@ -25,6 +27,8 @@ pub(crate) struct Change<'a> {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Message<'a> {
+    /// Not checked yet.
+    pub(crate) namespace: Cow<'a, str>,
     pub(crate) topic: Cow<'a, str>,
     pub(crate) event: &'a str,
     pub(crate) payload: Cow<'a, str>,
@@ -39,24 +43,30 @@ struct Payload<'a> {
 }
 
 impl<'a> Change<'a> {
-    /// A row whose topic would contain `NULL` is in no topic. A payload that is longer than
-    /// `payload_max` has only the primary key.
-    pub(crate) fn messages(&self, payload_max: usize) -> serde_json::Result<Vec<Message<'a>>> {
+    /// A row whose namespace or topic would contain `NULL` is in no topic. A payload that is longer
+    /// than `payload_max` of its namespace has only the primary key.
+    pub(crate) fn messages(
+        &self,
+        payload_max: impl Fn(&str) -> usize,
+    ) -> serde_json::Result<Vec<Message<'a>>> {
         let read = |row: Option<&'a str>| -> serde_json::Result<_> {
             let columns: Option<Columns<'a>> = row.map(serde_json::from_str).transpose()?;
             let Some(columns) = columns else { return Ok(None) };
-            Ok(self.topic(&columns)?.map(|topic| (topic, columns)))
+            let place = fill(self.namespace, &columns)?.zip(fill(self.topic, &columns)?);
+            Ok(place.map(|place| (place, columns)))
         };
-        let message = |topic: String, event, new: Option<&Columns<'a>>, old| {
-            let mut payload = self.payload(new, old, self.too_large)?;
-            if payload.len() > payload_max {
-                payload = self.payload(new, old, true)?;
-            }
-            Ok(Message { topic: topic.into(), event, payload: payload.into() })
-        };
+        let message =
+            |(namespace, topic): (String, String), event, new: Option<&Columns<'a>>, old| {
+                let mut payload = self.payload(new, old, self.too_large)?;
+                if payload.len() > payload_max(&namespace) {
+                    payload = self.payload(new, old, true)?;
+                }
+                let (namespace, topic) = (namespace.into(), topic.into());
+                Ok(Message { namespace, topic, event, payload: payload.into() })
+            };
         match (read(self.new)?, read(self.old)?) {
-            (Some((topic, new)), Some((before, old))) if topic == before => {
-                Ok(vec![message(topic, "update", Some(&new), Some(&old))?])
+            (Some((place, new)), Some((before, old))) if place == before => {
+                Ok(vec![message(place, "update", Some(&new), Some(&old))?])
             }
             (new, old) => {
                 let left =
@@ -66,30 +76,6 @@ impl<'a> Change<'a> {
                 left.chain(came).collect()
             }
         }
-    }
-
-    fn topic(&self, row: &Columns<'_>) -> serde_json::Result<Option<String>> {
-        let (mut topic, mut rest) = (String::new(), self.template);
-        while let Some(end) = rest.find('}') {
-            if let Some((text, column)) = rest[..end].rsplit_once('{') {
-                let missing = || {
-                    serde::de::Error::custom(format!(
-                        "the table has no column {column}; call unwatch, and watch it again"
-                    ))
-                };
-                let value = row.get(column).ok_or_else::<serde_json::Error, _>(missing)?.get();
-                topic += text;
-                match serde_json::from_str::<Option<String>>(value) {
-                    Ok(Some(text)) => topic += &text,
-                    Ok(None) => return Ok(None),
-                    Err(_) => topic += value,
-                }
-            } else {
-                topic += &rest[..=end];
-            }
-            rest = &rest[end + 1..];
-        }
-        Ok(Some(topic + rest))
     }
 
     fn payload(
@@ -110,6 +96,31 @@ impl<'a> Change<'a> {
     }
 }
 
+/// Replaces each `{column}` by its value. `None` if one of them is `NULL`.
+fn fill(template: &str, row: &Columns<'_>) -> serde_json::Result<Option<String>> {
+    let (mut filled, mut rest) = (String::new(), template);
+    while let Some(end) = rest.find('}') {
+        if let Some((text, column)) = rest[..end].rsplit_once('{') {
+            let missing = || {
+                serde::de::Error::custom(format!(
+                    "the table has no column {column}; call unwatch, and watch it again"
+                ))
+            };
+            let value = row.get(column).ok_or_else::<serde_json::Error, _>(missing)?.get();
+            filled += text;
+            match serde_json::from_str::<Option<String>>(value) {
+                Ok(Some(text)) => filled += &text,
+                Ok(None) => return Ok(None),
+                Err(_) => filled += value,
+            }
+        } else {
+            filled += &rest[..=end];
+        }
+        rest = &rest[end + 1..];
+    }
+    Ok(Some(filled + rest))
+}
+
 #[cfg(test)]
 mod tests {
     use super::Change;
@@ -117,9 +128,16 @@ mod tests {
     #[test]
     fn missing_column_of_a_topic_is_an_error() {
         let (new, keys) = (Some(r#"{"renamed":1}"#), Vec::new());
-        let change =
-            Change { template: "t:{id}", new, old: None, columns: None, keys, too_large: false };
-        assert!(change.messages(50).unwrap_err().to_string().contains("no column id"));
+        let change = Change {
+            namespace: "n",
+            topic: "t:{id}",
+            new,
+            old: None,
+            columns: None,
+            keys,
+            too_large: false,
+        };
+        assert!(change.messages(|_| 50).unwrap_err().to_string().contains("no column id"));
     }
 
     #[test]
@@ -142,8 +160,16 @@ mod tests {
             ),
         ] {
             let (columns, keys) = (Some(vec!["id", "n"]), vec!["id"]);
-            let change = Change { template: "t:{team}", new, old, columns, keys, too_large: false };
-            let messages = change.messages(50).unwrap();
+            let change = Change {
+                namespace: "n",
+                topic: "t:{team}",
+                new,
+                old,
+                columns,
+                keys,
+                too_large: false,
+            };
+            let messages = change.messages(|_| 50).unwrap();
             let shown =
                 messages.iter().map(|it| format!("{} {} {}", it.topic, it.event, it.payload));
             assert_eq!(shown.collect::<Vec<_>>(), expected);

@@ -79,12 +79,16 @@ async fn publish(shared: &Shared, rows: &[Row], is_relayed: bool) -> bool {
     let mut dropped = Dropped::default();
     let mut messages = Vec::with_capacity(rows.len());
     for row in rows {
-        match read(shared, row) {
-            Ok((namespace, of_row)) => {
-                let trace: Option<&str> = row.get("traceparent");
-                messages.extend(of_row.into_iter().map(|it| (namespace.clone(), it, trace)));
+        let of_row = read(shared, row).unwrap_or_else(|why| {
+            dropped.add(1, row.get("namespace"), row.get("topic"), why);
+            Vec::new()
+        });
+        let trace: Option<&str> = row.get("traceparent");
+        for message in of_row {
+            match namespace_of(row, &message.namespace) {
+                Ok(namespace) => messages.push((namespace, message, trace)),
+                Err(why) => dropped.add(1, row.get("namespace"), &message.topic, why),
             }
-            Err(why) => dropped.add(1, row.get("namespace"), row.get("topic"), why),
         }
     }
     let (mut enqueued, mut bytes) = (Vec::new(), 0);
@@ -153,30 +157,40 @@ async fn publish(shared: &Shared, rows: &[Row], is_relayed: bool) -> bool {
     true
 }
 
-fn read<'a>(shared: &Shared, row: &'a Row) -> Result<(Namespace, Vec<Message<'a>>), String> {
-    let namespace =
-        Namespace::parse_internal(row.get("namespace")).map_err(|bad| bad.to_string())?;
-    let (topic, new): (&str, Option<&str>) = (row.get("topic"), row.get("payload"));
-    let payload_max = shared.deps.broker.payload_max(&namespace);
+/// The value of a column must not select a namespace of the node itself.
+fn namespace_of(row: &Row, name: &str) -> Result<Namespace, String> {
+    if name.starts_with('_') && name != row.get::<_, &str>("namespace") {
+        return Err("namespaces that start with _ are reserved; correct the row".to_owned());
+    }
+    Namespace::parse_internal(name).map_err(|bad| bad.to_string())
+}
+
+fn read<'a>(shared: &Shared, row: &'a Row) -> Result<Vec<Message<'a>>, String> {
+    let (namespace, topic): (&str, &str) = (row.get("namespace"), row.get("topic"));
+    let new: Option<&str> = row.get("payload");
+    let payload_max = |name: &str| {
+        namespace_of(row, name).map_or(usize::MAX, |it| shared.deps.broker.payload_max(&it))
+    };
     if row.get("is_change") {
         let change = Change {
-            template: topic,
+            namespace,
+            topic,
             new,
             old: row.get("old"),
             columns: row.get("columns"),
             keys: row.get("keys"),
             too_large: row.get("too_large"),
         };
-        return Ok((namespace, change.messages(payload_max).map_err(|error| error.to_string())?));
+        return change.messages(payload_max).map_err(|error| error.to_string());
     }
-    let payload = new.unwrap_or("null");
+    let (payload, payload_max) = (new.unwrap_or("null"), payload_max(namespace));
     if payload.len() > payload_max {
         return Err(format!(
             "the payload has more than {payload_max} bytes; send less, or raise the limit"
         ));
     }
-    let message = Message { topic: topic.into(), event: row.get("event"), payload: payload.into() };
-    Ok((namespace, vec![message]))
+    let (namespace, topic) = (namespace.into(), topic.into());
+    Ok(vec![Message { namespace, topic, event: row.get("event"), payload: payload.into() }])
 }
 
 /// The messages of a batch that can't be published. The log gets one line for all of them.

@@ -5,9 +5,10 @@
 
 mod jobs;
 mod protocols;
+mod quotas;
 mod variables;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher as _;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +26,7 @@ use super::cover::intersects;
 use super::development::HANDLER_SECRET;
 use super::fault::{Lines, describe};
 use super::handler::check_url;
-use super::quota::{Quota, RawQuota, RawRate};
+use super::quota::{Quota, RawRate};
 use super::topic_rules::{JoinRule, RawTopicRule, TopicRules};
 use super::typos::{self, Typo};
 pub use jobs::{CronEntry, Queue, parse_job_rate};
@@ -33,6 +34,7 @@ use jobs::{RawCron, RawQueue};
 pub(crate) use protocols::ProtocolSettings;
 pub use protocols::is_cache_channel;
 use protocols::{RawPusher, RawTurbo, cache_rules};
+use quotas::RawTenant;
 pub use variables::Variables;
 
 /// The usual name of the file.
@@ -81,6 +83,8 @@ pub struct App {
     pub(crate) turbo: Option<ProtocolSettings>,
     /// The quota of each namespace. `with_apps` adds the secrets of its handlers.
     pub(super) quota: Quota,
+    /// The tenants with limits of their own. They have the app's rules.
+    pub(super) tenants: BTreeMap<String, Quota>,
 }
 
 #[derive(Deserialize)]
@@ -112,6 +116,8 @@ struct RawApp {
     publish_bytes_burst: Option<Spanned<u64>>,
     payload: Option<usize>,
     patterns: Option<bool>,
+    #[serde(default)]
+    tenant: Vec<RawTenant>,
     #[serde(default)]
     rule: Vec<Spanned<RawTopicRule>>,
     #[serde(default)]
@@ -207,6 +213,7 @@ impl Reader<'_> {
         }
         let url = raw.handler.as_ref().map(|_| handler.as_deref().unwrap_or(UNEXPANDED_URL));
         let quota = Quota { rules: self.rules(&raw, url), ..self.limits(&raw) };
+        let limits = raw.quota();
         let pushed_jobs = (raw.pushed_jobs.as_ref())
             .and_then(|it| self.check(it, pushed_jobs(*it.get_ref(), url.is_some())));
         let mut app = App {
@@ -225,11 +232,13 @@ impl Reader<'_> {
             queues: Vec::new(),
             crons: Vec::new(),
             quota,
+            tenants: BTreeMap::new(),
         };
         self.check(&raw.name, self.check_pusher_keys(&app));
         let named = app.namespaces.iter().find_map(|name| Namespace::parse(name).ok());
         app.default_namespace =
             Some(named.unwrap_or_default()).filter(|namespace| app.has(namespace.as_str()));
+        raw.tenant.iter().for_each(|tenant| self.add_tenant(&mut app, &limits, tenant));
         raw.queue.into_iter().for_each(|queue| self.add_queue(&mut app, queue));
         raw.cron.into_iter().for_each(|cron| self.add_cron(&mut app, cron));
         self.apps.push(Arc::new(app));
@@ -271,32 +280,6 @@ impl Reader<'_> {
             }
         }
         Ok(())
-    }
-
-    fn limits(&mut self, raw: &RawApp) -> Quota {
-        let rate = |rate: &Option<Spanned<RawRate>>| rate.as_ref().map(|it| *it.get_ref());
-        let burst = |burst: &Option<Spanned<u64>>| burst.as_ref().map(|it| *it.get_ref());
-        let limits = RawQuota {
-            name: String::new(),
-            sessions: raw.sessions,
-            subscriptions: raw.subscriptions,
-            topics: raw.topics,
-            presences: raw.presences,
-            publish_rate: rate(&raw.publish_rate).unwrap_or_default(),
-            publish_burst: burst(&raw.publish_burst),
-            publish_bytes: rate(&raw.publish_bytes).unwrap_or_default(),
-            publish_bytes_burst: burst(&raw.publish_bytes_burst),
-            payload: raw.payload,
-            patterns: raw.patterns.unwrap_or(true),
-            rule: Vec::new(),
-        };
-        // Only rates can be invalid. The error has the line of the first one.
-        let rates =
-            [&raw.publish_rate, &raw.publish_bytes].map(|it| it.as_ref().map(Spanned::span));
-        let bursts = [&raw.publish_burst, &raw.publish_bytes_burst];
-        let spans = rates.into_iter().chain(bursts.map(|it| it.as_ref().map(Spanned::span)));
-        let first = spans.flatten().min_by_key(|span| span.start).unwrap_or_default();
-        self.check(&Spanned::new(first, ()), limits.limits()).unwrap_or(Quota::DEFAULT)
     }
 
     /// `url` is the address of the app's handler.

@@ -238,6 +238,10 @@ impl Quotas {
                 self.by_name.insert(name.as_str().into(), quota.clone());
             }
         }
+        for (name, limits) in &app.tenants {
+            let own = Quota { rules: quota.rules.clone(), ..limits.clone() };
+            self.by_name.insert(name.as_str().into(), Arc::new(own));
+        }
         self.apps.push((app.clone(), quota));
         Ok(())
     }
@@ -280,6 +284,12 @@ impl Quotas {
     /// Whether there are quotas, and none of them is a template.
     pub(super) fn has_only_names(&self) -> bool {
         !self.by_name.is_empty() && self.templates.is_empty()
+    }
+
+    /// Whether a template stands for this namespace, and so for other customers too.
+    pub fn is_tenant(&self, name: &str) -> bool {
+        let takes = |(template, _): &(Box<str>, _)| matches(template.as_bytes(), name.as_bytes());
+        name != Namespace::default().as_str() && self.templates.iter().any(takes)
     }
 
     /// The quota of exactly this name.

@@ -253,3 +253,26 @@ fn mistakes_in_own_origins_name_their_line() {
         assert!(matches!(&errors[..], [(3, what)] if what.contains(expected)), "{errors:?}");
     }
 }
+
+#[test]
+fn tenant_has_own_limits_and_the_rules_of_its_app() {
+    let with = |tenant: &str| FILE.replace("[[app.rule]]", &format!("{tenant}\n[[app.rule]]"));
+    let tenant = "[[app.tenant]]\nname = \"tenant-7\"\ntopics = 3";
+    let policy = policy(&with(tenant), &["a"]);
+    let quota = |name| policy.quotas().of(&namespace(name)).unwrap();
+    let (own, other) = (quota("tenant-7"), quota("tenant-8"));
+    assert_eq!((own.topics, own.sessions, other.topics), (Some(3), Some(7), None));
+    assert!(Arc::ptr_eq(own.rules.as_ref().unwrap(), other.rules.as_ref().unwrap()));
+    for (text, line, expected) in [
+        (tenant.replace("tenant-7", "blog-7"), 10, "no namespace of the app"),
+        (tenant.replace("tenant-7", "tenant-*"), 10, "without *"),
+        (tenant.replace("topics", "publish_burst"), 10, "a burst needs a rate"),
+        (format!("{tenant}\n{tenant}"), 13, "listed twice"),
+    ] {
+        let errors = Apps::parse(&with(&text), Some(&variable)).unwrap_err();
+        assert!(
+            matches!(&errors[..], [(at, what)] if *at == line && what.contains(expected)),
+            "{errors:?}"
+        );
+    }
+}
