@@ -1,13 +1,16 @@
 //! `waxwing disconnect`: ends the sessions of a user, and refuses the tokens that the user has.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde_json::json;
 use tonic::{Code, Request, Status};
 use waxwing_config::value::parse_duration;
 use waxwing_proto::v1;
+use waxwing_status::Question;
 
 use super::Globals;
+use super::admin::Admin;
 use super::control::client::Control;
 use super::control::warn_if_not_on_disk;
 use super::output::{self, print_notice};
@@ -44,6 +47,7 @@ pub(super) async fn run(args: &DisconnectArgs, globals: &Globals) -> anyhow::Res
     let namespace = globals.namespace.clone().unwrap_or_default().to_string();
     let refuse_for = refuse_for.map(|time| time.min(REFUSE_FOR_MAX).try_into()).transpose()?;
     let control = Control::connect(globals).await?.with_min_timeout(ANSWER_WITHIN);
+    let sessions = sessions_of(user, globals).await;
     let request = v1::RemoveUserRequest { user: user.clone(), topic: topic.clone(), refuse_for };
     let mut request = Request::new(request);
     // A derived key has the default namespace of its app.
@@ -60,22 +64,57 @@ pub(super) async fn run(args: &DisconnectArgs, globals: &Globals) -> anyhow::Res
             Err(status) if status.code() == Code::Unimplemented => {
                 let (namespace, user) = (namespace.clone(), user.clone());
                 let request = v1::DisconnectUserRequest { namespace, user, refuse_for };
-                Ok(control.client().disconnect_user(request).await?.map(|it| it.unconfirmed))
+                let done = control.client().disconnect_user(request).await?;
+                Ok(done.map(|it| (None, it.unconfirmed)))
             }
-            removed => Ok(removed?.map(|it| it.unconfirmed)),
+            removed => {
+                let removed = removed?;
+                let used = removed.metadata().get("waxwing-namespace");
+                let used = used.and_then(|name| name.to_str().ok()).map(str::to_owned);
+                Ok(removed.map(|it| (used, it.unconfirmed)))
+            }
         }
     };
-    let unconfirmed = control.call("disconnect the user", call).await?;
+    let (used, unconfirmed) = control.call("disconnect the user", call).await?;
+    let namespace = used.or_else(|| is_named.then_some(namespace));
+    let (ended, elsewhere) = match (sessions, &namespace) {
+        (Some(Sessions { mut by_namespace, is_complete }), Some(namespace)) => {
+            let count = by_namespace.remove(namespace).map_or(0, |sessions| sessions.len());
+            (Some((count, is_complete)), by_namespace.into_keys().collect())
+        }
+        _ => (None, Vec::new()),
+    };
     if globals.wants_json() {
-        output::json(&json!({ "unconfirmed": unconfirmed }))?;
+        let sessions = ended.map(|(count, _)| count);
+        output::json(&json!({
+            "namespace": namespace, "sessions": sessions, "elsewhere": elsewhere, "unconfirmed": unconfirmed,
+        }))?;
     }
     let from = topic.as_ref().map(|topic| format!(" from {topic}")).unwrap_or_default();
-    let place = if is_named {
-        format!("the namespace {namespace}")
-    } else {
-        "the app's default namespace".to_owned()
+    let place = namespace.map_or_else(
+        || "the app's default namespace".to_owned(),
+        |it| format!("the namespace {it}"),
+    );
+    let notice = match ended {
+        None => format!("disconnected {user}{from} in {place}; its sessions could not be counted"),
+        Some((0, true)) => {
+            format!("{user} had no session in {place}; its tokens there are refused")
+        }
+        Some((count, is_complete)) => {
+            let (least, s) =
+                (if is_complete { "" } else { "at least " }, if count == 1 { "" } else { "s" });
+            format!("disconnected {user}{from} in {place}: {least}{count} session{s}")
+        }
     };
-    print_notice(globals, &format!("disconnected {user}{from} in {place}"));
+    print_notice(globals, &notice);
+    if let Some(first) = elsewhere.first() {
+        let topic = topic.as_ref().map(|topic| format!(" --topic {topic}")).unwrap_or_default();
+        let text = format!(
+            "warning: a user {user} is still connected in {}; if it is the same one, run: waxwing -n {first} disconnect {user}{topic}",
+            elsewhere.join(", ")
+        );
+        print_notice(globals, &text);
+    }
     if !unconfirmed.is_empty() {
         let nodes = unconfirmed.join(", ");
         let text = format!(
@@ -85,4 +124,24 @@ pub(super) async fn run(args: &DisconnectArgs, globals: &Globals) -> anyhow::Res
     }
     warn_if_not_on_disk(&control, globals).await;
     Ok(())
+}
+
+/// The ids of a user's sessions.
+struct Sessions {
+    by_namespace: BTreeMap<String, BTreeSet<String>>,
+    /// False if a node has not answered, or has listed only the first sessions.
+    is_complete: bool,
+}
+
+/// Searches all namespaces that the key may see. `None` if it lacks the right `observe`.
+async fn sessions_of(user: &str, globals: &Globals) -> Option<Sessions> {
+    let admin = Admin::connect(&Globals { namespace: None, ..globals.clone() }).await.ok()?;
+    let question = Question { about: user.to_owned(), topic: String::new() };
+    let answer = admin.why(&question, None, false).await.ok()?;
+    let is_complete = answer.silent.is_empty() && answer.total <= answer.clients.len() as u64;
+    let mut by_namespace = BTreeMap::<_, BTreeSet<_>>::new();
+    for client in answer.clients.into_iter().filter(|client| client.who.user == user) {
+        by_namespace.entry(client.who.namespace).or_default().insert(client.who.session);
+    }
+    Some(Sessions { by_namespace, is_complete })
 }

@@ -13,6 +13,8 @@ use follow::{PrintedState, follow_topic};
 
 /// Topics to show of one client.
 const TOPICS_MAX: usize = 3;
+/// A next step with one of these commands repeats the `-n` of the question.
+const COMMANDS_OF_A_NAMESPACE: [&str; 4] = ["why ", "sessions ", "subscribe ", "key create"];
 
 #[derive(Debug, clap::Args)]
 #[command(
@@ -38,6 +40,14 @@ pub(super) async fn run(args: WhyArgs, globals: &Globals) -> anyhow::Result<()> 
     let mut answer = admin.why(&question, globals.namespace.as_ref(), false).await?;
     if follow && answer.cause.next_step.ends_with("--follow") {
         answer.cause.next_step.clear();
+    }
+    if let Some(namespace) = &globals.namespace {
+        for cause in answer.others.iter_mut().chain([&mut answer.cause]) {
+            for command in COMMANDS_OF_A_NAMESPACE {
+                let named = format!("waxwing -n {namespace} {command}");
+                cause.next_step = cause.next_step.replace(&format!("waxwing {command}"), &named);
+            }
+        }
     }
     if globals.wants_json() {
         json(&answer)?;

@@ -4,6 +4,7 @@ mod namespaces;
 mod occupancy;
 mod origins;
 mod pusher;
+mod tenants;
 mod turbo;
 
 use std::net::SocketAddr;
@@ -80,6 +81,19 @@ impl AppNode {
 
     fn file(&self) -> PathBuf {
         self.dir.path().join("waxwing.app.toml")
+    }
+
+    /// The value of `WAXWING_APP`.
+    fn variable(&self, app: &str) -> String {
+        let variable = AppVariable {
+            name: app.to_owned(),
+            grpc: vec![self.grpc.to_string()],
+            http: vec![self.http.to_string()],
+            pages: vec![format!("http://{}", self.web)],
+            authorities: Vec::new(),
+            secret: secret().app_secret(app, 1),
+        };
+        variable.expose()
     }
 
     fn log(&self) -> String {
@@ -178,15 +192,7 @@ async fn saved_file_applies_unless_it_has_a_mistake() {
 #[tokio::test]
 async fn disconnect_uses_the_default_namespace_of_the_app() {
     let node = AppNode::start(b"[[app]]\nname = \"blog\"\nnamespaces = [\"blog\"]\n").await;
-    let app = AppVariable {
-        name: "blog".to_owned(),
-        grpc: vec![node.grpc.to_string()],
-        http: vec![node.http.to_string()],
-        pages: vec![format!("http://{}", node.web)],
-        authorities: Vec::new(),
-        secret: secret().app_secret("blog", 1),
-    };
-    let dotenv = format!("WAXWING_APP={}\n", app.expose());
+    let dotenv = format!("WAXWING_APP={}\n", node.variable("blog"));
     for (user, more) in [("ann", String::new()), ("bob", format!("WAXWING_DEV_SECRET={SECRET}"))] {
         std::fs::write(node.dir.path().join(".env"), format!("{dotenv}{more}")).unwrap();
         let run = |args: &[&str]| cli::output(cli::waxwing(args).current_dir(&node.dir));

@@ -15,6 +15,7 @@ pub(super) mod messages;
 mod question;
 mod rows;
 mod similar;
+mod tenants;
 #[cfg(test)]
 mod tests;
 mod this_node;
@@ -76,7 +77,11 @@ impl StatusHandle {
         // The box keeps `admin` and `http` from compiling the search again.
         Box::pin(async move {
             let readings = question.readings()?;
-            Ok(Answer::of(self.facts(readings, view).await))
+            let mut facts = self.facts(readings, view).await;
+            if let Some(policy) = self.shared.deps.broker.authenticator().policy() {
+                facts.keep_tenants_apart(|namespace| policy.quotas().is_tenant(namespace));
+            }
+            Ok(Answer::of(facts))
         })
     }
 }

@@ -22,6 +22,8 @@ use super::convert::{ends_s, key_info, namespace_info, quota_record, rights_reco
 use super::{ControlService, author, proposal_error, refused};
 
 /// The error for a namespace that is not stored in the cluster.
+const OF_APP: &str = "this namespace belongs to an app, so it needs no entry in the cluster; set its \
+    quota in the application's file, or stop signing its tokens to close it";
 pub(super) const ONLY_IN_FILE: &str =
     "this namespace is in the node's access file, not in the cluster; read and change it there";
 
@@ -190,13 +192,18 @@ async fn change(deps: &Arc<GrpcDeps>, by: &str, change: Change) -> Result<u64, S
     }
 }
 
-/// If the access file has the missing namespace, replaces the error by one that says so.
+/// If a file of the node has the missing namespace, replaces the error by one that says so.
 fn explain_missing(deps: &Arc<GrpcDeps>, name: &str, refused: Status) -> Status {
-    let is_missing = refused.code() == Code::NotFound;
-    if is_missing && deps.broker.authenticator().overrides_namespace(name) {
-        return status(Code::NotFound, "no_namespace", ONLY_IN_FILE);
+    let authenticator = deps.broker.authenticator();
+    if refused.code() != Code::NotFound {
+        refused
+    } else if authenticator.is_of_app(name) {
+        status(Code::NotFound, "no_namespace", OF_APP)
+    } else if authenticator.overrides_namespace(name) {
+        status(Code::NotFound, "no_namespace", ONLY_IN_FILE)
+    } else {
+        refused
     }
-    refused
 }
 
 /// The status of a change in a namespace that the cluster does not list.

@@ -9,7 +9,6 @@ use waxwing_proto::v1::{
     DisconnectUserRequest, DisconnectUserResponse, RemoveUserRequest, RemoveUserResponse,
 };
 
-use super::access::unknown_namespace;
 use super::{ControlService, author};
 
 pub(super) async fn remove_user(
@@ -18,7 +17,12 @@ pub(super) async fn remove_user(
 ) -> Result<Response<RemoveUserResponse>, Status> {
     let (context, by) = (RequestContext::of(&request)?.clone(), author(&request));
     let unconfirmed = remove(deps, context.auth(), &by, context.namespace(), request.into_inner());
-    Ok(Response::new(RemoveUserResponse { unconfirmed: unconfirmed.await? }))
+    let mut response = Response::new(RemoveUserResponse { unconfirmed: unconfirmed.await? });
+    // A caller that has named none doesn't know the default of its key.
+    if let Ok(namespace) = context.namespace().as_str().parse() {
+        response.metadata_mut().insert("waxwing-namespace", namespace);
+    }
+    Ok(response)
 }
 
 pub(super) async fn disconnect_user(
@@ -42,7 +46,9 @@ async fn remove(
 ) -> Result<Vec<String>, Status> {
     // An operator can name any namespace, so a typing error would remove no user.
     if auth.may_admin().is_ok() && !exists(deps, namespace) {
-        return Err(unknown_namespace(namespace.as_str()));
+        let unknown =
+            format!("no namespace and no template matches {namespace}; check the spelling");
+        return Err(status(Code::NotFound, "no_namespace", unknown));
     }
     let refuse_for = waxwing_grpc::duration(refuse_for).map_err(|error| status_of(&error))?;
     let request = RemoveRequest { namespace, user: &user, topic: topic.as_deref(), refuse_for, by };
@@ -61,8 +67,12 @@ async fn remove(
     })
 }
 
+/// Without any quota, in a file or in the cluster, every namespace exists.
 fn exists(deps: &GrpcDeps, namespace: &Namespace) -> bool {
-    let policy = deps.broker.authenticator().policy();
-    policy.is_some_and(|policy| policy.quotas().of(namespace).is_some())
-        || deps.control.read(|state| state.is_namespace(namespace.as_str()))
+    let (policy, name) = (deps.broker.authenticator().policy(), namespace.as_str());
+    match policy.as_ref().map(|policy| policy.quotas()).filter(|quotas| !quotas.is_empty()) {
+        Some(quotas) if quotas.of(namespace).is_some() => true,
+        Some(_) => deps.control.read(|state| state.quota_of(name).is_some()),
+        None => deps.control.read(|state| state.is_namespace(name)),
+    }
 }

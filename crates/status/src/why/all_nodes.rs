@@ -115,6 +115,7 @@ impl StatusHandle {
             present_in,
             app_file,
             delay,
+            tenants: Vec::new(),
         }
     }
 

@@ -120,6 +120,9 @@ impl Cause {
 
 /// All causes that the facts show, the best explanation first. There is always one.
 pub(super) fn find(facts: &Facts) -> Vec<Cause> {
+    if let Some(cause) = credentials::tenants(facts) {
+        return vec![cause];
+    }
     let mut causes: Vec<Cause> = RULES.iter().filter_map(|rule| rule(facts)).collect();
     if causes.iter().all(|cause| cause.level == INFO) {
         causes.push(live::channel(facts).unwrap_or_else(|| topics::outcome(facts)));

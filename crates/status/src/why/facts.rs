@@ -248,6 +248,8 @@ pub(super) struct Facts {
     pub app_file: Option<String>,
     /// What keeps its events waiting, if the topic has state.
     pub delay: TopicDelay,
+    /// The namespaces that the question can mean, if they are several and one is a tenant.
+    pub tenants: Vec<String>,
 }
 
 /// A member of the cluster, also one that is down.

@@ -105,17 +105,8 @@ pub(super) fn left_session(about: &About, nodes: &[NodeFacts]) -> Option<String>
 impl About {
     pub(super) fn new(reading: Reading, nodes: &[NodeFacts], view: &View) -> Self {
         let Reading { client, topic } = reading;
-        let mut namespaces = BTreeSet::new();
-        if !client.is_empty() {
-            // A connected client has one namespace, even if others have refused it before.
-            let connected = nodes.iter().flat_map(|node| &node.clients.clients);
-            namespaces.extend(connected.map(|row| row.who.namespace.clone()));
-            if namespaces.is_empty() {
-                let all = nodes.iter().flat_map(|node| node.clients.who());
-                namespaces.extend(all.map(|who| who.namespace.clone()));
-            }
-            namespaces.remove("");
-        }
+        let mut namespaces =
+            if client.is_empty() { BTreeSet::new() } else { namespaces_of_clients(nodes) };
         if namespaces.is_empty() {
             namespaces.insert(view.namespace().cloned().unwrap_or_default().to_string());
         }
@@ -127,6 +118,18 @@ impl About {
         let kind = if client.is_empty() { Kind::Topic } else { kind_of(&client, nodes) };
         Self { kind, client, topic, topics }
     }
+}
+
+/// A connected client has one namespace, even if others have refused it before.
+pub(super) fn namespaces_of_clients(nodes: &[NodeFacts]) -> BTreeSet<String> {
+    let connected = nodes.iter().flat_map(|node| &node.clients.clients);
+    let mut namespaces: BTreeSet<_> = connected.map(|row| row.who.namespace.clone()).collect();
+    if namespaces.is_empty() {
+        let all = nodes.iter().flat_map(|node| node.clients.who());
+        namespaces.extend(all.map(|who| who.namespace.clone()));
+    }
+    namespaces.remove("");
+    namespaces
 }
 
 fn kind_of(client: &str, nodes: &[NodeFacts]) -> Kind {

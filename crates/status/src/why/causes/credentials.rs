@@ -2,10 +2,12 @@
 
 use super::Cause;
 use crate::why::facts::{Facts, RefusedRow, TopicFacts, TopicName};
-use crate::words::{ago, lasting, quoted};
+use crate::words::{ago, argument, lasting, quoted};
 
 /// Clocks that differ less are normal.
 const CLOCKS_APART_S: i64 = 5;
+/// Tenants that a sentence names.
+const TENANTS_MAX: usize = 3;
 
 /// A clock is wrong, so a valid token seems to have expired, or to be not valid yet.
 pub(super) fn clock(facts: &Facts) -> Option<Cause> {
@@ -116,6 +118,19 @@ pub(super) fn credential(facts: &Facts) -> Option<Cause> {
         _ => "Check the token: waxwing token inspect FILE --file access.toml",
     };
     Some(Cause::error("credential", text, step))
+}
+
+/// Several tenants use the name, so the question has no single answer.
+pub(super) fn tenants(facts: &Facts) -> Option<Cause> {
+    let first = facts.tenants.first()?;
+    let name = if facts.has_client() { facts.client() } else { facts.topic() };
+    let some: Vec<_> = facts.tenants.iter().take(TENANTS_MAX).map(|it| quoted(it)).collect();
+    let more = if facts.tenants.len() > TENANTS_MAX { " and more" } else { "" };
+    let text = format!("{name} is in several namespaces: {}{more}.", some.join(", "));
+    let about = [&facts.about.client, &facts.about.topic].into_iter().filter(|it| !it.is_empty());
+    let words: Vec<String> = about.map(|word| argument(word, "NAME")).collect();
+    let step = format!("Ask about one of them: waxwing -n {first} why {}", words.join(" "));
+    Some(Cause::ok("namespace", text, step))
 }
 
 /// The client is in another namespace than its messages.
