@@ -42,6 +42,10 @@ struct Recent {
 
 /// The answer to the first offer that the node can accept.
 pub(super) fn accept(headers: &HeaderMap) -> Option<HeaderValue> {
+    let agent = headers.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
+    if agent.is_some_and(has_broken_deflate) {
+        return None;
+    }
     let lines = headers.get_all(header::SEC_WEBSOCKET_EXTENSIONS).into_iter();
     lines.filter_map(|line| line.to_str().ok()).flat_map(|line| line.split(',')).find_map(|offer| {
         let offer = offer.replace([' ', '\t', '"'], "").to_ascii_lowercase();
@@ -61,6 +65,15 @@ pub(super) fn accept(headers: &HeaderMap) -> Option<HeaderValue> {
         }
         Some(answer)
     })
+}
+
+/// Safari 15.0 to 15.3 loses connections with compression. All browsers of iOS use its engine.
+fn has_broken_deflate(agent: &str) -> bool {
+    let is_early = |marker: &str| {
+        let minor = agent.split_once(marker).map(|(_, rest)| rest.as_bytes());
+        matches!(minor, Some([b'0'..=b'3'] | [b'0'..=b'3', b' ' | b'.' | b'_', ..]))
+    };
+    is_early(" Version/15.") || is_early(" OS 15_")
 }
 
 /// The frames of `run`, of which the large ones are compressed.
@@ -151,6 +164,22 @@ mod tests {
             let headers = [(header::SEC_WEBSOCKET_EXTENSIONS, HeaderValue::from_static(offer))];
             let answer = accept(&HeaderMap::from_iter(headers));
             assert_eq!(answer, expected.map(|it| it.parse().unwrap()), "{offer}");
+        }
+    }
+
+    #[test]
+    fn early_safari_15_gets_no_compression() {
+        for (agent, is_compressed) in [
+            ("(Macintosh; Intel Mac OS X 10_15_7) Version/15.1 Safari/605.1.15", false),
+            ("(iPhone; CPU iPhone OS 15_3_1 like Mac OS X) CriOS/98.0 Safari/604.1", false),
+            ("(Macintosh; Intel Mac OS X 10_15_7) Version/15.4 Safari/605.1.15", true),
+            ("(Macintosh; Intel Mac OS X 10_15_1) Chrome/98.0 Safari/537.36", true),
+        ] {
+            let headers = HeaderMap::from_iter([
+                (header::SEC_WEBSOCKET_EXTENSIONS, HeaderValue::from_static("permessage-deflate")),
+                (header::USER_AGENT, HeaderValue::from_static(agent)),
+            ]);
+            assert_eq!(accept(&headers).is_some(), is_compressed, "{agent}");
         }
     }
 
