@@ -6,6 +6,7 @@ import { runtime } from './runtime.js';
 export type { AppOptions } from './app.js';
 export { batchTopic, jobTopic } from './batches.js';
 export type { Batch, BatchOptions, NewJob } from './batches.js';
+export { followTenant } from './call-namespace.js';
 export { WaxwingError } from './errors.js';
 export { refuse } from './http/calls.js';
 export type { Answer, Call, Decide, Effect, MemberCall, OccupancyCall } from './http/calls.js';

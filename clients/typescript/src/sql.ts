@@ -1,6 +1,6 @@
 // Jobs, messages and events that commit with the application's transaction in PostgreSQL.
 import { batchRow, checkId, type BatchOptions, type NewJob } from './batches.js';
-import { jobNamespace } from './call-namespace.js';
+import { followedTenant, jobNamespace } from './call-namespace.js';
 import { WaxwingError } from './errors.js';
 import { checkNames, reasonOf } from './input.js';
 import { jobRow, toStorable, type JobOptions } from './jobs.js';
@@ -112,7 +112,7 @@ export async function publish(
     throw new WaxwingError('invalid', 'the event is no text', `write ${call}`);
   }
   checkNames(topic, event);
-  await select(tx, PUBLISH, [topic, event, toStorable(payload), checkTenant(namespace)]);
+  await select(tx, PUBLISH, [topic, event, toStorable(payload), tenantOf(namespace)]);
 }
 
 /**
@@ -129,12 +129,16 @@ export async function send(
 ): Promise<number> {
   checkNames(topic);
   const row = eventRow(event, payload, { once }, others);
-  const values = [topic, event, toStorable(row.payload), row.once, checkTenant(namespace)];
+  const values = [topic, event, toStorable(row.payload), row.once, tenantOf(namespace)];
   return Number(await select(tx, SEND, values));
 }
 
+function tenantOf(namespace: string | undefined): string | undefined {
+  return checkTenant(namespace ?? followedTenant());
+}
+
 function tenantOfJobs(namespace: string | undefined): string | undefined {
-  return checkTenant(namespace ?? jobNamespace());
+  return tenantOf(namespace ?? jobNamespace());
 }
 
 function queryOf(tx: unknown): Transaction['query'] | undefined {

@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypeVar
 from ._app import COPY, VARIABLE, find_app
 from ._json import DEPTH_MAX, dumps, loads_flat, names_of, objects_of, utf8
 from ._pattern import matches
+from ._tenant import in_tenant
 from ._trace import in_trace
 from .errors import SettingError, WaxwingError
 
@@ -161,7 +162,8 @@ class Routes:
         """Return the answer to a call. It is awaitable if its function is asynchronous."""
         for type, pattern, event, function in self._routes:
             if type == call.type and event in ("*", call.event) and matches(pattern, call.topic):
-                return _checked(call, function(call))
+                with in_tenant(call.namespace):
+                    return _checked(call, function(call))
         if call.type == "leave" or call.type in _OCCUPANCY:
             return None
         if call.type == "job":
@@ -188,7 +190,8 @@ def _checked(call: Call, answer: object) -> object:
     """Raise an error for an answer such as False, which would accept the call."""
 
     async def later(pending: Awaitable[object]) -> object:
-        return _checked(call, await pending)
+        with in_tenant(call.namespace):
+            return _checked(call, await pending)
 
     if isawaitable(answer):
         return later(answer)
@@ -293,7 +296,7 @@ def respond(
         return 401, dumps({"error": str(error)}).encode()
     answers = []
     for call in request.calls:
-        with in_trace(call.traceparent):
+        with in_trace(call.traceparent), in_tenant(call.namespace):
             answers.append(function(call))
     return 200, request.answer(answers)
 

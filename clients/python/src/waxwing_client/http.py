@@ -39,6 +39,7 @@ from ._options import (
     tls_context,
 )
 from ._own_topic import check_may_wait
+from ._tenant import current_tenant
 from ._transport import Transport
 from ._watch import Presences, people_of, read_list, watch
 from .errors import SettingError, WaxwingError
@@ -77,7 +78,9 @@ class Http:
     - `key` (`WAXWING_KEY`) is a key or a token, and `key_file` (`WAXWING_KEY_FILE`) its file.
     - `ca` (`WAXWING_CA`) is the file with the certificate of the nodes' authority. `cert` and
       `cert_key` are for nodes that require a certificate.
-    - `namespace` is for calls that name none. `timeout` is how many seconds a request may take.
+    - `namespace` is for calls that name none. Without it, they use the tenant of the running job,
+      handler, live part or topic with state, unless the client has another key or app.
+    - `timeout` is how many seconds a request may take.
     - `secret`, `issuer` and `kid` let `token` sign for an issuer of your own.
     """
 
@@ -122,6 +125,7 @@ class Http:
         self._transport = Transport(addresses, headers, tls, timeout)
         self._pages = found.pages if found else ()
         self._namespace = namespace or None
+        self._follows_tenant = _opens_all_tenants(key, is_app_given=bool(app))
         if found and not secret and not issuer:
             secret, issuer = found.token_secret, found.name
         self._secret, self._issuer, self._kid = secret, issuer, kid
@@ -183,7 +187,7 @@ class Http:
                 raise published
             return published
         path = f"{_topic(topic)}/publish?confirm={confirm}"
-        names: dict[str, str | bytes] = {**_tenant(namespace)}
+        names: dict[str, str | bytes] = {**self._headers(namespace)}
         if event:
             names["Waxwing-Event"] = event.encode()
         if key:
@@ -215,7 +219,7 @@ class Http:
             f"/v1/publish?confirm={confirm}",
             # Unlike `encode`, this does not turn an invalid topic into another topic.
             dumps(rows).encode(errors="surrogatepass"),
-            _JSON | _tenant(namespace),
+            _JSON | self._headers(namespace),
             repeatable=False,
             keyed=bool(keys) and all(keys),
         )
@@ -279,7 +283,7 @@ class Http:
     ) -> None:
         """Add up to 1,000 jobs to a batch that has not ended."""
         path, body = f"/v1/batches/{batch_number(id)}/jobs", utf8(dumps({"jobs": list(jobs)}))
-        headers = _JSON | _tenant(self._job_namespace(namespace))
+        headers = _JSON | self._headers(self._job_namespace(namespace))
         self._transport.request(
             "POST", path, body, headers, repeatable=False, final="database_down"
         )
@@ -290,12 +294,12 @@ class Http:
         It has `status`, `progress`, `worker`, `started_at`, `result`, and `errors` with tracebacks.
         """
         path, namespace = f"/v1/jobs/{job_number(id)}", self._job_namespace(namespace)
-        return dict(self._transport.request("GET", path, None, _tenant(namespace)))
+        return dict(self._transport.request("GET", path, None, self._headers(namespace)))
 
     def read_batch(self, id: int, *, namespace: str | None = None) -> dict[str, Any]:
         """Return a batch with its `status`, `total`, `done`, `failed` and `cancelled`."""
         path, namespace = f"/v1/batches/{batch_number(id)}", self._job_namespace(namespace)
-        return dict(self._transport.request("GET", path, None, _tenant(namespace)))
+        return dict(self._transport.request("GET", path, None, self._headers(namespace)))
 
     def send_event(
         self,
@@ -316,26 +320,35 @@ class Http:
         for 24 hours, an event with the same value only receives the first reply.
         """
         if wait:
-            check_may_wait(namespace or self._namespace, topic)
+            check_may_wait(self._namespace_of(namespace), topic)
         return self._add_event(
             topic, event_row(event, payload, user=user, once=once), wait, namespace
         )
 
     def read_state(self, topic: str, *, namespace: str | None = None) -> StoredState:
         """Return the state of a topic."""
-        answer = self._transport.request("GET", f"{_topic(topic)}/state", None, _tenant(namespace))
+        answer = self._transport.request(
+            "GET", f"{_topic(topic)}/state", None, self._headers(namespace)
+        )
         return StoredState(answer["state"], answer["version"])
 
     def delete_state(self, topic: str, *, namespace: str | None = None) -> None:
         """Delete the state of a topic, its timers and its waiting events."""
-        self._transport.request("DELETE", f"{_topic(topic)}/state", None, _tenant(namespace))
+        self._transport.request("DELETE", f"{_topic(topic)}/state", None, self._headers(namespace))
+
+    def _namespace_of(self, namespace: str | None) -> str | None:
+        """Return the namespace of a call. None stands for the default of the key."""
+        if namespace is not None:
+            return namespace
+        return self._namespace or (current_tenant() if self._follows_tenant else None)
 
     def _job_namespace(self, namespace: str | None) -> str | None:
-        """Return the namespace of the running job, if neither the call nor the client names one."""
-        from .jobs.attempt import current  # That module imports this one.
+        """Return the namespace of a call about jobs. With any key, a job keeps its own."""
+        namespace = self._namespace_of(namespace)
+        return current_tenant(only_of_job=True) if namespace is None else namespace
 
-        job = current.get() if namespace is None and not self._namespace else None
-        return job.namespace if job and job.namespace != "default" else namespace
+    def _headers(self, namespace: str | None) -> dict[str, str]:
+        return _tenant(self._namespace_of(namespace))
 
     def _add_job(self, queue: str, row: dict[str, Any], namespace: str | None) -> int:
         if "key" not in row:  # A job can't have both.
@@ -352,7 +365,7 @@ class Http:
     def _report(self, id: str, progress: object, attempt: int, namespace: str) -> None:
         body = utf8(dumps({"progress": progress, "attempt": attempt}))
         path = f"/v1/jobs/{job_number(id)}/progress"
-        self._transport.request("POST", path, body, _JSON | _tenant(namespace))
+        self._transport.request("POST", path, body, _JSON | self._headers(namespace))
 
     def _add_event(
         self, topic: str, row: dict[str, Any], wait: bool, namespace: str | None
@@ -364,7 +377,7 @@ class Http:
     def _store(
         self, what: str, path: str, row: dict[str, Any], namespace: str | None, **options: Any
     ) -> Any:
-        body, headers = utf8(dumps(row)), _JSON | _tenant(namespace)
+        body, headers = utf8(dumps(row)), _JSON | self._headers(namespace)
         # The database may have stored the row before it failed.
         options["final"] = None if "once" in row else "database_down"
         try:
@@ -381,7 +394,7 @@ class Http:
         query = ""
         while True:
             path = f"{_topic(topic)}/presence{query}"
-            page = self._transport.request("GET", path, None, _tenant(namespace))
+            page = self._transport.request("GET", path, None, self._headers(namespace))
             presences |= read_list(page["keys"])
             if "next_page" not in page:
                 return people_of(presences)
@@ -390,7 +403,7 @@ class Http:
     def count(self, topic: str, *, namespace: str | None = None) -> int:
         """Return how many people are present in a topic."""
         path = f"{_topic(topic)}/presence/count"
-        count: int = self._transport.request("GET", path, None, _tenant(namespace))["keys"]
+        count: int = self._transport.request("GET", path, None, self._headers(namespace))["keys"]
         return count
 
     def present(
@@ -406,14 +419,14 @@ class Http:
         """List `key` as present for `ttl` seconds, 1 to 3,600. Call it again before they end."""
         path = f"{_presence(topic, key, id)}?ttl={round(ttl * 1000)}ms"
         self._transport.request(
-            "PUT", path, b"" if meta is None else encode(meta), _tenant(namespace)
+            "PUT", path, b"" if meta is None else encode(meta), self._headers(namespace)
         )
 
     def absent(
         self, topic: str, key: Identifier, *, id: Identifier = "1", namespace: str | None = None
     ) -> None:
         """End a presence at once."""
-        self._transport.request("DELETE", _presence(topic, key, id), None, _tenant(namespace))
+        self._transport.request("DELETE", _presence(topic, key, id), None, self._headers(namespace))
 
     def history(
         self, topic: str, *, since: str | int = "", limit: int = 100, namespace: str | None = None
@@ -425,7 +438,7 @@ class Http:
         query = urlencode({"since": since, "limit": limit})
         path = f"{_topic(topic)}/history?{query}"
         answer = self._transport.request(
-            "GET", path, None, _tenant(namespace), patience=_HISTORY_SECONDS
+            "GET", path, None, self._headers(namespace), patience=_HISTORY_SECONDS
         )
         return History(
             [_message(topic, row) for row in answer["messages"]],
@@ -443,7 +456,8 @@ class Http:
         The loop continues until you leave it. With `repeat`, it also yields the list every 15 s
         without a change. So a web server that sends the list to a browser notices a closed page.
         """
-        return watch(self._transport, f"{_topic(topic)}/presence", _tenant(namespace), repeat)
+        path = f"{_topic(topic)}/presence"
+        return watch(self._transport, path, self._headers(namespace), repeat)
 
     def remove(
         self,
@@ -464,7 +478,7 @@ class Http:
             row["topic"] = topic
         if refuse_for is not None:
             row["refuse_for"] = f"{math.ceil(refuse_for)}s"
-        body, headers = dumps(row).encode(errors="surrogatepass"), _JSON | _tenant(namespace)
+        body, headers = dumps(row).encode(errors="surrogatepass"), _JSON | self._headers(namespace)
         answer = self._transport.request(
             "POST", "/v1/remove", body, headers, patience=_REMOVE_SECONDS
         )
@@ -476,11 +490,19 @@ class Http:
         if not self._secret or not self._issuer:
             hint = f"set {VARIABLE}: {COPY}; or pass secret= and issuer="
             raise WaxwingError("the client can't sign tokens", hint=hint)
-        if claims.get("namespace") is None:
-            claims["namespace"] = self._namespace
+        claims["namespace"] = self._namespace_of(claims.get("namespace"))
         return tokens.token(
             self._secret, issuer=self._issuer, user=user, **{"kid": self._kid, **claims}
         )
+
+
+def _opens_all_tenants(key: str, *, is_app_given: bool) -> bool:
+    """Whether the key is that of this application. Any other one has its own namespace."""
+    if is_app_given:
+        with suppress(SettingError):
+            if own := find_app():
+                return key.startswith(f"wx_app-{own.name}_")
+    return not key or key.startswith("wx_app-")
 
 
 def _tenant(namespace: str | None) -> dict[str, str]:

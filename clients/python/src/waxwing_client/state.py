@@ -17,6 +17,7 @@ from ._convert import convert, plain
 from ._jobs import error_text, event_row, job_row
 from ._own_topic import running
 from ._pattern import matches
+from ._tenant import in_tenant
 from .errors import WaxwingError
 from .handlers import Call, Effect
 from .model import Identifier
@@ -227,7 +228,7 @@ def _run(cls: type[StateTopic], call: Call) -> dict[str, Any]:
     before, names = plain(values), set(vars(topic))
 
     method = getattr(topic, _method_name(cls, call))
-    with running(call):
+    with running(call), in_tenant(call.namespace):
         response = method(**_arguments(method, call))
     if not isinstance(response, Mapping | None):
         hint = "return a dict or nothing, or raise Refused"

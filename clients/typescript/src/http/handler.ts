@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AppOptions } from '../app.js';
 import { Attempt, type SendProgress } from '../attempt.js';
+import { inNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import type { JobCall } from '../jobs.js';
 import { checkOptions } from '../options.js';
@@ -87,14 +88,14 @@ function withAttempts(decide: Decide, onClose: OnClose, app?: string): Decide {
   const send: SendProgress = async (job, json) => (client ??= http({ app })).progress(job, json);
   const close = () => jobs.forEach((job) => job.stop('cancelled', 'the node has ended the call'));
   return async (call: Call | JobCall) => {
-    if (call.type !== 'job') return decide(call);
+    if (call.type !== 'job') return inNamespace(call.namespace, () => decide(call));
     const job = Attempt.of(call, send);
     if (jobs.push(job) === 1) onClose(close);
     // A proxy may keep its connection open after the node has closed its own.
     const stop = () => job.stop('timeout', "the job has run longer than its queue's timeout");
     const timer = call.timeout ? setTimeout(stop, call.timeout * 1000) : undefined;
     try {
-      return await decide(job as unknown as Call);
+      return await inNamespace(call.namespace, () => decide(job as unknown as Call), true);
     } finally {
       clearTimeout(timer);
     }

@@ -1,6 +1,6 @@
 import { checkPlain, findApp, isPublic, NODE_NAME, SET_APP, type App, type AppOptions } from '../app.js';
 import { batchRow, checkId, type Batch, type BatchOptions, type NewJob } from '../batches.js';
-import { jobNamespace } from '../call-namespace.js';
+import { followedTenant, jobNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { bytesOf, checkNames, wellFormed, wellFormedHeaders } from '../input.js';
 import { jobRow, toStorable, type JobCall, type JobOptions, type StoredJob } from '../jobs.js';
@@ -101,6 +101,8 @@ export function http(...args: [...addresses: string[], options: HttpOptions] | s
 export class Http {
   private readonly requests: Requests;
   private readonly namespace?: string;
+  /** Any other key than the app's has its own namespace. */
+  private readonly opensAllTenants: boolean;
   /** `console.log` does not show this field, which has secrets. */
   readonly #app?: App;
   readonly #endpoints: Endpoint[];
@@ -129,13 +131,14 @@ export class Http {
     const send: Send = (url, init) =>
       ((isPinned(url) && pinned) || (url.startsWith('http:') && plain) || own || fetch)(url, init);
     const access = accessHeaders(key || app?.key, options.namespace);
-    this.requests = new Requests(urls, access, timeout, send);
+    this.requests = new Requests(urls, access, timeout, send, (named) => this.tenantOf(named));
     this.#endpoints = urls.map((url) => ({
       url,
       headers: { ...access, 'content-type': 'application/json' },
       ...(isPinned(url) && { ca: app?.ca, servername: NODE_NAME }),
     }));
     this.namespace = options.namespace?.trim() || undefined;
+    this.opensAllTenants = !key || key.startsWith('wx_app-');
     this.#app = app;
   }
 
@@ -155,7 +158,7 @@ export class Http {
     checkTokenOptions(options);
     const isOwn = options.secret !== undefined || options.issuer !== undefined;
     const issuer = isOwn ? {} : { secret: this.#app?.tokenSecret ?? '', issuer: this.#app?.name };
-    return token({ ...options, ...issuer, namespace: options.namespace ?? this.namespace });
+    return token({ ...options, ...issuer, namespace: this.tenantOf(options.namespace) });
   }
 
   /**
@@ -198,7 +201,7 @@ export class Http {
   ): Promise<(Published | WaxwingError)[]> {
     checkOptions('publishMany(messages, options)', options, ['confirm', 'namespace']);
     const { confirm = 'node', namespace } = options;
-    for (const message of messages) checkMessage(message, namespace ?? this.namespace);
+    for (const message of messages) checkMessage(message, this.tenantOf(namespace));
     const rows = messages.map(toRow);
     const valid = rows.filter((row) => !(row instanceof WaxwingError));
     const { results } = await this.requests.json<{ results: (Published & { error?: WaxwingError })[] }>(
@@ -251,6 +254,10 @@ export class Http {
   async batch(id: number | string, options: TenantOptions = {}): Promise<Batch> {
     const { namespace } = checkOptions('batch(id, options)', options, ['namespace']);
     return this.requests.json(`/v1/batches/${checkId(id)}`, 'total', { namespace: this.tenantOfJobs(namespace) });
+  }
+
+  private tenantOf(namespace?: string): string | undefined {
+    return namespace ?? this.namespace ?? (this.opensAllTenants ? followedTenant() : undefined);
   }
 
   private tenantOfJobs(namespace?: string): string | undefined {
@@ -321,7 +328,7 @@ export class Http {
       doubtfulCode: once ? undefined : 'database_down',
       patience: wait ? SEND_SECONDS : 0,
     };
-    if (wait) await untilUnblocked(namespace ?? this.namespace, topic);
+    if (wait) await untilUnblocked(this.tenantOf(namespace), topic);
     try {
       return await this.requests.json<SentEvent>(path, 'status', request);
     } catch (error) {

@@ -58,6 +58,7 @@ export class Requests {
     headers: Record<string, string>,
     private readonly timeout: number,
     private readonly fetch: Send,
+    private readonly tenantOf: (named?: string) => string | undefined,
   ) {
     this.#headers = headers;
   }
@@ -69,7 +70,8 @@ export class Requests {
       throw new WaxwingError('uri_too_long', text, 'shorten the topic, key, id or position');
     }
     const { isRepeatable = true, isKeyed, patience = 0, doubtfulCode, namespace, headers, ...rest } = init;
-    const request = { ...rest, headers: { ...this.#headers, ...tenantHeader(namespace), ...traceHeader(), ...headers } };
+    const tenant = tenantHeader(this.tenantOf(namespace));
+    const request = { ...rest, headers: { ...this.#headers, ...tenant, ...traceHeader(), ...headers } };
     if (isKeyed) return (await this.repeat(path, member, request)) as T;
     const start = Date.now();
     const retry = isRepeatable || start < this.outageUntil ? 0 : Math.min(RETRY_MS, this.timeout * 500);

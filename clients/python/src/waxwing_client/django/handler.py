@@ -17,6 +17,7 @@ from django.core.signals import got_request_exception
 from django.db import connections, transaction
 from django.http import HttpRequest, HttpResponse
 
+from .._tenant import in_tenant
 from .._trace import in_trace
 from ..errors import SettingError, WaxwingError
 from ..handlers import Answer, Call, Request, Routes, read, refuse
@@ -54,7 +55,7 @@ def handler(
             own = sync_to_async(_own)
 
             async def answer(it: Call) -> Any:
-                with in_trace(it.traceparent):
+                with in_trace(it.traceparent), in_tenant(it.namespace):
                     return await (own(it, request, http_request) if _is_own(it) else function(it))
 
             answers = [
@@ -72,10 +73,13 @@ def handler(
             return request
 
         def answer(it: Call) -> Answer:
-            with in_trace(it.traceparent):
+            with in_trace(it.traceparent), in_tenant(it.namespace):
                 return _own(it, request, http_request) if _is_own(it) else _finish(function(it))
 
         with ExitStack() as stack:
+            # The functions of `on_commit` run after the calls.
+            if len(namespaces := {it.namespace for it in request.calls}) == 1:
+                stack.enter_context(in_tenant(namespaces.pop()))
             if any(it.type != "job" for it in request.calls):
                 for alias, database in connections.settings.items():
                     if database["ATOMIC_REQUESTS"] and alias not in set(non_atomic):

@@ -11,12 +11,12 @@ from django.core.exceptions import ImproperlyConfigured
 from django.db import transaction
 from django.utils.asyncio import async_unsafe
 
+from .._tenant import tenant_of
 from ..jobs import define
 from ..jobs.attempt import until_stopped
 from ..model import Identifier
 from ._sql import select, uses_sql
 from .client import client
-from .publish import tenant_of
 
 #: The kind of a job of `django.tasks` begins with this.
 TASK = "task:"

@@ -37,7 +37,6 @@ from .client import client
 from .job_class import TASK as TASK
 from .job_class import Job as Job
 from .job_class import finish as finish
-from .publish import publishing_to
 
 
 def job(*, queue: str = "default", kind: str | None = None) -> Callable[[Callable[..., Any]], Job]:
@@ -60,7 +59,6 @@ def answer_attempt(call: Attempt, request: HttpRequest | None) -> dict[str, Any]
     """Run the function of a job, in a view or in a worker."""
     try:
         with ExitStack() as stack:
-            stack.enter_context(publishing_to(call.namespace))
             call = stack.enter_context(in_locale_of(call))
             if not isinstance(request, ASGIRequest):  # An ASGI server has the process's loop.
                 stack.enter_context(_using_shared_loop())

@@ -14,7 +14,7 @@ from django.utils.html import format_html, format_html_join
 from django.utils.safestring import SafeString, mark_safe
 
 from .._convert import plain
-from .._options import check_tenant
+from .._tenant import tenant_of
 from ..tokens import TokenTooLongError
 from ._accounts import user_of, with_key
 from ._calls import create, dump_state, read_args, run, state_of
@@ -48,10 +48,11 @@ def render_live(
         hint = "define the class in live.py of an app in INSTALLED_APPS"
         raise ImproperlyConfigured(f"no live part has the name {name!r}; {hint}")
     state = {it: values.pop(it, getattr(cls, it)) for it in state_of(cls)}
+    namespace = tenant_of(namespace)
     call = {
         "type": "live_url",
         "name": name,
-        "namespace": None if namespace is None else check_tenant(namespace),
+        "namespace": namespace,
         "user": user_of(request),
         "info": plain(info),
         "args": _args(cls, values),

@@ -24,6 +24,7 @@ from django.utils.html import conditional_escape
 
 from .._json import dumps, is_lazy_text, loads, utf8
 from .._sql import encode_json
+from .._tenant import in_tenant, tenant_of
 from ..errors import SettingError, WaxwingError
 from ..handlers import _secret_of_app
 from ..jobs import define
@@ -32,7 +33,7 @@ from ._locale import PAYLOAD_KEY, current_locale, in_locale, locale_name
 from ._sql import uses_sql
 from .client import client, setting
 from .jobs import Job
-from .publish import log, publish, publishing_to, tenant_of
+from .publish import log, publish
 
 _GATHER_SECONDS, _PAUSE_SECONDS, _RETRY_SECONDS = 0.1, 0.25, 30.0
 #: An output starts another piece at this size. With the largest HTML, a node still accepts it.
@@ -229,7 +230,7 @@ def start_work(job: Job, /, **arguments: Any) -> None:
         await pending
 
     def run() -> None:
-        with publishing_to(namespace), in_locale(locale):
+        with in_tenant(namespace), in_locale(locale):
             if isawaitable(result := job(**arguments)):
                 async_to_sync(wait)(result)
 

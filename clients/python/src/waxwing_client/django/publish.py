@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from contextvars import ContextVar
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
@@ -14,8 +12,9 @@ from django.db import transaction
 from django.utils.asyncio import async_unsafe
 
 from .._once import once_key
-from .._options import check_publish, check_tenant
+from .._options import check_publish
 from .._sql import encode_json
+from .._tenant import tenant_of
 from ..errors import WaxwingError
 from ..http import Confirm
 from ..model import Identifier, encode
@@ -23,7 +22,6 @@ from ._sql import select, uses_sql
 from .client import client
 
 log = logging.getLogger("waxwing_client")
-_namespace: ContextVar[str | None] = ContextVar("namespace", default=None)
 
 
 @async_unsafe("publish() waits for a node. Use: await apublish(...)")
@@ -92,21 +90,6 @@ async def apublish(
     await sync_to_async(
         _prepare(topic, data, event, confirm, once, namespace), thread_sensitive=False
     )()
-
-
-@contextmanager
-def publishing_to(namespace: str | None) -> Iterator[None]:
-    """Set the namespace for publishes that name none."""
-    before = _namespace.set(namespace)
-    try:
-        yield
-    finally:
-        _namespace.reset(before)
-
-
-def tenant_of(namespace: str | None) -> str | None:
-    """Return the namespace of a call, or else that of the running part or job."""
-    return _namespace.get() if namespace is None else check_tenant(namespace)
 
 
 def _prepare(

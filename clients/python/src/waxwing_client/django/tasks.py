@@ -29,12 +29,13 @@ from django.utils.dateparse import parse_datetime
 from django.utils.module_loading import autodiscover_modules
 
 from .._jobs import job_row
+from .._tenant import tenant_of
 from ..errors import WaxwingError
 from ..jobs import Attempt
 from ..jobs.outcome import Outcome
 from .client import client
 from .job_class import TASK, Job, finish
-from .publish import log, tenant_of
+from .publish import log
 
 if TYPE_CHECKING or django.VERSION < (6,) or "django_tasks" in settings.INSTALLED_APPS:
     from django_tasks import base, exceptions, signals, task_backends

@@ -14,13 +14,13 @@ from django.utils.module_loading import autodiscover_modules
 from .._jobs import event_row
 from .._pattern import matches
 from .._sql import encode_json
+from .._tenant import tenant_of
 from ..handlers import Answer, Call
 from ..model import Identifier
 from ..state import _classes, _failure, _find, _run
 from ._calls import answer_or_refuse
 from ._sql import select, uses_sql
 from .client import client
-from .publish import publishing_to, tenant_of
 
 _SEND = "SELECT waxwing.send(%s::text, %s::text, %s::text::json, %s::text, %s::text)"
 
@@ -66,8 +66,7 @@ def answer(call: Call, request: HttpRequest) -> Answer:
     try:
         cls = _find(call.topic)
         assert cls is not None
-        with publishing_to(call.namespace):
-            return answer_or_refuse(partial(_run, cls, call))
+        return answer_or_refuse(partial(_run, cls, call))
     except Exception as error:
         got_request_exception.send(sender=None, request=request)
         logging.getLogger("django.request").exception("%s (%.200r) failed", call.id, call.topic)

@@ -11,13 +11,14 @@ import logging
 import math
 import time
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from threading import Event, Lock, Thread
 from typing import Any
 
 from .._json import dumps, loads, utf8
+from .._tenant import in_tenant
 from .._trace import in_trace
 from ..errors import SettingError, WaxwingError
 from ..handlers import Call
@@ -125,10 +126,13 @@ def current_job() -> Attempt:
 
 @contextmanager
 def as_current(attempt: Attempt) -> Iterator[None]:
-    """Set the result of `current_job`."""
+    """Set the result of `current_job`, and the current tenant."""
     before = current.set(attempt)
+    # A test that calls the function may know nothing about namespaces.
+    has_tenant = attempt._control.client or attempt.namespace != "default"
     try:
-        yield
+        with in_tenant(attempt.namespace, is_job=True) if has_tenant else nullcontext():
+            yield
     finally:
         current.reset(before)
 

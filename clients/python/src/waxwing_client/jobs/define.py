@@ -14,8 +14,8 @@ from typing import Any, ClassVar, TypeVar
 from uuid import uuid4
 
 from .._jobs import batch_number, job_number, job_row
-from .._options import check_tenant
 from .._sql import encode_json, select_in
+from .._tenant import tenant_of
 from ..handlers import Effect
 from ..http import Http
 from ..model import Identifier, identifier
@@ -154,8 +154,7 @@ class Job:
             using = attempt._control.client() if using is None else using
         if using is None or isinstance(using, Http):
             return send(using or default_client(), namespace)
-        tenant = None if namespace is None else check_tenant(namespace)
-        return int(select_in(using, sql, [*values, tenant]))
+        return int(select_in(using, sql, [*values, tenant_of(namespace)]))
 
 
 @dataclass(frozen=True)

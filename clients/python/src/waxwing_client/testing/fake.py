@@ -45,7 +45,7 @@ class Fake(Http):
 
     def __init__(self) -> None:
         super().__init__("http://fake.invalid", app="", secret=SECRET, issuer=ISSUER)
-        self._pages = ("http://fake.invalid",)
+        self._pages, self._follows_tenant = ("http://fake.invalid",), True
         self._memories: dict[str, Memory] = {}
         #: What was enqueued: `queue`, `kind`, `payload`, `namespace` and the options. No job runs.
         self.jobs: list[dict[str, Any]] = []
@@ -87,7 +87,7 @@ class Fake(Http):
         namespace: str | None = None,
     ) -> Published:
         check_publish(confirm)
-        return self._memory(namespace).publish(topic, data, event, headers or {}, once)
+        return self._memory_of(namespace).publish(topic, data, event, headers or {}, once)
 
     def publish_many(
         self,
@@ -112,10 +112,10 @@ class Fake(Http):
         ]
 
     def read_state(self, topic: str, *, namespace: str | None = None) -> StoredState:
-        return deepcopy(self._states.read(_name(namespace), topic))
+        return deepcopy(self._states.read(self._name_of(namespace), topic))
 
     def delete_state(self, topic: str, *, namespace: str | None = None) -> None:
-        self._states.delete(_name(namespace), topic)
+        self._states.delete(self._name_of(namespace), topic)
 
     def page_event(
         self,
@@ -163,7 +163,7 @@ class Fake(Http):
         self, type: str, topic: str, row: dict[str, Any], namespace: str | None
     ) -> EventReply:
         page = {"type": type, "client": f"page-{row.get('user', '')}"}
-        return self._states.send(_name(namespace), topic, row | page)
+        return self._states.send(self._name_of(namespace), topic, row | page)
 
     def _add_job(self, queue: str, row: dict[str, Any], namespace: str | None) -> int:
         self.jobs.append({"queue": queue, "namespace": namespace or "default", **row})
@@ -217,11 +217,11 @@ class Fake(Http):
     def _add_event(
         self, topic: str, row: dict[str, Any], wait: bool, namespace: str | None
     ) -> EventReply:
-        reply = self._states.send(_name(namespace), topic, row)
+        reply = self._states.send(self._name_of(namespace), topic, row)
         return reply if wait else EventReply(reply.id, "waiting")
 
     def who(self, topic: str, *, namespace: str | None = None) -> list[Person]:
-        return self._memory(namespace).people(topic)
+        return self._memory_of(namespace).people(topic)
 
     def count(self, topic: str, *, namespace: str | None = None) -> int:
         return len(self.who(topic, namespace=namespace))
@@ -236,17 +236,17 @@ class Fake(Http):
         ttl: float = 30.0,
         namespace: str | None = None,
     ) -> None:
-        self._memory(namespace).track(topic, identifier("key", key), identifier("id", id), meta)
+        self._memory_of(namespace).track(topic, identifier("key", key), identifier("id", id), meta)
 
     def absent(
         self, topic: str, key: Identifier, *, id: Identifier = "1", namespace: str | None = None
     ) -> None:
-        self._memory(namespace).untrack(topic, identifier("key", key), identifier("id", id))
+        self._memory_of(namespace).untrack(topic, identifier("key", key), identifier("id", id))
 
     def history(
         self, topic: str, *, since: str | int = "", limit: int = 100, namespace: str | None = None
     ) -> History:
-        return self._memory(namespace).history(topic, since, limit)
+        return self._memory_of(namespace).history(topic, since, limit)
 
     def watch(
         self, topic: str, *, repeat: bool = False, namespace: str | None = None
@@ -263,8 +263,14 @@ class Fake(Http):
         namespace: str | None = None,
     ) -> list[str]:
         check_no_options('remove("ann", refuse_for=60)', topic)
-        self._memory(namespace).remove(identifier("user", user), topic)
+        self._memory_of(namespace).remove(identifier("user", user), topic)
         return []
+
+    def _name_of(self, namespace: str | None) -> str:
+        return _name(self._namespace_of(namespace))
+
+    def _memory_of(self, namespace: str | None) -> Memory:
+        return self._memory(self._namespace_of(namespace))
 
     def _memory(self, namespace: str | None) -> Memory:
         return self._memories.setdefault(_name(namespace), Memory())

@@ -1,0 +1,161 @@
+"""The current tenant: where a call of a node sets it, and which methods read it."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from base64 import urlsafe_b64decode
+from inspect import getmembers, iscoroutine, isfunction
+
+import django_project  # noqa: F401 (sets up Django)
+import pytest
+from conftest import VECTORS
+from django.db import transaction
+from django.test import RequestFactory
+from django_project.settings import HANDLER_SECRET
+from test_handlers import JOIN, SECRET, sign
+from test_jobs import call
+
+from waxwing_client._tenant import in_tenant
+from waxwing_client._transport import Transport
+from waxwing_client.django import Live, client, handler, job, use
+from waxwing_client.handlers import Call, Routes, respond
+from waxwing_client.http import Http
+from waxwing_client.state import StateTopic
+from waxwing_client.testing import Fake
+
+JOBS = [{"queue": "q", "kind": "k"}]
+#: The arguments of each method that sends a request.
+CALLS = {
+    "absent": ("t", "ann"),
+    "add_to_batch": (1, JOBS),
+    "count": ("t",),
+    "delete_state": ("t",),
+    "enqueue": ("q", "k"),
+    "enqueue_batch": (JOBS,),
+    "history": ("t",),
+    "present": ("t", "ann"),
+    "publish": ("t", 1),
+    "publish_many": ([("t", 1)],),
+    "read_batch": (1,),
+    "read_job": (1,),
+    "read_state": ("t",),
+    "remove": ("ann",),
+    "send_event": ("t", "e"),
+    "watch": ("t",),
+    "who": ("t",),
+}
+
+
+class Sent(BaseException):
+    """Ends a call at its request, and has the namespace of that."""
+
+
+def namespace_of(http, name, **options):
+    if name == "token":
+        claims = http.token("ann", **options).split(".")[1]
+        return json.loads(urlsafe_b64decode(claims + "==")).get("namespace")
+    with pytest.raises(Sent) as sent:
+        getattr(http, name)(*CALLS[name], **options)
+    return sent.value.args[0]
+
+
+@pytest.fixture
+def app(monkeypatch):
+    def request(_self, _method, _path, _body, headers, **_options):
+        raise Sent(headers.get("Waxwing-Namespace"))
+
+    def watch(_transport, _path, headers, _repeat):
+        raise Sent(headers.get("Waxwing-Namespace"))
+
+    monkeypatch.setattr(Transport, "request", request)
+    monkeypatch.setattr("waxwing_client.http.watch", watch)
+    monkeypatch.setenv("WAXWING_APP", VECTORS["without_tls"])
+    return VECTORS["without_tls"]
+
+
+@pytest.mark.parametrize(
+    "name", [name for name, _ in getmembers(Http, isfunction) if name[0] != "_" and name != "close"]
+)
+def test_each_method_follows_the_tenant(app, name):
+    assert namespace_of(Http(), name) is None
+    with in_tenant("acme"):
+        assert namespace_of(Http(), name) == "acme"
+        assert namespace_of(Http(), name, namespace="named") == "named"
+        assert namespace_of(Http(namespace="own"), name) == "own"
+
+
+def test_other_key_or_app_keeps_its_namespace(app):
+    other_app = "app=other," + app.split(",", 1)[1]
+    for http in (Http(key="wx_abcdefghij_secret"), Http(app=other_app)):
+        with in_tenant("acme"):
+            assert namespace_of(http, "publish") is None
+        with in_tenant("acme", is_job=True):
+            assert namespace_of(http, "enqueue") == "acme"
+    with in_tenant("acme"):
+        assert namespace_of(Http(app=app), "publish") == "acme"
+
+
+def announce(*_):
+    client().publish("news", "hello")
+
+
+async def announce_later(_):
+    await asyncio.sleep(0)
+    announce()
+
+
+def announce_after_commit(_):
+    transaction.on_commit(announce)
+
+
+job(queue="mail", kind="announce")(announce)
+
+
+class Announcer(Live):
+    def render(self):
+        announce()
+        return ""
+
+
+class Announcements(StateTopic, pattern="announcements:*"):
+    def on_leave(self):
+        announce()
+
+
+def routed(function):
+    routes = Routes()
+    routes.join("*")(function)
+    return routes
+
+
+@pytest.mark.parametrize(
+    ("function", "row"),
+    [
+        (announce, JOIN),
+        (announce_later, JOIN),
+        (announce_after_commit, JOIN),
+        (routed(announce_later), JOIN),
+        (None, call("announce", {})),
+        (None, {**JOIN, "type": "live_render", "name": "Announcer", "args": {}, "state": {}}),
+        (None, {**JOIN, "type": "leave", "topic": "announcements:1", "version": 0}),
+    ],
+)
+def test_django_runs_each_call_for_its_tenant(function, row):
+    body = json.dumps({**row, "namespace": "acme"}).encode()
+    headers = sign(body, HANDLER_SECRET)
+    request = RequestFactory().post("/", body, "application/json", headers=headers)
+    with use(Fake()) as fake:
+        response = handler(function)(request)
+        if iscoroutine(response):
+            response = asyncio.run(response)
+        announce()
+    assert (len(fake.messages_of("acme")), len(fake.messages)) == (1, 1), response.content
+
+
+def test_other_frameworks_run_each_call_for_its_tenant():
+    body = json.dumps({**JOIN, "namespace": "acme"}).encode()
+    with use(Fake()) as fake:
+        respond(announce, SECRET, sign(body), body)
+        asyncio.run(routed(announce_later)(Call("join", "1", "room", "acme", "page", 1)))
+    assert (len(fake.messages_of("acme")), fake.messages) == (2, [])
