@@ -9,9 +9,11 @@ import os
 import re
 import subprocess
 import sys
+from collections.abc import Callable
 from contextlib import ExitStack, closing
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from operator import itemgetter
 from pathlib import Path
 from threading import Thread
 from typing import Any
@@ -22,6 +24,7 @@ from nodes import ENVIRONMENT, Failed, Node, run, temporary_nodes, wait_until
 from postgres import temporary_postgres
 
 SOURCES = Path(__file__).resolve().parents[2] / "crates/http/src"
+TENANTS = Path(__file__).resolve().parents[2] / "docs/tenants.md"
 FILE = "/v1/openapi.yaml"
 METHODS = ("GET", "POST", "PUT", "PATCH", "DELETE")
 PATIENCE = 120
@@ -56,8 +59,12 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(json.dumps(answer_to(call)).encode())
 
 
-def send(node: Node, method: str, path: str, body: Any = None, key: str = "") -> tuple[int, str]:
+def send(
+    node: Node, method: str, path: str, body: Any = None, key: str = "", **more: str
+) -> tuple[int, str]:
+    """`more` are further headers, with `_` for `-`."""
     headers = {"authorization": f"Bearer {key or node.key}", "content-type": "application/json"}
+    headers |= {name.replace("_", "-"): value for name, value in more.items()}
     with closing(HTTPConnection(node.http, timeout=PATIENCE)) as connection:
         connection.request(method, path, None if body is None else json.dumps(body), headers)
         response = connection.getresponse()
@@ -69,10 +76,10 @@ def fill(path: str, value: object = 0) -> str:
 
 
 class Api:
-    """A node, and the file that it serves."""
+    """A node, the file that it serves, and the key of its app."""
 
-    def __init__(self, node: Node):
-        self.node, self.file = node, yaml.safe_load(node.get(FILE))
+    def __init__(self, node: Node, app_key: str):
+        self.node, self.file, self.app_key = node, yaml.safe_load(node.get(FILE)), app_key
         self.operations = {
             item[method.lower()]["operationId"]: (method, path)
             for path, item in self.file["paths"].items()
@@ -99,7 +106,10 @@ class Api:
         self.validate(operation.get("requestBody", {}), body)
         if send(self.node, method, fill(path, subject), key="wrong")[0] != 401:
             raise Failed(f"{name} does not refuse a wrong key")
-        status, text = send(self.node, method, fill(path, subject) + query, body)
+        request = self.node, method, fill(path, subject) + query, body
+        if "other_namespace" not in send(*request, self.app_key, waxwing_namespace="other")[1]:
+            raise Failed(f"{name} does not refuse a namespace outside of the app")
+        status, text = send(*request)
         if str(status) not in operation["responses"]:
             raise Failed(f"{name}: {status} {text}")
         self.validate(operation["responses"][str(status)], json.loads(text))
@@ -162,6 +172,51 @@ def check_successes(api: Api) -> None:
         call("enqueue", queue, [job, job])
     if api.unused:
         raise Failed(f"add a request to check_successes for: {api.unused}")
+
+
+def check_table(api: Api) -> None:
+    """The manual must say for each route how it treats repeats, quotas, usage and memory."""
+    section = TENANTS.read_text().split("## What applies to each feature")[1].split("\n## ")[0]
+    rows = [line.split("|")[1:-1] for line in section.splitlines() if line.startswith("| ")]
+    listed = []
+    for feature, routes, repeats, *others in rows[2:]:
+        if len(others) != 3 or not all(cell.strip() for cell in (repeats, *others)):
+            raise Failed(f"{TENANTS.name} has an empty cell for{feature}")
+        for name in re.findall(r"`(\w+)`", routes):
+            listed.append(name)
+            method, path = api.operations[name]
+            has_header = "IdempotencyKey" in str(api.file["paths"][path][method.lower()])
+            if has_header != ("`Idempotency-Key`" in repeats):
+                raise Failed(f"{TENANTS.name} and the OpenAPI file differ on a repeat of {name}")
+    if sorted(listed) != sorted(api.operations.keys() - {"readOpenApi"}):
+        odd = {name for name in api.operations if listed.count(name) != 1} - {"readOpenApi"}
+        raise Failed(f"give each of these one row in the table of {TENANTS.name}: {odd}")
+
+
+def check_repeats(api: Api) -> None:
+    """Each route with an `Idempotency-Key` acts once for a key, and again for another key."""
+    job = {"kind": "later", "after": "1h"}
+    jobs = {"jobs": [{**job, "queue": "mail"}] * 2}
+    batch = api.call("createBatch", body=jobs)["id"]
+    requests: list[tuple[str, object, Any, Callable[[Any], object]]] = [
+        ("publish", "room:3", "hi", itemgetter("id")),
+        ("publishMany", "", [{"topic": "room:4"}], lambda it: it["results"][0]["id"]),
+        ("sendEvent", "game:3", {"event": "move"}, itemgetter("id")),
+        ("enqueue", "mail", job, itemgetter("id")),
+        ("enqueue", "mail", [job, job], lambda it: tuple(it["ids"])),
+        ("createBatch", "", jobs, itemgetter("id")),
+        ("addToBatch", batch, jobs, lambda _: api.call("readBatch", batch)["total"]),
+    ]
+    for name, subject, body, outcome in requests:
+        request = api.node, "POST", fill(api.operations[name][1], subject), body
+        answers = (json.loads(send(*request, idempotency_key=key)[1]) for key in "aab")
+        first, repeat, other = map(outcome, answers)
+        if first != repeat or first == other:
+            raise Failed(f"{name} with the keys a, a and b: {first}, {repeat} and {other}")
+    for name, (method, path) in api.operations.items():
+        has_header = "IdempotencyKey" in str(api.file["paths"][path][method.lower()])
+        if has_header and name not in (it[0] for it in requests):
+            raise Failed(f"add a request to check_repeats for {name}")
 
 
 def check_calls(api: Api, handler: str) -> None:
@@ -252,9 +307,13 @@ def main() -> None:
         node.wait_ready(PATIENCE)
         state = "/v1/topics/game:1/state"
         wait_until("the database works", PATIENCE, lambda: send(node, "GET", state)[0] == 200)
-        api = Api(node)
+        show = ["-o", "json", "app", "show", "--cluster-secret-file", secret]
+        where = [f"--grpc={node.grpc}", f"--http={node.http}", f"--pages=http://{node.http}"]
+        api = Api(node, json.loads(run(program, *show, *where, cwd=node.folder))["key"])
         check_routes(api)
         check_successes(api)
+        check_table(api)
+        check_repeats(api)
         check_calls(api, handler)
         check_generated(node, args.seed, args.examples)
         check_platform(node, database, node.get(FILE))
