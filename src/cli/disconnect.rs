@@ -80,7 +80,8 @@ pub(super) async fn run(args: &DisconnectArgs, globals: &Globals) -> anyhow::Res
     let (ended, elsewhere) = match (sessions, &namespace) {
         (Some(Sessions { mut by_namespace, is_complete }), Some(namespace)) => {
             let count = by_namespace.remove(namespace).map_or(0, |sessions| sessions.len());
-            (Some((count, is_complete)), by_namespace.into_keys().collect())
+            // With a topic, only some of the sessions end.
+            (topic.is_none().then_some((count, is_complete)), by_namespace.into_keys().collect())
         }
         _ => (None, Vec::new()),
     };
@@ -96,14 +97,15 @@ pub(super) async fn run(args: &DisconnectArgs, globals: &Globals) -> anyhow::Res
         |it| format!("the namespace {it}"),
     );
     let notice = match ended {
-        None => format!("disconnected {user}{from} in {place}; its sessions could not be counted"),
+        None if topic.is_some() => format!("removed {user}{from} in {place}"),
+        None => format!("disconnected {user} in {place}; its sessions could not be counted"),
         Some((0, true)) => {
             format!("{user} had no session in {place}; its tokens there are refused")
         }
         Some((count, is_complete)) => {
             let (least, s) =
                 (if is_complete { "" } else { "at least " }, if count == 1 { "" } else { "s" });
-            format!("disconnected {user}{from} in {place}: {least}{count} session{s}")
+            format!("disconnected {user} in {place}: {least}{count} session{s}")
         }
     };
     print_notice(globals, &notice);

@@ -26,7 +26,9 @@ async fn watch_needs_every_namespace_of_its_template() {
     shop.run("CREATE TABLE orders (id int, team text)").await;
     let watch =
         |template| format!("SELECT waxwing.watch('orders', 't', namespace => '{template}')");
-    shop.run(&watch("team-{team}")).await;
+    shop.run(&watch("team-1")).await;
+    assert_contains(shop.error(&watch("team-{team}")).await, &["WX409", "unwatch"]);
+    shop.run("SELECT waxwing.unwatch('orders', 't')").await;
     for (template, expected) in [
         ("{team}", ["WX403", "all of *"]),
         ("team{team}", ["WX403", "--grant shop"]),
@@ -35,6 +37,7 @@ async fn watch_needs_every_namespace_of_its_template() {
     ] {
         assert_contains(shop.error(&watch(template)).await, &expected);
     }
+    shop.run(&format!("{0}; {0}", watch("team-{team}"))).await;
 }
 
 #[tokio::test]

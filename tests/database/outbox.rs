@@ -109,7 +109,7 @@ async fn column_selects_the_namespace_of_a_row() {
         .run(
             "CREATE TABLE orders (id int PRIMARY KEY, team text, note text);
              SELECT waxwing.watch('orders', 'orders', '{id}', namespace => '{team}');
-             INSERT INTO orders VALUES (1, 'other'), (2, NULL), (3, 'no name'), (4, '_sharded');
+             INSERT INTO orders VALUES (1, 'other'), (2, NULL), (3, 'no name'), (4, 'default/shard');
              INSERT INTO orders VALUES (5, 'default', repeat('x', 1100000));
              UPDATE orders SET team = 'default' WHERE id = 3;
              UPDATE orders SET team = 'other' WHERE id = 3",

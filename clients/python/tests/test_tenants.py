@@ -6,6 +6,7 @@ import asyncio
 import json
 from base64 import urlsafe_b64decode
 from inspect import getmembers, iscoroutine, isfunction
+from typing import Any
 
 import django_project  # noqa: F401 (sets up Django)
 import pytest
@@ -26,7 +27,7 @@ from waxwing_client.testing import Fake
 
 JOBS = [{"queue": "q", "kind": "k"}]
 #: The arguments of each method that sends a request.
-CALLS = {
+CALLS: dict[str, tuple[Any, ...]] = {
     "absent": ("t", "ann"),
     "add_to_batch": (1, JOBS),
     "count": ("t",),
@@ -51,7 +52,7 @@ class Sent(BaseException):
     """Ends a call at its request, and has the namespace of that."""
 
 
-def namespace_of(http, name, **options):
+def namespace_of(http: Http, name: str, **options: Any) -> Any:
     if name == "token":
         claims = http.token("ann", **options).split(".")[1]
         return json.loads(urlsafe_b64decode(claims + "==")).get("namespace")
@@ -61,15 +62,13 @@ def namespace_of(http, name, **options):
 
 
 @pytest.fixture
-def app(monkeypatch):
-    def request(_self, _method, _path, _body, headers, **_options):
-        raise Sent(headers.get("Waxwing-Namespace"))
-
-    def watch(_transport, _path, headers, _repeat):
+def app(monkeypatch: pytest.MonkeyPatch) -> Any:
+    def request(*arguments: Any, **_options: Any) -> None:
+        [headers] = (it for it in arguments if isinstance(it, dict))
         raise Sent(headers.get("Waxwing-Namespace"))
 
     monkeypatch.setattr(Transport, "request", request)
-    monkeypatch.setattr("waxwing_client.http.watch", watch)
+    monkeypatch.setattr("waxwing_client.http.watch", request)
     monkeypatch.setenv("WAXWING_APP", VECTORS["without_tls"])
     return VECTORS["without_tls"]
 
@@ -77,17 +76,19 @@ def app(monkeypatch):
 @pytest.mark.parametrize(
     "name", [name for name, _ in getmembers(Http, isfunction) if name[0] != "_" and name != "close"]
 )
-def test_each_method_follows_the_tenant(app, name):
+def test_each_method_follows_the_tenant(app: str, name: str) -> None:
     assert namespace_of(Http(), name) is None
     with in_tenant("acme"):
         assert namespace_of(Http(), name) == "acme"
         assert namespace_of(Http(), name, namespace="named") == "named"
         assert namespace_of(Http(namespace="own"), name) == "own"
+    with in_tenant("default"):  # The app's first namespace can be another one.
+        assert namespace_of(Http(), name) == "default"
 
 
-def test_other_key_or_app_keeps_its_namespace(app):
+def test_other_key_or_app_keeps_its_namespace(app: str) -> None:
     other_app = "app=other," + app.split(",", 1)[1]
-    for http in (Http(key="wx_abcdefghij_secret"), Http(app=other_app)):
+    for http in (Http(key="wx_abcdefghij_1"), Http(key="wx_app-other_1"), Http(app=other_app)):
         with in_tenant("acme"):
             assert namespace_of(http, "publish") is None
         with in_tenant("acme", is_job=True):
@@ -96,16 +97,16 @@ def test_other_key_or_app_keeps_its_namespace(app):
         assert namespace_of(Http(app=app), "publish") == "acme"
 
 
-def announce(*_):
+def announce(*_: object) -> None:
     client().publish("news", "hello")
 
 
-async def announce_later(_):
+async def announce_later(_: Call) -> None:
     await asyncio.sleep(0)
     announce()
 
 
-def announce_after_commit(_):
+def announce_after_commit(_: Call) -> None:
     transaction.on_commit(announce)
 
 
@@ -113,17 +114,17 @@ job(queue="mail", kind="announce")(announce)
 
 
 class Announcer(Live):
-    def render(self):
+    def render(self) -> str:
         announce()
         return ""
 
 
 class Announcements(StateTopic, pattern="announcements:*"):
-    def on_leave(self):
+    def on_leave(self) -> None:
         announce()
 
 
-def routed(function):
+def routed(function: Any) -> Routes:
     routes = Routes()
     routes.join("*")(function)
     return routes
@@ -141,11 +142,11 @@ def routed(function):
         (None, {**JOIN, "type": "leave", "topic": "announcements:1", "version": 0}),
     ],
 )
-def test_django_runs_each_call_for_its_tenant(function, row):
+def test_django_runs_each_call_for_its_tenant(function: Any, row: dict[str, Any]) -> None:
     body = json.dumps({**row, "namespace": "acme"}).encode()
     headers = sign(body, HANDLER_SECRET)
     request = RequestFactory().post("/", body, "application/json", headers=headers)
-    with use(Fake()) as fake:
+    with use(fake := Fake()):
         response = handler(function)(request)
         if iscoroutine(response):
             response = asyncio.run(response)
@@ -153,9 +154,9 @@ def test_django_runs_each_call_for_its_tenant(function, row):
     assert (len(fake.messages_of("acme")), len(fake.messages)) == (1, 1), response.content
 
 
-def test_other_frameworks_run_each_call_for_its_tenant():
+def test_other_frameworks_run_each_call_for_its_tenant() -> None:
     body = json.dumps({**JOIN, "namespace": "acme"}).encode()
-    with use(Fake()) as fake:
+    with use(fake := Fake()):
         respond(announce, SECRET, sign(body), body)
         asyncio.run(routed(announce_later)(Call("join", "1", "room", "acme", "page", 1)))
     assert (len(fake.messages_of("acme")), fake.messages) == (2, [])

@@ -30,7 +30,7 @@ export function followedTenant(): string | undefined {
 export const jobNamespace = () => (current?.getStore()?.isJob ? callNamespace() : undefined);
 
 export function inNamespace<Result>(namespace: string | undefined, run: () => Result, isJob = false): Result {
-  const tenant = namespace === 'default' ? undefined : namespace;
+  const tenant = namespace === 'default' && !isFollowed ? undefined : namespace;
   // The first use of a storage slows all promises, which an app without tenants does not need.
   return !current || !(tenant ?? callNamespace()) ? run() : current.run({ tenant, isJob }, run);
 }

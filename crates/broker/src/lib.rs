@@ -10,8 +10,8 @@
 //!
 //! Invariant: no lock is held while an attachment closes or while the node waits for a peer.
 
-mod admission;
 mod auth;
+mod charging;
 mod diagnosis;
 pub mod error;
 mod instances;
@@ -30,9 +30,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
-pub use admission::Admission;
 pub use auth::context::AuthContext;
 pub use auth::{AuthReport, Authenticator, UnreadKeys, bearer};
+pub use charging::RateDecision;
 pub use diagnosis::clients::{
     ClientFigures, ClientSearch, FOUND_MAX, FoundClient, FoundClients, TopicAccess, without_secret,
 };
@@ -202,23 +202,23 @@ impl Broker {
         reach: DeliveryScope,
         confirm: Confirm,
     ) -> Result<Published, BrokerError> {
-        let admission = &mut Admission::default();
-        let publish = self.accepted(auth, topic, messages, (reach, confirm), admission).await?;
+        let decision = &mut RateDecision::default();
+        let publish = self.accepted(auth, topic, messages, (reach, confirm), decision).await?;
         Ok(self.shared.router.publish(publish, self.shared.clock.now()).await?)
     }
 
     /// The first half of `publish_once` for all nodes. See `RouterHandle::enqueue`. The publishes
-    /// of one request share `admission`.
+    /// of one request share `decision`.
     pub async fn enqueue_once(
         &self,
         auth: &AuthContext,
         topic: &str,
         messages: Messages,
         confirm: Confirm,
-        admission: &mut Admission,
+        decision: &mut RateDecision,
     ) -> Result<EnqueuedPublish, BrokerError> {
         let delivery = (DeliveryScope::Cluster, confirm);
-        let publish = self.accepted(auth, topic, messages, delivery, admission).await?;
+        let publish = self.accepted(auth, topic, messages, delivery, decision).await?;
         Ok(self.shared.router.enqueue(publish, self.shared.clock.now()).await?)
     }
 
@@ -229,10 +229,10 @@ impl Broker {
         topic: &str,
         messages: Messages,
         exclude: Option<SessionId>,
-        admission: &mut Admission,
+        decision: &mut RateDecision,
     ) -> Result<EnqueuedPublish, BrokerError> {
         let delivery = (DeliveryScope::Cluster, Confirm::Cluster);
-        let publish = self.accepted(auth, topic, messages, delivery, admission).await?;
+        let publish = self.accepted(auth, topic, messages, delivery, decision).await?;
         let now = self.shared.clock.now();
         Ok(self.shared.router.enqueue(Publish { exclude, ..publish }, now).await?)
     }
@@ -243,7 +243,7 @@ impl Broker {
         name: &str,
         messages: Messages,
         (reach, confirm): (DeliveryScope, Confirm),
-        admission: &mut Admission,
+        decision: &mut RateDecision,
     ) -> Result<Publish, BrokerError> {
         // The body of a request can arrive long after its token.
         let auth = &*self.authenticator().remaining(auth)?;
@@ -252,7 +252,7 @@ impl Broker {
         // A node that starts receives the topic rules while this waits.
         self.until_ready().await;
         let now = self.shared.clock.now();
-        self.shared.admit(auth, &mut publish, admission, now).inspect_err(refuse)?;
+        self.shared.charge_unless_repeat(auth, &mut publish, decision, now).inspect_err(refuse)?;
         Ok(publish)
     }
 

@@ -127,6 +127,14 @@ BEGIN
   namespace := CASE WHEN namespace LIKE '%{%}%' THEN waxwing._granted_template(namespace)
     ELSE waxwing._granted(namespace) END;
   PERFORM waxwing._check_owner(relation), waxwing._check_text('topic', topic, 1, 1024);
+  -- The other watch would continue to send the rows of all tenants.
+  SELECT min(w.namespace) INTO missing FROM waxwing.watches w
+  WHERE w.relation = relation AND w.topic = topic AND namespace LIKE '%{%}%'
+  HAVING NOT bool_or(w.namespace = namespace);
+  IF FOUND THEN
+    PERFORM waxwing._refuse(409, format('%s has a watch for this topic in %s', relation, missing),
+      format('end it first: SELECT waxwing.unwatch(%L, %L)', relation, topic));
+  END IF;
   SELECT c INTO missing FROM unnest(named || columns) c
   WHERE NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = relation AND attname = c AND attnum > 0);
   IF FOUND THEN

@@ -159,10 +159,13 @@ async fn publish(shared: &Shared, rows: &[Row], is_relayed: bool) -> bool {
 
 /// The value of a column must not select a namespace of the node itself.
 fn namespace_of(row: &Row, name: &str) -> Result<Namespace, String> {
-    if name.starts_with('_') && name != row.get::<_, &str>("namespace") {
-        return Err("namespaces that start with _ are reserved; correct the row".to_owned());
+    if name == row.get::<_, &str>("namespace") {
+        Namespace::parse_internal(name).map_err(|bad| bad.to_string())
+    } else if name.starts_with('_') {
+        Err("namespaces that start with _ are reserved; correct the row".to_owned())
+    } else {
+        Namespace::parse(name).map_err(|bad| bad.to_string())
     }
-    Namespace::parse_internal(name).map_err(|bad| bad.to_string())
 }
 
 fn read<'a>(shared: &Shared, row: &'a Row) -> Result<Vec<Message<'a>>, String> {

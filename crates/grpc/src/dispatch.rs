@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tonic::Status;
 use waxwing_base::types::Time;
-use waxwing_broker::{Admission, BrokerError, DisconnectReason, PublishOptions};
+use waxwing_broker::{BrokerError, DisconnectReason, PublishOptions, RateDecision};
 use waxwing_router::Confirm;
 use waxwing_runtime::supervise::YieldBudget;
 
@@ -257,10 +257,10 @@ async fn publish(
     let confirm = targets.flags.confirm;
     let options = PublishOptions { exclude_self: targets.flags.exclude_self, reach, confirm };
     let keyed = pending.keyed.take().filter(|(last, _)| messages.once.is_some() && *last == topic);
-    let mut admission = keyed.map_or_else(Admission::default, |(_, admission)| admission);
+    let mut decision = keyed.map_or_else(RateDecision::default, |(_, decision)| decision);
     let keyed_topic = messages.once.map(|_| topic.clone());
-    let enqueued = pending.attachment.publish(topic, messages, options, &mut admission, now);
-    pending.keyed = keyed_topic.map(|topic| (topic, admission));
+    let enqueued = pending.attachment.publish(topic, messages, options, &mut decision, now);
+    pending.keyed = keyed_topic.map(|topic| (topic, decision));
     let enqueued = match enqueued {
         // `wait` would hold two more copies of this large future, also while the session is idle.
         Ok(enqueued) => pending.wait(pin!(enqueued)).await?.map_err(BrokerError::from),

@@ -12,7 +12,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt};
 use waxwing_base::types::Topic;
 use waxwing_broker::{
-    Admission, Attachment, BrokerError, NameSteps, PendingSubscribe, Unsubscribed,
+    Attachment, BrokerError, NameSteps, PendingSubscribe, RateDecision, Unsubscribed,
 };
 use waxwing_router::{Confirm, Confirmed, EnqueuedPublish, Published};
 use waxwing_runtime::supervise::Cancelled;
@@ -45,9 +45,9 @@ pub(super) struct Pending {
     publishes: FuturesUnordered<Pin<Box<dyn Future<Output = PublishOutcome> + Send>>>,
     /// A publish of the current read was refused, because its namespace is over its rate.
     pub(super) over_rate: bool,
-    /// The topic of this read's last publish, if that had a key. Such a publish is a run of its own,
-    /// so the next one to this topic shares its admission.
-    pub(super) keyed: Option<(Topic, Admission)>,
+    /// The topic of this read's last publish, if that had a key. Such a publish is a run of its
+    /// own, so the next one to this topic shares its decision.
+    pub(super) keyed: Option<(Topic, RateDecision)>,
     /// The mailbox is full. It must have room before the next request that causes replies.
     is_full: bool,
 }

@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn each_job_of_a_list_gets_its_own_value() {
+    fn listed_jobs_get_numbered_values() {
         let (once, jobs) = (Once(Some("k".to_owned())), r#"[{"a":1.10}, 7, {"a":2}]"#);
         let list = once.in_list(jobs.to_owned());
         assert_eq!(list, r#"[{"a":1.10,"once":"k#0"},7,{"a":2,"once":"k#2"}]"#);

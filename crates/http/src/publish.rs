@@ -17,7 +17,7 @@ use prost::encoding::encoded_len_varint;
 use serde::de::{Deserializer, Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Serialize};
 use waxwing_base::traceparent;
-use waxwing_broker::{Admission, AuthContext, BrokerError, check_sizes};
+use waxwing_broker::{AuthContext, BrokerError, RateDecision, check_sizes};
 use waxwing_config::Limits;
 use waxwing_front::headers::EVENT_HEADER;
 use waxwing_front::json::{Json, json_response};
@@ -162,7 +162,7 @@ pub(super) async fn publish_many(
     }
 
     let (mut results, mut open) = (Vec::new(), Vec::new());
-    let (broker, admission) = (&context.broker, &mut Admission::default());
+    let (broker, decision) = (&context.broker, &mut RateDecision::default());
     for run in runs(items.0, key_in(&headers)?, &limits) {
         match run {
             Run::Invalid(error) => open.push(results_of(1, Err(error))),
@@ -170,7 +170,7 @@ pub(super) async fn publish_many(
                 for messages in split(&context, &auth, &topic, messages) {
                     let count = messages.len() as u64;
                     let enqueue =
-                        pin!(broker.enqueue_once(&auth, &topic, messages, confirm, admission));
+                        pin!(broker.enqueue_once(&auth, &topic, messages, confirm, decision));
                     let mut enqueued = counted(&context, count, enqueue).await;
                     if let Some(slow) = enqueued.as_mut().ok().and_then(EnqueuedPublish::take_slow)
                     {

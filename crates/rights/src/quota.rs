@@ -286,7 +286,7 @@ impl Quotas {
         !self.by_name.is_empty() && self.templates.is_empty()
     }
 
-    /// Whether a template stands for this namespace, and so for other customers too.
+    /// Whether a template matches this namespace. `default` is no tenant.
     pub fn is_tenant(&self, name: &str) -> bool {
         let takes = |(template, _): &(Box<str>, _)| matches(template.as_bytes(), name.as_bytes());
         name != Namespace::default().as_str() && self.templates.iter().any(takes)

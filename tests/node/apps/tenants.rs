@@ -66,7 +66,7 @@ impl AppNode {
 }
 
 #[tokio::test]
-async fn rate_takes_a_request_whole_and_spares_repeats() {
+async fn rate_accepts_complete_request_and_skips_repeats() {
     let node = AppNode::start(FILE).await;
     // These messages use the rate of several minutes.
     let keys: Vec<_> = (0..300).map(|number| number.to_string()).collect();
@@ -78,7 +78,7 @@ async fn rate_takes_a_request_whole_and_spares_repeats() {
 }
 
 #[tokio::test]
-async fn rate_takes_keyed_publishes_of_one_read_together() {
+async fn rate_accepts_keyed_publishes_of_one_read() {
     let node = AppNode::start(FILE).await;
     let hello = v1::request::Kind::Hello(v1::Hello::default());
     let publishes = (1..=20).map(|number| {

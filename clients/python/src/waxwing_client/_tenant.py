@@ -26,7 +26,7 @@ def tenant_of(namespace: str | None) -> str | None:
     return _current.get()[0] if namespace is None else check_tenant(namespace)
 
 
-def current_tenant(*, only_of_job: bool = False) -> str | None:
-    """Return the current namespace. `default` is None, which leaves the choice to the key."""
+def job_tenant() -> str | None:
+    """Return the namespace of the running job. `default` is None, which leaves it to the key."""
     namespace, is_job = _current.get()
-    return None if namespace == "default" or (only_of_job and not is_job) else namespace
+    return namespace if is_job and namespace != "default" else None

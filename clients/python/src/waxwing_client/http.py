@@ -39,7 +39,7 @@ from ._options import (
     tls_context,
 )
 from ._own_topic import check_may_wait
-from ._tenant import current_tenant
+from ._tenant import job_tenant, tenant_of
 from ._transport import Transport
 from ._watch import Presences, people_of, read_list, watch
 from .errors import SettingError, WaxwingError
@@ -125,7 +125,7 @@ class Http:
         self._transport = Transport(addresses, headers, tls, timeout)
         self._pages = found.pages if found else ()
         self._namespace = namespace or None
-        self._follows_tenant = _opens_all_tenants(key, is_app_given=bool(app))
+        self._follows_tenant = _opens_all_tenants(key)
         if found and not secret and not issuer:
             secret, issuer = found.token_secret, found.name
         self._secret, self._issuer, self._kid = secret, issuer, kid
@@ -340,12 +340,12 @@ class Http:
         """Return the namespace of a call. None stands for the default of the key."""
         if namespace is not None:
             return namespace
-        return self._namespace or (current_tenant() if self._follows_tenant else None)
+        return self._namespace or (tenant_of(None) if self._follows_tenant else None)
 
     def _job_namespace(self, namespace: str | None) -> str | None:
         """Return the namespace of a call about jobs. With any key, a job keeps its own."""
         namespace = self._namespace_of(namespace)
-        return current_tenant(only_of_job=True) if namespace is None else namespace
+        return job_tenant() if namespace is None else namespace
 
     def _headers(self, namespace: str | None) -> dict[str, str]:
         return _tenant(self._namespace_of(namespace))
@@ -496,13 +496,14 @@ class Http:
         )
 
 
-def _opens_all_tenants(key: str, *, is_app_given: bool) -> bool:
+def _opens_all_tenants(key: str) -> bool:
     """Whether the key is that of this application. Any other one has its own namespace."""
-    if is_app_given:
-        with suppress(SettingError):
-            if own := find_app():
-                return key.startswith(f"wx_app-{own.name}_")
-    return not key or key.startswith("wx_app-")
+    if not key.startswith("wx_app-"):
+        return not key
+    with suppress(SettingError):
+        if own := find_app():
+            return key.startswith(f"wx_app-{own.name}_")
+    return True
 
 
 def _tenant(namespace: str | None) -> dict[str, str]:

@@ -12,7 +12,7 @@ from typing import Any
 from ._app import COPY, VARIABLE, find_app
 from ._json import dumps
 from ._options import check_no_options, check_tenant
-from ._tenant import current_tenant
+from ._tenant import tenant_of
 from .errors import WaxwingError
 from .model import Identifier, identifier
 
@@ -56,7 +56,7 @@ def token(
     check_no_options(example, secret)
     if secret is None and issuer is None and (app := find_app()):
         secret, issuer = app.token_secret, app.name
-        namespace = current_tenant() if namespace is None else namespace
+        namespace = tenant_of(namespace)
     if secret is None or issuer is None:
         hint = f"set {VARIABLE}: {COPY}; or pass secret= and issuer="
         if secret is not None:

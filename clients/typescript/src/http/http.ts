@@ -138,7 +138,7 @@ export class Http {
       ...(isPinned(url) && { ca: app?.ca, servername: NODE_NAME }),
     }));
     this.namespace = options.namespace?.trim() || undefined;
-    this.opensAllTenants = !key || key.startsWith('wx_app-');
+    this.opensAllTenants = !key || key.startsWith(app ? `wx_app-${app.name}_` : 'wx_app-');
     this.#app = app;
   }
 

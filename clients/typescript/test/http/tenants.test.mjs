@@ -65,6 +65,7 @@ test('each method follows the tenant', async () => {
       ]);
     assert.deepEqual(await inNamespace('acme', all), ['acme', 'named', 'own', undefined], name);
   }
+  assert.equal(await inNamespace('default', () => namespaceOf('publish')), 'default');
   const namespaces = [];
   const tx = { query: async (_, values) => (namespaces.push(values.at(-1)), { rows: [{ id: 1 }] }) };
   await inNamespace('acme', () => Promise.all([publish(tx, 't', 'e'), send(tx, 't', 'e')]));

@@ -21,9 +21,9 @@ use waxwing_rights::key::{self, KeyHash, RANDOM_LEN};
 use super::convert::{ends_s, key_info, namespace_info, quota_record, rights_record};
 use super::{ControlService, author, proposal_error, refused};
 
-/// The error for a namespace that is not stored in the cluster.
 const OF_APP: &str = "this namespace belongs to an app, so it needs no entry in the cluster; set its \
     quota in the application's file, or stop signing its tokens to close it";
+/// The error for a namespace that is not stored in the cluster.
 pub(super) const ONLY_IN_FILE: &str =
     "this namespace is in the node's access file, not in the cluster; read and change it there";
 

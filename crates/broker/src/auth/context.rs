@@ -167,7 +167,7 @@ impl AuthContext {
         self.check_in_namespace(topic.namespace(), Action::Publish(topic.name()))
     }
 
-    /// Also checks that the client may give these messages their key.
+    /// Checks the right to publish, and to give the messages a key.
     pub(crate) fn may_publish(
         &self,
         topic: &Topic,

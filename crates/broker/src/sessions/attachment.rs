@@ -16,7 +16,8 @@ use waxwing_runtime::supervise::Shutdown;
 use crate::sessions::decisions::{AttachmentId, Input};
 use crate::sessions::state::{AttachmentState, ClientInfo};
 use crate::{
-    Admission, AuthContext, BrokerError, BrokerInner, DisconnectReason, EventReceiver, RequestKind,
+    AuthContext, BrokerError, BrokerInner, DisconnectReason, EventReceiver, RateDecision,
+    RequestKind,
 };
 
 #[derive(Debug)]
@@ -126,13 +127,13 @@ impl Attachment {
         topic: Topic,
         messages: Messages,
         options: PublishOptions,
-        admission: &mut Admission,
+        decision: &mut RateDecision,
         now: Time,
     ) -> Result<
         impl Future<Output = Result<EnqueuedPublish, PublishError>> + Send + use<>,
         BrokerError,
     > {
-        let publish = self.check_publish(topic, messages, options, admission, now)?;
+        let publish = self.check_publish(topic, messages, options, decision, now)?;
         let router = self.shared.router.clone();
         Ok(async move { router.enqueue(publish, now).await })
     }
@@ -144,7 +145,7 @@ impl Attachment {
         topic: Topic,
         messages: Messages,
         options: PublishOptions,
-        admission: &mut Admission,
+        decision: &mut RateDecision,
         now: Time,
     ) -> Result<Publish, BrokerError> {
         self.state.check_not_superseded()?;
@@ -152,7 +153,7 @@ impl Attachment {
         let (auth, exclude) = (&self.info.auth, exclude_self.then(|| self.session()));
         let mut publish = Publish { topic, messages, exclude, reach, confirm, history: None };
         auth.may_publish(&publish.topic, &publish.messages)
-            .and_then(|()| self.shared.admit(auth, &mut publish, admission, now))
+            .and_then(|()| self.shared.charge_unless_repeat(auth, &mut publish, decision, now))
             .inspect_err(|error| self.refuse(RequestKind::Publish, publish.topic.name(), error))?;
         Ok(publish)
     }

@@ -9,7 +9,7 @@ use waxwing_rights::bucket::Bucket;
 use waxwing_runtime::supervise::Clock;
 
 use super::{NamespaceUsage, UsageState};
-use crate::{Admission, BrokerError};
+use crate::{BrokerError, RateDecision};
 
 /// A publish is rejected at once if the namespace would have to wait longer.
 const RATE_WAIT_MAX: Duration = Duration::from_millis(250);
@@ -65,7 +65,7 @@ impl NamespaceUsage {
 
     /// Charges a request that has only these messages.
     pub(crate) fn publish(&self, messages: &Messages, now: Time) -> Result<(), BrokerError> {
-        self.charge(messages, &mut Admission::default(), now)
+        self.charge(messages, &mut RateDecision::default(), now)
     }
 
     /// Charges all messages or none. A request can exceed the rest of the rate, which delays later
@@ -73,7 +73,7 @@ impl NamespaceUsage {
     pub(crate) fn charge(
         &self,
         messages: &Messages,
-        admission: &mut Admission,
+        decision: &mut RateDecision,
         now: Time,
     ) -> Result<(), BrokerError> {
         if !self.is_counting.load(Ordering::Relaxed) {
@@ -86,7 +86,7 @@ impl NamespaceUsage {
         let bytes = || -> u64 {
             messages.iter().map(|(payload, fields)| (payload.len() + fields.len()) as u64).sum()
         };
-        let is_decided = !matches!(admission, Admission::Undecided);
+        let is_decided = !matches!(decision, RateDecision::Undecided);
         let mut charges = [None, None];
         for ((rate, bucket, limit), charge) in [
             (quota.publish, of_messages, "namespace_publish_rate"),
@@ -98,14 +98,14 @@ impl NamespaceUsage {
             let Some(rate) = rate else { continue };
             let bucket = bucket.get_or_insert_with(|| Bucket::full(rate, now_us));
             if let (Err(left), false) = (bucket.has_any(rate, now_us), is_decided) {
-                *admission = Admission::Refused { limit, retry_ms: left.div_ceil(1_000) };
+                *decision = RateDecision::Refused { limit, retry_ms: left.div_ceil(1_000) };
             }
             *charge = Some(bucket);
         }
-        if let Admission::Refused { limit, retry_ms } = *admission {
+        if let RateDecision::Refused { limit, retry_ms } = *decision {
             return Err(BrokerError::Rate { limit, retry_ms });
         }
-        *admission = Admission::Accepted;
+        *decision = RateDecision::Accepted;
         *published += messages.len() as u64;
         let [of_messages, of_bytes] = charges;
         if let Some(bucket) = of_messages {

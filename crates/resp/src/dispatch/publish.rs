@@ -4,7 +4,7 @@ mod repeated;
 
 use std::pin::pin;
 
-use waxwing_broker::{Admission, BrokerError, DisconnectReason, PublishOptions};
+use waxwing_broker::{BrokerError, DisconnectReason, PublishOptions, RateDecision};
 use waxwing_config::Limits;
 use waxwing_pubsub::resp::{RespMessagesBuilder, put_decimal};
 use waxwing_pubsub::{Messages, Resp};
@@ -213,12 +213,12 @@ impl CommandBatch<'_> {
             return Ok(Err(BrokerError::Invalid("not authenticated".to_owned())));
         };
         let options = PublishOptions { confirm: Confirm::None, ..PublishOptions::default() };
-        let (admission, now) = (&mut Admission::default(), self.now);
-        let publish =
-            match client.attachment.check_publish(topic, messages, options, admission, now) {
-                Ok(publish) => publish,
-                Err(error) => return Ok(Err(error)),
-            };
+        let (decision, now) = (&mut RateDecision::default(), self.now);
+        let publish = match client.attachment.check_publish(topic, messages, options, decision, now)
+        {
+            Ok(publish) => publish,
+            Err(error) => return Ok(Err(error)),
+        };
         shared.deps.status.count_published_by_redis(count);
         match self.connection.wait(pin!(shared.deps.router.enqueue(publish, self.now))).await? {
             Err(error) => Ok(Err(error.into())),

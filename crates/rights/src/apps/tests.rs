@@ -255,7 +255,7 @@ fn mistakes_in_own_origins_name_their_line() {
 }
 
 #[test]
-fn tenant_has_own_limits_and_the_rules_of_its_app() {
+fn tenant_has_own_limits_and_app_rules() {
     let with = |tenant: &str| FILE.replace("[[app.rule]]", &format!("{tenant}\n[[app.rule]]"));
     let tenant = "[[app.tenant]]\nname = \"tenant-7\"\ntopics = 3";
     let policy = policy(&with(tenant), &["a"]);

@@ -13,7 +13,7 @@ use futures_util::future::join_all;
 use serde_json::{Map, Value, json};
 use waxwing_base::types::Topic;
 use waxwing_broker::{
-    Admission, AuthContext, BrokerError, RemoveError, RemoveFailure, RemoveRequest, View,
+    AuthContext, BrokerError, RateDecision, RemoveError, RemoveFailure, RemoveRequest, View,
     check_sizes,
 };
 use waxwing_front::json::Json;
@@ -155,14 +155,14 @@ impl PusherApi<'_> {
                 ..error.into()
             })?;
         }
-        let (mut confirmations, admission) = (Vec::new(), &mut Admission::default());
+        let (mut confirmations, decision) = (Vec::new(), &mut RateDecision::default());
         for (index, Event { name, data, channels, except, .. }) in events.iter().enumerate() {
             let mut messages = Messages::of_event(name, [data.as_bytes()]);
             messages.once = self.once.map(|key| key.numbered(index));
             for channel in channels {
                 let (broker, messages) = (&self.deps.broker, messages.clone());
                 let enqueued =
-                    broker.publish_except(&self.auth, channel, messages, *except, admission);
+                    broker.publish_except(&self.auth, channel, messages, *except, decision);
                 let mut enqueued = enqueued.await.map_err(|error| {
                     let sent = confirmations.len();
                     let message = format!("{channel}: {error} ({sent} earlier events were sent)");

@@ -1,5 +1,5 @@
-//! Admits the publishes of all ports: leaves out known repeats, and charges the rest to the rate of
-//! the client's namespace. Publishes from SQL have no client, and don't pass here.
+//! Charges the publishes of all ports to the rate of the client's namespace, and leaves out known
+//! repeats. The events of pages have no keys, so their check charges them. SQL has no rate.
 //!
 //! Invariant: a repeat that the router drops uses no rate.
 
@@ -12,7 +12,7 @@ use crate::{AuthContext, BrokerError, BrokerInner};
 /// What the rate has decided about one request. Its first charged publish decides for all. So a
 /// request is never cut in two, even if its messages have keys.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Admission {
+pub enum RateDecision {
     #[default]
     Undecided,
     Accepted,
@@ -23,27 +23,27 @@ pub enum Admission {
 }
 
 impl AuthContext {
-    /// Admits a request that has only these messages, and no key.
+    /// Charges a request that has only these messages, and no key.
     pub(crate) fn charge(&self, messages: &Messages, now: Time) -> Result<(), BrokerError> {
         self.usage().map_or(Ok(()), |usage| usage.publish(messages, now))
     }
 }
 
 impl BrokerInner {
-    /// Call this after `AuthContext::may_publish`.
+    /// Sets the sender and the history, and charges. Call this after `AuthContext::may_publish`.
     #[inline]
-    pub(crate) fn admit(
+    pub(crate) fn charge_unless_repeat(
         &self,
         auth: &AuthContext,
         publish: &mut Publish,
-        admission: &mut Admission,
+        decision: &mut RateDecision,
         now: Time,
     ) -> Result<(), BrokerError> {
         publish.messages.set_sender(auth.subject());
         self.set_history(publish, auth);
         match auth.usage() {
             Some(usage) if !self.router.is_repeat(publish) => {
-                usage.charge(&publish.messages, admission, now)
+                usage.charge(&publish.messages, decision, now)
             }
             _ => Ok(()),
         }
