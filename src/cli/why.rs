@@ -42,6 +42,9 @@ pub(super) async fn run(args: WhyArgs, globals: &Globals) -> anyhow::Result<()> 
         answer.cause.next_step.clear();
     }
     if let Some(namespace) = &globals.namespace {
+        if answer.cause.code == "not_connected" {
+            answer.cause.text += &format!(" The search covers only the namespace {namespace}.");
+        }
         for cause in answer.others.iter_mut().chain([&mut answer.cause]) {
             for command in COMMANDS_OF_A_NAMESPACE {
                 let named = format!("waxwing -n {namespace} {command}");

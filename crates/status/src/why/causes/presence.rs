@@ -190,7 +190,10 @@ pub(super) fn disconnected(facts: &Facts) -> Option<Cause> {
             format!("{client} was disconnected by an operator {since}.")
         }
         Some(("revoked", end, since)) => {
-            step = "See which keys are valid: waxwing key list";
+            step = match end.who.credential() {
+                "key" => "See which keys are valid: waxwing key list",
+                _ => "A removed user needs a new token. Check that your backend signs one.",
+            };
             format!("The {} of {client} was revoked {since}.", end.who.credential())
         }
         Some((_, end, since)) => {
