@@ -17,9 +17,9 @@ from django.utils import timezone, translation
 from django.utils.html import format_html
 from django_project.settings import HANDLER_SECRET
 
-from waxwing_client._tenant import in_tenant
 from waxwing_client.django import Output, job, put_row, remove_row, start_work, use
 from waxwing_client.django.jobs import answer_attempt
+from waxwing_client.django.publish import publishing_to
 from waxwing_client.django.testing import capture_pieces
 from waxwing_client.errors import WaxwingError
 from waxwing_client.jobs.attempt import Attempt, JobStopped
@@ -134,7 +134,7 @@ def test_refused_piece_fails_the_work(node: Node) -> None:
 
 
 def test_rows_and_last_render_follow_the_commit(node: Node) -> None:
-    with in_tenant("acme"), transaction.atomic():
+    with publishing_to("acme"), transaction.atomic():
         with Output(TOPIC):
             put_row(TOPIC, "cards", ROW, at="start")
             remove_row(TOPIC, "cards", "card-8")
@@ -165,7 +165,7 @@ def test_work_runs_here_only_without_a_database(node: Node) -> None:
     node.failures = ["database_down", "no_database"]
     with pytest.raises(WaxwingError, match="planned"):
         start_work(greet, name="Ben")
-    with transaction.atomic(), in_tenant("acme"):
+    with transaction.atomic(), publishing_to("acme"):
         start_work(greet, name="Cem")
         assert node.failures == ["no_database"]
     pieces = node.pieces()

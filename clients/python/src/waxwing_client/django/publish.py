@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from functools import partial
 from typing import Any
 
@@ -14,7 +15,7 @@ from django.utils.asyncio import async_unsafe
 from .._once import once_key
 from .._options import check_publish
 from .._sql import encode_json
-from .._tenant import tenant_of
+from .._tenant import in_tenant, tenant_of
 from ..errors import WaxwingError
 from ..http import Confirm
 from ..model import Identifier, encode
@@ -90,6 +91,11 @@ async def apublish(
     await sync_to_async(
         _prepare(topic, data, event, confirm, once, namespace), thread_sensitive=False
     )()
+
+
+def publishing_to(namespace: str | None) -> AbstractContextManager[None]:
+    """Set the namespace for calls that name none."""
+    return in_tenant(namespace)
 
 
 def _prepare(
