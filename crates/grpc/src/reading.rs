@@ -131,11 +131,14 @@ fn complete_len(data: &[u8], frame_max: usize) -> Result<usize, ReadError> {
 #[cfg(test)]
 mod tests {
     use bytes::{Bytes, BytesMut};
+    use futures_util::FutureExt as _;
     use http_body::Frame;
     use http_body_util::StreamBody;
     use proptest::prelude::*;
+    use tokio_stream::wrappers::ReceiverStream;
     use tonic::body::Body;
     use waxwing_proto::frames::put_prefix;
+    use waxwing_runtime::memory::holders;
 
     use super::{FrameReader, ReadError, Shutdown};
 
@@ -207,6 +210,20 @@ mod tests {
             assert_eq!(read, sent);
             assert_eq!(read.as_ptr() == sent.as_ptr(), shared, "{size} bytes");
         }
+    }
+
+    #[tokio::test]
+    async fn budget_counts_request_until_its_stream_ends() {
+        const HELD: usize = 123_457;
+        let is_counted = || holders().iter().any(|holder| holder.bytes() == HELD);
+        let (sender, frames) = tokio::sync::mpsc::channel::<Result<Frame<Bytes>, tonic::Status>>(1);
+        let body = Body::new(StreamBody::new(ReceiverStream::new(frames)));
+        let mut reader = FrameReader::new(body, Shutdown::new());
+        let mut rest = Box::pin(reader.discard_rest(HELD, 64));
+        assert!(rest.as_mut().now_or_never().is_none() && is_counted());
+        drop(sender);
+        assert_eq!(rest.await, Ok(()));
+        assert!(!is_counted());
     }
 
     #[test]

@@ -91,3 +91,27 @@ fn held(request: Request<Body>, caller: &Caller) -> Request<Body> {
         }))
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use tonic::Status;
+
+    use super::in_own_task;
+
+    /// The connection's task creates the answer, and the call's task polls it.
+    #[tokio::test]
+    async fn answer_runs_only_when_it_is_polled() {
+        let has_run = Arc::new(AtomicBool::new(false));
+        let of_answer = has_run.clone();
+        let answer = in_own_task(move || {
+            of_answer.store(true, Ordering::Relaxed);
+            Err(Status::unauthenticated("no key"))
+        });
+        assert!(!has_run.load(Ordering::Relaxed));
+        answer.await.unwrap();
+        assert!(has_run.load(Ordering::Relaxed));
+    }
+}

@@ -10,6 +10,7 @@ use cluster_tests::wait::{until, within};
 use cluster_tests::websocket::{Message, UPGRADE};
 use rustls::pki_types::ServerName;
 use serde_json::json;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use waxwing_runtime::supervise::Clock;
 use waxwing_runtime::tls::WebMaterial;
@@ -232,4 +233,16 @@ async fn drain_closes_connections_with_and_without_channels() {
     let closed = async { (joined.closed().await, idle.closed().await) };
     let ((), codes) = tokio::join!(node.drain(Duration::from_secs(4)), closed);
     assert_eq!(codes, (1012, 1012));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn closed_client_does_not_wait_for_refusal() {
+    let node = start(|_| ()).await;
+    let mut tcp = TcpStream::connect(node.bound().web.unwrap()).await.unwrap();
+    let request = format!("GET /socket/websocket?vsn=3.0.0 HTTP/1.1\r\nhost: a\r\n{UPGRADE}\r\n");
+    tcp.write_all(request.as_bytes()).await.unwrap();
+    tcp.shutdown().await.unwrap();
+    let mut response = String::new();
+    within("the node closes", tcp.read_to_string(&mut response)).await.unwrap();
+    assert_eq!(response, "");
 }
