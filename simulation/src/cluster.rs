@@ -1,6 +1,7 @@
 //! A simulated cluster: its hosts, its time, and the ways to stop and start a node.
 
 use std::net::IpAddr;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -39,11 +40,25 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Creates the network. The caller adds the hosts.
     pub(crate) fn new(nodes: usize, latency_max: Duration, rng: &mut Rng) -> Self {
+        Self::with_timing(nodes, TICK, Duration::from_millis(1)..=latency_max, rng)
+    }
+
+    /// Like `new`, with round trips of one millisecond. Its ticks last as long.
+    pub(crate) fn on_fast_network(nodes: usize, rng: &mut Rng) -> Self {
+        Self::with_timing(nodes, Duration::from_millis(1), Duration::ZERO..=Duration::ZERO, rng)
+    }
+
+    fn with_timing(
+        nodes: usize,
+        tick: Duration,
+        latency: RangeInclusive<Duration>,
+        rng: &mut Rng,
+    ) -> Self {
         let sim = turmoil::Builder::new()
-            .tick_duration(TICK)
+            .tick_duration(tick)
             .simulation_duration(Duration::from_secs(3_600))
-            .min_message_latency(Duration::from_millis(1))
-            .max_message_latency(latency_max)
+            .min_message_latency(*latency.start())
+            .max_message_latency(*latency.end())
             .tcp_capacity(4_096)
             .udp_capacity(4_096)
             .rng_seed(rng.draw())

@@ -5,6 +5,7 @@
 //! - `simulation sweep FROM COUNT` runs many simulations, each in its own process. It fails if a
 //!   guarantee is broken, or if a rare situation occurs in none of them.
 //! - `simulation find BUG` proves that the simulation detects an injected bug.
+//! - `simulation links NODES` counts the frames, writes and bytes of a visit in a busy cluster.
 //!
 //! `run` injects many faults at a time. `history` has topics with history. `rules` starts nodes
 //! without a Raft quorum. `progress` has networks that are far or half broken. `tabs` has pages
@@ -26,7 +27,9 @@ mod run;
 mod sweep;
 mod switchboard;
 mod tabs;
+mod traffic;
 mod verdict;
+mod visits;
 
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -76,6 +79,20 @@ enum Arguments {
         from: u64,
         #[arg(default_value_t = 200)]
         count: u64,
+    },
+    /// Count what a visit costs on the links of a busy cluster.
+    Links {
+        #[arg(value_parser = clap::value_parser!(u8).range(1..=64))]
+        nodes: u8,
+        /// Fail if a visit causes more writes.
+        #[arg(long, default_value_t = f64::INFINITY)]
+        writes: f64,
+        /// Fail if a visit causes more frames.
+        #[arg(long, default_value_t = f64::INFINITY)]
+        frames: f64,
+        /// Fail if a visit causes more bytes.
+        #[arg(long, default_value_t = f64::INFINITY)]
+        bytes: f64,
     },
 }
 
@@ -169,6 +186,35 @@ fn main() -> ExitCode {
                 ExitCode::FAILURE
             }
         },
+        Arguments::Links { nodes, writes, frames, bytes } => {
+            waxwing_base::injected_bugs::simulate();
+            determinism::seed(0);
+            let (visits, traffic) = match visits::run(nodes.into()) {
+                Ok(measured) => measured,
+                Err(error) => {
+                    eprintln!("simulation: {error:?}");
+                    return ExitCode::FAILURE;
+                }
+            };
+            let each = |count: u64| count as f64 / visits as f64;
+            println!("{nodes} nodes, for each of {visits} visits:");
+            let mut is_exceeded = false;
+            for (name, count, most) in [
+                ("writes", traffic.writes, writes),
+                ("bytes", traffic.bytes, bytes),
+                ("frames", traffic.frames.values().sum(), frames),
+            ] {
+                println!("{:10.2} {name}", each(count));
+                if each(count) > most {
+                    eprintln!("simulation: a visit causes more than {most} {name}");
+                    is_exceeded = true;
+                }
+            }
+            for (kind, count) in traffic.frames.iter().filter(|(_, count)| each(**count) >= 0.005) {
+                println!("{:10.2}   {kind}", each(*count));
+            }
+            ExitCode::from(u8::from(is_exceeded))
+        }
         Arguments::Find { bug, from, count } => {
             match sweep::find(bug, first_seed(bug, from), count) {
                 Ok(Some((seed, violation))) => {

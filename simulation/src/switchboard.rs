@@ -10,6 +10,8 @@ use std::time::Duration;
 
 use cluster_tests::rng::Rng;
 
+use crate::traffic::{Traffic, Undecoded};
+
 /// Shared state of the network. A clone refers to the same state.
 #[derive(Debug, Clone)]
 pub(crate) struct Switchboard(Arc<Mutex<State>>);
@@ -26,6 +28,8 @@ struct State {
     ends: Vec<Weak<ConnectionEnd>>,
     loss_percent: usize,
     twice_percent: usize,
+    /// `None` unless the simulation counts it.
+    traffic: Option<Traffic>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,6 +54,7 @@ struct EndState {
     silent: bool,
     reader: Option<Waker>,
     writer: Option<Waker>,
+    written: Undecoded,
 }
 
 /// What happens to a datagram.
@@ -81,6 +86,7 @@ impl Switchboard {
             ends: Vec::new(),
             loss_percent: 0,
             twice_percent: 0,
+            traffic: None,
         })))
     }
 
@@ -171,6 +177,17 @@ impl Switchboard {
     pub(crate) fn set_datagrams(&self, loss_percent: usize, twice_percent: usize) {
         let mut state = self.state();
         (state.loss_percent, state.twice_percent) = (loss_percent, twice_percent);
+    }
+
+    /// Returns the traffic since the last call. The first call must precede all connections.
+    pub(crate) fn restart_traffic(&self) -> Traffic {
+        self.state().traffic.replace(Traffic::default()).unwrap_or_default()
+    }
+
+    pub(crate) fn count_write(&self, bytes: &[u8], end: &ConnectionEnd) {
+        if let Some(traffic) = &mut self.state().traffic {
+            traffic.add_write(bytes, &mut end.state().written);
+        }
     }
 
     pub(crate) fn fate(&self) -> Fate {

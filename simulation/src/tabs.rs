@@ -14,6 +14,7 @@ use waxwing_base::injected_bugs::InjectedBug;
 use waxwing_base::types::{Namespace, Topic};
 use waxwing_node::NodeHandle;
 
+pub(crate) use self::page::open_session;
 use self::page::{Page, PageStatus};
 use crate::cluster::Cluster;
 use crate::host;

@@ -59,6 +59,7 @@ Usage: cargo xtask bench NAME [OPTION ...]
 
   notify      one publish for each request, beside Nchan and Redis
   visits      pages that come and go, on 1 to 16 nodes
+  links       frames, writes and bytes of a visit in a busy, simulated cluster of [NODES ...]
   churn       pages that move between 48 nodes, some of which are killed
   stored      publishes that wait for the disk, beside JetStream and Redis Streams
   compare     Waxwing, Redis, Valkey, NATS and Bun take turns under the same load
@@ -127,6 +128,14 @@ impl Build {
         Ok(self.path("waxwing"))
     }
 
+    /// Builds the simulation, and returns its path.
+    fn simulation(self) -> Result<PathBuf> {
+        // This level is that of the dependencies, so they are not built again.
+        let optimized = (self == Self::Release).then_some("--config=profile.dev.opt-level=1");
+        command("cargo build --locked --workspace --example simulation").args(optimized).run()?;
+        Ok(target("debug/examples/simulation"))
+    }
+
     /// Builds an example of `cluster-tests`, and returns its path.
     fn example_path(self, name: &str) -> Result<PathBuf> {
         self.cargo("build", "cluster-tests").args(["--example", name]).run()?;
@@ -148,10 +157,7 @@ pub(crate) fn sim(arguments: &[&str]) -> Result<()> {
     if arguments.first().is_none_or(|first| first.starts_with('-')) {
         arguments.insert(0, "sweep");
     }
-    // This level is that of the dependencies, so they are not built again.
-    let optimized = (build == Build::Release).then_some("--config=profile.dev.opt-level=1");
-    command("cargo build --locked --workspace --example simulation").args(optimized).run()?;
-    program(target("debug/examples/simulation")).args(arguments).replace()
+    program(build.simulation()?).args(arguments).replace()
 }
 
 pub(crate) fn soak(arguments: &[&str]) -> Result<()> {
@@ -195,6 +201,16 @@ pub(crate) fn bench(arguments: &[&str]) -> Result<()> {
         ["handlers", rest @ ..] => {
             command("scripts/checks/handlers/run.mjs").arg(build.node()?).args(rest).replace()
         }
+        ["links", sizes @ ..] if sizes.iter().all(|size| size.parse::<u8>().is_ok()) => {
+            let sizes = if sizes.is_empty() { &["1", "3", "8", "16"] } else { sizes };
+            let simulation = build.simulation()?;
+            sizes.iter().try_for_each(|size| program(&simulation).args(["links", size]).run())
+        }
+        ["links", ..] if wants_help => {
+            println!("Usage: cargo xtask bench links [NODES ...]  default: 1 3 8 16");
+            Ok(())
+        }
+        ["links", ..] => Err(usage("give numbers of nodes, such as: links 3 8")),
         // The program prints its options without a node.
         [name, rest @ ..] if BENCH_HELP.contains(&format!("\n  {name} ")) => {
             let node = if wants_help { None } else { Some(("WAXWING_BIN", build.node()?)) };

@@ -9,7 +9,8 @@ use bytes::Bytes;
 use tokio::task::JoinSet;
 use waxwing_base::types::Namespace;
 use waxwing_broker::{
-    AuthContext, BrokerError, ConnectRequest, EventEncoder, GoAway, TrackRequest, Verb, Welcome,
+    Attachment, AuthContext, BrokerError, ConnectRequest, EventEncoder, GoAway, TrackRequest, Verb,
+    Welcome,
 };
 use waxwing_node::NodeHandle;
 use waxwing_pubsub::Copies;
@@ -65,6 +66,25 @@ fn set(page: &Weak<Page>, status: PageStatus) {
     }
 }
 
+/// Returns `None` if another page uses the session of the tab.
+pub(crate) async fn open_session(
+    node: &NodeHandle,
+    tab: Vec<u8>,
+) -> Result<Option<Attachment>, BrokerError> {
+    let request = ConnectRequest {
+        auth: AuthContext::anonymous(Namespace::default()),
+        front: "web",
+        client: String::new(),
+        address: String::new(),
+        token: tab,
+        epoch: 0,
+        linger: None,
+        overlap: false,
+    };
+    let copies = Copies::OneWithin(1 << 16);
+    node.broker().open_page(request, Some("ping".into()), &NoEvents, copies).await
+}
+
 async fn visit(
     node: &NodeHandle,
     tab: u8,
@@ -72,23 +92,9 @@ async fn visit(
     key: Option<String>,
     page: &Weak<Page>,
 ) -> Result<PageStatus, BrokerError> {
-    let request = ConnectRequest {
-        auth: AuthContext::anonymous(Namespace::default()),
-        front: "web",
-        client: String::new(),
-        address: String::new(),
-        token: vec![tab; 16],
-        epoch: 0,
-        linger: None,
-        overlap: false,
+    let Some(session) = open_session(node, vec![tab; 16]).await? else {
+        return Ok(PageStatus::Copy);
     };
-    let opened = node.broker().open_page(
-        request,
-        Some("ping".into()),
-        &NoEvents,
-        Copies::OneWithin(1 << 16),
-    );
-    let Some(session) = opened.await? else { return Ok(PageStatus::Copy) };
     let pending = session.subscribe(session.parse(std::slice::from_ref(&topic), &[])?)?;
     let (pending, confirmed) = session.confirmed(pending).await;
     if let Some(key) = key {
