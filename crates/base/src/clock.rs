@@ -62,6 +62,11 @@ impl Clock {
         self.first + (since - past + period)
     }
 
+    /// Waits for `next_multiple`. A periodic task that calls it shares its wake-ups with others.
+    pub async fn next_tick(&self, period: Duration) {
+        tokio::time::sleep(self.next_multiple(period).since(self.now())).await;
+    }
+
     /// Wall-clock time of this host, in milliseconds since 1970. Use it for display and for ids,
     /// never for timeouts.
     #[expect(clippy::disallowed_methods, reason = "only this module reads clocks")]

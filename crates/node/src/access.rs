@@ -236,11 +236,11 @@ impl AccessUpdater {
         let mut tick = self.clock.ticks(LEADER_CHECK_INTERVAL);
         let (began, mut led, mut is_logged) = (self.clock.now(), None, false);
         loop {
-            tokio::select! {
-                _ = tick.tick() => {}
-                _ = changes.changed() => {}
+            let is_change = tokio::select! {
+                _ = tick.tick() => false,
+                _ = changes.changed() => true,
                 () = shutdown.cancelled() => return,
-            }
+            };
             if self.control.is_led() {
                 led = Some(self.clock.now());
             }
@@ -251,9 +251,8 @@ impl AccessUpdater {
                 log::error!("no client can connect: {NO_KEYS}");
             }
             is_logged = rejects_everyone && (is_logged || has_learned);
-            tokio::select! {
-                () = tokio::time::sleep(UPDATE_INTERVAL_MIN) => {}
-                () = shutdown.cancelled() => return,
+            if is_change {
+                shutdown.run_until_cancelled(tokio::time::sleep(UPDATE_INTERVAL_MIN)).await;
             }
         }
     }

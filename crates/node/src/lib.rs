@@ -175,7 +175,7 @@ impl Node {
             let signal = tokio::select! {
                 () = &mut ended => break,
                 signal = signals.next() => signal,
-                () = saved.changed() => Signal::Reload,
+                () = saved.changed(parts.clock) => Signal::Reload,
                 () = certificates.changed(parts.tls.is_some() || parts.web_tls.is_some()) => {
                     reload::reload_certificates(&parts, &mut settings, &mut certificates);
                     continue;

@@ -34,7 +34,7 @@ pub(super) async fn report(parts: Arc<Parts>) {
         }
         let interval = if history_digest == Some(0) { COPYING_INTERVAL } else { INTERVAL };
         tokio::select! {
-            () = tokio::time::sleep(interval) => {}
+            () = parts.clock.next_tick(interval) => {}
             // The pause lets the copier see the change first.
             () = async { _ = members.changed().await; tokio::time::sleep(COPYING_INTERVAL).await },
                 if file.is_some() || history_digest.is_some() => {}

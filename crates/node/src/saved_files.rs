@@ -1,14 +1,17 @@
 //! Notices that the application's file or the cluster secret was saved, so that the node reads its
 //! settings again without a command.
 //!
-//! Invariant: a change counts only after the files have stayed the same for one interval. A file
-//! that is half written may lack a rule.
+//! Invariant: a change counts only after the files have stayed the same for `UNCHANGED_FOR`. A
+//! file that is half written may lack a rule.
 
 use std::time::Duration;
 
 use waxwing_config::apps::FileStates;
+use waxwing_runtime::supervise::Clock;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(400);
+/// Other tasks wake the node at this interval too.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const UNCHANGED_FOR: Duration = Duration::from_millis(400);
 
 #[derive(Debug)]
 pub(super) struct SavedFiles {
@@ -23,12 +26,16 @@ impl SavedFiles {
     }
 
     /// Waits until a file was saved. Never returns without files.
-    pub(super) async fn changed(&mut self) {
+    pub(super) async fn changed(&mut self, clock: Clock) {
         if self.applied.is_empty() {
             return std::future::pending().await;
         }
         loop {
-            tokio::time::sleep(POLL_INTERVAL).await;
+            if self.seen == self.applied {
+                clock.next_tick(POLL_INTERVAL).await;
+            } else {
+                tokio::time::sleep(UNCHANGED_FOR).await;
+            }
             let current = self.seen.current();
             let before = std::mem::replace(&mut self.seen, current);
             if before == self.seen && before != self.applied {
@@ -43,18 +50,19 @@ impl SavedFiles {
 mod tests {
     use tokio::time::timeout;
 
-    use super::{FileStates, POLL_INTERVAL, SavedFiles};
+    use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn growing_file_counts_once_it_is_complete() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("waxwing.app.toml");
         let mut saved = SavedFiles::since(&FileStates::of([file.clone()]));
+        let clock = Clock::new();
         for len in 1..5 {
             std::fs::write(&file, "#".repeat(len)).unwrap();
-            assert!(timeout(POLL_INTERVAL * 3 / 2, saved.changed()).await.is_err());
+            assert!(timeout(UNCHANGED_FOR * 3 / 2, saved.changed(clock)).await.is_err());
         }
-        saved.changed().await;
-        assert!(timeout(POLL_INTERVAL * 100, saved.changed()).await.is_err());
+        saved.changed(clock).await;
+        assert!(timeout(POLL_INTERVAL * 100, saved.changed(clock)).await.is_err());
     }
 }

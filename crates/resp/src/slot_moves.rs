@@ -59,7 +59,7 @@ pub(super) async fn run(shared: &RespInner) {
     loop {
         tokio::select! {
             Ok(()) = members.changed() => {}
-            () = tokio::time::sleep(CHECK_INTERVAL) => {}
+            () = shared.deps.clock.next_tick(CHECK_INTERVAL) => {}
         }
         let subscribers: Vec<_> = shared.slot_subscribers.0.lock().values().cloned().collect();
         let Some(first) = subscribers.first() else { continue };

@@ -108,7 +108,7 @@ impl CallService {
     async fn report_progress(&self, guard: &ConnectionGuard, caller: &ProvenCaller) -> Infallible {
         loop {
             let before = guard.received().count();
-            tokio::time::sleep(self.shared.config.limits.silence / 6).await;
+            self.shared.clock.next_tick(self.shared.config.limits.silence / 6).await;
             let upto = guard.received().count();
             if upto > before {
                 caller.writer.send_or_drop(Frame::Ack { upto });
