@@ -154,7 +154,7 @@ seeds_that_find! {
     unreachable_stays_live: 3_000_004,
     appends_time_out: 3_000_033,
     waits_for_slow_peer: 3_000_007,
-    stale_summary: 1_000_064,
+    stale_summary: 1_000_027,
     join_before_session: 4_000_000,
     session_stays_shared: 4_000_000,
     closed_page_keeps_interest: 4_000_000,

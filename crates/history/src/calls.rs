@@ -1,7 +1,6 @@
 //! Calls between members about logs. This node answers from its own log, and from its copies.
 
 use std::collections::BTreeSet;
-use std::slice;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -222,6 +221,7 @@ impl HistoryService {
                 history.turn_on();
                 let is_here = *counting.keeper == *self.name.as_str();
                 history.progress.lock().hear_of(start, &counting.node, self.clock.now());
+                self.note_doubt();
                 if history.copies.lock().set_counting(start, &counting, is_here) {
                     Reply::Counts
                 } else {
@@ -257,7 +257,7 @@ impl HistoryService {
     fn sender(&self, from: &NodeName, start: Start, node: &Arc<str>) -> Sender {
         let is_over = || {
             let progress = self.registry.history().progress.lock();
-            progress.is_over(start, node, slice::from_ref(node))
+            progress.is_over(start, node, &BTreeSet::from([node.clone()]))
         };
         if *from.as_str() == **node && !is_over() { Sender::Origin } else { Sender::Holder }
     }

@@ -60,6 +60,7 @@ impl HistoryService {
             if is_settled {
                 return is_applied;
             }
+            self.note_doubt();
             if self.has_slow_peer() || self.lacks_copy() {
                 return false;
             }

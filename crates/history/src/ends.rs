@@ -11,6 +11,7 @@
 //!
 //! A node that was only silent may come back. Its next batch continues where the copy ended.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -66,7 +67,7 @@ impl HistoryService {
     /// Reads the end of one start, if that is possible already. A live node must first have applied
     /// this node's interest. A copy must be the one that counts. If there is no such copy and the
     /// node is gone, the subscribers get a gap.
-    async fn read_end(&self, end: &UnreadEnd, live: &[Arc<str>]) {
+    async fn read_end(&self, end: &UnreadEnd, live: &BTreeSet<Arc<str>>) {
         let upto = if end.is_live {
             self.read_live_end(end).await
         } else if self.is_returning(end) {

@@ -95,6 +95,9 @@ impl HistoryService {
         let late = missing.iter().chain(absent).filter(|_| !is_settled);
         let late: Vec<_> = late.map(|name| name.as_str().into()).collect();
         self.registry.history().progress.lock().miss(&joins.iter().map(|join| &join.topic), &late);
+        if !late.is_empty() {
+            self.note_doubt();
+        }
         let (reading, new): (Vec<_>, Vec<_>) =
             joins.into_iter().partition(|join| join.since.is_some());
         let mut starts: Vec<_> = new.into_iter().map(|join| self.begin(mailbox, join)).collect();

@@ -46,7 +46,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::{OnceCell, watch};
+use tokio::sync::{Notify, OnceCell, watch};
 use waxwing_base::history_rules::HistoryRules;
 use waxwing_base::types::{NodeName, Time, TopicHasher};
 use waxwing_config::limits::LimitsHandle;
@@ -131,6 +131,8 @@ struct Subscribers {
     settling: SharedRun<bool>,
     /// Starts whose node and copy are both silent. Joins don't wait for their ends.
     missing_ends: Mutex<BTreeSet<Start>>,
+    /// See `note_doubt`.
+    has_doubt: Notify,
     /// Mailboxes that `catch_up_all` reads for, by their ids.
     catching_up: Mutex<HashMap<u64, Arc<Mailbox>>>,
     /// See `with_backlogs`.

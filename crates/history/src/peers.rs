@@ -3,6 +3,7 @@
 //! Invariant: joins, reads and confirmed publishes don't wait for a peer that the membership
 //! reports as slow, and their answers report it as not confirmed.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -67,7 +68,7 @@ impl HistoryService {
     }
 
     /// Names of the live peers, as batches carry them.
-    pub(super) fn live_origins(&self) -> Vec<Arc<str>> {
+    pub(super) fn live_origins(&self) -> BTreeSet<Arc<str>> {
         self.membership.members().live_peers().map(|member| member.name.as_str().into()).collect()
     }
 

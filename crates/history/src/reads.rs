@@ -272,7 +272,7 @@ impl HistoryService {
     pub(super) fn starts_read_from_copies(&self) -> Vec<Start> {
         let members = self.membership.members();
         let (live, links) = (members.live_peers().filter(|it| !it.network.is_slow), self.links());
-        let live: Vec<Start> = live.filter_map(|member| links.start_of(member)).collect();
+        let live: BTreeSet<Start> = live.filter_map(|member| links.start_of(member)).collect();
         let progress = self.registry.history().progress.lock();
         progress.starts().filter(|start| !live.contains(start)).collect()
     }

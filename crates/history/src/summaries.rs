@@ -1,10 +1,12 @@
 //! A *summary* is a node's answer to a read, without the messages. It comes with the confirmation
 //! of a subscribe, so that the read calls only the nodes that have something for the client.
 //!
+//! A log lacks most topics, and their summaries are equal. So only the first one is sent.
+//!
 //! Invariant: a summary replaces an answer only if the client needs none of the node's messages,
 //! and if it covers each log up to the point from which messages arrive live.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -33,7 +35,7 @@ pub struct Summaries {
     topics: HashMap<Topic, usize>,
     /// `Read::ended` of the request.
     pub(super) ended: Vec<Start>,
-    by_peer: HashMap<NodeName, Vec<Vec<LogPart>>>,
+    by_peer: HashMap<NodeName, Vec<Arc<[LogPart]>>>,
     /// What the peers know of the nodes whose starts have ended.
     pub(super) heard: Vec<HeardStart>,
 }
@@ -72,6 +74,43 @@ fn answers(summary: &LogPart, wanted: &ReadRange) -> bool {
         }
 }
 
+/// Whether no log has messages or keys of the topic.
+fn is_empty(parts: &[LogPart]) -> bool {
+    parts.iter().all(|part| !part.items.more && part.items.keys.is_empty())
+}
+
+/// Removes the parts of each empty summary that equals the last empty one with parts.
+fn omit_repeated(topics: &mut [Vec<LogPart>]) {
+    let state = |LogPart { start, generation, upto, items, is_newer, is_old }: &LogPart| {
+        let items = (items.floor, items.next, items.is_value_lost, items.highest);
+        (*start, *generation, *upto, items, *is_newer, *is_old)
+    };
+    let mut last: &[LogPart] = &[];
+    for parts in topics.iter_mut().filter(|parts| is_empty(parts)) {
+        if parts.iter().map(state).eq(last.iter().map(state)) {
+            parts.clear();
+        } else {
+            last = parts;
+        }
+    }
+}
+
+/// Reverses `omit_repeated`. A summary that was sent has at least the part of the node's own log.
+fn restore_omitted(topics: Vec<Vec<LogPart>>) -> Vec<Arc<[LogPart]>> {
+    let mut last = None;
+    let restore = |parts: Vec<LogPart>| {
+        if parts.is_empty() {
+            return last.clone();
+        }
+        let parts: Arc<[LogPart]> = parts.into();
+        if is_empty(&parts) {
+            last = Some(parts.clone());
+        }
+        Some(parts)
+    };
+    topics.into_iter().map_while(restore).collect()
+}
+
 impl HistoryService {
     /// The encoded request for summaries of these topics, and what `settle_round` fills.
     pub fn request_summaries(&self, topics: Vec<Topic>) -> (Bytes, Summaries) {
@@ -89,23 +128,23 @@ impl HistoryService {
         &self,
         mut summaries: Summaries,
         ticket: u64,
-        marked: &[NodeName],
+        marked: &BTreeSet<NodeName>,
         answers: impl Iterator<Item = (NodeName, Bytes)>,
     ) -> Option<Arc<Summaries>> {
         for (peer, answer) in answers {
             if let Ok(Reply::Read { topics, heard }) = codec::parse_reply(answer, &self.hasher) {
-                summaries.by_peer.insert(peer, topics);
+                summaries.by_peer.insert(peer, restore_omitted(topics));
                 summaries.heard.extend(heard);
             }
         }
         let live = self.live_origins();
-        let is_settled = live.iter().all(|origin| marked.iter().any(|it| *it.as_str() == **origin))
+        let is_settled = self.membership.members().live_peers().all(|it| marked.contains(&it.name))
             && self.registry.history().progress.lock().is_settled(ticket, &live);
         is_settled.then(|| Arc::new(summaries))
     }
 
     /// Answers a peer's request for a summary.
-    pub fn summarize(&self, request: Bytes) -> Result<Bytes, CodecError> {
+    pub fn summarize(&self, request: Bytes, may_omit: bool) -> Result<Bytes, CodecError> {
         let Call::Read(read) = codec::parse_call(request, &self.hasher, self.clock.now())? else {
             return Err(CodecError::Bad("call"));
         };
@@ -128,7 +167,10 @@ impl HistoryService {
             keys <= KEYS_MAX
         };
         let topics = read.topics.iter().take(PARTS_MAX / (ended.len() + 1));
-        let topics = topics.map(summary).take_while(fits).collect();
+        let mut topics: Vec<_> = topics.map(summary).take_while(fits).collect();
+        if may_omit {
+            omit_repeated(&mut topics);
+        }
         let mut heard = if ended.is_empty() { Vec::new() } else { self.heard_starts() };
         let of_ended = heard.iter().filter(|it| ended.contains(&it.start));
         let nodes: Vec<_> = of_ended.map(|it| it.node.clone()).collect();
@@ -143,6 +185,24 @@ mod tests {
 
     use super::super::tests::{position, start};
     use super::*;
+
+    #[test]
+    fn repeated_empty_summaries_are_omitted_and_restored() {
+        // Whether the log has messages of a topic, its floor, and whether its summary is sent.
+        let rows = [(false, 0, true), (true, 9, true), (false, 0, false), (true, 9, true)];
+        let rows =
+            [rows, [(false, 5, true), (false, 5, false), (false, 0, true), rows[2]]].concat();
+        let summary = |&(more, floor, _): &(bool, u64, bool)| {
+            let items = TopicItems { more, floor, ..TopicItems::default() };
+            let (start, generation) = (start(), None);
+            vec![LogPart { start, generation, upto: 20, items, is_newer: false, is_old: false }]
+        };
+        let mut topics: Vec<_> = rows.iter().map(summary).collect();
+        let complete = format!("{topics:?}");
+        omit_repeated(&mut topics);
+        assert!(topics.iter().map(|parts| !parts.is_empty()).eq(rows.iter().map(|row| row.2)));
+        assert_eq!(format!("{:?}", restore_omitted(topics)), complete);
+    }
 
     #[test]
     fn summary_answers_only_reads_without_messages() {

@@ -18,7 +18,7 @@ use super::codec::ago;
 use crate::HistoryService;
 
 pub(super) const UPKEEP_INTERVAL: Duration = Duration::from_secs(1);
-/// How often this node looks for ends of logs that it has to read.
+/// How often this node looks for ends of logs, unless all members are ready and no end is unread.
 const ENDS_INTERVAL: Duration = Duration::from_millis(100);
 /// How often this node applies the budget while the logs use half of it.
 const TRIM_INTERVAL: Duration = Duration::from_millis(100);
@@ -206,22 +206,42 @@ impl HistoryService {
     async fn follow_ends(&self) {
         let mut members = self.membership.watch();
         loop {
-            let is_on = self.registry.history().is_on();
-            if is_on {
+            let mut pause = UPKEEP_INTERVAL;
+            if self.registry.history().is_on() {
                 drop(self.absences());
                 self.learn_ended_starts().await;
                 self.read_ends().await;
+                if self.may_have_ends() {
+                    pause = ENDS_INTERVAL;
+                }
             }
-            let pause = if is_on { ENDS_INTERVAL } else { UPKEEP_INTERVAL };
             tokio::select! {
                 changed = members.changed() => {
                     if changed.is_err() {
                         return;
                     }
                 }
-                () = tokio::time::sleep(pause) => {}
+                // The pause collects the doubts of one break.
+                () = async {
+                    self.subscribers.has_doubt.notified().await;
+                    self.clock.next_tick(ENDS_INTERVAL).await;
+                } => {}
+                () = self.clock.next_tick(pause) => {}
             }
         }
+    }
+
+    /// Whether an end is unread, or may become so without a change of the members or `note_doubt`.
+    fn may_have_ends(&self) -> bool {
+        let (members, live) = (self.membership.members(), self.live_origins());
+        members.iter().any(|member| member.state != MemberState::Ready)
+            || members.live_peers().any(|member| self.links().start_of(member).is_none())
+            || !self.registry.history().progress.lock().unread_ends(&live).is_empty()
+    }
+
+    /// Call this when `Progress` may have another unread end.
+    pub fn note_doubt(&self) {
+        self.subscribers.has_doubt.notify_one();
     }
 }
 

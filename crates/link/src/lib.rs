@@ -52,7 +52,7 @@ pub use directory::PeerDirectory;
 pub use frame::{Refusal, RefusalCode};
 pub use links::{HistoryCaller, Links, LinksHandle};
 use links::{LinksInner, nonce};
-pub use watch_interest::{AnnouncedWatch, WatchInterest};
+pub use watch_interest::{AnnouncedWatch, PostponedPresences, WatchInterest};
 use waxwing_base::types::{ClusterName, Incarnation, LinkEpoch, NodeName};
 use waxwing_config::Secret;
 use waxwing_config::limits::{HEADERS_CEILING, PAYLOAD_CEILING};
@@ -274,8 +274,8 @@ pub trait LinkHandler: Send + Sync + 'static {
 pub trait StateSource: Send + Sync + 'static {
     /// Appends payloads, oldest first, until about `bytes_max`.
     fn take_state(&self, out: &mut Vec<Bytes>, bytes_max: usize);
-    /// The link writes control frames, so `take_state` can add postponed state without another
-    /// write.
+    /// The link writes control frames, so `take_state` can add state that would soon need a write
+    /// of its own.
     fn include_postponed(&self) {}
     /// State bytes for the next ping.
     fn ping(&self) -> Bytes;

@@ -4,6 +4,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use smallvec::SmallVec;
 use triomphe::ThinArc;
 use waxwing_base::types::SessionId;
 
@@ -103,7 +104,8 @@ impl Claim {
             key_len: len(fields.key)?,
             id_len: len(fields.id)?,
         };
-        let mut tail = Vec::with_capacity(fields.key.len() + fields.id.len() + fields.meta.len());
+        let len = fields.key.len() + fields.id.len() + fields.meta.len();
+        let mut tail = SmallVec::<[u8; 256]>::with_capacity(len);
         tail.extend_from_slice(fields.key.as_bytes());
         tail.extend_from_slice(fields.id.as_bytes());
         tail.extend_from_slice(fields.meta);

@@ -284,6 +284,9 @@ impl Tracker {
     fn add_recipients(&mut self, presence: PresenceId, session: SessionId, is_for_watchers: bool) {
         let recipients = &mut self.recipients;
         recipients.add_topic(self.set.topic(presence), is_for_watchers);
+        if recipients.urgency != Urgency::All && recipients.sessions.last() != Some(&session) {
+            recipients.sessions.push(session);
+        }
         for (_, slot) in self.set.claims(presence) {
             let known = &self.replicas[slot.replica];
             if slot.claim.session() != session || known.status != ReplicaStatus::Up {

@@ -1,6 +1,6 @@
 //! How soon other nodes need an operation of this node.
 
-use waxwing_base::types::{NodeName, Topic};
+use waxwing_base::types::{NodeName, SessionId, Topic};
 
 /// Operations on more topics go to all peers.
 const TOPICS_MAX: usize = 500;
@@ -11,6 +11,8 @@ pub struct Recipients {
     pub urgency: Urgency,
     /// The topics of the operations, each with whether its watchers need them.
     pub topics: Vec<(Topic, bool)>,
+    /// The sessions of the operations.
+    pub sessions: Vec<SessionId>,
     /// The other nodes with a claim of a presence that moves with its session.
     pub claimants: Vec<NodeName>,
 }

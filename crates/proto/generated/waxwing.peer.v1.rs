@@ -1151,9 +1151,9 @@ pub struct StateDelta {
     /// the topics of `adds`
     #[prost(message, repeated, tag = "5")]
     pub topics: ::prost::alloc::vec::Vec<TopicName>,
-    /// ordered by counter
-    #[prost(message, repeated, tag = "6")]
-    pub adds: ::prost::alloc::vec::Vec<StateEntry>,
+    /// each is a `StateEntry`; ordered by counter
+    #[prost(bytes = "bytes", repeated, tag = "6")]
+    pub adds: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
     #[prost(message, repeated, tag = "7")]
     pub removes: ::prost::alloc::vec::Vec<StateRemove>,
     /// a full state: all live claims at `to`, in parts
@@ -1170,8 +1170,9 @@ pub struct StateDelta {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TopicName {
-    #[prost(string, tag = "1")]
-    pub namespace: ::prost::alloc::string::String,
+    /// UTF-8
+    #[prost(bytes = "bytes", tag = "1")]
+    pub namespace: ::prost::bytes::Bytes,
     #[prost(bytes = "bytes", tag = "2")]
     pub name: ::prost::bytes::Bytes,
 }
@@ -1184,11 +1185,12 @@ pub struct StateEntry {
     /// an index into `topics`
     #[prost(uint32, tag = "2")]
     pub topic: u32,
-    #[prost(string, tag = "3")]
-    pub key: ::prost::alloc::string::String,
-    /// empty: the session's id as text
-    #[prost(string, tag = "4")]
-    pub id: ::prost::alloc::string::String,
+    /// UTF-8
+    #[prost(bytes = "bytes", tag = "3")]
+    pub key: ::prost::bytes::Bytes,
+    /// UTF-8; empty: the session's id as text
+    #[prost(bytes = "bytes", tag = "4")]
+    pub id: ::prost::bytes::Bytes,
     #[prost(bytes = "bytes", tag = "5")]
     pub meta: ::prost::bytes::Bytes,
     /// 16 bytes
@@ -1652,6 +1654,10 @@ pub struct LogSummary {
     pub ticket: u64,
     #[prost(bytes = "bytes", tag = "2")]
     pub payload: ::prost::bytes::Bytes,
+    /// Only in the request: the answer may omit the logs of a topic without messages, if they equal
+    /// those of the last such topic that has logs. Version 0.4.0 ignores it.
+    #[prost(bool, tag = "3")]
+    pub may_omit: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StampSeen {

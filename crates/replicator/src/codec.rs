@@ -26,6 +26,10 @@ use super::shard::millis;
 const COUNTER_MAX: u64 = 1 << 48;
 /// No member is down for longer, and no linger is longer.
 const AGE_MAX: Duration = Duration::from_secs(366 * 24 * 3_600);
+/// Encoded claims that a shard keeps. With 5,000 tracks a second, the oldest is 200 ms old.
+const ENCODED_CLAIMS: usize = 64;
+/// A claim with more metadata is mostly copied, so its encoded form is not kept.
+const ENCODED_META_MAX: usize = 1 << 10;
 
 /// Frames about presence between two nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,12 +83,49 @@ impl From<prost::DecodeError> for CodecError {
     }
 }
 
+/// The encoded forms of a shard's latest own claims, without counter and topic. Peers at different
+/// counters receive different deltas, and share these bytes.
+#[derive(Debug, Default)]
+pub(super) struct EncodedClaims(Vec<Option<(Claim, Vec<u8>)>>);
+
+impl EncodedClaims {
+    fn put(&mut self, DeltaEntry { counter, claim, .. }: &DeltaEntry, out: &mut Vec<u8>) {
+        if claim.meta().len() > ENCODED_META_MAX {
+            return put_claim(claim, out);
+        }
+        self.0.resize(ENCODED_CLAIMS, None);
+        match &mut self.0[*counter as usize % ENCODED_CLAIMS] {
+            Some((known, bytes)) if known == claim => out.extend_from_slice(bytes),
+            place => {
+                let start = out.len();
+                put_claim(claim, out);
+                *place = Some((claim.clone(), out[start..].to_vec()));
+            }
+        }
+    }
+}
+
+fn put_claim(claim: &Claim, out: &mut Vec<u8>) {
+    encode_entry(0, 0, claim).encode_raw(out);
+}
+
+/// Like `encode`, for a delta of this node's own operations.
+pub(super) fn encode_own(shard: usize, delta: &Delta, claims: &mut EncodedClaims) -> Bytes {
+    let fits = delta.adds.len() <= ENCODED_CLAIMS;
+    let delta = encode_delta(shard, delta, |entry, out| {
+        if fits { claims.put(entry, out) } else { put_claim(&entry.claim, out) }
+    });
+    pb::StateFrame { kind: Some(pb::state_frame::Kind::Delta(delta)) }.encode_to_vec().into()
+}
+
 pub(super) fn encode(frame: Frame) -> Bytes {
     use pb::state_frame::Kind as K;
     let kind = match frame {
         Frame::Versions { versions, down, last } => K::Rows(encode_versions(versions, down, last)),
         Frame::VersionsRequest => K::RowsWanted(pb::RowsWanted {}),
-        Frame::Delta { shard, delta } => K::Delta(encode_delta(shard, &delta)),
+        Frame::Delta { shard, delta } => {
+            K::Delta(encode_delta(shard, &delta, |entry, out| put_claim(&entry.claim, out)))
+        }
         Frame::DeltaRequest { shard, request } => K::Wanted(pb::DeltaWanted {
             replica: Some(replica_id(&request.replica)),
             shard: small(shard),
@@ -195,13 +236,23 @@ fn age(ms: u64) -> Duration {
     Duration::from_millis(ms).min(AGE_MAX)
 }
 
-fn encode_delta(shard: usize, delta: &Delta) -> pb::StateDelta {
-    let mut topics = Topics::default();
-    let adds = delta
-        .adds
-        .iter()
-        .map(|entry| encode_entry(entry.counter, topics.index(&entry.topic), &entry.claim))
-        .collect();
+fn encode_delta(
+    shard: usize,
+    delta: &Delta,
+    mut put_claim: impl FnMut(&DeltaEntry, &mut Vec<u8>),
+) -> pb::StateDelta {
+    let (mut topics, mut entries) = (Topics::default(), Vec::new());
+    let mut ranges = Vec::with_capacity(delta.adds.len());
+    for entry in &delta.adds {
+        let (start, topic) = (entries.len(), topics.index(&entry.topic));
+        // Protobuf merges two parts of a message.
+        pb::StateEntry { counter: entry.counter, topic, ..Default::default() }
+            .encode_raw(&mut entries);
+        put_claim(entry, &mut entries);
+        ranges.push(start..entries.len());
+    }
+    let entries = Bytes::from(entries);
+    let adds = ranges.into_iter().map(|range| entries.slice(range)).collect();
     let remove = |removal: &Removal| pb::StateRemove {
         counter: removal.counter,
         because: removal
@@ -236,7 +287,8 @@ fn encode_delta(shard: usize, delta: &Delta) -> pb::StateDelta {
 fn decode_delta(delta: pb::StateDelta, hasher: &TopicHasher) -> Result<Frame, CodecError> {
     let shard = shard(delta.shard)?;
     let topics = Names::new(delta.topics, hasher);
-    let entry = |one: pb::StateEntry| {
+    let entry = |one: Bytes| {
+        let one = pb::StateEntry::decode(one)?;
         let topic = topics.get(one.topic)?;
         if shard_of(&topic) != shard {
             return Err(CodecError::Bad("shard of a topic"));
@@ -281,8 +333,12 @@ fn encode_entry(counter: u64, topic: u32, claim: &Claim) -> pb::StateEntry {
     pb::StateEntry {
         counter,
         topic,
-        key: claim.key().to_owned(),
-        id: if id == session.to_string() { String::new() } else { id.to_owned() },
+        key: Bytes::copy_from_slice(claim.key().as_bytes()),
+        id: if *id == *session.text() {
+            Bytes::new()
+        } else {
+            Bytes::copy_from_slice(id.as_bytes())
+        },
         meta: Bytes::copy_from_slice(claim.meta()),
         session: Bytes::copy_from_slice(&session.0),
         epoch: claim.epoch(),
@@ -307,21 +363,19 @@ fn session(bytes: &Bytes) -> Result<SessionId, CodecError> {
     bytes.as_ref().try_into().map(SessionId).map_err(|_| CodecError::Bad("session"))
 }
 
+fn text(bytes: &[u8]) -> Result<&str, CodecError> {
+    str::from_utf8(bytes).map_err(|_| CodecError::Bad("text"))
+}
+
 fn decode_claim(entry: &pb::StateEntry) -> Result<Claim, CodecError> {
     let session = session(&entry.session)?;
     if entry.meta.len() > META_LEN_MAX {
         return Err(CodecError::Bad("length of metadata"));
     }
-    let own_id;
-    let id = if entry.id.is_empty() {
-        own_id = session.to_string();
-        &own_id
-    } else {
-        &entry.id
-    };
+    let own_id = session.text();
     let fields = Fields {
-        key: &entry.key,
-        id,
+        key: text(&entry.key)?,
+        id: if entry.id.is_empty() { &own_id } else { text(&entry.id)? },
         meta: &entry.meta,
         session,
         epoch: entry.epoch,
@@ -341,7 +395,7 @@ fn decode_claim(entry: &pb::StateEntry) -> Result<Claim, CodecError> {
 #[derive(Debug, Default)]
 struct Topics {
     names: Vec<pb::TopicName>,
-    index: HashMap<Topic, u32>,
+    index: foldhash::HashMap<Topic, u32>,
 }
 
 impl Topics {
@@ -351,7 +405,7 @@ impl Topics {
         }
         let index = small(self.names.len());
         self.names.push(pb::TopicName {
-            namespace: topic.namespace().as_str().to_owned(),
+            namespace: Bytes::copy_from_slice(topic.namespace().as_str().as_bytes()),
             name: Bytes::copy_from_slice(topic.name()),
         });
         self.index.insert(topic.clone(), index);
@@ -364,9 +418,12 @@ struct Names(Vec<Option<Topic>>);
 
 impl Names {
     fn new(names: Vec<pb::TopicName>, hasher: &TopicHasher) -> Self {
+        let mut last = Namespace::default();
         let topic = |name: pb::TopicName| {
-            let namespace = Namespace::parse(&name.namespace).ok()?;
-            hasher.binary_topic(&namespace, &name.name, TOPIC_LEN_CEILING).ok()
+            if name.namespace != last.as_str() {
+                last = Namespace::parse(text(&name.namespace).ok()?).ok()?;
+            }
+            hasher.binary_topic(&last, &name.name, TOPIC_LEN_CEILING).ok()
         };
         Self(names.into_iter().map(topic).collect())
     }

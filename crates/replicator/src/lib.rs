@@ -56,6 +56,7 @@ use self::joining::Joining;
 use self::members::ReplicaStatuses;
 use self::partial_transfers::PartialTransfers;
 use self::peer::{Log, PeerState};
+use self::sending::RecentOperations;
 use self::shard::Shards;
 use self::watch::Watches;
 
@@ -101,7 +102,8 @@ pub struct ReplicatorHandle(Arc<Replicator>);
 ///
 /// Lock order: a topic's watchers, a peer's `state`, then a shard. Never hold two locks of one
 /// kind. `deltas_in_flight`, `partial_transfers` and the maps are locked briefly. `statuses` stays
-/// locked while all shards process changed members.
+/// locked while all shards process changed members. Call the router only without a lock, because
+/// it calls `PostponedPresences` with its own.
 pub struct Replicator {
     this: Weak<Replicator>,
     config: ReplicatorConfig,
@@ -111,9 +113,11 @@ pub struct Replicator {
     clock: Clock,
     shards: Shards,
     watches: Watches,
+    /// Sorted by name.
     peers: RwLock<Arc<[Arc<PeerState>]>>,
     /// Notified when a peer has to wait for an operation.
     has_postponed: Notify,
+    recent_operations: Mutex<RecentOperations>,
     is_draining: AtomicBool,
     statuses: Mutex<ReplicaStatuses>,
     /// See `note_unlinked`.
@@ -151,6 +155,7 @@ impl Replicator {
         clock: Clock,
     ) -> ReplicatorHandle {
         let replicator = Self::new(config, directory, watch_interest, clock);
+        replicator.watch_interest.set_postponed(replicator.this.clone());
         replicator.begin_to_join();
         let shutdown = supervisor.shutdown().clone();
         let runs = replicator.clone();
@@ -176,6 +181,7 @@ impl Replicator {
             watches: Watches::new(),
             peers: RwLock::default(),
             has_postponed: Notify::new(),
+            recent_operations: Mutex::default(),
             is_draining: AtomicBool::new(false),
             statuses: Mutex::default(),
             unlinked: RwLock::default(),
@@ -208,16 +214,19 @@ impl Replicator {
     /// Returns the state of a peer, and creates it if necessary. The limit for members bounds the
     /// number of peers too.
     fn peer(&self, name: &NodeName) -> Arc<PeerState> {
-        let find = |peers: &[Arc<PeerState>]| peers.iter().find(|it| it.name == *name).cloned();
-        if let Some(peer) = find(&self.peers.read()) {
+        let find = |peers: &[Arc<PeerState>]| {
+            peers.binary_search_by(|it| it.name.cmp(name)).map(|at| peers[at].clone())
+        };
+        if let Ok(peer) = find(&self.peers.read()) {
             return peer;
         }
         let mut peers = self.peers.write();
-        if let Some(peer) = find(&peers) {
-            return peer;
-        }
+        let (before, after) = match find(&peers) {
+            Ok(peer) => return peer,
+            Err(at) => peers.split_at(at),
+        };
         let peer = Arc::new(PeerState::new(name));
-        *peers = peers.iter().cloned().chain([peer.clone()]).collect();
+        *peers = before.iter().chain([&peer]).chain(after).cloned().collect();
         peer
     }
 

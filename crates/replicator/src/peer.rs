@@ -456,8 +456,8 @@ fn next_own(shards: &Shards, me: &Replica, shard: usize, cursor: u64, now: Time)
         }
     };
     let to = delta.to;
-    // Encoded without a lock.
-    let bytes = codec::encode(Frame::Delta { shard, delta });
+    // Encoded without the shard's lock.
+    let bytes = codec::encode_own(shard, &delta, &mut shards.encoded_claims[shard].lock());
     let sent = EncodedDelta { from: cursor, to, bytes };
     let mut guard = shards.lock(shard);
     if guard.tracker.me() == me {

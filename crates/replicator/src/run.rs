@@ -13,6 +13,8 @@ use super::watch::Ticker;
 
 /// Deadlines in the shards may be handled this late. Lingers and orphans need no more precision.
 const CHECK_EVERY: Duration = Duration::from_millis(100);
+/// A later deadline needs no check before the next round of `LazyTicks`.
+const SOON: Duration = Duration::from_secs(1);
 
 impl Replicator {
     pub(super) async fn run(self: Arc<Self>, shutdown: Shutdown) {
@@ -85,14 +87,14 @@ impl Replicator {
     }
 
     /// Handles what is due in the shards. Each lock covers a bounded amount of work, and other
-    /// tasks run in between. Returns whether a shard has later deadlines.
+    /// tasks run in between. Returns whether a shard has a deadline within `SOON`.
     async fn tick_shards(&self) -> bool {
         let (mut has_deadlines, mut now) = (false, self.now());
         for shard in 0..SHARDS {
             loop {
                 let due = self.shards.lock(shard).tracker.next_deadline();
                 if due.is_none_or(|due| due > now) {
-                    has_deadlines |= due.is_some();
+                    has_deadlines |= due.is_some_and(|due| due.since(now) <= SOON);
                     break;
                 }
                 self.change(shard, |tracker, diff, now| tracker.tick(now, diff));

@@ -18,6 +18,7 @@ use waxwing_presence::{
 };
 use waxwing_runtime::metrics::names;
 
+use super::codec::EncodedClaims;
 use super::records::RecordChanges;
 use super::update::Orphans;
 use super::watch::pending::{NetChanges, PendingChanges};
@@ -38,13 +39,14 @@ pub(super) struct Shards {
     shards: [Mutex<Shard>; SHARDS],
     /// The number of this node's last operation in each shard, readable without the lock.
     own: [AtomicU64; SHARDS],
+    pub(super) encoded_claims: [Mutex<EncodedClaims>; SHARDS],
     me: RwLock<Replica>,
     counters: Counters,
     /// Number of visible presences in each namespace that has any.
     namespaces: Mutex<foldhash::HashMap<Namespace, isize>>,
     /// Notified when a watched topic has changes or a new watcher.
     pub(super) changed: tokio::sync::Notify,
-    /// Notified when a shard without deadlines gets one.
+    /// Notified when the first deadline of a shard becomes earlier.
     pub(super) new_deadline: tokio::sync::Notify,
     /// Empty until `ReplicatorHandle::records` is called.
     pub(super) records: OnceLock<Arc<RecordChanges>>,
@@ -111,6 +113,7 @@ impl Shards {
                 })
             }),
             own: std::array::from_fn(|_| AtomicU64::new(0)),
+            encoded_claims: Default::default(),
             me: RwLock::new(me.clone()),
             counters: Counters {
                 joins: count("join"),
@@ -148,9 +151,9 @@ impl Shards {
     ) -> (R, Option<Recipients>) {
         let mut diff = Diff::new();
         let mut guard = self.shards[shard].lock();
-        let had_deadline = guard.tracker.next_deadline().is_some();
+        let deadline = guard.tracker.next_deadline();
         let result = act(&mut guard.tracker, &mut diff);
-        if !had_deadline && guard.tracker.next_deadline().is_some() {
+        if guard.tracker.next_deadline().is_some_and(|new| deadline.is_none_or(|old| new < old)) {
             self.new_deadline.notify_one();
         }
         let own = guard.tracker.own_counter();

@@ -30,7 +30,8 @@ impl StateSource for Source {
 
     fn include_postponed(&self) {
         let mut state = self.peer.state.lock();
-        if state.active() == Some(self.link) && !injected_bugs::is(InjectedBug::PostponedForever) {
+        let is_due = state.has_waited && !injected_bugs::is(InjectedBug::PostponedForever);
+        if is_due && state.active() == Some(self.link) {
             (state.due, state.has_waited) = (ALL_SHARDS, false);
         }
     }

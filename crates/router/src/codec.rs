@@ -37,7 +37,7 @@ pub(super) enum Control {
     SessionKnown { ticket: u64, known: SessionKnown },
     PageProbe { ticket: u64, probe: PageProbe },
     PageKnown { ticket: u64, known: SessionKnown, state: PageState },
-    SummaryWanted { ticket: u64, payload: Bytes },
+    SummaryWanted { ticket: u64, payload: Bytes, may_omit: bool },
     Summary { ticket: u64, payload: Bytes },
     Sync { ticket: u64, stamp: Option<Stamp> },
     StampSeen { ticket: u64 },
@@ -161,11 +161,11 @@ pub(super) fn control(control: &Control) -> Bytes {
             };
             Kind::SessionKnown(pb::SessionKnown { ticket, known, epoch, page })
         }
-        Control::SummaryWanted { ticket, payload } => {
-            Kind::SummaryWanted(pb::LogSummary { ticket: *ticket, payload: payload.clone() })
+        &Control::SummaryWanted { ticket, ref payload, may_omit } => {
+            Kind::SummaryWanted(pb::LogSummary { ticket, payload: payload.clone(), may_omit })
         }
-        Control::Summary { ticket, payload } => {
-            Kind::Summary(pb::LogSummary { ticket: *ticket, payload: payload.clone() })
+        &Control::Summary { ticket, ref payload } => {
+            Kind::Summary(pb::LogSummary { ticket, payload: payload.clone(), may_omit: false })
         }
         &Control::Sync { ticket, stamp } => {
             Kind::Sync(pb::Sync { ticket, stamp: stamp.unwrap_or_default().0 })
@@ -238,10 +238,12 @@ pub(super) fn parse_control(bytes: Bytes) -> Result<Control, CodecError> {
             };
             Control::PageKnown { ticket, known: SessionKnown { known, epoch }, state }
         }
-        Kind::SummaryWanted(pb::LogSummary { ticket, payload }) => {
-            Control::SummaryWanted { ticket, payload }
+        Kind::SummaryWanted(pb::LogSummary { ticket, payload, may_omit }) => {
+            Control::SummaryWanted { ticket, payload, may_omit }
         }
-        Kind::Summary(pb::LogSummary { ticket, payload }) => Control::Summary { ticket, payload },
+        Kind::Summary(pb::LogSummary { ticket, payload, .. }) => {
+            Control::Summary { ticket, payload }
+        }
         Kind::SessionKnown(pb::SessionKnown { ticket, known, epoch, page: None }) => {
             Control::SessionKnown { ticket, known: SessionKnown { known, epoch } }
         }

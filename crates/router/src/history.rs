@@ -20,7 +20,6 @@ use waxwing_membership::Member;
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::registry::KeptPublish;
 use waxwing_pubsub::{Gap, GapReason};
-use waxwing_runtime::supervise::SharedRun;
 
 use super::{Confirm, DeliveryScope, Publish, Router, RouterHandle};
 
@@ -28,8 +27,7 @@ use super::{Confirm, DeliveryScope, Publish, Router, RouterHandle};
 #[derive(Debug, Default)]
 pub(super) struct HistoryLinks {
     next_round: Mutex<Option<rounds::NextRound>>,
-    /// Lets confirmed publishes share a request. See `Router::spread_stamp`.
-    spreading: SharedRun<u32>,
+    stamp_exchanges: stamps::StampExchanges,
     pub(super) backlogs: backlogs::HeldBacklogs,
 }
 

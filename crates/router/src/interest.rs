@@ -29,7 +29,9 @@ impl Router {
         loop {
             let upto = changes.len().min(from + CHANGES_AT_ONCE);
             let is_last = upto == changes.len();
-            match self.apply_changes(peer, is_last, |it| apply(it, from..upto)) {
+            match self
+                .apply_changes(peer, &changes[from..upto], is_last, |it| apply(it, from..upto))
+            {
                 Ok(is_complete) if is_last => {
                     if is_complete {
                         self.progress.notify_waiters();
@@ -46,20 +48,20 @@ impl Router {
     fn apply_changes(
         &self,
         peer: &PeerState,
+        changes: &[Change],
         is_last: bool,
         apply: impl FnOnce(&mut PeerInterest) -> Result<bool, InterestMismatch>,
     ) -> Result<bool, InterestMismatch> {
         let mut state = peer.state.lock();
         let mut interest = peer.interest.write();
-        if !apply(&mut interest)? {
-            return Ok(false);
-        }
-        let Some(version) = interest.version() else { return Ok(false) };
-        if let Some(send_queue) = &state.send_queue {
+        let version = apply(&mut interest)?.then(|| interest.version()).flatten();
+        if let Some((version, send_queue)) = version.zip(state.send_queue.as_ref()) {
             // This must come before any publish that uses the new interest.
             send_queue.push_interest_barrier(version);
         }
         drop(interest);
+        self.send_watched_presences(&peer.name, changes);
+        let Some(version) = version else { return Ok(false) };
         peer.open_send_queue(&mut state, || self.has_published());
         if let Some(up) = state.out.as_ref().filter(|_| is_last) {
             up.source.send_applied(version);
@@ -106,7 +108,7 @@ impl Router {
         interest.version()
     }
 
-    /// Call this after a change of the interest, so that its counts travel with a later write.
+    /// Call this after a change of the interest, so that its counts travel with a later round.
     pub(super) fn note_stale_counts(&self, interest: &LocalInterest) {
         if interest.stale_counts() > 0 {
             self.stale_counts.notify_one();

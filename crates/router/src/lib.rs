@@ -39,7 +39,7 @@ use tokio::sync::Notify;
 use waxwing_base::types::{ClusterName, NodeName, SessionId, TopicHasher};
 use waxwing_config::limits::LimitsHandle;
 use waxwing_history::{HistoryDeps, HistoryService};
-use waxwing_link::LinkHandler;
+use waxwing_link::{LinkHandler, PostponedPresences};
 use waxwing_membership::MembershipHandle;
 use waxwing_pubsub::gap::GapCounts;
 use waxwing_pubsub::history::{Stamp, Start};
@@ -49,7 +49,7 @@ use waxwing_runtime::supervise::{Clock, SharedRun, Supervisor, Task};
 
 use self::mailboxes::Mailboxes;
 use self::peer::PeerState;
-use self::pending_requests::PendingRequests;
+use self::pending_requests::{PendingRequests, SyncRequest};
 
 pub use self::busy_topics::BusyTopic;
 pub use self::groups::{GroupReport, GroupTotals, Inbox, REPLY_TO, ReplyAddress, Served, TIMEOUT};
@@ -86,7 +86,7 @@ pub struct SessionMoved {
 /// The local session table. The router calls it when a peer reports where a session is.
 pub trait SessionDirectory: Send + Sync + 'static {
     /// Ends attachments of a lower epoch. Returns what this node knows of the session.
-    fn moved(&self, to: &NodeName, moved: SessionMoved) -> SessionKnown;
+    fn moved(&self, moved: SessionMoved) -> SessionKnown;
     fn probe_page(&self, probe: PageProbe) -> (SessionKnown, PageState);
 }
 
@@ -105,7 +105,7 @@ pub struct RouterHandle(Arc<Router>);
 /// `pubsub::history`, then the list of peers, then a peer's `state`, then its `send_queue` or
 /// `interest`, then this node's `interest` or `peer_topics`. A mailbox's lock is always the
 /// innermost. So a function that holds a lock of a peer, or the list of peers, must not lock a
-/// stripe.
+/// stripe. The replicator's locks come after a peer's `state`.
 pub struct Router {
     this: Weak<Router>,
     config: RouterConfig,
@@ -151,6 +151,7 @@ pub struct Router {
     supervisor: Supervisor,
     directory: OnceLock<Arc<dyn SessionDirectory>>,
     observer: OnceLock<Arc<dyn SubscriptionObserver>>,
+    postponed: OnceLock<Weak<dyn PostponedPresences>>,
     has_published: AtomicBool,
     published: AtomicU64,
     forwarded: Arc<AtomicU64>,
@@ -228,6 +229,7 @@ impl Router {
             supervisor: supervisor.clone(),
             directory: OnceLock::new(),
             observer: OnceLock::new(),
+            postponed: OnceLock::new(),
             has_published: AtomicBool::new(false),
             published: AtomicU64::new(0),
             forwarded: Arc::default(),
@@ -302,25 +304,31 @@ impl Router {
 
     /// See `RouterHandle::sync`.
     async fn sync(&self) -> u64 {
-        self.sync.begin_or_join(async { self.request_sync(None).await.0 }).await
+        let run = async {
+            let request = self.queue_sync(None);
+            self.wake_links();
+            let ticket = request.request.number;
+            request.answered_by(self.confirm_limit()).await;
+            ticket
+        };
+        self.sync.begin_or_join(run).await
     }
 
     /// Requests a marker from all linked peers. With a stamp, they observe it and reply at once
-    /// instead. Returns the ticket, and the peers that have answered.
-    async fn request_sync(&self, stamp: Option<Stamp>) -> (u64, Vec<NodeName>) {
-        let request = self.syncs.issue();
-        let mut recipients = Vec::new();
+    /// instead. The caller wakes the links.
+    fn queue_sync(&self, stamp: Option<Stamp>) -> SyncRequest {
+        let (request, mut recipients) = (self.syncs.issue(), Vec::new());
+        let frame = codec::control(&codec::Control::Sync { ticket: request.number, stamp });
         for peer in self.peers().iter() {
             if let Some(up) = &peer.state.lock().inward
-                && up.source.send(&codec::Control::Sync { ticket: request.number, stamp })
+                && up.source.queue(frame.clone())
                 && !peer.is_slow()
             {
+                request.expect(&peer.name);
                 recipients.push(peer.name.clone());
             }
         }
-        let ticket = request.number;
-        let answers = request.answers(&recipients, self.confirm_limit()).await;
-        (ticket, answers.into_iter().filter_map(|(peer, answer)| answer.map(|_| peer)).collect())
+        SyncRequest { request, recipients }
     }
 }
 

@@ -106,13 +106,16 @@ impl LinkHandler for Router {
             }
             (direction, Control::PageProbe { ticket, probe }) => {
                 let (known, state) = self.probe_here(probe);
+                self.send_presences_of(&link.peer, probe.session);
                 peer.answer(direction, &Control::PageKnown { ticket, known, state });
             }
-            (Direction::Out, Control::SummaryWanted { ticket, payload }) => {
+            (Direction::Out, Control::SummaryWanted { ticket, payload, may_omit }) => {
                 // This comes first, so that the summary covers all that the marker covers.
                 let next = self.registry.watermark();
-                let payload =
-                    self.history.summarize(payload).map_err(|error| format!("summary: {error}"))?;
+                let payload = self
+                    .history
+                    .summarize(payload, may_omit)
+                    .map_err(|error| format!("summary: {error}"))?;
                 if let Some(up) = &peer.state.lock().out {
                     up.source.queue(codec::control(&Control::Summary { ticket, payload }));
                 }
@@ -295,7 +298,8 @@ impl Router {
         drop(state);
         self.progress.notify_waiters();
         // Otherwise the subscribes that have waited for this peer still wait for another one.
-        if !self.peers().iter().any(|other| other.is_awaited_after(before)) {
+        // Answers tend to arrive in the order of the list, so the search begins at its end.
+        if !self.peers().iter().rev().any(|other| other.is_awaited_after(before)) {
             self.confirmed_by_all.notify_waiters();
         }
     }

@@ -4,7 +4,7 @@
 //! Invariants:
 //!
 //! - A page's request waits for `GATHER`, so that its other joins share the round. While several
-//!   pages join, rounds keep a distance that grows with the cluster, up to `GAP_MAX`.
+//!   pages join, it waits longer: the time grows with the cluster, up to `GAP_MAX`.
 //! - Any other request waits for `WAIT` at most.
 //! - After a pause, the first `BURST` requests go at once. So do those after a wait that no other
 //!   request has shared, because a client that waits for each answer gains nothing from waiting.
@@ -25,6 +25,8 @@ const BURST: u32 = 32;
 const GATHER: Duration = Duration::from_millis(1);
 const GAP_PER_PEER: Duration = Duration::from_millis(2);
 const GAP_MAX: Duration = Duration::from_millis(24);
+/// For this time after a shared round, further requests will probably share the next one.
+pub(super) const BUSY_FOR: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Default)]
 pub(super) struct Pacer {
@@ -39,6 +41,9 @@ struct PagePace {
     waiting: Pages,
     /// The pages of the last round, and its time.
     last: (Pages, Time),
+    /// `BUSY_FOR` after the last round of several pages.
+    busy_until: Time,
+    has_stamps: bool,
 }
 
 /// The pages that share a round.
@@ -51,25 +56,34 @@ enum Pages {
 }
 
 impl PagePace {
+    fn is_empty(&self) -> bool {
+        self.waiting == Pages::None && !self.has_stamps
+    }
+
     /// Returns whether this is the first request of the next round.
     fn add(&mut self, session: SessionId) -> bool {
-        let is_first = self.waiting == Pages::None;
-        let is_alone = is_first || self.waiting == Pages::One(session);
+        let is_first = self.is_empty();
+        let is_alone = self.waiting == Pages::None || self.waiting == Pages::One(session);
         self.waiting = if is_alone { Pages::One(session) } else { Pages::Several };
         is_first
     }
 
     /// The time until the next round.
     fn wait(&self, peers: u32, now: Time) -> Duration {
+        let gap = GAP_MAX.min(GAP_PER_PEER * peers);
         match self.last {
+            _ if now < self.busy_until => GATHER.max(gap),
             (Pages::None, _) => GATHER,
             (same @ Pages::One(_), _) if same == self.waiting => GATHER,
-            (_, at) => GATHER.max((at + GAP_MAX.min(GAP_PER_PEER * peers)).since(now)),
+            (_, at) => GATHER.max((at + gap).since(now)),
         }
     }
 
     fn end_wait(&mut self, now: Time) {
-        self.last = (std::mem::take(&mut self.waiting), now);
+        if self.waiting == Pages::Several {
+            self.busy_until = now + BUSY_FOR;
+        }
+        (self.last, self.has_stamps) = ((std::mem::take(&mut self.waiting), now), false);
     }
 }
 
@@ -136,6 +150,19 @@ impl Router {
         }
     }
 
+    pub(super) fn pages_share_rounds(&self) -> bool {
+        self.clock.now() < self.pacer.pages.lock().busy_until
+    }
+
+    /// Lets the next round of pages begin, even if no page joins.
+    pub(super) fn wake_links_with_pages(&self) {
+        let mut pages = self.pacer.pages.lock();
+        if pages.is_empty() {
+            self.pacer.has_waiting_page.notify_one();
+        }
+        pages.has_stamps = true;
+    }
+
     /// Like `pace_links`, for the requests of pages.
     pub(super) async fn pace_pages(&self) {
         loop {
@@ -148,8 +175,9 @@ impl Router {
         }
     }
 
-    fn wake_links(&self) {
+    pub(super) fn wake_links(&self) {
         self.send_history_round();
+        self.send_stamp_round();
         let version = self.version_for_round();
         for peer in self.peers().iter() {
             let state = peer.state.lock();
@@ -196,6 +224,8 @@ mod tests {
             (&[2], 4, 15, 20),
             (&[1, 2], 0, 200, 24),
             (&[2], 0, 2, 4),
+            (&[2, 3], 50, 2, 4),
+            (&[2, 3], 100, 2, 1),
         ] {
             let mut pace = PagePace::default();
             last.iter().for_each(|page| _ = pace.add(SessionId([*page; 16])));

@@ -200,7 +200,7 @@ impl Router {
 }
 
 /// Prefers the link that carries this node's interest. The peer's answers on it also bring the
-/// presences that it has postponed.
+/// postponed presences of the session.
 fn link_for_pages(state: &PeerInner) -> Option<&ActiveLink> {
     state.inward.as_ref().or(state.out.as_ref())
 }

@@ -297,6 +297,12 @@ impl PeerState {
 }
 
 impl PeerInner {
+    /// Whether this incarnation is linked, and has applied this version of this node's interest.
+    pub(super) fn has_applied(&self, incarnation: Incarnation, version: u64) -> bool {
+        self.inward.as_ref().is_some_and(|up| up.link.incarnation == incarnation)
+            && self.applied >= Some(version)
+    }
+
     /// Whether the peer has had no link to this node for so long that its sender has dropped its
     /// messages.
     pub(super) fn is_gone_for(&self, now: Time, window_age: Duration) -> bool {

@@ -15,6 +15,7 @@ pub(super) type Answer<A> = (NodeName, Option<(A, Time)>);
 
 #[derive(Debug)]
 struct OpenRequest<A> {
+    /// Both lists are sorted by name.
     waiting: SmallVec<[NodeName; 8]>,
     answers: SmallVec<[Answer<A>; 8]>,
     done: Option<oneshot::Sender<()>>,
@@ -64,7 +65,7 @@ impl<A> PendingRequests<A> {
     /// The peer can no longer answer.
     pub(super) fn gone(&self, peer: &NodeName) {
         for open in self.open.lock().values_mut() {
-            if open.waiting.contains(peer) {
+            if open.waiting.binary_search(peer).is_ok() {
                 open.settle(peer, None);
             }
         }
@@ -73,11 +74,11 @@ impl<A> PendingRequests<A> {
 
 impl<A> OpenRequest<A> {
     fn settle(&mut self, peer: &NodeName, answer: Option<(A, Time)>) {
-        if self.answers.iter().any(|(name, _)| name == peer) {
-            return;
+        let Err(at) = self.answers.binary_search_by(|(name, _)| name.cmp(peer)) else { return };
+        self.answers.insert(at, (peer.clone(), answer));
+        if let Ok(at) = self.waiting.binary_search(peer) {
+            self.waiting.remove(at);
         }
-        self.waiting.retain(|name| name != peer);
-        self.answers.push((peer.clone(), answer));
         if self.waiting.is_empty()
             && let Some(done) = self.done.take()
         {
@@ -89,8 +90,10 @@ impl<A> OpenRequest<A> {
 impl<A> PendingRequest<A> {
     /// Lets `gone` apply to this peer before `answers` is called.
     pub(super) fn expect(&self, peer: &NodeName) {
-        if let Some(open) = self.requests.open.lock().get_mut(&self.number) {
-            open.waiting.push(peer.clone());
+        if let Some(open) = self.requests.open.lock().get_mut(&self.number)
+            && let Err(at) = open.waiting.binary_search(peer)
+        {
+            open.waiting.insert(at, peer.clone());
         }
     }
 
@@ -104,11 +107,9 @@ impl<A> PendingRequest<A> {
         let done = {
             let mut all = self.requests.open.lock();
             all.get_mut(&self.number).and_then(|open| {
-                open.waiting = recipients
-                    .iter()
-                    .filter(|name| open.answers.iter().all(|(answered, _)| answered != *name))
-                    .cloned()
-                    .collect();
+                let is_awaited = |peer: &&NodeName| find(&open.answers, peer).is_none();
+                open.waiting = recipients.iter().filter(is_awaited).cloned().collect();
+                open.waiting.sort_unstable();
                 if open.waiting.is_empty() {
                     return None;
                 }
@@ -123,10 +124,30 @@ impl<A> PendingRequest<A> {
         self.arrived()
     }
 
-    /// The answers so far.
+    /// The answers so far, sorted by name.
     pub(super) fn arrived(self) -> SmallVec<[Answer<A>; 8]> {
         let open = self.requests.open.lock().remove(&self.number);
         open.map_or_else(SmallVec::new, |open| open.answers)
+    }
+}
+
+/// Searches answers that are sorted by name.
+pub(super) fn find<'a, A>(answers: &'a [Answer<A>], peer: &NodeName) -> Option<&'a Answer<A>> {
+    answers.binary_search_by(|(name, _)| name.cmp(peer)).ok().map(|at| &answers[at])
+}
+
+/// A request for markers or for the observation of a stamp, and the peers that have received it.
+#[derive(Debug)]
+pub(super) struct SyncRequest {
+    pub(super) request: PendingRequest<Option<u64>>,
+    pub(super) recipients: Vec<NodeName>,
+}
+
+impl SyncRequest {
+    /// Returns the peers that answer within this time, sorted by name.
+    pub(super) async fn answered_by(self, wait: Duration) -> Vec<NodeName> {
+        let answers = self.request.answers(&self.recipients, wait).await;
+        answers.into_iter().filter_map(|(peer, answer)| answer.map(|_| peer)).collect()
     }
 }
 

@@ -20,7 +20,7 @@ use waxwing_runtime::supervise::{Task, boxed};
 use super::groups::{ForGroups, Served};
 use super::link_credit::{Checkpoint, at_distance, work_of};
 use super::peer::PeerState;
-use super::pending_requests::{Answer, PendingRequest};
+use super::pending_requests::{Answer, PendingRequest, find};
 use super::repeats::KeyGuard;
 use super::{Router, RouterHandle, busy_topics};
 
@@ -130,7 +130,7 @@ const SLACK_BYTES: usize = 4 * 1024;
 /// A batch for fewer mailboxes costs little, so the router doesn't consult the scheduler about it.
 pub(super) const COSTLY_MAILBOXES: u64 = 16;
 
-/// Peers with interest, and the send queues of those that have one, in the same order.
+/// Peers with interest, and the send queues of those that have one. Both are sorted by name.
 type InterestedPeers = (SmallVec<[InterestedPeer; 8]>, SmallVec<[Arc<Mailbox>; 8]>);
 
 /// A publish that has its place in the order of every receiver. Later publishes come after it,
@@ -540,20 +540,17 @@ impl Router {
         now: Time,
     ) {
         for member in self.membership.members().live_peers() {
-            let interested = interested_peers.iter().any(|one| one.peer.name == member.name);
-            let answer = answers
-                .iter()
-                .find(|(name, _)| *name == member.name)
-                .and_then(|(_, answer)| *answer);
+            let place = interested_peers.binary_search_by(|one| one.peer.name.cmp(&member.name));
+            let answer = find(answers, &member.name).and_then(|(_, answer)| *answer);
             published.trace.push(MemberTrace {
                 node: member.name.clone(),
-                interested,
+                interested: place.is_ok(),
                 subscriptions: answer.map_or(0, |(subscriptions, _)| subscriptions),
                 took: answer.map(|(_, at)| at - now),
             });
         }
         for one in interested_peers {
-            match answers.iter().find(|(name, _)| *name == one.peer.name) {
+            match find(answers, &one.peer.name) {
                 Some((_, Some((subscriptions, _)))) => {
                     published.members += u32::from(*subscriptions > 0);
                     published.subscriptions += subscriptions;

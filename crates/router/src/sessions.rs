@@ -63,7 +63,9 @@ impl RouterHandle {
 impl Router {
     /// Reports to this node's session table that a session is on a peer.
     pub(super) fn moved_to(&self, peer: &NodeName, moved: SessionMoved) -> SessionKnown {
-        self.directory.get().map(|directory| directory.moved(peer, moved)).unwrap_or_default()
+        let known = self.directory.get().map(|directory| directory.moved(moved));
+        self.send_presences_of(peer, moved.session);
+        known.unwrap_or_default()
     }
 }
 

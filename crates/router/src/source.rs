@@ -1,5 +1,8 @@
 //! What one link sends during one epoch: queued control frames, this node's interest, and the send
 //! queue.
+//!
+//! Invariant: changes of the interest travel only with a round, a ping or a snapshot, because the
+//! peer answers each such write.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -63,6 +66,8 @@ struct State {
     applied: Option<u64>,
     /// The version up to which this node's interest was sent, or why a snapshot is due.
     announced: Result<u64, SnapshotReason>,
+    /// A round or a ping has requested the changes since `announced`.
+    are_changes_due: bool,
     /// The snapshot that is being sent. `announced` is its version.
     snapshot: Option<Box<Snapshot>>,
     waker: Option<Waker>,
@@ -93,6 +98,7 @@ impl Source {
             after_interest: VecDeque::new(),
             applied: None,
             announced: Err(SnapshotReason::LinkUp),
+            are_changes_due: false,
             snapshot: None,
             waker: None,
             retired: false,
@@ -143,7 +149,8 @@ impl Source {
         let mut state = self.state.lock();
         let is_announced = state.announced.is_ok_and(|announced| announced >= version);
         let has_frames = !state.waiting.is_empty() || !state.after_interest.is_empty();
-        if has_frames || (self.interest.is_some() && !is_announced) {
+        state.are_changes_due |= self.interest.is_some() && !is_announced;
+        if has_frames || state.are_changes_due {
             state.wake();
         }
     }
@@ -225,7 +232,9 @@ impl LinkSource for Source {
                 return;
             }
         }
-        if let Some(interest) = &self.interest {
+        let has_snapshot = state.snapshot.is_some() || state.announced.is_err();
+        state.are_changes_due |= has_snapshot || !state.after_interest.is_empty();
+        if let Some(interest) = self.interest.as_ref().filter(|_| state.are_changes_due) {
             while let Some(frame) =
                 state.next_interest(interest).or_else(|| state.after_interest.pop_front())
             {
@@ -234,6 +243,7 @@ impl LinkSource for Source {
                 }
             }
         }
+        state.are_changes_due = false;
     }
 
     fn take_content(&self, out: &mut Vec<ContentItem>, bytes_max: usize) {
@@ -275,6 +285,7 @@ impl LinkSource for Source {
 
     fn ping(&self) -> Bytes {
         self.interest.as_ref().map_or_else(Bytes::new, |interest| {
+            self.state.lock().are_changes_due = true;
             let interest = interest.lock();
             codec::ping(interest.version(), interest.digest())
         })
@@ -289,6 +300,37 @@ impl LinkSource for Source {
         // successor's waker.
         if let Some(send_queue) = self.send_queue.as_ref().filter(|_| !state.retired) {
             send_queue.register(cx);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use waxwing_pubsub::interest::Subject;
+
+    use super::*;
+
+    #[test]
+    fn changes_of_interest_wait_for_round_or_ping() {
+        let interest = Arc::<Mutex<LocalInterest>>::default();
+        let source = Source::incoming(interest.clone(), false);
+        let frames = || {
+            let mut frames = Vec::new();
+            source.take_control(&mut frames, usize::MAX);
+            frames.len()
+        };
+        assert_eq!(frames(), 1, "the snapshot");
+        for hash in [1, 2] {
+            interest.lock().add(Subject::Topic(hash));
+            source.send(&Control::Delivered { ticket: 1, subscriptions: 1 });
+            assert_eq!(frames(), 1, "only the answer");
+            let version = interest.lock().version();
+            if hash == 1 {
+                source.wake_if_behind(version)
+            } else {
+                drop(source.ping())
+            }
+            assert_eq!(frames(), 1, "the change");
         }
     }
 }

@@ -56,8 +56,8 @@ enum CountUpdate {
     Now,
     /// Together with other changes, every 100 ms.
     Later,
-    /// With the next write of each link, at the latest its ping. Also if none is left.
-    WithNextWrite,
+    /// With the next round, at the latest with the ping of each link. Also if none is left.
+    WithNextRound,
 }
 
 /// Which members have confirmed this node's interest.
@@ -86,9 +86,7 @@ impl Router {
                 if live { Some(self.peer(&member.name)) } else { self.find_peer(&member.name) };
             let Some(peer) = peer else { continue };
             let state = peer.state.lock();
-            let linked =
-                state.inward.as_ref().is_some_and(|up| up.link.incarnation == member.incarnation);
-            if linked && state.applied.is_some_and(|applied| applied >= version) {
+            if state.has_applied(member.incarnation, version) {
                 confirmed.confirmed += u32::from(live);
             } else if !live {
                 confirmed.absent.push(member.name.clone());
@@ -105,14 +103,27 @@ impl Router {
     /// not for slow ones. Returns whether all have applied it.
     pub(super) async fn until_applied(&self, version: u64, by: Option<&NodeName>) -> bool {
         self.announce(version);
+        let is_awaited =
+            |name: &NodeName| by.map_or_else(|| !self.peer(name).is_slow(), |by| by == name);
+        let is_still_missing = |name: &NodeName| {
+            let members = self.membership.members();
+            let member = members.get(name).filter(|it| it.state.is_live() && is_awaited(name));
+            member.is_some_and(|it| {
+                !self.peer(name).state.lock().has_applied(it.incarnation, version)
+            })
+        };
+        let mut missing_one = None;
         loop {
             let progress = self.progress.notified();
             tokio::pin!(progress);
             progress.as_mut().enable();
-            let (Confirmed { missing, .. }, _) = self.confirmations(version);
-            let is_awaited = |name| by.map_or_else(|| !self.peer(name).is_slow(), |by| by == name);
-            if !missing.iter().any(is_awaited) {
-                return missing.is_empty();
+            // Each answer ends the wait, so it must not cost a visit of all members.
+            if !missing_one.as_ref().is_some_and(is_still_missing) {
+                let (Confirmed { missing, .. }, _) = self.confirmations(version);
+                missing_one = missing.iter().rfind(|name| is_awaited(name)).cloned();
+                if missing_one.is_none() {
+                    return missing.is_empty();
+                }
             }
             progress.await;
         }
@@ -196,17 +207,17 @@ impl Router {
         let mut interest = self.interest.lock();
         for subject in topics.chain(patterns) {
             match count_update {
-                CountUpdate::WithNextWrite
+                CountUpdate::WithNextRound
                     if injected_bugs::is(InjectedBug::ClosedPageKeepsInterest) =>
                 {
                     false
                 }
-                CountUpdate::Later | CountUpdate::WithNextWrite => interest.remove(subject),
+                CountUpdate::Later | CountUpdate::WithNextRound => interest.remove(subject),
                 CountUpdate::Now => interest.remove_now(subject),
             };
         }
         let version = interest.version();
-        if matches!(count_update, CountUpdate::WithNextWrite) {
+        if matches!(count_update, CountUpdate::WithNextRound) {
             self.note_stale_counts(&interest);
         } else {
             self.note_due_counts(&interest);
@@ -286,7 +297,7 @@ impl RouterHandle {
     pub fn end_subscriptions(&self, mailbox: &Mailbox, topics: &[Topic], patterns: &[Pattern]) {
         if !topics.is_empty() || !patterns.is_empty() {
             let update =
-                if mailbox.is_of_page() { CountUpdate::WithNextWrite } else { CountUpdate::Later };
+                if mailbox.is_of_page() { CountUpdate::WithNextRound } else { CountUpdate::Later };
             self.0.end_subscriptions(mailbox, topics, patterns, update);
         }
     }
@@ -446,7 +457,7 @@ impl RouterHandle {
     /// counting them when they have applied the returned version. No page waits for that.
     pub fn unsubscribe(&self, mailbox: &Mailbox, topics: &[Topic], patterns: &[Pattern]) -> u64 {
         let update =
-            if mailbox.is_of_page() { CountUpdate::WithNextWrite } else { CountUpdate::Now };
+            if mailbox.is_of_page() { CountUpdate::WithNextRound } else { CountUpdate::Now };
         self.0.end_subscriptions(mailbox, topics, patterns, update)
     }
 }

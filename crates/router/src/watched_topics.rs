@@ -5,9 +5,9 @@
 
 use std::sync::{Arc, Weak};
 
-use waxwing_base::types::{NodeName, Topic};
-use waxwing_link::{AnnouncedWatch, WatchInterest};
-use waxwing_pubsub::interest::Subject;
+use waxwing_base::types::{NodeName, SessionId, Topic};
+use waxwing_link::{AnnouncedWatch, PostponedPresences, WatchInterest};
+use waxwing_pubsub::interest::{Change, Subject};
 
 use super::{Router, RouterHandle};
 
@@ -47,6 +47,24 @@ impl Router {
         let version = interest.hash_since(hash).unwrap_or(interest.version());
         (InterestEntry { router: self.this.clone(), hash }, version)
     }
+
+    /// Lets the write that confirms these changes of a peer's interest bring the presences for its
+    /// new watches.
+    pub(super) fn send_watched_presences(&self, peer: &NodeName, changes: &[Change]) {
+        let mut hashes = changes.iter().filter_map(|change| match change.subject {
+            Subject::Topic(hash) if change.subscriptions > 0 => Some(hash ^ WATCH),
+            Subject::Topic(_) | Subject::Pattern(_) => None,
+        });
+        if let Some(postponed) = self.postponed.get().and_then(Weak::upgrade) {
+            postponed.send_of_topics(peer, &mut hashes);
+        }
+    }
+
+    pub(super) fn send_presences_of(&self, peer: &NodeName, session: SessionId) {
+        if let Some(postponed) = self.postponed.get().and_then(Weak::upgrade) {
+            postponed.send_of_session(peer, session);
+        }
+    }
 }
 
 impl WatchInterest for Router {
@@ -62,6 +80,10 @@ impl WatchInterest for Router {
         let watching = peers.iter().filter(|peer| found.has_peer(peer.number));
         watching.map(|peer| peer.name.clone()).collect()
     }
+
+    fn set_postponed(&self, postponed: Weak<dyn PostponedPresences>) {
+        let _ = self.postponed.set(postponed);
+    }
 }
 
 impl RouterHandle {
@@ -69,8 +91,8 @@ impl RouterHandle {
         self.0.clone()
     }
 
-    /// Waits until the peers have sent their postponed changes of presences, which they do when they
-    /// confirm a watch.
+    /// Waits until the peers have sent their postponed changes of the topic's presences, which
+    /// they do when they confirm a watch.
     pub async fn fetch_presences(&self, topic: &Topic) {
         let (_watch, version) = self.0.add_watch(topic);
         self.0.announce(version);

@@ -95,6 +95,10 @@ pub(crate) const STEPS: &[CiStep] = &[
         .idle(),
     step("site", "build the manual in target/site, and check its links", site).needs(&["apt"]),
     step("simulation", "simulate 20 clusters", || simulation("120", "20")).needs(&["build"]).last(),
+    step("links", "frames, writes and bytes of a visit on 8 busy nodes", links)
+        .if_changed(&[SERVER])
+        .needs(&["build"])
+        .last(),
     step("long-simulation", "simulate 120 more clusters", || simulation("0", "120"))
         .only_full()
         .needs(&["build"])
@@ -452,6 +456,13 @@ fn simulation(first_seed: &str, count: &str) -> Result<()> {
     // `cargo xtask sim` would wait for Cargo's lock.
     program(target("debug/examples/simulation"))
         .args(["sweep", first_seed, count, "--jobs", "2"])
+        .run()
+}
+
+/// The limits are a tenth above the counts in `docs/internals/large-clusters.md`.
+fn links() -> Result<()> {
+    program(target("debug/examples/simulation"))
+        .args(["links", "8", "--writes=17", "--frames=35.5", "--bytes=5100"])
         .run()
 }
 

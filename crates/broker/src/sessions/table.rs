@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 
 use tokio::sync::Notify;
 use waxwing_base::injected_bugs::{self, InjectedBug};
-use waxwing_base::types::{Namespace, NodeName, SessionId, Time};
+use waxwing_base::types::{Namespace, SessionId, Time};
 use waxwing_router::{
     AnnouncedSession, PageProbe, PageState, SessionDirectory, SessionKnown, SessionMoved,
 };
@@ -221,16 +221,13 @@ pub(crate) fn apply_effects(effects: Vec<AttachmentEffect>) {
 pub(crate) struct Directory(pub(crate) Weak<BrokerInner>);
 
 impl SessionDirectory for Directory {
-    fn moved(&self, to: &NodeName, moved: SessionMoved) -> SessionKnown {
+    fn moved(&self, moved: SessionMoved) -> SessionKnown {
         let Some(shared) = self.0.upgrade() else { return SessionKnown::default() };
         let outputs = shared.decide(Input::Moved(moved));
         let known = outputs.iter().find_map(|output| match output {
             Output::Known(known) => Some(*known),
             _ => None,
         });
-        if known.is_some_and(|it| it.known) {
-            shared.replicator.send_to(to);
-        }
         known.unwrap_or_default()
     }
 

@@ -340,5 +340,6 @@ impl HistoryService {
             self.links()
                 .report_lost_history(&Gap::possible(Some(node.clone()), GapReason::MemberLost));
         }
+        self.note_doubt();
     }
 }

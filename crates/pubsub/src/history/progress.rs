@@ -40,6 +40,7 @@ const MISSED_MAX: usize = 10_000;
 
 #[derive(Debug, Default)]
 pub struct Progress {
+    /// Sorted by start.
     starts: Vec<StartProgress>,
     nodes: HashMap<Arc<str>, NodeProgress>,
     /// From the last call of `set_ages`.
@@ -162,13 +163,12 @@ impl Progress {
 
     /// Whether the subscribers of the topic have its messages up to this number, or are behind.
     pub fn has(&self, start: Start, topic: &Topic, number: u64) -> bool {
-        let of_start = self.starts.iter().find(|one| one.start == start);
-        of_start.is_some_and(|start| start.of(topic) >= number)
+        self.index(start).is_ok_and(|at| self.starts[at].of(topic) >= number)
     }
 
     /// The subscribers of the topic have its messages up to this number, or are behind.
     pub fn skip(&mut self, start: Start, topic: &Topic, upto: u64) {
-        if let Some(start) = self.starts.iter_mut().find(|one| one.start == start) {
+        if let Ok(start) = self.index(start).map(|at| &mut self.starts[at]) {
             let number = start.of(topic).max(upto);
             start.recent.insert(topic.clone(), number);
         }
@@ -268,7 +268,7 @@ impl Progress {
     }
 
     /// Whether subscribers have yet to read messages that a link or a dead node has lost.
-    pub fn has_unread_loss(&self, live: &[Arc<str>]) -> bool {
+    pub fn has_unread_loss(&self, live: &BTreeSet<Arc<str>>) -> bool {
         self.unread_ends(live)
             .iter()
             .any(|end| self.nodes.get(&end.node).is_some_and(|it| it.has_lost))
@@ -281,7 +281,7 @@ impl Progress {
 
     /// Whether this node has everything that was published before the request `ticket`, on topics
     /// that all live nodes knew it had subscribed to.
-    pub fn is_settled(&self, ticket: u64, live: &[Arc<str>]) -> bool {
+    pub fn is_settled(&self, ticket: u64, live: &BTreeSet<Arc<str>>) -> bool {
         let is_sure = |node: &Arc<str>| {
             let node = self.nodes.get(node);
             node.is_some_and(|it| it.ticket >= ticket && (it.start.is_none() || !it.is_doubted))
@@ -291,18 +291,18 @@ impl Progress {
 
     /// Whether the start publishes nothing more, as far as this node knows: its node is not live,
     /// or has started again. This node may not know the newest start yet.
-    pub fn is_over(&self, start: Start, node: &str, live: &[Arc<str>]) -> bool {
+    pub fn is_over(&self, start: Start, node: &str, live: &BTreeSet<Arc<str>>) -> bool {
         let newest = self.nodes.get(node).and_then(|node| node.start);
-        !live.iter().any(|name| **name == *node) || newest > Some(start)
+        !live.contains(node) || newest > Some(start)
     }
 
     /// Whether this node has read the end of the start, and has not heard of it since. `None`
     /// for a start that this node does not follow.
     pub fn has_ended(&self, start: Start) -> Option<bool> {
-        self.starts.iter().find(|it| it.start == start).map(|it| it.ended.is_some())
+        self.index(start).ok().map(|at| self.starts[at].ended.is_some())
     }
 
-    pub fn unread_ends(&self, live: &[Arc<str>]) -> Vec<UnreadEnd> {
+    pub fn unread_ends(&self, live: &BTreeSet<Arc<str>>) -> Vec<UnreadEnd> {
         let unread = |start: &StartProgress| {
             let node = self.nodes.get(&start.node);
             let is_newest = node.is_none_or(|node| node.start.is_none_or(|it| it == start.start));
@@ -398,23 +398,30 @@ impl Progress {
         });
     }
 
+    fn index(&self, start: Start) -> Result<usize, usize> {
+        self.starts.binary_search_by_key(&start, |it| it.start)
+    }
+
     fn start(&mut self, start: Start, node: &Arc<str>) -> &mut StartProgress {
-        let at = self.starts.iter().position(|one| one.start == start).unwrap_or_else(|| {
+        let at = self.index(start).unwrap_or_else(|at| {
             let (node, recent) = (node.clone(), HashMap::default());
             let (ended, is_omitted, heard, heard_at) = (None, false, 0, None);
-            self.starts.push(StartProgress {
-                start,
-                node,
-                upto: 0,
-                recent,
-                ended,
-                is_omitted,
-                heard,
-                heard_at,
-                copied: None,
-                coverage: Coverage::default(),
-            });
-            self.starts.len() - 1
+            self.starts.insert(
+                at,
+                StartProgress {
+                    start,
+                    node,
+                    upto: 0,
+                    recent,
+                    ended,
+                    is_omitted,
+                    heard,
+                    heard_at,
+                    copied: None,
+                    coverage: Coverage::default(),
+                },
+            );
+            at
         });
         let start = &mut self.starts[at];
         if *start.node == *OTHER_INSTANCE && start.node != *node {

@@ -84,6 +84,8 @@ impl WatchInterest for TestWatches {
     fn watching_peers(&self, _: &Topic) -> Vec<NodeName> {
         self.0.lock().iter().cloned().collect()
     }
+
+    fn set_postponed(&self, _: std::sync::Weak<dyn waxwing_link::PostponedPresences>) {}
 }
 
 pub(super) struct Node {
@@ -207,9 +209,13 @@ impl TestCluster {
 
     /// Takes the frames that `from` has for `to`, including postponed ones.
     pub(super) fn take(&self, from: &str, to: &str) -> Vec<Bytes> {
-        if let Some((_, source)) = self.nodes[from].sources.get(to) {
-            source.include_postponed();
-        }
+        self.nodes[from].replicator.peer(&name(to)).state.lock().due = crate::peer::ALL_SHARDS;
+        self.take_due(from, to)
+    }
+
+    /// Takes the frames that `from` adds to a write of control frames.
+    pub(super) fn take_with_control(&self, from: &str, to: &str) -> Vec<Bytes> {
+        self.nodes[from].sources[to].1.include_postponed();
         self.take_due(from, to)
     }
 

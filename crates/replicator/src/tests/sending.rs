@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 use waxwing_base::types::Namespace;
+use waxwing_link::PostponedPresences as _;
 use waxwing_membership::MemberState;
 use waxwing_presence::{Owner, Track, Untrack};
 
@@ -60,6 +61,33 @@ async fn postponed_changes_share_a_frame_within_200_ms() {
 }
 
 #[test]
+fn new_watch_or_move_fetches_only_its_changes() {
+    let cluster = linked();
+    let a = &cluster.nodes["a"].replicator;
+    let watch = |peer, room| {
+        a.send_of_topics(&name(peer), &mut [topic(room).interest_hash()].into_iter());
+    };
+    track_ann(&cluster, "a", &owner(1));
+    watch("b", "other room");
+    a.send_of_session(&name("b"), session(2));
+    watch("c", "room");
+    a.send_of_session(&name("d"), session(1));
+    assert_eq!(receivers(&cluster), ["c", "d"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn control_frames_take_only_older_changes_along() {
+    let cluster = linked();
+    let mut timer = pin!(cluster.nodes["a"].replicator.send_postponed());
+    let _ = timeout(Duration::from_millis(10), &mut timer).await;
+    track_ann(&cluster, "a", &owner(1));
+    assert!(cluster.take_with_control("a", "b").is_empty());
+    let _ = timeout(Duration::from_millis(100), &mut timer).await;
+    assert!(cluster.take_due("a", "b").is_empty());
+    assert!(!cluster.take_with_control("a", "b").is_empty());
+}
+
+#[test]
 fn one_peer_receives_an_untrack_at_once() {
     let cluster = linked();
     track_ann(&cluster, "a", &owner(1));
@@ -68,7 +96,7 @@ fn one_peer_receives_an_untrack_at_once() {
     let _ = cluster.handle("a").untrack(session(1), &untrack);
     assert!(!cluster.take_due("a", "b").is_empty());
     assert!(cluster.take_due("a", "c").is_empty());
-    cluster.handle("a").send_to(&name("c"));
+    cluster.nodes["a"].replicator.send_of_session(&name("c"), session(1));
     assert!(!cluster.take_due("a", "c").is_empty(), "the session may resume there");
 }
 

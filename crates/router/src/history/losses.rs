@@ -28,6 +28,7 @@ impl Router {
         let has_marker = peer.is_some_and(|peer| peer.state.lock().has_sent_marker);
         if has_marker || self.history.knows_all_starts() {
             history.progress.lock().doubt(origin);
+            self.history.note_doubt();
         }
         true
     }

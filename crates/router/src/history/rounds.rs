@@ -77,7 +77,7 @@ impl Router {
         let markers = self.syncs.issue();
         let (ticket, summaries) = (markers.number, self.summaries.issue_as(markers.number));
         let (payload, wanted) = self.history.request_summaries(request);
-        let with_summary = control(&Control::SummaryWanted { ticket, payload });
+        let with_summary = control(&Control::SummaryWanted { ticket, payload, may_omit: true });
         let mut recipients = Vec::new();
         for peer in self.peers().iter().filter(|peer| !peer.is_slow()) {
             if let Some(up) = &peer.state.lock().inward
@@ -95,7 +95,7 @@ impl Router {
         let ticket = markers.number;
         let mut markers = markers.answers(&recipients, self.confirm_limit()).await;
         markers.retain(|(_, marker)| marker.is_some_and(|(barrier, _)| barrier >= Some(version)));
-        let marked: Vec<_> = markers.into_iter().map(|(peer, _)| peer).collect();
+        let marked = markers.into_iter().map(|(peer, _)| peer).collect();
         // A summary arrives ahead of its marker.
         let answers =
             summaries.arrived().into_iter().filter_map(|(peer, answer)| Some((peer, answer?.0)));

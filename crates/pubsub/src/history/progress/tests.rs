@@ -145,7 +145,7 @@ impl Model {
         start
     }
 
-    fn live(&self) -> Vec<Arc<str>> {
+    fn live(&self) -> BTreeSet<Arc<str>> {
         self.nodes.iter().filter(|node| node.is_live).map(|node| node.name.clone()).collect()
     }
 
@@ -345,7 +345,7 @@ fn node_that_has_just_started_is_not_over() {
     let (old, new) = (origin(1).start(), origin(2).start());
     progress.on_marker(&name, Some(old), 5, 1, Time::ZERO);
     assert_eq!(progress.receive(new, &name, &room, 1, Time::ZERO), Arrival::Next);
-    let unread = progress.unread_ends(&[name]);
+    let unread = progress.unread_ends(&[name].into());
     let unread: Vec<_> = unread.iter().map(|end| (end.start, end.is_live)).collect();
     assert_eq!(unread, [(old, false)]);
 }
