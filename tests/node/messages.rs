@@ -2,7 +2,9 @@
 
 use cluster_tests::in_process::{Cluster, publish, texts, topic};
 use cluster_tests::wait::{TIMEOUT, within};
+use waxwing_client::Event;
 use waxwing_config::Config;
+use waxwing_node::NodeHandle;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn publish_without_subscribers_is_not_forwarded() {
@@ -79,6 +81,21 @@ async fn subscription_on_starting_node_receives_all_messages() {
         assert_eq!(publish(publisher, "room", "x").await.subscriptions, 1);
     }
     assert_eq!(texts(&mut events, 2).await, ["x", "x"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn subscriber_after_a_kill_receives_no_gap() {
+    let mut cluster = Cluster::start(&["a", "b"]).await;
+    let (_earlier, mut earlier_events) = cluster.subscriber("a", "room").await;
+    cluster.kill("b").await;
+    let gap = within("the death is reported", earlier_events.next()).await;
+    assert!(matches!(gap, Some(Event::Gap(_))), "{gap:?}");
+    let is_alone = |node: &NodeHandle| node.membership().members().live_peers().count() == 0;
+    cluster.eventually("b is down", is_alone).await;
+    let (client, mut events) = cluster.subscriber("a", "room").await;
+    publish(&client, "room", "x").await;
+    let first = within("an event arrives", events.next()).await;
+    assert!(matches!(first, Some(Event::Messages(_))), "{first:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -446,7 +446,8 @@ impl RouterHandle {
         for name in missing {
             let peer = self.0.peer(name);
             let due = peer.state.lock().remember(unconfirmed.clone());
-            if let Some(topics) = due {
+            // A member that is down knows these topics already, so its next link continues them.
+            if let Some(topics) = due.filter(|_| confirmed.missing.contains(name)) {
                 mailbox.push_gap(peer.possible_gap(&topics));
             }
         }
