@@ -174,14 +174,15 @@ impl LinkMonitor {
         let mut peers = self.peers.lock();
         let Some((peer, links)) = peer.and_then(|peer| Some((peer, peers.get_mut(peer)?))) else {
             drop(peers);
+            let claims = peer.map(NodeName::as_str);
             let mut unauthenticated = self.unauthenticated.lock();
             if error.is_transient() && unauthenticated.transient.is_recent(now) {
-                log::debug!(claims = ?peer, problem = text, "refused a caller of the peer port");
+                log::debug!(claims, problem = text, "refused a caller of the peer port");
                 return;
             }
             // The caller is not authenticated, so its text is quoted and its log lines are limited.
             if let Some(suppressed) = unauthenticated.throttle.admit(now, LOG_EVERY) {
-                log::warn!(claims = ?peer, problem = text, suppressed, "refused a caller of the peer port");
+                log::warn!(claims, problem = text, suppressed, "refused a caller of the peer port");
             }
             return;
         };
