@@ -17,7 +17,6 @@ from html import escape
 #: Each title, with a pattern for the names of its figures. The groups make a bar's label.
 CHARTS = {
     "notify": ("CPU time of a message (less is better)", r"(\w+,) (\w+): CPU time of a message"),
-    "visits": ("Capacity for pages that come and go, relative to one node", r"(.*): capacity"),
     "compare": (
         "Deliveries a second with pipelines (more is better)",
         r"((?:cross-)?1x100) deliveries\S* (waxwing|redis|nats)",
@@ -29,7 +28,6 @@ LABELS = {
     "redis": "Redis",
     "nats": "NATS",
     "waxwing": "Waxwing",
-    "1 nodes": "1 node",
     "1x100": "one node",
     "cross-1x100": "three nodes",
 }
