@@ -34,7 +34,6 @@ use super::{
     Change, Claim, Count, Diff, Dot, InjectedBug, Recipients, Reference, Removal, Report,
     UntrackRecord, Urgency, VisiblePresence,
 };
-use delta_requests::ReplicaLag;
 use full_state::{ApplyingFullState, IncomingFullState};
 use work::Work;
 
@@ -67,7 +66,8 @@ pub struct Tracker {
     local: HashMap<SlotId, LocalDetails, RandomState>,
     /// Presences that the running call has touched, and their previous visible state.
     touched: Vec<(PresenceId, Option<VisiblePresence>)>,
-    lags: BTreeMap<(Replica, NodeName), ReplicaLag>,
+    /// For each peer, the part of its version vector that this node lacked at the last comparison.
+    lags: BTreeMap<NodeName, crdts::VClock<Replica>>,
     /// See `take_displaced`.
     displaced: BTreeSet<(SessionId, u64)>,
     /// See `take_recipients`.

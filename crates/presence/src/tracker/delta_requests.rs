@@ -1,17 +1,10 @@
 //! Comparison of version vectors. The node that is behind requests the missing data.
 
-use waxwing_base::types::{NodeName, Time};
+use crdts::{CvRDT as _, Dot, VClock};
+use waxwing_base::types::{NodeName, Replica, Time};
 
 use super::super::replica::ReplicaStatus;
 use super::super::{DeltaRequest, InjectedBug, Tracker, VersionEntry};
-
-/// A peer knew more operations of a replica than this node.
-#[derive(Debug)]
-#[cfg_attr(test, derive(Clone))]
-pub(super) struct ReplicaLag {
-    /// Counter that the peer had.
-    counter: u64,
-}
 
 impl Tracker {
     /// Requests for a peer, given its version vector.
@@ -26,7 +19,7 @@ impl Tracker {
         now: Time,
     ) -> Vec<DeltaRequest> {
         self.note_peer_progress(versions, peer);
-        let mut requests = Vec::new();
+        let (mut requests, mut compared) = (Vec::new(), Vec::new());
         for version in versions {
             if version.replica == *self.me() || self.replicas.is_forgotten(&version.replica) {
                 if self.injected_bug == Some(InjectedBug::ForgottenTaken)
@@ -40,24 +33,28 @@ impl Tracker {
                 }
                 continue;
             }
-            let Some(id) = self.know(&version.replica, now) else { continue };
-            let peer_replica = (version.replica.clone(), peer.clone());
-            if self.awaits_full_state(id, now) {
-                continue;
+            let id = self.know(&version.replica, now);
+            if id.is_some_and(|id| !self.awaits_full_state(id, now)) {
+                compared.push(version);
             }
+        }
+        let theirs: VClock<Replica> =
+            compared.iter().map(|it| Dot::new(it.replica.clone(), it.counter)).collect();
+        let ours: VClock<Replica> =
+            self.replicas.iter().map(|(_, it)| Dot::new(it.replica.clone(), it.counter)).collect();
+        let missing = theirs.clone_without(&ours);
+        let mut overdue = self.lags.remove(peer).unwrap_or_default().clone_without(&ours);
+        for version in compared {
+            let Some(id) = self.replicas.find(&version.replica) else { continue };
             let known = &self.replicas[id];
-            let (have, up) = (known.counter, known.status == ReplicaStatus::Up);
-            if version.counter > have {
-                let before =
-                    self.lags.insert(peer_replica, ReplicaLag { counter: version.counter });
-                let still = before.is_some_and(|before| before.counter > have);
-                if !up || still {
+            let have = known.counter;
+            if missing.get(&version.replica) > 0 {
+                if known.status != ReplicaStatus::Up || overdue.get(&version.replica) > 0 {
                     let replica = version.replica.clone();
                     requests.push(DeltaRequest { replica, from: have, is_full: false });
                 }
                 continue;
             }
-            self.lags.remove(&peer_replica);
             // Only the replica itself has reliable data about its operations.
             let differs =
                 version.counter == have && version.settled && version.digest != known.digest;
@@ -69,6 +66,10 @@ impl Tracker {
                     is_full: true,
                 });
             }
+        }
+        overdue.merge(missing);
+        if !overdue.is_empty() {
+            self.lags.insert(peer.clone(), overdue);
         }
         requests
     }

@@ -163,7 +163,10 @@ impl Tracker {
             self.replicas[id].status = ReplicaStatus::Forgotten;
             self.stages.retain(|(of, _), _| *of != id);
             self.applying.remove(&id);
-            self.lags.retain(|(of, _), _| *of != replica);
+            self.lags.retain(|_, lag| {
+                lag.dots.remove(&replica);
+                !lag.is_empty()
+            });
             if !self
                 .work
                 .iter()
