@@ -105,7 +105,7 @@ pub enum Command {
     Config(settings::ConfigArgs),
     /// Create a certificate authority and certificates, or show certificates.
     Certs(certs::CertsArgs),
-    /// Create, list and revoke client keys, in the cluster or in an access file.
+    /// Create, list and revoke access keys, in the cluster or in an access file.
     #[command(alias = "keys")]
     Key(keys::KeyArgs),
     /// Create, change and delete namespaces with their quotas and topic rules.
@@ -198,7 +198,11 @@ const NOT_OPTIMIZED: &str = "this program is not optimized, so it is several tim
 /// Parses the arguments. Returns the exit code if there is nothing to run, which is after help, a
 /// version or a usage error. Their text is already printed.
 pub fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, ExitCode> {
-    parse_and_complete(args).map_err(|mut error| {
+    let args: Vec<_> = args.into_iter().collect();
+    parse_and_complete(args.iter().cloned()).map_err(|mut error| {
+        if error.kind() == ErrorKind::DisplayHelp {
+            error = help::short(&args).unwrap_or(error);
+        }
         tips::add(&mut error);
         // If stderr is closed, the error can't be reported.
         let _ = error.print();

@@ -27,7 +27,7 @@ CODE = re.compile(r'^    [A-Z_]+ = \w+ "([a-z_]+)",$', re.M)
 
 def commands(program: Path, path: tuple[str, ...] = ()) -> Iterator[str]:
     """Commands with aliases, options with their values, arguments, and environment variables."""
-    text = run(program, *path, "--help")
+    text = run(program, "help", *path)
     if path:
         text = text.split("\nOptions of every command:", 1)[0]
     name = " ".join(("waxwing", *path))

@@ -27,7 +27,7 @@ What this node keeps over a restart.
 
 
 def help_of(program: str, path: tuple[str, ...]) -> str:
-    done = subprocess.run([program, *path, "--help"], capture_output=True, text=True, check=True)
+    done = subprocess.run([program, "help", *path], capture_output=True, text=True, check=True)
     return done.stdout
 
 

@@ -1,9 +1,11 @@
-//! The help of the program itself, which lists the commands in groups.
+//! The help of the program, which lists the commands in groups, and the short help of a command.
 //!
 //! Invariant: each command is in one group. Scripts that read the help find the groups by the first
 //! word of their headings.
 
-use clap::{Command, CommandFactory as _};
+use std::ffi::OsString;
+
+use clap::{Arg, Command, CommandFactory as _};
 
 use super::Cli;
 
@@ -16,6 +18,10 @@ const GROUPS: [(&str, &str); 7] = [
     ("Commands to run nodes", "start drain leave join health wait control"),
     ("Commands for settings", "config check-config reload completions"),
 ];
+
+/// The settings that the short help of `start` shows, besides those of the section `listen`.
+const COMMON_SETTINGS: [&str; 7] =
+    ["name", "data-dir", "platform", "join", "expect", "secret-file", "app-file"];
 
 /// The command line with this help. clap has headings only for options.
 pub(super) fn command() -> Command {
@@ -37,6 +43,37 @@ pub(super) fn command() -> Command {
     }
     template += &format!("{header}Options of every command:{header:#}\n{{options}}{{after-help}}");
     command.help_template(template)
+}
+
+/// The answer to `-h` and `--help`, with only the command's own options. `waxwing help COMMAND`
+/// shows all of them. `None` if the arguments have neither flag.
+pub(super) fn short(args: &[OsString]) -> Option<clap::Error> {
+    args.iter().find(|arg| *arg == "-h" || *arg == "--help")?;
+    let mut command = command();
+    // This copies the options of every command into the subcommands.
+    command.build();
+    command.mut_subcommands(|it| shorten(it, "waxwing help")).try_get_matches_from(args).err()
+}
+
+fn shorten(command: Command, parent: &str) -> Command {
+    let complete = format!("{parent} {}", command.get_name());
+    let is_setting = |arg: &Arg| arg.get_help_heading().is_some_and(|it| it.starts_with('['));
+    let is_start = command.get_name() == "start";
+    let is_common = |flag: &str| flag.starts_with("listen-") || COMMON_SETTINGS.contains(&flag);
+    let others = if command.get_arguments().any(is_setting) {
+        "all settings"
+    } else {
+        "the options of every command, such as --node and -o json"
+    };
+    let before = command.get_after_help().map(|it| format!("{it}\n\n")).unwrap_or_default();
+    command
+        .mut_args(|arg| {
+            let is_shown = is_start && arg.get_long().is_some_and(is_common);
+            let is_hidden = arg.is_global_set() || is_setting(&arg) && !is_shown;
+            if is_hidden { arg.hide(true) } else { arg }
+        })
+        .after_help(format!("{before}`{complete}` also shows {others}."))
+        .mut_subcommands(|it| shorten(it, &complete))
 }
 
 #[cfg(test)]

@@ -264,7 +264,7 @@ fn flag(key: &'static Key, defaults: &Config) -> Arg {
         .allow_negative_numbers(true)
         .help_heading(format!("[{}]", key.section))
         .help(format!("{}{default} [env: {}]", key.meaning(), key.env()))
-        // `-h` shows the common settings, and `--help` shows all.
+        // The long form of the help has room for the limits.
         .hide_short_help(!key.at_limit.is_empty());
     if key.is_switch() {
         arg.num_args(0..=1).require_equals(true).default_missing_value("true")

@@ -23,7 +23,8 @@ fn help_and_version_go_to_stdout() {
     for (args, expected) in [
         (vec!["--help"], "Usage: waxwing"),
         (vec!["help"], "Usage: waxwing"),
-        (vec!["start", "--help"], "WAXWING_LIMITS_PAYLOAD"),
+        (vec!["help", "start"], "WAXWING_LIMITS_PAYLOAD"),
+        (vec!["help", "job", "add"], "--tls-ca"),
         (vec!["start", "-h"], "waxwing start --name a"),
         (vec!["drain", "--help"], "waxwing drain b --wait"),
         (vec!["--version"], "waxwing 0."),
@@ -32,7 +33,23 @@ fn help_and_version_go_to_stdout() {
         assert_eq!((ran.code, ran.stderr.as_str()), (0, ""), "{args:?}");
         assert!(ran.stdout.contains(expected), "{args:?}: {}", ran.stdout);
     }
-    assert!(!run(&["start", "--help"]).stdout.contains("--dial"), "--dial is hidden");
+    assert!(!run(&["help", "start"]).stdout.contains("--dial"), "--dial is hidden");
+}
+
+#[test]
+fn help_flag_shows_only_own_options() {
+    for (command, own, lines_max) in [
+        ("new", "--client <PATH>", 40),
+        ("job add", "--key", 90),
+        ("start", "--join", 110),
+        ("reload", "--pid", 40),
+        ("config show", "--config", 40),
+    ] {
+        let help = run(&[command.split(' ').collect(), vec!["--help"]].concat()).stdout;
+        assert!(help.contains(own) && help.lines().count() <= lines_max, "{help}");
+        assert!(help.contains(&format!("`waxwing help {command}`")), "{help}");
+        assert!(!help.contains("--tls-ca") && !help.contains("--limits-payload"), "{help}");
+    }
 }
 
 #[test]
