@@ -44,7 +44,7 @@ pub struct Globals {
     /// Send the admin key of --cluster-secret-file without TLS, to a node that has none.
     #[arg(long, global = true)]
     pub no_tls: bool,
-    /// File with the client's key or token. WAXWING_KEY can hold the key itself instead.
+    /// File with the access key or token. WAXWING_KEY can hold the key itself instead.
     #[arg(long, global = true, value_name = "FILE")]
     pub key_file: Option<PathBuf>,
     /// Use TLS, and trust nodes whose certificates this authority has signed (PEM file).

@@ -32,7 +32,7 @@ enum PresenceCommand {
     List {
         /// Name of the topic.
         topic: String,
-        /// Only presences with this key.
+        /// Only presences with this presence key.
         #[arg(long)]
         key: Option<String>,
         /// Maximum number of presences.
@@ -66,7 +66,7 @@ enum PresenceCommand {
     Track {
         /// Name of the topic.
         topic: String,
-        /// Key of the presence, such as a user name.
+        /// Presence key, such as a user name.
         key: String,
         /// Id of the presence, for a key with several presences. Default: the session's id.
         #[arg(long, default_value = "")]

@@ -44,8 +44,8 @@ pub struct PublishArgs {
     /// cluster with --trace]
     #[arg(long, value_enum)]
     confirm: Option<ConfirmArg>,
-    /// Key that makes the command safe to repeat for 5 minutes. The command then tries again until
-    /// --timeout. With --lines or --count, the messages have the keys KEY:0, KEY:1 and so on.
+    /// Idempotency key, which makes the command safe to repeat for 5 minutes. The command then tries
+    /// again until --timeout. With --lines or --count, the messages have KEY:0, KEY:1 and so on.
     #[arg(long, value_name = "KEY", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     once: Option<String>,
     /// Print what happened at each member.
@@ -280,7 +280,7 @@ impl Publisher<'_> {
             let outcome = self.client.publish_once(publish, &key, self.globals.timeout).await;
             let Outcome::Confirmed(published) = outcome.map_err(refused)? else {
                 anyhow::bail!(
-                    "no confirmation for the key {key}; repeat the command within 5 minutes of its start"
+                    "no confirmation for the idempotency key {key}; repeat the command within 5 minutes of its start"
                 );
             };
             self.sent += 1;

@@ -22,7 +22,7 @@ const COMMANDS_OF_A_NAMESPACE: [&str; 4] = ["why ", "sessions ", "subscribe ", "
                   last start.\n\nExamples:\n  waxwing why 42 room:7\n  waxwing why 10.0.0.9:51234\n  waxwing why room:7 --follow"
 )]
 pub struct WhyArgs {
-    /// A user, a key, a session, the address of a client, or a topic.
+    /// A user, an access key, a session, the address of a client, or a topic.
     #[arg(value_name = "WHO")]
     about: String,
     /// The topic that the client should receive.

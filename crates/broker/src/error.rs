@@ -16,11 +16,11 @@ pub enum BadKey {
     Empty,
     #[error("a presence without a session needs an id")]
     IdEmpty,
-    #[error("a key of {len} bytes is longer than the limit of {max}")]
+    #[error("a presence key of {len} bytes is longer than the limit of {max}")]
     KeyTooLong { len: usize, max: usize },
     #[error("an id of {len} bytes is longer than the limit of {max}")]
     IdTooLong { len: usize, max: usize },
-    #[error("a key must not contain control characters (found U+{0:04X})")]
+    #[error("a presence key must not contain control characters (found U+{0:04X})")]
     KeyControl(u32),
     #[error("an id must not contain control characters (found U+{0:04X})")]
     IdControl(u32),
@@ -284,7 +284,7 @@ impl BrokerError {
                 "publish less, or raise the rate in waxwing.app.toml; without that file: waxwing namespace update, or the access file"
             }
             Self::Auth(AuthError::Missing) => {
-                "send a key as authorization: Bearer KEY, as AUTH NAMESPACE KEY, or with --key-file"
+                "send an access key as authorization: Bearer KEY, as AUTH NAMESPACE KEY, or with --key-file"
             }
             Self::Auth(AuthError::KeyPending { .. }) => {
                 "the node reads the issuer's keys again within 30 seconds; see: waxwing status"

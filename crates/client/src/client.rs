@@ -299,7 +299,7 @@ impl Client {
         if key.is_empty() {
             return Err(ClientError::Refused(ServerError {
                 code: "invalid".to_owned(),
-                message: "the key of the publish is empty".to_owned(),
+                message: "the idempotency key is empty".to_owned(),
                 hint: "pass a key that names the message, such as order-7-paid".to_owned(),
             }));
         }

@@ -71,7 +71,7 @@ pub enum TrackError {
     Moved,
     #[error("the revision is too high; count from 1")]
     BadRevision,
-    #[error("the key {0}")]
+    #[error("the presence key {0}")]
     BadKey(BadName),
     #[error("the id {0}")]
     BadId(BadName),

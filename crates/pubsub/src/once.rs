@@ -33,7 +33,7 @@ impl OnceKey {
         match text.len() {
             1..=KEY_BYTES_MAX => Ok(Self::hash(OF_BACKEND, &[text])),
             len => Err(format!(
-                "the key of this publish has {len} bytes; use 1 to {KEY_BYTES_MAX}, such as a UUID"
+                "the idempotency key has {len} bytes; use 1 to {KEY_BYTES_MAX}, such as a UUID"
             )),
         }
     }

@@ -87,7 +87,7 @@ struct AddArgs {
     /// In a group, jobs with lower numbers start first.
     #[arg(long, value_name = "N", default_value_t = 0, allow_negative_numbers = true)]
     priority: i32,
-    /// Replace the job with this key that has not started.
+    /// Job key: the new job replaces a waiting one that has the same key.
     #[arg(long, conflicts_with = "once")]
     key: Option<String>,
     /// Add no job while another job with this value is kept.
