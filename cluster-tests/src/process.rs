@@ -152,3 +152,16 @@ pub fn tail(path: &Path, lines: usize) -> String {
         Err(error) => format!("(no log: {error})"),
     }
 }
+
+/// The program and the arguments of a running process, as other users of the host see them.
+pub fn title(id: impl std::fmt::Display) -> String {
+    let listed = if cfg!(target_os = "linux") {
+        std::fs::read(format!("/proc/{id}/cmdline"))
+    } else {
+        let mut ps = std::process::Command::new("ps");
+        ps.args(["-ww", "-o", "args=", "-p", &id.to_string()]).output().map(|it| it.stdout)
+    };
+    let title = String::from_utf8_lossy(&listed.expect("the process runs")).into_owned();
+    assert!(!title.is_empty(), "process {id} has ended");
+    title
+}

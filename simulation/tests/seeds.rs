@@ -30,10 +30,21 @@ fn expect_no_violation(seed: u64, flags: &[&str]) -> Value {
     verdict
 }
 
+/// Whether the seed determines the run. The simulation replaces only Linux's random numbers.
+fn are_seeds_exact(check: &str) -> bool {
+    let is_linux = cfg!(target_os = "linux");
+    if !is_linux {
+        println!("{check}: not run (seeds repeat exactly only on Linux)");
+    }
+    is_linux
+}
+
 /// A seed is only useful if it repeats its simulation exactly.
 fn expect_repeatable(seed: u64) -> Value {
     let once = expect_no_violation(seed, &[]);
-    assert_eq!(once, verdict(seed, &[]));
+    if are_seeds_exact("the repeat of a seed") {
+        assert_eq!(once, verdict(seed, &[]));
+    }
     once
 }
 
@@ -122,6 +133,9 @@ macro_rules! seeds_that_find {
 }
 
 fn expect_found(bug: &str, seed: u64) {
+    if !are_seeds_exact(bug) {
+        return;
+    }
     let output = Command::new(&*PROGRAM).args(["find", bug, &seed.to_string(), "1"]).output();
     let output = output.expect("the simulation runs");
     assert!(output.status.success(), "search another seed: cargo xtask sim find {bug}\n{output:?}");

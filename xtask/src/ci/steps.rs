@@ -13,8 +13,8 @@ use super::schedule::{LANES, NodeClient};
 use super::{CiStep, Priority, When, released};
 use crate::apt::{self, Need, optional, required};
 use crate::check;
-use crate::shell::{Run as _, command, path_with, program};
-use crate::workspace::target;
+use crate::shell::{Run as _, command, not_run, path_with, program};
+use crate::workspace::{root, target};
 
 pub(crate) const fn step(
     name: &'static str,
@@ -106,6 +106,10 @@ pub(crate) const STEPS: &[CiStep] = &[
     step("latest-program", "build the latest release", released::build).if_needed().idle(),
     step("lints", "format and clippy", lints).idle(),
     step("docs", "the documentation of the code", docs).needs(&["lints"]).idle(),
+    step("platforms", "cargo check for macOS and for ARM", platforms)
+        .only_full()
+        .needs(&["docs"])
+        .idle(),
     step("tests", "all tests of the workspace", tests).needs(&["build", "apt"]).lanes(LANES),
     step("balancer", "a rolling restart behind haproxy", || python("scripts/checks/balancer.py"))
         .if_changed(&[SERVER, CLIENTS, DEPLOYMENT])
@@ -242,10 +246,12 @@ pub(crate) const STEPS: &[CiStep] = &[
         .only_full()
         .needs(TOOLS)
         .lanes(1),
-    step("containers", "docker-compose.yml", || with_node("scripts/checks/compose-test.sh"))
-        .if_changed(&[SERVER, DEPLOYMENT])
-        .needs(TOOLS)
-        .lanes(1),
+    step("containers", "Compose with a real engine", || {
+        with_node("scripts/checks/compose-test.sh")
+    })
+    .if_changed(&[SERVER, DEPLOYMENT])
+    .needs(TOOLS)
+    .lanes(1),
     step("requests", "instruction counts of complete requests", requests)
         .if_changed(&[SERVER])
         .needs(&["build", "pip"])
@@ -497,6 +503,23 @@ fn docs() -> Result<()> {
         .env("CARGO_TARGET_DIR", lint_target())
         .env("RUSTDOCFLAGS", "-Dwarnings")
         .run()
+}
+
+fn platforms() -> Result<()> {
+    let mut result = Err(not_run());
+    for platform in ["aarch64-apple-darwin", "aarch64-unknown-linux-gnu"] {
+        if !command("timeout 120 rustup target add").arg(platform).succeeds() {
+            println!("{platform}: not run (rustup can't install this target)");
+            continue;
+        }
+        let mut cargo = command("cargo check --workspace --all-targets --locked --target");
+        cargo.arg(platform).env("CARGO_TARGET_DIR", lint_target());
+        cargo.env("RUSTC_WRAPPER", root().join("scripts/checks/rustc-without-sdk.sh"));
+        // A check links nothing, so it needs no C compiler for the target.
+        cargo.envs([("TARGET_CC", "true"), ("TARGET_AR", "true"), ("SDKROOT", "/")]).run()?;
+        result = Ok(());
+    }
+    result
 }
 
 fn handlers() -> Result<()> {
