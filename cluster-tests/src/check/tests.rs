@@ -5,11 +5,17 @@ use super::Guarantee::{
     PublisherOrder, SubscribedMeansSubscribed,
 };
 use super::story::history;
-use super::{COUNTED_EARLY, Guarantee, SUBSCRIBED_AT_ONCE, WATCHED_AT_ONCE, met, validate};
+use super::{
+    COUNTED_EARLY, Guarantee, SUBSCRIBED_AT_ONCE, Violation, WATCHED_AT_ONCE, met, validate,
+};
 
 #[track_caller]
 fn check(story: &str, broken: &[Guarantee]) {
-    let violations = validate(&history(story));
+    expect_broken(story, &validate(&history(story)), broken);
+}
+
+#[track_caller]
+pub(super) fn expect_broken(story: &str, violations: &[Violation], broken: &[Guarantee]) {
     let mut found: Vec<Guarantee> =
         violations.iter().map(|violation| violation.guarantee).collect();
     found.sort_unstable();

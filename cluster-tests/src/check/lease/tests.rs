@@ -1,17 +1,13 @@
 //! Tests the lease checker with valid histories and with histories that violate one guarantee.
 
 use super::super::Guarantee::{self, Fenced, LeaseAnswers, LeaseKept, OneHolder, TokensRise};
+use super::super::tests::expect_broken;
 use super::story::history;
 use super::validate;
 
 #[track_caller]
 fn check(story: &str, broken: &[Guarantee]) {
-    let violations = validate(&history(story));
-    let mut found: Vec<Guarantee> =
-        violations.iter().map(|violation| violation.guarantee).collect();
-    found.sort_unstable();
-    found.dedup();
-    assert_eq!(found, broken, "{story}: {violations:#?}");
+    expect_broken(story, &validate(&history(story)), broken);
 }
 
 #[test]
