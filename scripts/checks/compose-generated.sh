@@ -58,6 +58,7 @@ page_receives() { # ORIGIN TOPIC
 
 step "apply.sh starts three nodes and Caddy"
 apply
+grep -q '^NODE_MEMORY=[1-9]' waxwing-deploy/.env || fail "apply.sh has set no memory limit"
 within 10 all_are_ready
 
 step "a page receives a backend's message through Caddy with TLS"

@@ -225,7 +225,7 @@ fn run_plan(Plan { steps, left_out }: &Plan) -> Result<()> {
     for (reason, names) in left_out {
         println!("{}: not run ({reason})", names.join(", "));
     }
-    println!("docker build: not run (it downloads images)\n");
+    println!("the build stage of Dockerfile: not run (it downloads images)\n");
     let failed = rows.iter().filter(|(_, outcome, _)| outcome.verdict == Verdict::Failed);
     let failed = failed.map(|(name, ..)| *name).collect::<Vec<_>>().join(" ");
     if !failed.is_empty() {

@@ -7,7 +7,7 @@ use() {
     earlier="$earlier --file $1/images.yml"
 }
 write_variables() {
-    bytes=$(docker info --format json 2>/dev/null | grep -o '"MemTotal":[0-9]*' | tr -cd 0-9)
+    bytes=$(docker info --format '{{.MemTotal}}' 2>/dev/null | tr -cd 0-9)
     cat >.env <<END
 COMPOSE_PROJECT_NAME=$(echo 'waxwing-{{domain}}' | tr . -)
 NODE_USER=$(id -u):$(id -g)
