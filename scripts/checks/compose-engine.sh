@@ -2,11 +2,12 @@
 # A private Docker engine and its images, for compose-test.sh.
 #
 # The engine has its own namespaces. The network namespace holds its firewall rules and published
-# ports, and has no route to another host. Its mounts and processes end with the other two.
+# ports, and has no route to another host. Its mounts and processes end with its mount and PID
+# namespaces.
 
 space=wxdock$$
 engine=
-# The engine creates these folders, whatever its options are.
+# The engine writes to these folders, whatever its options are. It gets empty ones of its own.
 new_folders=()
 for folder in /etc/docker /opt/containerd; do
     [ -e $folder ] || new_folders+=("$folder")
@@ -20,10 +21,13 @@ start_engine() {
     ip netns add "$space" || not_run "no network namespaces"
     ip -n "$space" link set lo up
     echo '{}' >"$work/daemon.json"
+    mkdir -p /etc/docker /opt/containerd
     # An empty /run hides the machine's containerd. The shell stays as process 1 to reap orphans.
     # Not through the function `inside`: `kill` would then end only its shell.
     nsenter --net="/run/netns/$space" unshare --pid --kill-child --mount-proc \
-        bash -c 'mount -t tmpfs tmpfs /run && "$@"; exit' bash \
+        bash -c 'for to in /run /etc/docker /opt/containerd; do
+            mount -t tmpfs tmpfs $to || exit
+        done; "$@"; exit' bash \
         dockerd --config-file "$work/daemon.json" --host "$DOCKER_HOST" --pidfile "$work/pid" \
         --data-root "$work/data" --exec-root "$work/exec" \
         --exec-opt native.cgroupdriver=cgroupfs --cgroup-parent "/$space" \
@@ -34,8 +38,10 @@ start_engine() {
 
     # Some machines start the engine, but no container.
     add_program probe "$(type -P true)" /true
-    { build_image probe && docker run --rm probe /true; } >"$work/last" 2>&1 ||
+    { build_image probe && docker run --rm --init --publish 127.0.0.1::1 probe /true; } >"$work/last" 2>&1 ||
         not_run "the engine starts no container: $(tail -1 "$work/last")"
+    docker compose ls >"$work/last" 2>&1 ||
+        not_run "Compose can't use the engine: $(tail -1 "$work/last")"
 }
 
 remove_containers() { docker ps --all --quiet | xargs -r docker rm --force --volumes >/dev/null; }
@@ -54,7 +60,7 @@ stop_engine() {
         kill -KILL "$(cat "/proc/$engine/task/$engine/children")" || kill -KILL "$engine"
         wait "$engine"
         within 10 remove_cgroups
-        rm -rf "${new_folders[@]}"
+        [ ${#new_folders[@]} = 0 ] || rmdir "${new_folders[@]}"
     fi
     ip netns del "$space"
 }

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # Puts a Docker engine, iptables, Caddy and `docker compose` on PATH, for compose-test.sh.
 #
-# The machine's own programs come first. Missing ones are unpacked in target/ci/containers, where
-# they stay for the next run. Nothing is installed, because the packages would replace the machine's
+# Programs that the machine lacks are unpacked in target/ci/containers, an engine with its client.
+# They stay there for the next run. Nothing is installed, because the packages would replace the machine's
 # Docker client and start services.
 
 tools=$(realpath -m "${CARGO_TARGET_DIR:-target}/ci/containers")
