@@ -7,11 +7,14 @@ use() {
     earlier="$earlier --file $1/images.yml"
 }
 write_variables() {
-    bytes=$(docker info --format '{{.MemTotal}}' 2>/dev/null | tr -cd 0-9)
+    # Docker prints a size such as 7.751GiB.
+    mib=$(docker info 2>/dev/null | LC_ALL=C awk '/Total Memory:/ {
+        printf "%d", $3 * ($3 ~ /TiB/ ? 1048576 : $3 ~ /GiB/ ? 1024 : 1)
+    }')
     cat >.env <<END
 COMPOSE_PROJECT_NAME=$(echo 'waxwing-{{domain}}' | tr . -)
 NODE_USER=$(id -u):$(id -g)
-NODE_MEMORY=$((${bytes:-0} / 3 / 1048576))MiB
+NODE_MEMORY=$((${mib:-0} / 3))MiB
 PROXY_FILES=$(cat applied/proxy/* | cksum | tr ' ' -)
 END
 }
