@@ -201,7 +201,7 @@ pub fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, ExitCode> 
     let args: Vec<_> = args.into_iter().collect();
     parse_and_complete(args.iter().cloned()).map_err(|mut error| {
         if error.kind() == ErrorKind::DisplayHelp {
-            error = help::short(&args).unwrap_or(error);
+            error = help::own_options(&args).unwrap_or(error);
         }
         tips::add(&mut error);
         // If stderr is closed, the error can't be reported.

@@ -154,7 +154,7 @@ pub fn tail(path: &Path, lines: usize) -> String {
 }
 
 /// The program and the arguments of a running process, as other users of the host see them.
-pub fn title(id: impl std::fmt::Display) -> String {
+pub fn command_line(id: impl std::fmt::Display) -> String {
     let listed = if cfg!(target_os = "linux") {
         std::fs::read(format!("/proc/{id}/cmdline"))
     } else {

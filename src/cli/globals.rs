@@ -22,7 +22,7 @@ use super::output::print_notice;
 const GRPC_PORT: u16 = 7400;
 
 #[derive(Debug, Clone, clap::Args)]
-#[command(next_help_heading = "Options of every command")]
+#[command(next_help_heading = super::help::GLOBALS)]
 pub struct Globals {
     /// Nodes to use, tried in this order until one answers. WAXWING_APP replaces the default.
     #[arg(

@@ -1,4 +1,4 @@
-//! The help of the program, which lists the commands in groups, and the short help of a command.
+//! The help of the program, with its commands in groups, and the help of one command.
 //!
 //! Invariant: each command is in one group. Scripts that read the help find the groups by the first
 //! word of their headings.
@@ -19,7 +19,9 @@ const GROUPS: [(&str, &str); 7] = [
     ("Commands for settings", "config check-config reload completions"),
 ];
 
-/// The settings that the short help of `start` shows, besides those of the section `listen`.
+pub(super) const GLOBALS: &str = "Options of every command";
+
+/// The settings that `start --help` shows, besides those of the section `listen`.
 const COMMON_SETTINGS: [&str; 7] =
     ["name", "data-dir", "platform", "join", "expect", "secret-file", "app-file"];
 
@@ -41,13 +43,13 @@ pub(super) fn command() -> Command {
         let list = group.max_term_width(100).help_template("{subcommands}").render_help();
         template += &format!("{header}{heading}:{header:#}\n{}\n", list.ansi());
     }
-    template += &format!("{header}Options of every command:{header:#}\n{{options}}{{after-help}}");
+    template += &format!("{header}{GLOBALS}:{header:#}\n{{options}}{{after-help}}");
     command.help_template(template)
 }
 
 /// The answer to `-h` and `--help`, with only the command's own options. `waxwing help COMMAND`
 /// shows all of them. `None` if the arguments have neither flag.
-pub(super) fn short(args: &[OsString]) -> Option<clap::Error> {
+pub(super) fn own_options(args: &[OsString]) -> Option<clap::Error> {
     args.iter().find(|arg| *arg == "-h" || *arg == "--help")?;
     let mut command = command();
     // This copies the options of every command into the subcommands.
@@ -66,10 +68,14 @@ fn shorten(command: Command, parent: &str) -> Command {
         "the options of every command, such as --node and -o json"
     };
     let before = command.get_after_help().map(|it| format!("{it}\n\n")).unwrap_or_default();
+    // An option stays if the command's own texts name it.
+    let own_texts = format!("{} {before}", command.get_long_about().cloned().unwrap_or_default());
     command
         .mut_args(|arg| {
-            let is_shown = is_start && arg.get_long().is_some_and(is_common);
-            let is_hidden = arg.is_global_set() || is_setting(&arg) && !is_shown;
+            let flag = arg.get_long().unwrap_or_default();
+            let is_named = own_texts.contains(&format!("--{flag} "));
+            let is_other = arg.get_help_heading() == Some(GLOBALS) && !is_named;
+            let is_hidden = is_other || is_setting(&arg) && !(is_start && is_common(flag));
             if is_hidden { arg.hide(true) } else { arg }
         })
         .after_help(format!("{before}`{complete}` also shows {others}."))

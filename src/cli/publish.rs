@@ -44,8 +44,9 @@ pub struct PublishArgs {
     /// cluster with --trace]
     #[arg(long, value_enum)]
     confirm: Option<ConfirmArg>,
-    /// Idempotency key, which makes the command safe to repeat for 5 minutes. The command then tries
-    /// again until --timeout. With --lines or --count, the messages have KEY:0, KEY:1 and so on.
+    /// Idempotency key, which makes the command safe to repeat for 5 minutes. The command then
+    /// tries again until --timeout. With --lines or --count, the messages have the keys KEY:0,
+    /// KEY:1 and so on.
     #[arg(long, value_name = "KEY", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     once: Option<String>,
     /// Print what happened at each member.

@@ -42,6 +42,8 @@ fn help_flag_shows_only_own_options() {
         ("new", "--client <PATH>", 40),
         ("job add", "--key", 90),
         ("start", "--join", 110),
+        ("database migrate", "--database <URL>", 60),
+        ("wait", "--timeout <TIME>", 60),
         ("reload", "--pid", 40),
         ("config show", "--config", 40),
     ] {

@@ -61,7 +61,7 @@ impl Verbose {
 
     /// Lets the node reload its files and end. Returns its process title and its log.
     async fn end(mut self) -> [String; 2] {
-        let title = cluster_tests::process::title(self.process.id());
+        let title = cluster_tests::process::command_line(self.process.id());
         self.process.signal(Signal::SIGHUP);
         self.process.signal(Signal::SIGTERM);
         let exited = async || self.process.exited().ok_or_else(|| "it runs".to_owned());

@@ -5,6 +5,7 @@
 //!
 //! - A page's request waits for `GATHER`, so that its other joins share the round. While several
 //!   pages join, it waits longer: the time grows with the cluster, up to `GAP_MAX`.
+//! - The stamps of confirmed publishes can wait for such a round.
 //! - Any other request waits for `WAIT` at most.
 //! - After a pause, the first `BURST` requests go at once. So do those after a wait that no other
 //!   request has shared, because a client that waits for each answer gains nothing from waiting.

@@ -69,7 +69,7 @@ async fn fresh_clone_runs_with_keys() {
 
     let env = fs::read_to_string(folder.path().join(".env")).unwrap();
     let secret = dotenv::get(&env, dotenv::DEV_SECRET).unwrap();
-    let flags = cluster_tests::process::title(&rows[0][2]);
+    let flags = cluster_tests::process::command_line(&rows[0][2]);
     assert!(!flags.contains(secret), "a node has the secret in its flags");
 
     let (key, demo) = (app.key(), demo_token(&dev, "user=ann&namespace=waxwing-demo").await);

@@ -1,5 +1,5 @@
 //! Tests that calls which macOS lacks are inside a `cfg` for Linux. The test reads the sources,
-//! because the step `platforms` of CI is rare, and needs a target that not every machine can install.
+//! because the step `platforms` of CI is rare, and not every machine can install its target.
 
 use std::fs;
 

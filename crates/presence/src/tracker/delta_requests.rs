@@ -43,7 +43,7 @@ impl Tracker {
         let ours: VClock<Replica> =
             self.replicas.iter().map(|(_, it)| Dot::new(it.replica.clone(), it.counter)).collect();
         let missing = theirs.clone_without(&ours);
-        let mut overdue = self.lags.remove(peer).unwrap_or_default().clone_without(&ours);
+        let overdue = self.lags.remove(peer).unwrap_or_default().clone_without(&ours);
         for version in compared {
             let Some(id) = self.replicas.find(&version.replica) else { continue };
             let known = &self.replicas[id];
@@ -67,9 +67,10 @@ impl Tracker {
                 });
             }
         }
-        overdue.merge(missing);
-        if !overdue.is_empty() {
-            self.lags.insert(peer.clone(), overdue);
+        let mut lag = missing;
+        lag.merge(overdue);
+        if !lag.is_empty() {
+            self.lags.insert(peer.clone(), lag);
         }
         requests
     }

@@ -90,7 +90,7 @@ impl Drop for PacedPublish<'_> {
 impl Router {
     /// Waits until all linked peers that are not slow have observed this node's stamps so far, or
     /// until the confirm limit. Their later messages then have higher stamps. Returns the number of
-    /// members that accept publishes, and may lack the stamps.
+    /// members that accept publishes, and may lack the stamps. After the limit, that is at least 1.
     pub(crate) async fn spread_stamp(&self) -> u32 {
         let exchange = async {
             if self.pages_share_rounds() {
