@@ -165,7 +165,7 @@ fn mix(seed: u64, name: &str) -> u64 {
 impl Router {
     #[inline]
     pub(super) fn has_groups(&self) -> bool {
-        self.groups.has_members.load(Ordering::Acquire) || self.peer_topics.has_groups()
+        self.groups.has_members.load(Ordering::Acquire) || self.peers.topics.has_groups()
     }
 
     /// Sorted by group and rank, with this node's members first.
@@ -182,7 +182,7 @@ impl Router {
                 }),
             }
         });
-        for peer in self.peers.read().iter().filter(|_| self.peer_topics.has_groups()) {
+        for peer in self.peers.read().iter().filter(|_| self.peers.topics.has_groups()) {
             all.extend(peer.interest.read().members(topic).map(|count| Candidate {
                 group: count.group.clone(),
                 rank: if peer.is_linked() { Rank::Member(count.load) } else { Rank::Unlinked },
@@ -437,7 +437,7 @@ impl Router {
         };
         for topic in globs.iter().filter_map(|it| self.gap_topic(&loss.namespace, &loss.group, it))
         {
-            for peer in self.peers().iter() {
+            for peer in self.peers.all().iter() {
                 let Some(queue) = peer.send_queue.read().clone() else { continue };
                 queue.push_gap(Gap { topics: vec![topic.clone()], ..gap.clone() });
             }

@@ -51,13 +51,13 @@ impl Links for Router {
     }
 
     fn start_of(&self, member: &Member) -> Option<Start> {
-        let peer = self.find_peer(&member.name)?;
+        let peer = self.peers.find(&member.name)?;
         let state = peer.state.lock();
         state.start.filter(|_| state.heard == Some(member.incarnation))
     }
 
     fn is_gone(&self, origin: &str) -> bool {
-        let peers = self.peers();
+        let peers = self.peers.all();
         let Some(peer) = peers.iter().find(|peer| *peer.origin == *origin) else { return true };
         let age = self.limits.get().link_window_age;
         let (heard, is_gone) = {

@@ -135,7 +135,7 @@ impl Router {
         // Read first, because a link can begin a snapshot meanwhile.
         let version = self.interest.lock().version();
         let sent = |peer: &PeerState| peer.state.lock().inward.as_ref()?.source.announced();
-        let sent = self.peers().iter().filter_map(|peer| sent(peer)).fold(version, u64::min);
+        let sent = self.peers.all().iter().filter_map(|peer| sent(peer)).fold(version, u64::min);
         self.interest.lock().forget_changes(sent);
     }
 }

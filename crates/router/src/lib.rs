@@ -19,6 +19,7 @@ mod names;
 mod pacer;
 mod page_sessions;
 mod peer;
+mod peers;
 mod pending_requests;
 mod publish;
 mod repeats;
@@ -30,7 +31,7 @@ mod unkept;
 mod watch;
 mod watched_topics;
 
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -43,13 +44,13 @@ use waxwing_link::{LinkHandler, PostponedPresences};
 use waxwing_membership::MembershipHandle;
 use waxwing_pubsub::gap::GapCounts;
 use waxwing_pubsub::history::{Stamp, Start};
-use waxwing_pubsub::interest::{InterestTable, LocalInterest};
+use waxwing_pubsub::interest::LocalInterest;
 use waxwing_pubsub::{Mailbox, Origin, Registry};
 use waxwing_runtime::supervise::{Clock, SharedRun, Supervisor, Task};
 
 use self::mailboxes::Mailboxes;
-use self::peer::PeerState;
-use self::pending_requests::{PendingRequests, SyncRequest};
+use self::peers::Peers;
+use self::pending_requests::{PeerRequests, SyncRequest};
 
 pub use self::busy_topics::BusyTopic;
 pub use self::groups::{GroupReport, GroupTotals, Inbox, REPLY_TO, ReplyAddress, Served, TIMEOUT};
@@ -103,7 +104,7 @@ pub struct RouterHandle(Arc<Router>);
 ///
 /// Lock order: a subscriber's subscriptions, then a topic's stripe, then the locks of
 /// `pubsub::history`, then the list of peers, then a peer's `state`, then its `send_queue` or
-/// `interest`, then this node's `interest` or `peer_topics`. A mailbox's lock is always the
+/// `interest`, then this node's `interest` or `Peers::topics`. A mailbox's lock is always the
 /// innermost. So a function that holds a lock of a peer, or the list of peers, must not lock a
 /// stripe. The replicator's locks come after a peer's `state`.
 pub struct Router {
@@ -124,11 +125,7 @@ pub struct Router {
     are_counts_due: AtomicBool,
     pacer: pacer::Pacer,
     new_pages: page_sessions::NewPages,
-    /// Sorted by name.
-    peers: RwLock<Arc<[Arc<PeerState>]>>,
-    peer_numbers: AtomicU32,
-    /// The topics in the interest of all peers.
-    peer_topics: Arc<InterestTable>,
+    peers: Arc<Peers>,
     /// Mailboxes of attachments.
     mailboxes: RwLock<Mailboxes>,
     mailbox_ids: AtomicU64,
@@ -138,15 +135,10 @@ pub struct Router {
     confirmed_by_all: Notify,
     /// Notified when `interest` has counts to announce.
     stale_counts: Notify,
-    deliveries: Arc<PendingRequests<u64>>,
+    requests: PeerRequests,
     link_credit: link_credit::LinkCredit,
-    session_lookups: Arc<PendingRequests<sessions::SessionAnswer>>,
-    /// The answer of a marker has the last interest barrier ahead of it.
-    syncs: Arc<PendingRequests<Option<u64>>>,
-    summaries: Arc<PendingRequests<bytes::Bytes>>,
     /// Requests for markers, with their numbers as results.
     sync: SharedRun<u64>,
-    names: Arc<PendingRequests<Vec<bytes::Bytes>>>,
     name_queries: names::NameQueries,
     supervisor: Supervisor,
     directory: OnceLock<Arc<dyn SessionDirectory>>,
@@ -154,7 +146,6 @@ pub struct Router {
     postponed: OnceLock<Weak<dyn PostponedPresences>>,
     has_published: AtomicBool,
     published: AtomicU64,
-    forwarded: Arc<AtomicU64>,
     /// Gaps of mailboxes that are closed.
     gaps_of_closed: Mutex<GapCounts>,
     latest_report: Mutex<reports::LatestReport>,
@@ -210,21 +201,15 @@ impl Router {
             are_counts_due: AtomicBool::new(false),
             pacer: pacer::Pacer::default(),
             new_pages: page_sessions::NewPages::default(),
-            peers: RwLock::new(Arc::default()),
-            peer_numbers: AtomicU32::new(0),
-            peer_topics: Arc::default(),
+            peers: Arc::default(),
             mailboxes: RwLock::default(),
             mailbox_ids: AtomicU64::new(1),
             progress: Notify::new(),
             confirmed_by_all: Notify::new(),
             stale_counts: Notify::new(),
-            deliveries: Arc::default(),
+            requests: PeerRequests::default(),
             link_credit: link_credit::LinkCredit::default(),
-            session_lookups: Arc::default(),
-            syncs: Arc::default(),
-            summaries: Arc::default(),
             sync: SharedRun::default(),
-            names: Arc::default(),
             name_queries: names::NameQueries::default(),
             supervisor: supervisor.clone(),
             directory: OnceLock::new(),
@@ -232,7 +217,6 @@ impl Router {
             postponed: OnceLock::new(),
             has_published: AtomicBool::new(false),
             published: AtomicU64::new(0),
-            forwarded: Arc::default(),
             gaps_of_closed: Mutex::default(),
             latest_report: Mutex::default(),
             busy_topics: busy_topics::BusyTopics::default(),
@@ -265,43 +249,6 @@ impl Router {
         self.limits.get().confirm + self.membership.margin()
     }
 
-    fn peers(&self) -> Arc<[Arc<PeerState>]> {
-        self.peers.read().clone()
-    }
-
-    fn find_peer(&self, name: &NodeName) -> Option<Arc<PeerState>> {
-        let peers = self.peers.read();
-        peers.binary_search_by(|peer| peer.name.cmp(name)).ok().map(|at| peers[at].clone())
-    }
-
-    /// Returns the state of a peer, and creates it if necessary. The limit for members bounds the
-    /// number of peers too.
-    fn peer(&self, name: &NodeName) -> Arc<PeerState> {
-        if let Some(peer) = self.find_peer(name) {
-            return peer;
-        }
-        let mut peers = self.peers.write();
-        if let Some(peer) = peers.iter().find(|peer| peer.name == *name) {
-            return peer.clone();
-        }
-        let number = self.peer_numbers.fetch_add(1, Ordering::Relaxed);
-        let peer =
-            Arc::new(PeerState::new(name, number, self.peer_topics.clone(), &self.forwarded));
-        let (before, after) = peers.split_at(peers.partition_point(|other| other.name < *name));
-        *peers = before.iter().chain([&peer]).chain(after).cloned().collect();
-        peer
-    }
-
-    /// Like `peer`, but the state is not removed while `act` runs.
-    fn with_peer<R>(&self, name: &NodeName, act: impl FnOnce(&PeerState) -> R) -> R {
-        loop {
-            if let Some(peer) = self.peers.read().iter().find(|peer| peer.name == *name) {
-                return act(peer);
-            }
-            self.peer(name);
-        }
-    }
-
     /// See `RouterHandle::sync`.
     async fn sync(&self) -> u64 {
         let run = async {
@@ -317,9 +264,9 @@ impl Router {
     /// Requests a marker from all linked peers. With a stamp, they observe it and reply at once
     /// instead. The caller wakes the links.
     fn queue_sync(&self, stamp: Option<Stamp>) -> SyncRequest {
-        let (request, mut recipients) = (self.syncs.issue(), Vec::new());
+        let (request, mut recipients) = (self.requests.syncs.issue(), Vec::new());
         let frame = codec::control(&codec::Control::Sync { ticket: request.number, stamp });
-        for peer in self.peers().iter() {
+        for peer in self.peers.all().iter() {
             if let Some(up) = &peer.state.lock().inward
                 && up.source.queue(frame.clone())
                 && !peer.is_slow()

@@ -22,9 +22,9 @@ impl LinkHandler for Router {
     fn up(&self, link: &LinkInfo) -> Arc<dyn LinkSource> {
         self.history.clear_if_forgotten();
         match link.direction {
-            Direction::Out => self.with_peer(&link.peer, |peer| self.up_outgoing(peer, link)),
+            Direction::Out => self.peers.with(&link.peer, |peer| self.up_outgoing(peer, link)),
             Direction::In => {
-                let (broke, (source, lost)) = self.with_peer(&link.peer, |peer| {
+                let (broke, (source, lost)) = self.peers.with(&link.peer, |peer| {
                     let state = peer.state.lock();
                     let is_return = state.heard == Some(link.incarnation);
                     let broke = is_return.then(|| state.gone_since.unwrap_or(self.clock.now()));
@@ -43,7 +43,7 @@ impl LinkHandler for Router {
     }
 
     fn down(&self, link: &LinkInfo) {
-        let peer = self.peer(&link.peer);
+        let peer = self.peers.find_or_add(&link.peer);
         let mut state = peer.state.lock();
         let is_this =
             |up: &Option<ActiveLink>| up.as_ref().is_some_and(|up| up.link.epoch == link.epoch);
@@ -56,16 +56,14 @@ impl LinkHandler for Router {
                 peer.linked.store(false, Ordering::Release);
                 state.out_gone_since = Some(self.clock.now());
                 drop(state);
-                self.deliveries.gone(&link.peer);
-                self.session_lookups.gone(&link.peer);
-                self.names.gone(&link.peer);
+                self.requests.link_down(link);
             }
             Direction::In if is_this(&state.inward) => {
                 state.inward = None;
                 state.applied = None;
                 state.gone_since = Some(self.clock.now());
                 drop(state);
-                self.syncs.gone(&link.peer);
+                self.requests.link_down(link);
                 self.report_lost_peer(&peer);
             }
             Direction::Out | Direction::In => {}
@@ -75,7 +73,7 @@ impl LinkHandler for Router {
     }
 
     fn control(&self, link: &LinkInfo, payload: Bytes) -> Result<(), String> {
-        let peer = self.peer(&link.peer);
+        let peer = self.peers.find_or_add(&link.peer);
         let control =
             codec::parse_control(payload).map_err(|error| format!("control frame: {error}"))?;
         match (link.direction, control) {
@@ -95,14 +93,24 @@ impl LinkHandler for Router {
                 self.find_shared_sessions(&link.peer, &changes);
             }
             (Direction::Out, Control::Delivered { ticket, subscriptions }) => {
-                self.deliveries.answer(ticket, &link.peer, subscriptions, self.clock.now());
+                self.requests.deliveries.answer(
+                    ticket,
+                    &link.peer,
+                    subscriptions,
+                    self.clock.now(),
+                );
             }
             (_, Control::SessionKnown { ticket, known }) => {
                 let answer = (known, PageState::Unknown);
-                self.session_lookups.answer(ticket, &link.peer, answer, self.clock.now());
+                self.requests.session_lookups.answer(ticket, &link.peer, answer, self.clock.now());
             }
             (_, Control::PageKnown { ticket, known, state }) => {
-                self.session_lookups.answer(ticket, &link.peer, (known, state), self.clock.now());
+                self.requests.session_lookups.answer(
+                    ticket,
+                    &link.peer,
+                    (known, state),
+                    self.clock.now(),
+                );
             }
             (direction, Control::PageProbe { ticket, probe }) => {
                 let (known, state) = self.probe_here(probe);
@@ -122,17 +130,17 @@ impl LinkHandler for Router {
                 self.send_marker(&peer, ticket, next);
             }
             (Direction::In, Control::Summary { ticket, payload }) => {
-                self.summaries.answer(ticket, &link.peer, payload, self.clock.now());
+                self.requests.summaries.answer(ticket, &link.peer, payload, self.clock.now());
             }
             (Direction::Out, Control::Sync { ticket, stamp }) => match stamp {
                 Some(stamp) => self.observe_stamp(&peer, ticket, stamp),
                 None => self.send_marker(&peer, ticket, self.registry.watermark()),
             },
             (Direction::In, Control::StampSeen { ticket }) => {
-                self.syncs.answer(ticket, &link.peer, None, self.clock.now());
+                self.requests.syncs.answer(ticket, &link.peer, None, self.clock.now());
             }
             (Direction::Out, Control::Names { ticket, names }) => {
-                self.names.answer(ticket, &link.peer, names, self.clock.now());
+                self.requests.names.answer(ticket, &link.peer, names, self.clock.now());
             }
             (Direction::In, Control::NamesWanted(wanted)) => {
                 self.send_names(&peer, wanted);
@@ -173,7 +181,7 @@ impl LinkHandler for Router {
     }
 
     fn content(&self, link: &LinkInfo, items: Vec<Bytes>) -> Result<Pace, String> {
-        let peer = self.peer(&link.peer);
+        let peer = self.peers.find_or_add(&link.peer);
         let mut items = items.into_iter();
         let (mut slow, mut needs_ack, mut has_held) = (None, false, false);
         while let Some(item) = items.next() {
@@ -205,7 +213,7 @@ impl LinkHandler for Router {
         log::warn!(peer = %link.peer, "messages of the peer were skipped, or their delivery was cut off");
         metrics::counter!(names::LINK_SEQUENCE_GAPS, "peer" => link.peer.as_str().to_owned())
             .increment(1);
-        let peer = self.peer(&link.peer);
+        let peer = self.peers.find_or_add(&link.peer);
         self.report_gap_to_all(&Gap::possible(Some(peer.origin.clone()), GapReason::Link));
     }
 
@@ -215,7 +223,7 @@ impl LinkHandler for Router {
         }
         let (version, digest) =
             codec::parse_ping(payload).map_err(|error| format!("ping: {error}"))?;
-        let peer = self.peer(&link.peer);
+        let peer = self.peers.find_or_add(&link.peer);
         let checked = peer.interest.read().check(version, digest);
         if let Err(error) = checked {
             self.request_snapshot(&peer, &error.to_string());
@@ -299,7 +307,7 @@ impl Router {
         self.progress.notify_waiters();
         // Otherwise the subscribes that have waited for this peer still wait for another one.
         // Answers tend to arrive in the order of the list, so the search begins at its end.
-        if !self.peers().iter().rev().any(|other| other.is_awaited_after(before)) {
+        if !self.peers.all().iter().rev().any(|other| other.is_awaited_after(before)) {
             self.confirmed_by_all.notify_waiters();
         }
     }
@@ -345,7 +353,7 @@ impl Router {
             return peer.answer(Direction::In, &delivered);
         }
         // The answer can return link credit, so it waits for the writers that the batch has woken.
-        let peer = self.peer(&peer.name);
+        let peer = self.peers.find_or_add(&peer.name);
         let answer = async move { peer.answer(Direction::In, &delivered) };
         self.supervisor.spawn_in(&batch.topic().namespace().tenant(), Task::Checkpoint, answer);
     }

@@ -81,7 +81,7 @@ impl RouterHandle {
     /// announcements of linked peers. The interest of an unlinked peer is kept for its return, but
     /// does not count.
     pub fn subscriptions(&self, topic: &Topic) -> u64 {
-        let peers = self.0.peers();
+        let peers = self.0.peers.all();
         let linked = peers.iter().filter(|peer| peer.is_linked());
         let elsewhere = linked.map(|peer| peer.interest.read().exact(topic));
         self.0.registry.subscribers(topic) + elsewhere.sum::<u64>()
@@ -92,7 +92,7 @@ impl RouterHandle {
         let mut globs = HashSet::new();
         let own = |behind: Option<&[u8]>| self.0.registry.globs(namespace, behind, GLOBS_AT_ONCE);
         gather(own, &mut globs).await;
-        for peer in self.0.peers().iter().filter(|peer| peer.is_linked()) {
+        for peer in self.0.peers.all().iter().filter(|peer| peer.is_linked()) {
             let of_peer = |behind: Option<&[u8]>| {
                 peer.interest.read().globs(namespace, behind, GLOBS_AT_ONCE)
             };
@@ -104,11 +104,11 @@ impl RouterHandle {
     /// Topics of the namespace that have subscribers anywhere and match the glob, sorted by name.
     /// An empty glob matches all topics. Waits up to 500 ms for the other members.
     pub async fn names(&self, namespace: &Namespace, glob: Bytes) -> BTreeSet<Box<[u8]>> {
-        let request = self.0.names.issue();
+        let request = self.0.requests.names.issue();
         let wanted = NamesWanted { ticket: request.number, namespace: namespace.clone(), glob };
         let mut recipients = Vec::new();
         let message = Control::NamesWanted(wanted.clone());
-        for peer in self.0.peers().iter() {
+        for peer in self.0.peers.all().iter() {
             if let Some(up) = &peer.state.lock().out
                 && up.source.send(&message)
                 && !peer.is_slow()

@@ -180,7 +180,7 @@ impl Router {
         self.send_history_round();
         self.send_stamp_round();
         let version = self.version_for_round();
-        for peer in self.peers().iter() {
+        for peer in self.peers.all().iter() {
             let state = peer.state.lock();
             for up in state.out.iter().chain(&state.inward) {
                 up.source.wake_if_behind(version);

@@ -80,7 +80,7 @@ pub(super) fn session_hash(session: SessionId) -> u64 {
 impl RouterHandle {
     /// Probes the peers that may have the session. `last` is the peer that has its presences.
     pub async fn probe_page(&self, probe: PageProbe, last: Option<&NodeName>) -> PageLookup {
-        let found = self.0.peer_topics.find(session_hash(probe.session));
+        let found = self.0.peers.topics.find(session_hash(probe.session));
         let may_have = |peer: &PeerState| {
             found.has_peer(peer.number)
                 || Some(&peer.name) == last
@@ -98,11 +98,11 @@ impl RouterHandle {
     /// Adds the session of an attached page to the interest. Keep the result while this node has
     /// the session.
     pub fn announce_page(&self, session: SessionId, lookup: &PageLookup) -> AnnouncedSession {
-        let (router, hash, peers) = (&self.0, session_hash(session), self.0.peers());
+        let (router, hash, peers) = (&self.0, session_hash(session), self.0.peers.all());
         if !peers.is_empty() {
             // This comes first, so that `find_shared_sessions` sees what the search misses.
             router.new_pages.0.lock()[0].insert(hash, session);
-            let found = router.peer_topics.find(hash);
+            let found = router.peers.topics.find(hash);
             for peer in peers.iter().filter(|peer| found.has_peer(peer.number)) {
                 if !lookup.answered.contains(&peer.name) {
                     router.choose_node_of_session(&peer.name, session);
@@ -124,12 +124,13 @@ impl Router {
         is_recipient: impl Fn(&PeerState) -> bool,
     ) -> PageLookup {
         let (mut lookup, mut request, mut awaited) = (PageLookup::default(), None, Vec::new());
-        for peer in self.peers().iter() {
+        for peer in self.peers.all().iter() {
             let state = peer.state.lock();
             if state.out.is_none() || !is_recipient(peer) {
                 continue;
             }
-            let ticket = request.get_or_insert_with(|| self.session_lookups.issue()).number;
+            let ticket =
+                request.get_or_insert_with(|| self.requests.session_lookups.issue()).number;
             let message = Control::PageProbe { ticket, probe };
             let is_sent = link_for_pages(&state).is_some_and(|up| up.source.send(&message));
             lookup.probed.push(peer.name.clone());
@@ -147,7 +148,7 @@ impl Router {
     }
 
     fn report_page(&self, peer: &NodeName, moved: SessionMoved) {
-        if let Some(peer) = self.find_peer(peer)
+        if let Some(peer) = self.peers.find(peer)
             && let Some(up) = link_for_pages(&peer.state.lock())
         {
             up.source.queue(codec::control(&Control::SessionMoved { ticket: 0, moved }));

@@ -5,10 +5,40 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 use tokio::sync::oneshot;
 use waxwing_base::types::{NodeName, Time};
+use waxwing_link::{Direction, LinkInfo};
+
+use super::sessions::SessionAnswer;
+
+/// The pending requests of all kinds.
+#[derive(Debug, Default)]
+pub(super) struct PeerRequests {
+    pub(super) deliveries: Arc<PendingRequests<u64>>,
+    pub(super) session_lookups: Arc<PendingRequests<SessionAnswer>>,
+    pub(super) names: Arc<PendingRequests<Vec<Bytes>>>,
+    /// The answer of a marker has the last interest barrier ahead of it.
+    pub(super) syncs: Arc<PendingRequests<Option<u64>>>,
+    /// No caller waits for these, because a summary arrives ahead of its marker.
+    pub(super) summaries: Arc<PendingRequests<Bytes>>,
+}
+
+impl PeerRequests {
+    /// Ends the waits for answers on this link.
+    pub(super) fn link_down(&self, link: &LinkInfo) {
+        match link.direction {
+            Direction::Out => {
+                self.deliveries.gone(&link.peer);
+                self.session_lookups.gone(&link.peer);
+                self.names.gone(&link.peer);
+            }
+            Direction::In => self.syncs.gone(&link.peer),
+        }
+    }
+}
 
 /// The answer of one peer, and when it arrived. `None` if the peer can no longer answer.
 pub(super) type Answer<A> = (NodeName, Option<(A, Time)>);

@@ -247,7 +247,7 @@ impl Router {
             }
             DeliveryScope::Node(name) => {
                 let peer =
-                    self.find_peer(name).ok_or_else(|| PublishError::UnknownNode(name.clone()))?;
+                    self.peers.find(name).ok_or_else(|| PublishError::UnknownNode(name.clone()))?;
                 let send_queue = peer.send_queue.read().clone();
                 let send_queue = send_queue
                     .filter(|_| peer.is_linked())
@@ -272,7 +272,7 @@ impl Router {
         if peers.is_empty() {
             return (interested_peers, send_queues);
         }
-        let found = self.peer_topics.find(topic.interest_hash());
+        let found = self.peers.topics.find(topic.interest_hash());
         for peer in peers.iter().filter(|peer| found.may_match(peer.number)) {
             // The lock also puts the publish after the barrier of the interest that it has found.
             let announced = peer.interest.read().subscriptions_in(&found, topic);
@@ -394,7 +394,8 @@ impl Router {
         let is_confirmed = confirm == Confirm::Cluster
             && (history.is_some()
                 || interested_peers.iter().any(|one| one.is_queued && one.linked));
-        let request = (is_confirmed || checkpoint.is_some()).then(|| self.deliveries.issue());
+        let request =
+            (is_confirmed || checkpoint.is_some()).then(|| self.requests.deliveries.issue());
         if is_too_early && history.is_some() {
             // Other tasks can subscribe here.
             tokio::time::sleep(Duration::from_millis(200)).await;

@@ -126,7 +126,7 @@ impl RouterHandle {
     pub fn matching_subscriptions(&self, topic: &Topic) -> u64 {
         let patterns = self.0.registry.patterns_of(topic);
         let by_pattern: u64 = patterns.iter().map(|(_, count)| count).sum();
-        let peers = self.0.peers();
+        let peers = self.0.peers.all();
         let linked = peers.iter().filter(|peer| peer.is_linked());
         let announced: u64 = linked.map(|peer| peer.interest.read().subscriptions(topic)).sum();
         self.0.registry.subscribers(topic) + by_pattern + announced
@@ -169,7 +169,7 @@ impl RouterHandle {
     }
 
     pub fn describe_topic(&self, topic: &Topic) -> TopicReport {
-        let members = self.0.peers();
+        let members = self.0.peers.all();
         let members = members.iter().filter(|peer| peer.may_receive()).map(|peer| {
             let interest = peer.interest.read();
             let in_groups: u64 = interest.members(topic).map(|it| u64::from(it.members)).sum();
@@ -221,7 +221,7 @@ impl RouterHandle {
             published: self.0.published.load(Ordering::Relaxed),
             delivered: counts.delivered,
             delivered_each_match: counts.delivered_each_match,
-            forwarded: self.0.forwarded.load(Ordering::Relaxed),
+            forwarded: self.0.peers.forwarded(),
             dropped: counts.dropped + groups.dropped,
             fullest_send_queue: self
                 .send_queues(|_| true)
@@ -241,7 +241,7 @@ impl RouterHandle {
     }
 
     fn send_queues(&self, of: impl Fn(&NodeName) -> bool) -> impl Iterator<Item = MailboxReport> {
-        let peers = self.0.peers();
+        let peers = self.0.peers.all();
         let of_these = peers.iter().filter(|peer| of(&peer.name));
         let send_queues: Vec<_> =
             of_these.filter_map(|peer| peer.state.lock().send_queue.clone()).collect();
@@ -254,7 +254,7 @@ impl RouterHandle {
             state.dropped
                 + state.send_queue.as_ref().map_or(0, |send_queue| send_queue.report().dropped)
         };
-        self.0.peers().iter().map(dropped).sum()
+        self.0.peers.all().iter().map(dropped).sum()
     }
 
     /// Whether this node is linked in both directions with every live member, and both have applied
@@ -262,7 +262,7 @@ impl RouterHandle {
     pub fn connected_to_all(&self) -> bool {
         let members = self.0.membership.members();
         let connected = |member: &Member| {
-            self.0.find_peer(&member.name).is_some_and(|peer| {
+            self.0.peers.find(&member.name).is_some_and(|peer| {
                 let state = peer.state.lock();
                 let is_up = |up: &Option<ActiveLink>| {
                     up.as_ref().is_some_and(|up| up.link.incarnation == member.incarnation)

@@ -39,11 +39,11 @@ impl RouterHandle {
         wait: bool,
         is_recipient: impl Fn(&NodeName) -> bool,
     ) -> SessionKnown {
-        let request = wait.then(|| self.0.session_lookups.issue());
+        let request = wait.then(|| self.0.requests.session_lookups.issue());
         let ticket = request.as_ref().map_or(0, |request| request.number);
         let frame = codec::control(&Control::SessionMoved { ticket, moved });
         let mut recipients = Vec::new();
-        for peer in self.0.peers().iter().filter(|peer| is_recipient(&peer.name)) {
+        for peer in self.0.peers.all().iter().filter(|peer| is_recipient(&peer.name)) {
             if let Some(up) = &peer.state.lock().out
                 && up.source.queue(frame.clone())
                 && !peer.is_slow()

@@ -82,8 +82,11 @@ impl Router {
         for member in self.membership.members().iter().filter(|member| !member.me) {
             let live = member.state.is_live();
             confirmed.members += u32::from(live);
-            let peer =
-                if live { Some(self.peer(&member.name)) } else { self.find_peer(&member.name) };
+            let peer = if live {
+                Some(self.peers.find_or_add(&member.name))
+            } else {
+                self.peers.find(&member.name)
+            };
             let Some(peer) = peer else { continue };
             let state = peer.state.lock();
             if state.has_applied(member.incarnation, version) {
@@ -103,13 +106,14 @@ impl Router {
     /// not for slow ones. Returns whether all have applied it.
     pub(super) async fn until_applied(&self, version: u64, by: Option<&NodeName>) -> bool {
         self.announce(version);
-        let is_awaited =
-            |name: &NodeName| by.map_or_else(|| !self.peer(name).is_slow(), |by| by == name);
+        let is_awaited = |name: &NodeName| {
+            by.map_or_else(|| !self.peers.find_or_add(name).is_slow(), |by| by == name)
+        };
         let is_still_missing = |name: &NodeName| {
             let members = self.membership.members();
             let member = members.get(name).filter(|it| it.state.is_live() && is_awaited(name));
             member.is_some_and(|it| {
-                !self.peer(name).state.lock().has_applied(it.incarnation, version)
+                !self.peers.find_or_add(name).state.lock().has_applied(it.incarnation, version)
             })
         };
         let mut missing_one = None;
@@ -155,7 +159,7 @@ impl Router {
                     let (confirmed, _) = self.confirmations(version);
                     let version = self.interest.lock().version();
                     for name in &confirmed.missing {
-                        self.peer(name).state.lock().missed.get_or_insert(version);
+                        self.peers.find_or_add(name).state.lock().missed.get_or_insert(version);
                     }
                     self.confirmed_by_all.notify_waiters();
                     return confirmed;
@@ -238,7 +242,7 @@ impl Router {
     /// Replaces messages by gaps if a link could not send them for `age`.
     pub(super) fn expire_send_queues(&self, age: Duration) {
         let now = self.clock.now();
-        for peer in self.peers().iter() {
+        for peer in self.peers.all().iter() {
             let send_queue = peer.state.lock().send_queue.clone();
             if let Some(send_queue) = send_queue {
                 send_queue.expire(now, age);
@@ -444,7 +448,7 @@ impl RouterHandle {
         let missing = confirmed.missing.iter().chain(&confirmed.absent);
         let unconfirmed = Unconfirmed::of(mailbox, topics, patterns);
         for name in missing {
-            let peer = self.0.peer(name);
+            let peer = self.0.peers.find_or_add(name);
             let due = peer.state.lock().remember(unconfirmed.clone());
             // A member that is down knows these topics already, so its next link continues them.
             if let Some(topics) = due.filter(|_| confirmed.missing.contains(name)) {

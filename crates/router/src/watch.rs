@@ -54,7 +54,7 @@ impl Router {
                         self.drop_unlinked_queues(limits.link_window_age);
                         self.forget_sent_interest();
                         self.new_pages.forget_older();
-                        for peer in self.peers().iter() {
+                        for peer in self.peers.all().iter() {
                             self.report_lost_peer(peer);
                         }
                     }
@@ -65,9 +65,9 @@ impl Router {
 
     fn members_changed(&self, view: &Members) {
         for member in view.live_peers() {
-            self.peer(&member.name);
+            self.peers.find_or_add(&member.name);
         }
-        for peer in self.peers().iter() {
+        for peer in self.peers.all().iter() {
             peer.set_live(view.get(&peer.name).is_some_and(|member| member.state.is_live()));
             if let Some(member) = view.get(&peer.name) {
                 peer.set_slow(member.network.is_slow);
@@ -83,19 +83,11 @@ impl Router {
             }
             self.report_lost_peer(peer);
         }
-        let unlinked = |peer: &PeerState| {
+        let has_link = |peer: &PeerState| {
             let state = peer.state.lock();
-            state.out.is_none() && state.inward.is_none()
+            state.out.is_some() || state.inward.is_some()
         };
-        let mut peers = self.peers.write();
-        if peers.iter().any(|peer| view.get(&peer.name).is_none() && unlinked(peer)) {
-            *peers = peers
-                .iter()
-                .filter(|peer| view.get(&peer.name).is_some() || !unlinked(peer))
-                .cloned()
-                .collect();
-        }
-        drop(peers);
+        self.peers.retain(|peer| view.get(&peer.name).is_some() || has_link(peer));
         self.progress.notify_waiters();
         self.confirmed_by_all.notify_waiters();
     }
@@ -104,7 +96,7 @@ impl Router {
     /// first gets a gap.
     fn drop_unlinked_queues(&self, age: Duration) {
         let now = self.clock.now();
-        for peer in self.peers().iter() {
+        for peer in self.peers.all().iter() {
             let mut state = peer.state.lock();
             let gone = state.out_gone_since.is_some_and(|since| now - since >= age);
             if gone && state.out.is_none() && state.pair.is_some() {

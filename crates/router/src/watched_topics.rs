@@ -75,7 +75,7 @@ impl WatchInterest for Router {
     }
 
     fn watching_peers(&self, topic: &Topic) -> Vec<NodeName> {
-        let found = self.peer_topics.find(topic.interest_hash() ^ WATCH);
+        let found = self.peers.topics.find(topic.interest_hash() ^ WATCH);
         let peers = self.peers.read();
         let watching = peers.iter().filter(|peer| found.has_peer(peer.number));
         watching.map(|peer| peer.name.clone()).collect()

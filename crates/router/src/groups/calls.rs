@@ -163,7 +163,7 @@ impl RouterHandle {
             return None;
         }
         // No group has this name, so no client receives the gap of a lost reply.
-        let (peer, topic) = (router.find_peer(&to.node)?, router.gap_topic(namespace, "", &[])?);
+        let (peer, topic) = (router.peers.find(&to.node)?, router.gap_topic(namespace, "", &[])?);
         let item = codec::reply(namespace, to.inbox, event);
         let (pushed, queue) = router.push_item(&peer, topic, 1, item.clone(), now).ok()?;
         if pushed == PushOutcome::Dropped && takes_error(&queue, &item) {

@@ -85,7 +85,7 @@ impl Router {
             let mut held = backlogs.held.lock();
             let held = held.get_or_insert_with(|| Backlogs::new(broke));
             held.broke = held.broke.min(broke);
-            held.complete = (self.syncs.issue().number, BTreeSet::new());
+            held.complete = (self.requests.syncs.issue().number, BTreeSet::new());
             backlogs.is_on.store(true, Ordering::Release);
             backlogs.begun.notify_one();
         }
@@ -154,7 +154,7 @@ impl Router {
             if awaited.is_empty() {
                 return;
             }
-            for peer in awaited.into_iter().filter_map(|it| self.find_peer(&it)) {
+            for peer in awaited.into_iter().filter_map(|it| self.peers.find(&it)) {
                 let request = Control::Sync { ticket, stamp: None };
                 let is_sent =
                     || peer.state.lock().inward.as_ref().is_some_and(|up| up.source.send(&request));
@@ -169,7 +169,7 @@ impl Router {
     /// Live peers, and silent ones unless they were gone well before the break.
     fn peers_with_backlogs(&self, broke: Time) -> Vec<NodeName> {
         let was_linked = |name: &NodeName| {
-            let gone = self.find_peer(name).and_then(|peer| peer.state.lock().gone_since);
+            let gone = self.peers.find(name).and_then(|peer| peer.state.lock().gone_since);
             gone.is_none_or(|gone| broke.since(gone) < HOLD_MAX + self.membership.margin())
         };
         let silent = self.history.silent_members().into_iter().filter(was_linked);
@@ -184,7 +184,7 @@ impl Router {
         });
         if bytes > HELD_BYTES_MAX || self.history.has_unread_loss() {
             // Messages that are missing here have to come between the held ones.
-            peers.iter().for_each(|peer| _ = self.doubt(&self.peer(peer).origin));
+            peers.iter().for_each(|peer| _ = self.doubt(&self.peers.find_or_add(peer).origin));
         }
         let pop = || {
             let mut held = backlogs.held.lock();
@@ -196,7 +196,7 @@ impl Router {
             next
         };
         while let Some((peer, item)) = pop() {
-            match self.receive(&self.peer(&peer), item).await {
+            match self.receive(&self.peers.find_or_add(&peer), item).await {
                 Some(slow) => super::super::pace(slow).await,
                 None => tokio::task::coop::consume_budget().await,
             }

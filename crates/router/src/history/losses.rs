@@ -23,7 +23,7 @@ impl Router {
         if !history.is_on() {
             return false;
         }
-        let peers = self.peers();
+        let peers = self.peers.all();
         let peer = peers.iter().find(|peer| peer.origin == *origin);
         let has_marker = peer.is_some_and(|peer| peer.state.lock().has_sent_marker);
         if has_marker || self.history.knows_all_starts() {
@@ -116,6 +116,6 @@ impl Router {
             history.progress.lock().on_marker(&peer.origin, start, next, ticket, now);
         }
         let barrier = peer.state.lock().barrier.filter(|_| next > 0);
-        self.syncs.answer(ticket, &peer.name, barrier, self.clock.now());
+        self.requests.syncs.answer(ticket, &peer.name, barrier, self.clock.now());
     }
 }

@@ -74,12 +74,13 @@ impl Router {
     pub(crate) fn send_history_round(&self) {
         let Some(next) = self.history_links.next_round.lock().take() else { return };
         let NextRound { request, version, sent, .. } = next;
-        let markers = self.syncs.issue();
-        let (ticket, summaries) = (markers.number, self.summaries.issue_as(markers.number));
+        let markers = self.requests.syncs.issue();
+        let (ticket, summaries) =
+            (markers.number, self.requests.summaries.issue_as(markers.number));
         let (payload, wanted) = self.history.request_summaries(request);
         let with_summary = control(&Control::SummaryWanted { ticket, payload, may_omit: true });
         let mut recipients = Vec::new();
-        for peer in self.peers().iter().filter(|peer| !peer.is_slow()) {
+        for peer in self.peers.all().iter().filter(|peer| !peer.is_slow()) {
             if let Some(up) = &peer.state.lock().inward
                 && up.source.queue_after_interest(&with_summary)
             {
