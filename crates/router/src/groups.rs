@@ -11,24 +11,29 @@ mod calls;
 pub(super) mod codec;
 mod members;
 mod table;
+#[cfg(test)]
+mod tests;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use smallvec::SmallVec;
 use tokio::sync::Notify;
 use waxwing_base::types::topic::TOPIC_LEN_CEILING;
-use waxwing_base::types::{Namespace, Pattern, Time, Topic};
+use waxwing_base::types::{Namespace, Pattern, Time, Topic, TopicHasher};
 use waxwing_pubsub::batch::Head;
 use waxwing_pubsub::groups::{Load, exact_pattern, gap_topic};
+use waxwing_pubsub::interest::LocalInterest;
 use waxwing_pubsub::mailbox::PushOutcome;
 use waxwing_pubsub::once::KeyUse;
-use waxwing_pubsub::{Batch, Gap, GapReason, Mailbox, Messages, OnceKey};
+use waxwing_pubsub::{Batch, Gap, GapReason, Mailbox, Messages, OnceKey, Origin, Registry};
+use waxwing_runtime::supervise::Clock;
 
+use super::Published;
 use super::peer::PeerState;
-use super::{Published, Router};
+use super::peers::Peers;
 pub use calls::{Inbox, REPLY_TO, ReplyAddress, TIMEOUT};
 pub use table::{GroupReport, GroupTotals};
 use table::{Groups, Loss};
@@ -43,8 +48,30 @@ const HOPS_MAX: u32 = 16;
 /// A loss in more than this many subscriptions is reported to all members of the group.
 const GAP_PATTERNS_MAX: usize = 16;
 
-#[derive(Debug, Default)]
-pub(super) struct SharedGroups {
+/// Receives the effects of groups that go to neither a mailbox nor a send queue.
+pub(super) trait GroupEffects: Send + Sync {
+    /// The links must send this node's interest up to `version`.
+    fn interest_changed(&self, version: u64);
+    /// The group's members on other instances need a gap.
+    fn relay_loss(&self, namespace: &Namespace, group: &Arc<str>);
+}
+
+/// The parts of a node that groups use.
+#[derive(Debug)]
+pub(super) struct GroupDeps {
+    pub(super) origin: Arc<Origin>,
+    pub(super) hasher: TopicHasher,
+    pub(super) registry: Arc<Registry>,
+    pub(super) interest: Arc<Mutex<LocalInterest>>,
+    pub(super) peers: Arc<Peers>,
+    pub(super) effects: Weak<dyn GroupEffects>,
+    pub(super) clock: Clock,
+}
+
+/// Holds this node's members, and chooses the node for each share.
+#[derive(Debug)]
+pub(super) struct GroupRouter {
+    node: GroupDeps,
     table: RwLock<Groups>,
     has_members: AtomicBool,
     joined: Notify,
@@ -84,7 +111,7 @@ impl Share {
     }
 }
 
-/// A link has lost shares, or a peer has called `report_group_loss`.
+/// A link has lost shares, or a peer has called `report_loss`.
 #[derive(Debug)]
 pub(super) struct GroupGap {
     pub(super) namespace: Namespace,
@@ -162,16 +189,27 @@ fn mix(seed: u64, name: &str) -> u64 {
     name.bytes().chain([0; 2]).fold(seed, step)
 }
 
-impl Router {
+impl GroupRouter {
+    pub(super) fn new(node: GroupDeps) -> Self {
+        Self {
+            node,
+            table: RwLock::default(),
+            has_members: AtomicBool::new(false),
+            joined: Notify::new(),
+            turns: Default::default(),
+            inboxes: calls::Inboxes::default(),
+        }
+    }
+
     #[inline]
     pub(super) fn has_groups(&self) -> bool {
-        self.groups.has_members.load(Ordering::Acquire) || self.peers.topics.has_groups()
+        self.has_members.load(Ordering::Acquire) || self.node.peers.topics.has_groups()
     }
 
     /// Sorted by group and rank, with this node's members first.
     fn candidates(&self, topic: &Topic, group: Option<&str>) -> Candidates {
         let mut all = Candidates::new();
-        self.groups.table.read().ranks(topic).for_each(|(group, rank)| {
+        self.table.read().ranks(topic).for_each(|(group, rank)| {
             match all.iter_mut().find(|it| it.rank == rank && it.group == *group) {
                 Some(equal) => equal.members += 1,
                 None => all.push(Candidate {
@@ -182,7 +220,7 @@ impl Router {
                 }),
             }
         });
-        for peer in self.peers.read().iter().filter(|_| self.peers.topics.has_groups()) {
+        for peer in self.node.peers.read().iter().filter(|_| self.node.peers.topics.has_groups()) {
             all.extend(peer.interest.read().members(topic).map(|count| Candidate {
                 group: count.group.clone(),
                 rank: if peer.is_linked() { Rank::Member(count.load) } else { Rank::Unlinked },
@@ -197,11 +235,11 @@ impl Router {
 
     /// The groups of a topic, with their members in the cluster and their messages on this node.
     /// Also returns the number of members on this node.
-    pub(super) fn groups_of(&self, topic: &Topic) -> (Vec<(Arc<str>, GroupReport)>, u64) {
+    pub(super) fn reports_of(&self, topic: &Topic) -> (Vec<(Arc<str>, GroupReport)>, u64) {
         if !self.has_groups() {
             return (Vec::new(), 0);
         }
-        let mut local = self.groups.table.read().reports(Some(topic), self.clock.now());
+        let mut local = self.table.read().reports(Some(topic), self.node.clock.now());
         let here = local.values().map(|report| report.members).sum();
         let mut all = self.candidates(topic, None);
         all.retain(|it| it.rank != Rank::Unlinked);
@@ -214,13 +252,13 @@ impl Router {
     }
 
     /// The groups to which a publish on this node goes.
-    pub(super) fn group_names(&self, topic: &Topic) -> Vec<Arc<str>> {
+    pub(super) fn names_of(&self, topic: &Topic) -> Vec<Arc<str>> {
         let all = if self.has_groups() { self.candidates(topic, None) } else { Candidates::new() };
         all.chunk_by(|a, b| a.group == b.group).map(|equal| equal[0].group.clone()).collect()
     }
 
-    pub(super) fn group_totals(&self) -> GroupTotals {
-        self.groups.table.read().totals(self.clock.now())
+    pub(super) fn totals(&self) -> GroupTotals {
+        self.table.read().totals(self.node.clock.now())
     }
 
     /// Whether a group receives the topic.
@@ -229,7 +267,7 @@ impl Router {
     }
 
     /// Sends this node's messages to each group of their topic. A group counts as one subscription.
-    pub(super) fn publish_to_groups(
+    pub(super) fn publish(
         &self,
         head: &Head,
         publish: &ForGroups,
@@ -271,11 +309,11 @@ impl Router {
             for (part, first) in parts.into_iter().zip((head.first..).step_by(size)) {
                 let (key, head) =
                     (part.once, Head { first, count: part.len() as u32, ..head.clone() });
-                let mut batch = Arc::new(Batch::local(head, part, self.origin.clone()));
+                let mut batch = Arc::new(Batch::local(head, part, self.node.origin.clone()));
                 if has_false_timeout {
                     batch = codec::with_timeout(&batch, None);
                 }
-                self.registry.count_share(&batch);
+                self.node.registry.count_share(&batch);
                 let share =
                     Share { group: group[0].group.clone(), batch, hops: 0, deadline: *deadline };
                 let pushed = match key {
@@ -292,10 +330,10 @@ impl Router {
     fn push_keyed(&self, share: &Share, key: OnceKey, group: &[Candidate], now: Time) -> Pushed {
         let weight = |candidate: &&Candidate| {
             let name = match &candidate.target {
-                Target::Here => &self.config.name,
-                Target::Peer(peer) => &peer.name,
+                Target::Here => &self.node.origin.name,
+                Target::Peer(peer) => &peer.origin,
             };
-            (candidate.rank < Rank::Leaving, mix(key.bits(), name.as_str()))
+            (candidate.rank < Rank::Leaving, mix(key.bits(), name))
         };
         match &group.iter().max_by_key(weight).ok_or(Gone)?.target {
             Target::Here => Ok(self.receive_share(share, now)),
@@ -308,7 +346,7 @@ impl Router {
         if let Some(used) = share.batch.key_use() {
             let (topic, namespace) = (share.batch.topic(), share.batch.topic().namespace());
             let key = used.key.scoped(&self.gap_topic(namespace, &share.group, &[])?, None);
-            let mut keys = self.registry.keys();
+            let mut keys = self.node.registry.keys();
             if keys.get(namespace, key, used.time_ms).is_some() {
                 return None;
             }
@@ -341,7 +379,7 @@ impl Router {
                 }
             }
         }
-        self.report_group_loss(&loss_in(&share.group, share.batch.topic()));
+        self.report_loss(&loss_in(&share.group, share.batch.topic()));
         None
     }
 
@@ -353,7 +391,7 @@ impl Router {
         now: Time,
     ) -> Pushed {
         let hash = mix(share.batch.topic().hash64(), &share.group);
-        let turns = &self.groups.turns[hash as usize % self.groups.turns.len()];
+        let turns = &self.turns[hash as usize % self.turns.len()];
         let members: u64 = equal.iter().map(|it| u64::from(it.members)).sum();
         let turn = turns[usize::from(has_moved)].fetch_add(1, Ordering::Relaxed);
         // Steps of the golden ratio spread evenly, even if topics or groups share the counter.
@@ -366,9 +404,9 @@ impl Router {
         match &chosen.ok_or(Gone)?.target {
             Target::Peer(peer) => self.push_to_peer(peer, share, None, now),
             Target::Here => {
-                let (pushed, mailbox) = self.groups.table.write().offer(share, now).ok_or(Gone)?;
+                let (pushed, mailbox) = self.table.write().offer(share, now).ok_or(Gone)?;
                 if mailbox.is_almost_full() {
-                    self.change_groups(|it, announce, now| {
+                    self.change_table(|it, announce, now| {
                         it.update_load(mailbox.id(), announce, now)
                     });
                 }
@@ -402,7 +440,7 @@ impl Router {
         now: Time,
     ) -> Result<(PushOutcome, Arc<Mailbox>), Gone> {
         let head = Head { topic, first: 0, count, time_ms: 0, exclude: None, ticket: 0 };
-        let carrier = Arc::new(Batch::ready_made(head, self.origin.name.clone(), item));
+        let carrier = Arc::new(Batch::ready_made(head, self.node.origin.name.clone(), item));
         carrier.link(|carrier| carrier.grpc().clone());
         let send_queue = peer.send_queue.read().clone().ok_or(Gone)?;
         Ok((send_queue.push(&carrier, now), send_queue))
@@ -412,39 +450,41 @@ impl Router {
     fn gap_topic(&self, namespace: &Namespace, group: &str, glob: &[u8]) -> Option<Topic> {
         [glob, &[]].into_iter().find_map(|glob| {
             let (namespace, name) = gap_topic(namespace, group, glob);
-            self.hasher.binary_topic(&namespace, &name, TOPIC_LEN_CEILING).ok()
+            self.node.hasher.binary_topic(&namespace, &name, TOPIC_LEN_CEILING).ok()
         })
     }
 
     /// Sends a possible gap to the members that it concerns, also on another instance.
-    fn report_group_loss(&self, loss: &Loss) {
-        self.history.relay_group_loss(&loss.namespace, &loss.group);
+    fn report_loss(&self, loss: &Loss) {
+        if let Some(effects) = self.node.effects.upgrade() {
+            effects.relay_loss(&loss.namespace, &loss.group);
+        }
         self.report_loss_in_instance(loss);
     }
 
-    /// Another instance has called `report_group_loss`.
+    /// Another instance has called `report_loss`.
     pub(super) fn report_relayed_loss(&self, namespace: Namespace, group: Arc<str>) {
         let loss = Loss { namespace, group, patterns: Vec::new() };
-        self.groups.table.read().report_gap(&loss, &Gap::possible(None, GapReason::MemberLost));
+        self.table.read().report_gap(&loss, &Gap::possible(None, GapReason::MemberLost));
     }
 
     fn report_loss_in_instance(&self, loss: &Loss) {
         let gap = Gap::possible(None, GapReason::MemberLost);
-        self.groups.table.read().report_gap(loss, &gap);
+        self.table.read().report_gap(loss, &gap);
         let globs: Vec<&[u8]> = match loss.patterns.len() {
             1..=GAP_PATTERNS_MAX => loss.patterns.iter().map(|it| &it.glob[..]).collect(),
             _ => vec![&[]],
         };
         for topic in globs.iter().filter_map(|it| self.gap_topic(&loss.namespace, &loss.group, it))
         {
-            for peer in self.peers.all().iter() {
+            for peer in self.node.peers.all().iter() {
                 let Some(queue) = peer.send_queue.read().clone() else { continue };
                 queue.push_gap(Gap { topics: vec![topic.clone()], ..gap.clone() });
             }
         }
     }
 
-    pub(super) fn receive_group_gap(&self, origin: &Arc<str>, gap: GroupGap) {
+    pub(super) fn receive_gap(&self, origin: &Arc<str>, gap: GroupGap) {
         let GroupGap { namespace, group, glob, missing } = gap;
         let pattern = Pattern { namespace: namespace.clone(), glob: glob[..].into() };
         let patterns = Vec::from_iter((!glob.is_empty()).then_some(pattern));
@@ -455,15 +495,15 @@ impl Router {
             Some(missing) => crate::codec::gap_of(None, missing, true, origin),
         };
         let loss = Loss { namespace, group, patterns };
-        let is_reported = self.groups.table.read().report_gap(&loss, &gap);
+        let is_reported = self.table.read().report_gap(&loss, &gap);
         if !is_reported && missing.is_some() && !loss.group.is_empty() {
-            self.report_group_loss(&loss);
+            self.report_loss(&loss);
         }
     }
 
     /// Another instance has stored messages of the topic, which reach no group of this one.
-    pub(super) fn report_gap_to_groups(&self, topic: &Topic) {
-        self.groups.table.read().report_gap_in(topic, &Gap::possible(None, GapReason::MemberLost));
+    pub(super) fn report_gap_in(&self, topic: &Topic) {
+        self.table.read().report_gap_in(topic, &Gap::possible(None, GapReason::MemberLost));
     }
 }
 

@@ -77,11 +77,11 @@ impl Links for Router {
     }
 
     fn report_gap_to_groups(&self, topic: &Topic) {
-        Router::report_gap_to_groups(self, topic);
+        self.groups.report_gap_in(topic);
     }
 
     fn report_relayed_loss(&self, namespace: Namespace, group: Arc<str>) {
-        Router::report_relayed_loss(self, namespace, group);
+        self.groups.report_relayed_loss(namespace, group);
     }
 
     async fn publish(&self, Relayed { topic, messages, exclude, is_kept, served }: Relayed) {

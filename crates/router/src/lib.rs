@@ -27,6 +27,8 @@ mod reports;
 mod sessions;
 mod source;
 mod subscribe;
+#[cfg(test)]
+mod tests;
 mod unkept;
 mod watch;
 mod watched_topics;
@@ -48,6 +50,7 @@ use waxwing_pubsub::interest::LocalInterest;
 use waxwing_pubsub::{Mailbox, Origin, Registry};
 use waxwing_runtime::supervise::{Clock, SharedRun, Supervisor, Task};
 
+use self::groups::{GroupDeps, GroupRouter};
 use self::mailboxes::Mailboxes;
 use self::peers::Peers;
 use self::pending_requests::{PeerRequests, SyncRequest};
@@ -150,7 +153,7 @@ pub struct Router {
     gaps_of_closed: Mutex<GapCounts>,
     latest_report: Mutex<reports::LatestReport>,
     busy_topics: busy_topics::BusyTopics,
-    groups: groups::SharedGroups,
+    groups: GroupRouter,
     busy_keys: repeats::BusyKeys,
     history: Arc<HistoryService>,
     history_links: history::HistoryLinks,
@@ -177,16 +180,26 @@ impl Router {
         let origin = Arc::new(Origin::new(&config.name, incarnation).apart(random));
         let (registry, hasher) =
             (Arc::new(Registry::new(origin.start())), TopicHasher::new(&config.cluster));
+        let (interest, peers) = (Arc::default(), Arc::default());
         let router = Arc::new_cyclic(|this: &Weak<Self>| Self {
             this: this.clone(),
             history: HistoryService::new(HistoryDeps {
                 origin: origin.clone(),
                 registry: registry.clone(),
-                hasher: TopicHasher::new(&config.cluster),
+                hasher: hasher.clone(),
                 membership: membership.clone(),
                 links: this.clone(),
                 limits: limits.clone(),
                 supervisor: supervisor.clone(),
+                clock,
+            }),
+            groups: GroupRouter::new(GroupDeps {
+                origin: origin.clone(),
+                hasher: hasher.clone(),
+                registry: registry.clone(),
+                interest: Arc::clone(&interest),
+                peers: Arc::clone(&peers),
+                effects: this.clone(),
                 clock,
             }),
             hasher,
@@ -196,12 +209,12 @@ impl Router {
             clock,
             registry,
             origin,
-            interest: Arc::default(),
+            interest,
             announced: AtomicU64::new(0),
             are_counts_due: AtomicBool::new(false),
             pacer: pacer::Pacer::default(),
             new_pages: page_sessions::NewPages::default(),
-            peers: Arc::default(),
+            peers,
             mailboxes: RwLock::default(),
             mailbox_ids: AtomicU64::new(1),
             progress: Notify::new(),
@@ -220,7 +233,6 @@ impl Router {
             gaps_of_closed: Mutex::default(),
             latest_report: Mutex::default(),
             busy_topics: busy_topics::BusyTopics::default(),
-            groups: groups::SharedGroups::default(),
             busy_keys: repeats::BusyKeys::default(),
             history_links: history::HistoryLinks::default(),
         });

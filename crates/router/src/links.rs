@@ -374,16 +374,20 @@ impl Router {
             }
             Item::Share(share, timeout) => {
                 let now = self.clock.now();
-                return Ok(self.receive_share(&share.until(timeout.map(|it| now + it)), now));
+                return Ok(self
+                    .groups
+                    .receive_share(&share.until(timeout.map(|it| now + it)), now));
             }
-            Item::GroupGap(gap) => self.receive_group_gap(&peer.origin, *gap),
+            Item::GroupGap(gap) => self.groups.receive_gap(&peer.origin, *gap),
             Item::Marker { ticket, start, next, durability } => {
                 self.note_durability(start, durability);
                 self.on_marker(peer, ticket, start, next);
             }
             Item::InterestBarrier { version } => self.on_interest_barrier(peer, version),
             Item::Gap { topic, missing, certain } => self.on_gap(peer, topic, missing, certain),
-            Item::Reply { namespace, inbox, event } => self.receive_reply(&namespace, inbox, event),
+            Item::Reply { namespace, inbox, event } => {
+                self.groups.receive_reply(&namespace, inbox, event)
+            }
         }
         Ok(None)
     }

@@ -310,7 +310,7 @@ impl Router {
             return Err(seen);
         }
         if publish.reach == DeliveryScope::Cluster {
-            let served = || self.group_names(&publish.topic);
+            let served = || self.groups.names_of(&publish.topic);
             self.history.relay(&publish.topic, &publish.messages, publish.exclude, keep, served);
         }
         Ok(guard.map(Box::new))
@@ -414,8 +414,9 @@ impl Router {
         let is_local = !matches!(reach, DeliveryScope::Node(_));
         let has_client_key = messages.once.is_some_and(|key| !key.is_of_outbox());
         self.registry.meters().of(topic.namespace()).count_published(&messages);
-        let has_group =
-            self.has_groups() && reach == DeliveryScope::Cluster && self.has_group_for(&topic);
+        let has_group = self.groups.has_groups()
+            && reach == DeliveryScope::Cluster
+            && self.groups.has_group_for(&topic);
         let for_groups = has_group
             .then(|| Box::new(ForGroups { messages: messages.clone(), served, deadline: None }));
         let make = |first| {
@@ -472,7 +473,7 @@ impl Router {
         };
         if let Some(for_groups) = for_groups.filter(|_| !published.is_repeated) {
             let head = Head { topic, first, count, time_ms, exclude: None, ticket: 0 };
-            self.publish_to_groups(&head, &for_groups, &mut published, now);
+            self.groups.publish(&head, &for_groups, &mut published, now);
         }
         let mut outcomes = delivery.send_queues.iter();
         let mut recipients = Vec::new();

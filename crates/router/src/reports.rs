@@ -144,7 +144,7 @@ impl RouterHandle {
         limit: usize,
     ) -> Vec<TopicReport> {
         let mut reports = Vec::new();
-        let mut of_members = self.0.topics_of_members(namespace);
+        let mut of_members = self.0.groups.topics_of_members(namespace);
         of_members.retain(|it| it.name().starts_with(prefix.as_bytes()) && it.name() > after);
         of_members.sort_by(|a, b| a.name().cmp(b.name()));
         of_members.dedup();
@@ -176,7 +176,7 @@ impl RouterHandle {
             (peer.name.clone(), interest.subscriptions(topic) + in_groups)
         });
         let patterns = self.0.registry.patterns_of(topic);
-        let (groups, local_members) = self.0.groups_of(topic);
+        let (groups, local_members) = self.0.groups.reports_of(topic);
         TopicReport {
             groups,
             topic: topic.to_string(),
@@ -212,7 +212,7 @@ impl RouterHandle {
     }
 
     fn without_mailboxes(&self) -> RouterReport {
-        let (counts, groups) = (self.0.registry.counts(), self.0.group_totals());
+        let (counts, groups) = (self.0.registry.counts(), self.0.groups.totals());
         RouterReport {
             groups,
             topics: counts.topics,

@@ -197,7 +197,7 @@ impl Router {
         count_update: CountUpdate,
     ) -> u64 {
         if mailbox.is_member() {
-            return self.change_member(mailbox, topics, patterns, false);
+            return self.groups.change_member(mailbox, topics, patterns, false);
         }
         for topic in topics {
             self.registry.unsubscribe(mailbox, topic);
@@ -290,7 +290,7 @@ impl RouterHandle {
     pub fn remove_mailbox(&self, mailbox: &Mailbox) -> Subscriptions {
         self.0.mailboxes.write().remove(mailbox);
         if mailbox.is_member() {
-            self.0.remove_member(mailbox, false);
+            self.0.groups.remove_member(mailbox, false);
         }
         let gaps = mailbox.report().gaps;
         self.0.gaps_of_closed.lock().iter_mut().zip(gaps).for_each(|(sum, gaps)| *sum += gaps);
@@ -335,7 +335,7 @@ impl RouterHandle {
         if mailbox.is_member() {
             let (topics, patterns) =
                 (Vec::from_iter(new_topics.cloned()), Vec::from_iter(new_patterns.cloned()));
-            let version = self.0.change_member(mailbox, &topics, &patterns, true);
+            let version = self.0.groups.change_member(mailbox, &topics, &patterns, true);
             let topics = topics.into_iter().map(|topic| (topic, version)).collect();
             let patterns = patterns.into_iter().map(|pattern| (pattern, version)).collect();
             return InactiveSubscriptions { topics, patterns, version, ..inactive };

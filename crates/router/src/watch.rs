@@ -23,7 +23,7 @@ impl Router {
             () = self.follow_members_and_ticks(shutdown) => {}
             () = self.pace_links() => {}
             () = self.pace_pages() => {}
-            () = self.balance_groups() => {}
+            () = self.groups.balance(&self.limits) => {}
             () = self.release_backlogs() => {}
         }
     }

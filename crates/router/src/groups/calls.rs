@@ -17,7 +17,7 @@ use waxwing_pubsub::batch::Head;
 use waxwing_pubsub::mailbox::{MailboxReport, PushOutcome};
 use waxwing_pubsub::{Mailbox, Messages};
 
-use super::{ForGroups, Rank, Served, codec};
+use super::{ForGroups, GroupRouter, Rank, Served, codec};
 use crate::{Published, Router, RouterHandle};
 
 /// The header of a request with the address for its reply.
@@ -101,10 +101,10 @@ fn takes_error(queue: &Mailbox, reply: &Bytes) -> bool {
     bytes + unsettled < limit.saturating_mul(2).saturating_add(reply.len())
 }
 
-impl Router {
+impl GroupRouter {
     pub(crate) fn receive_reply(&self, namespace: &str, inbox: u128, event: Bytes) {
         let Some(id) = codec::id_of_reply(&event) else { return };
-        let inboxes = self.groups.inboxes.read();
+        let inboxes = self.inboxes.read();
         let Some((own, secret, mailbox)) = inboxes.get(&((inbox >> 64) as u64)) else { return };
         if own.as_str() != namespace || secret.address(id) != inbox {
             return;
@@ -136,7 +136,7 @@ impl RouterHandle {
         now: Time,
     ) -> Option<Published> {
         let router = &self.0;
-        let candidates = router.candidates(&topic, None);
+        let candidates = router.groups.candidates(&topic, None);
         candidates.iter().find(|it| it.rank < Rank::Leaving)?;
         router.published.fetch_add(1, Ordering::Relaxed);
         router.registry.meters().of(topic.namespace()).count_published(&messages);
@@ -145,7 +145,7 @@ impl RouterHandle {
         let mut published = Published::default();
         let request =
             ForGroups { messages, served: Served::None, deadline: timeout.map(|it| now + it) };
-        router.publish_to(&candidates, &head, &request, &mut published, now);
+        router.groups.publish_to(&candidates, &head, &request, &mut published, now);
         Some(published)
     }
 
@@ -159,13 +159,14 @@ impl RouterHandle {
     ) -> Option<Arc<Mailbox>> {
         let router = &self.0;
         if to.node == router.config.name {
-            router.receive_reply(namespace.as_str(), to.inbox, event);
+            router.groups.receive_reply(namespace.as_str(), to.inbox, event);
             return None;
         }
         // No group has this name, so no client receives the gap of a lost reply.
-        let (peer, topic) = (router.peers.find(&to.node)?, router.gap_topic(namespace, "", &[])?);
+        let (peer, topic) =
+            (router.peers.find(&to.node)?, router.groups.gap_topic(namespace, "", &[])?);
         let item = codec::reply(namespace, to.inbox, event);
-        let (pushed, queue) = router.push_item(&peer, topic, 1, item.clone(), now).ok()?;
+        let (pushed, queue) = router.groups.push_item(&peer, topic, 1, item.clone(), now).ok()?;
         if pushed == PushOutcome::Dropped && takes_error(&queue, &item) {
             let error =
                 codec::lost_reply(to.id, "the link to the caller's node (limits.link_window)");

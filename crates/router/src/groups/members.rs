@@ -10,36 +10,49 @@ use std::time::Duration;
 
 use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_base::types::{Namespace, Pattern, Time, Topic};
+use waxwing_config::limits::LimitsHandle;
 use waxwing_pubsub::Mailbox;
 use waxwing_pubsub::groups::{Load, exact_pattern};
 use waxwing_pubsub::interest::Subject;
 
 use super::table::{Announce, GroupReport, Groups};
-use super::{Candidates, Gone, Rank, Share};
+use super::{Candidates, Gone, GroupEffects, GroupRouter, Rank, Share};
 use crate::{Router, RouterHandle};
 
 const BALANCE_EVERY: Duration = Duration::from_millis(100);
 /// A group moves at most this part of a mailbox at a time. A member that is not full has that room.
 const MAILBOX_PARTS: usize = 8;
 
-impl Router {
+impl GroupEffects for Router {
+    fn interest_changed(&self, version: u64) {
+        self.announce(version);
+    }
+
+    fn relay_loss(&self, namespace: &Namespace, group: &Arc<str>) {
+        self.history.relay_group_loss(namespace, group);
+    }
+}
+
+impl GroupRouter {
     /// Changes the table, and announces the interest. Also returns the version of the interest.
-    pub(super) fn change_groups<T>(
+    pub(super) fn change_table<T>(
         &self,
         change: impl FnOnce(&mut Groups, Announce<'_>, Time) -> T,
     ) -> (T, u64) {
-        let (mut interest, mut table) = (self.interest.lock(), self.groups.table.write());
+        let (mut interest, mut table) = (self.node.interest.lock(), self.table.write());
         let before = interest.version();
         let mut announce = |pattern, adds| match adds {
             true => interest.add_now(Subject::Pattern(pattern)),
             false => _ = interest.remove_now(Subject::Pattern(pattern)),
         };
-        let result = change(&mut table, &mut announce, self.clock.now());
-        self.groups.has_members.store(!table.is_empty(), Ordering::Release);
+        let result = change(&mut table, &mut announce, self.node.clock.now());
+        self.has_members.store(!table.is_empty(), Ordering::Release);
         let version = interest.version();
         drop((table, interest));
-        if version != before {
-            self.announce(version);
+        if version != before
+            && let Some(effects) = self.node.effects.upgrade()
+        {
+            effects.interest_changed(version);
         }
         (result, version)
     }
@@ -54,25 +67,25 @@ impl Router {
     ) -> u64 {
         let topics = topics.iter().map(|topic| (exact_pattern(topic), true));
         let all = topics.chain(patterns.iter().map(|pattern| (pattern.clone(), false)));
-        self.change_groups(|it, announce, now| it.change(mailbox.id(), all, adds, announce, now)).1
+        self.change_table(|it, announce, now| it.change(mailbox.id(), all, adds, announce, now)).1
     }
 
     /// Announces the loads, and moves backlogs to peers with ready members. Never returns.
-    pub(crate) async fn balance_groups(&self) {
+    pub(crate) async fn balance(&self, limits: &LimitsHandle) {
         loop {
-            while !self.groups.has_members.load(Ordering::Acquire) {
-                self.groups.joined.notified().await;
+            while !self.has_members.load(Ordering::Acquire) {
+                self.joined.notified().await;
             }
             tokio::time::sleep(BALANCE_EVERY).await;
-            let (backlogs, _) = self.change_groups(Groups::tick);
-            let (mut budgets, part) = (HashMap::new(), self.limits.get().mailbox / MAILBOX_PARTS);
+            let (backlogs, _) = self.change_table(Groups::tick);
+            let (mut budgets, part) = (HashMap::new(), limits.get().mailbox / MAILBOX_PARTS);
             for key in backlogs {
                 let peers = self.peers_with(&key, Load::Ready);
                 if !peers.is_empty() {
                     let group = (key.1.namespace().clone(), key.0.clone());
                     let bytes = budgets.entry(group).or_insert(part);
                     let shares =
-                        self.groups.table.write().take_backlog(&key, bytes, self.clock.now());
+                        self.table.write().take_backlog(&key, bytes, self.node.clock.now());
                     self.pass_on(&shares, &peers);
                 }
             }
@@ -87,7 +100,7 @@ impl Router {
     }
 
     fn pass_on(&self, shares: &[Share], peers: &Candidates) {
-        let now = self.clock.now();
+        let now = self.node.clock.now();
         for share in shares {
             if let Err(Gone) = self.push_in_turn(share, peers, true, now) {
                 self.move_share(share, now);
@@ -98,7 +111,7 @@ impl Router {
     /// Gives the unclaimed shares of a leaving member to peers, in parts. Between two parts, a peer
     /// can announce that it is full.
     async fn pass_unclaimed(&self, mailbox: &Mailbox) {
-        let (id, table) = (mailbox.id(), &self.groups.table);
+        let (id, table) = (mailbox.id(), &self.table);
         loop {
             let (mut bytes, keys) =
                 (mailbox.report().limit / MAILBOX_PARTS, table.read().unclaimed_queues(id));
@@ -106,7 +119,7 @@ impl Router {
                 let peers = self.peers_with(&key, Load::Busy);
                 if !peers.is_empty() {
                     let shares =
-                        table.write().take_unclaimed(id, &key, &mut bytes, self.clock.now());
+                        table.write().take_unclaimed(id, &key, &mut bytes, self.node.clock.now());
                     self.pass_on(&shares, &peers);
                 }
             }
@@ -120,15 +133,15 @@ impl Router {
     /// Without a bye, the member's client may have handled only a part of what it has taken.
     pub(crate) fn remove_member(&self, mailbox: &Mailbox, has_said_bye: bool) {
         let ((unclaimed, loss), _) =
-            self.change_groups(|table, announce, now| table.remove(mailbox.id(), announce, now));
+            self.change_table(|table, announce, now| table.remove(mailbox.id(), announce, now));
         self.pass_on(&unclaimed, &Candidates::new());
         let is_lost = !has_said_bye && !injected_bugs::is(InjectedBug::LostMemberWithoutGap);
-        loss.iter().filter(|_| is_lost).for_each(|loss| self.report_group_loss(loss));
+        loss.iter().filter(|_| is_lost).for_each(|loss| self.report_loss(loss));
     }
 
     /// The topics that this node's members have subscribed to by name.
     pub(crate) fn topics_of_members(&self, namespace: &Namespace) -> Vec<Topic> {
-        let mailboxes = self.groups.table.read().mailboxes(namespace);
+        let mailboxes = self.table.read().mailboxes(namespace);
         let topics =
             |it: &Arc<Mailbox>| Vec::from_iter(it.subscriptions.lock().topics.iter().cloned());
         mailboxes.iter().flat_map(topics).collect()
@@ -144,7 +157,7 @@ impl RouterHandle {
         group: &str,
         prefetch: u32,
     ) {
-        self.0.change_groups(|table, _, _| table.join(mailbox, namespace, group, prefetch));
+        self.0.groups.change_table(|table, _, _| table.join(mailbox, namespace, group, prefetch));
         self.0.groups.joined.notify_one();
     }
 
@@ -155,29 +168,29 @@ impl RouterHandle {
     /// The first step of a drain. Waits for the shares that are on their way to the member. Other
     /// members get its backlog as far as they have room, and it receives the rest without credit.
     pub async fn stop_member(&self, mailbox: &Mailbox) {
-        let (router, id) = (&self.0, mailbox.id());
+        let (groups, id) = (&self.0.groups, mailbox.id());
         let (was_taking, version) =
-            router.change_groups(|table, announce, _| table.begin_leaving(id, announce));
+            groups.change_table(|table, announce, _| table.begin_leaving(id, announce));
         if !was_taking {
             return;
         }
         if !self.confirmed(version).await.missing.is_empty() {
             // Shares for this member may wait behind a broken link.
-            let loss = router.groups.table.read().loss_of(id);
-            loss.iter().for_each(|loss| router.report_group_loss(loss));
+            let loss = groups.table.read().loss_of(id);
+            loss.iter().for_each(|loss| groups.report_loss(loss));
         }
         self.sync().await;
         if injected_bugs::is(InjectedBug::LeavingMemberDropsBacklog) {
-            router.change_groups(|table, announce, now| table.remove(id, announce, now));
+            groups.change_table(|table, announce, now| table.remove(id, announce, now));
         }
-        router.pass_unclaimed(mailbox).await;
+        groups.pass_unclaimed(mailbox).await;
         if injected_bugs::is(InjectedBug::DrainWithoutGap) {
-            router.groups.table.write().stop(id, router.clock.now());
-            router.remove_member(mailbox, true);
+            groups.table.write().stop(id, self.0.clock.now());
+            groups.remove_member(mailbox, true);
         }
         // Otherwise the client has disconnected meanwhile.
         if !mailbox.is_closed() {
-            router.groups.table.write().stop(id, router.clock.now());
+            groups.table.write().stop(id, self.0.clock.now());
         }
     }
 
@@ -185,7 +198,7 @@ impl RouterHandle {
     pub async fn leave_group(&self, mailbox: &Mailbox) {
         self.stop_member(mailbox).await;
         if !mailbox.is_closed() {
-            self.0.remove_member(mailbox, true);
+            self.0.groups.remove_member(mailbox, true);
         }
     }
 
