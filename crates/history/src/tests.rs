@@ -32,9 +32,12 @@ use super::{HistoryDeps, HistoryService, Join, Links, Relayed, TopicStart};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
+pub(super) fn hasher() -> TopicHasher {
+    TopicHasher::new(&Config::for_test("a").cluster.name)
+}
+
 pub(super) fn topic() -> Topic {
-    let hasher = TopicHasher::new(&Config::for_test("a").cluster.name);
-    hasher.topic(&Namespace::default(), "room", 100).unwrap()
+    hasher().topic(&Namespace::default(), "room", 100).unwrap()
 }
 
 /// The other member.
@@ -76,9 +79,8 @@ impl OtherMember {
         for number in messages {
             log.append(&batch(*number, 1), None, Keep::DEFAULT, Time::ZERO);
         }
-        let hasher = TopicHasher::new(&Config::for_test("a").cluster.name);
         let (log, reads) = (Mutex::new(log), AtomicU64::new(0));
-        Self { hasher, log, generation: None, heard: 0, reads }
+        Self { hasher: hasher(), log, generation: None, heard: 0, reads }
     }
 }
 
@@ -213,7 +215,7 @@ impl Node {
         let service = HistoryService::new(HistoryDeps {
             registry: Arc::new(Registry::new(origin.start())),
             origin,
-            hasher: TopicHasher::new(&Config::for_test("a").cluster.name),
+            hasher: hasher(),
             membership,
             links: Arc::<QuietLinks>::downgrade(&links),
             limits: LimitsHandle::default(),

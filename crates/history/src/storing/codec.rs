@@ -214,3 +214,65 @@ pub(super) fn notes_row(notes: &StoreNotes) -> Vec<u8> {
 pub(super) fn parse_notes_row(row: &[u8], hasher: &TopicHasher) -> Result<StoreNotes, CodecError> {
     parse_notes(pb::StoreNotes::decode(row)?, hasher)
 }
+
+#[cfg(test)]
+mod tests {
+    use waxwing_pubsub::history::log::Content;
+
+    use super::*;
+    use crate::tests::{batch, hasher, start, topic};
+
+    #[test]
+    fn row_keys_sort_by_start_and_number() {
+        let rows = [(1, 255), (1, 256), (2, 0)].map(|(ms, number)| (Start::new(ms, 0), number));
+        let keys = rows.map(|(start, number)| key(Section::Relay, start, number));
+        assert!(keys.is_sorted());
+        assert_eq!(keys.each_ref().map(|key| parse_row_key(key).unwrap()), rows);
+        let range = keys_from(Section::Relay, rows[0].0, 256);
+        assert_eq!(keys.map(|key| range.contains(&key)), [false, true, false]);
+    }
+
+    #[test]
+    fn message_ages_while_its_node_is_stopped() {
+        let now = Clock::new().of_node().now();
+        let (at, content) =
+            (ago(now, Duration::from_secs(10)), Content::Batch(Arc::new(batch(5, 1))));
+        let written = Item { last: 5, before: 0, at, user: None, highest: Stamp(1), content };
+        let row = item(&written, Moment { now, unix_ms: 100_000 });
+        // In the last case, the wall clock has gone back.
+        for (unix_ms, seconds) in [(100_000, 10), (160_000, 70), (40_000, 10)] {
+            let read =
+                parse_item(row.clone(), start(), &"b".into(), &hasher(), Moment { now, unix_ms });
+            assert_eq!(now.since(read.unwrap().at).as_secs(), seconds);
+        }
+    }
+
+    #[test]
+    fn notes_decode_after_encoding() {
+        let (namespace, user) = (Namespace::default(), Some("ann".into()));
+        let deletion = Deletion { namespace, topic: Some(topic()), message: None, user, key: None };
+        let listed =
+            ListedStart { start: start(), node: "b".into(), ended_ms: Some(1), generation: 2 };
+        let notes = StoreNotes {
+            deletions: vec![(Stamp(3), deletion)],
+            forgotten: Stamp(4),
+            disk_nodes: [(NodeName::parse("b").unwrap(), 5)].into(),
+            roster: Roster { starts: vec![listed], listed_ms: 6, unlisted_ms: 7 },
+            is_read: true,
+            has_own_logs: false,
+            is_restored: true,
+        };
+        assert_eq!(parse_notes_row(&notes_row(&notes), &hasher()).unwrap(), notes);
+    }
+
+    #[test]
+    fn damaged_rows_are_errors() {
+        let at = Moment::of(Clock::new());
+        for row in [&[][..], &[0xff; 40]] {
+            assert!(parse_row_key(row).is_err());
+            assert!(parse_header(row).is_err());
+            assert!(parse_once_keys(row).is_err());
+            assert!(parse_item(row.to_vec(), start(), &"b".into(), &hasher(), at).is_err());
+        }
+    }
+}
