@@ -8,6 +8,7 @@
 mod codec;
 mod following;
 mod relay;
+mod rows;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -42,8 +43,8 @@ pub(crate) struct Overlap {
     following: SharedRun<bool>,
     /// Set while publishes don't wait for the database.
     is_slow: AtomicBool,
-    queue: Mutex<relay::RelayQueue>,
-    writer: tokio::sync::Mutex<relay::RelayWriter>,
+    queue: Mutex<rows::RelayQueue>,
+    writer: tokio::sync::Mutex<rows::RelayWriter>,
 }
 
 #[derive(Debug, Default)]
@@ -52,7 +53,7 @@ struct State {
     listed: Option<BTreeSet<Start>>,
     /// The starts whose stored logs may still grow, and how far this node has read them.
     logs: BTreeMap<Start, u64>,
-    relays: BTreeMap<Start, relay::RelayReader>,
+    relays: BTreeMap<Start, rows::RelayReader>,
     /// The stored topics of the last listed start. `None` if it stores none in the database.
     coverage: Option<Coverage>,
 }
@@ -100,7 +101,7 @@ impl HistoryService {
         let (listed, is_on) = (state.listed.clone()?, !state.logs.is_empty());
         overlap.is_on.store(is_on, Ordering::Relaxed);
         if !is_on {
-            *overlap.queue.lock() = relay::RelayQueue::default();
+            *overlap.queue.lock() = rows::RelayQueue::default();
         }
         is_on.then_some(listed)
     }

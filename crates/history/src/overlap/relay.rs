@@ -1,58 +1,20 @@
-//! Passes publishes to other instances in numbered rows, apart from those that a stored log
-//! carries.
-//!
-//! Invariant: a reader reports a gap if the queue was full, if a row is missing, or if the rows end
-//! without the last one.
+//! Passes publishes to other instances through the database, apart from those that a stored log
+//! carries. `rows` numbers them, and finds the losses.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use waxwing_base::history_rules::Keep;
-use waxwing_base::types::{Namespace, SessionId, Time, Topic};
+use waxwing_base::types::{Namespace, SessionId, Topic};
 use waxwing_membership::MemberState;
 use waxwing_pubsub::Messages;
 use waxwing_pubsub::history::Start;
 use waxwing_store::{Changes, Section, SharedStore};
 
-use super::codec::{self, RelayRow, Relayed};
+use super::codec::{self, Relayed};
+use super::rows::ROW_TIME;
 use crate::HistoryService;
 use crate::storing::codec::{key, keys_from, parse_row_key};
-
-/// Limit for the publishes that wait for the next row.
-const QUEUE_BYTES: usize = 1 << 20;
-/// Approximate size of a message without its content.
-const MESSAGE_OVERHEAD: usize = 64;
-/// How long a row stays. An instance that is silent for so long is no longer listed.
-const ROW_TIME: Duration = Duration::from_secs(5);
-
-#[derive(Debug, Default)]
-pub(super) struct RelayQueue {
-    publishes: Vec<Relayed>,
-    bytes: usize,
-    has_loss: bool,
-    lost_groups: BTreeSet<(Namespace, Arc<str>)>,
-}
-
-#[derive(Debug, Default)]
-pub(super) struct RelayWriter {
-    /// Number of the next row.
-    next: u64,
-    /// See `RelayRow::readers`.
-    readers: BTreeMap<Start, u64>,
-    /// The times of the last rows.
-    written: VecDeque<Time>,
-    /// A write that has not succeeded yet.
-    open: Option<Arc<Changes>>,
-}
-
-#[derive(Debug, Clone, Copy, Default)]
-pub(super) struct RelayReader {
-    next: u64,
-    /// Whether a row has named this node as a reader.
-    pub(super) is_named: bool,
-    pub(super) has_last: bool,
-}
 
 impl HistoryService {
     /// Other instances have left the group's messages to this one, so their members need the gap.
@@ -80,20 +42,13 @@ impl HistoryService {
             return;
         }
         let served = served();
-        let mut queue = self.overlap.queue.lock();
-        queue.has_loss |= queue.bytes >= QUEUE_BYTES;
-        if !queue.has_loss {
-            queue.bytes +=
-                topic.name().len() + messages.payload_bytes() + messages.len() * MESSAGE_OVERHEAD;
-            let (topic, messages) = (topic.clone(), messages.copied());
-            queue.publishes.push(Relayed {
-                topic,
-                messages,
-                exclude,
-                is_kept: keep.is_some(),
-                served,
-            });
-        }
+        self.overlap.queue.lock().push(|| Relayed {
+            topic: topic.clone(),
+            messages: messages.copied(),
+            exclude,
+            is_kept: keep.is_some(),
+            served,
+        });
     }
 
     pub(super) async fn write_relay(
@@ -104,27 +59,14 @@ impl HistoryService {
     ) -> Result<(), String> {
         let mut writer = self.overlap.writer.lock().await;
         writer.finish_write(database).await?;
-        let RelayQueue { publishes, has_loss, lost_groups, .. } =
-            std::mem::take(&mut *self.overlap.queue.lock());
-        let (start, number, now) = (self.registry.history().start(), writer.next, self.clock.now());
-        let first =
-            |reader: &Start| (*reader, writer.readers.get(reader).copied().unwrap_or(number));
-        let readers: BTreeMap<Start, u64> = listed.iter().map(first).collect();
-        let has_news = std::mem::replace(&mut writer.readers, readers.clone()) != readers
-            || !publishes.is_empty()
-            || !lost_groups.is_empty()
-            || is_last;
-        if !has_news || readers.is_empty() {
-            return Ok(());
-        }
-        writer.written.retain(|at| now.since(*at) < ROW_TIME);
-        let oldest = number - writer.written.len() as u64;
-        let [begin, end, new] = [0, oldest, number].map(|it| key(Section::Relay, start, it));
-        let row = codec::row(&RelayRow { publishes, readers, has_loss, is_last, lost_groups });
-        writer.written.push_back(now);
-        writer.next += 1;
-        writer.open =
-            Some(Arc::new(Changes { cleared: vec![begin..end], rows: vec![(new, Some(row))] }));
+        let queue = std::mem::take(&mut *self.overlap.queue.lock());
+        writer.begin_write(
+            self.registry.history().start(),
+            queue,
+            listed,
+            is_last,
+            self.clock.now(),
+        );
         writer.finish_write(database).await
     }
 
@@ -166,11 +108,8 @@ impl HistoryService {
             else {
                 continue;
             };
-            let expected = std::mem::replace(&mut reader.next, number.saturating_add(1));
-            let Some(&first) = row.readers.get(&own) else { continue };
-            // An older instance has published before it noticed this node.
-            let begins_late = number == first && (reader.is_named || start < own);
-            if begins_late || number > first.max(expected) {
+            let Some(follows_gap) = reader.advance(start, number, &row, own) else { continue };
+            if follows_gap {
                 self.report_unrelayed(start);
             }
             self.publish_relayed(start, row.publishes).await;
@@ -180,7 +119,6 @@ impl HistoryService {
             if row.has_loss {
                 self.report_unrelayed(start);
             }
-            (reader.is_named, reader.has_last) = (true, reader.has_last || row.is_last);
         }
         state.lock().relays.insert(start, reader);
         Ok(())
@@ -198,15 +136,5 @@ impl HistoryService {
         for relayed in publishes {
             self.links().publish(relayed).await;
         }
-    }
-}
-
-impl RelayWriter {
-    async fn finish_write(&mut self, database: &SharedStore) -> Result<(), String> {
-        if let Some(changes) = &self.open {
-            database.write(changes.clone()).await?;
-            self.open = None;
-        }
-        Ok(())
     }
 }
