@@ -50,9 +50,9 @@ const GAP_PATTERNS_MAX: usize = 16;
 
 /// Receives the effects of groups that go to neither a mailbox nor a send queue.
 pub(super) trait GroupEffects: Send + Sync {
-    /// The links must send this node's interest up to `version`.
+    /// Sends this node's interest up to `version`.
     fn interest_changed(&self, version: u64);
-    /// The group's members on other instances need a gap.
+    /// Sends a gap to the group's members on other instances.
     fn relay_loss(&self, namespace: &Namespace, group: &Arc<str>);
 }
 
@@ -71,7 +71,7 @@ pub(super) struct GroupDeps {
 /// Holds this node's members, and chooses the node for each share.
 #[derive(Debug)]
 pub(super) struct GroupRouter {
-    node: GroupDeps,
+    deps: GroupDeps,
     table: RwLock<Groups>,
     has_members: AtomicBool,
     joined: Notify,
@@ -190,9 +190,9 @@ fn mix(seed: u64, name: &str) -> u64 {
 }
 
 impl GroupRouter {
-    pub(super) fn new(node: GroupDeps) -> Self {
+    pub(super) fn new(deps: GroupDeps) -> Self {
         Self {
-            node,
+            deps,
             table: RwLock::default(),
             has_members: AtomicBool::new(false),
             joined: Notify::new(),
@@ -203,7 +203,7 @@ impl GroupRouter {
 
     #[inline]
     pub(super) fn has_groups(&self) -> bool {
-        self.has_members.load(Ordering::Acquire) || self.node.peers.topics.has_groups()
+        self.has_members.load(Ordering::Acquire) || self.deps.peers.topics.has_groups()
     }
 
     /// Sorted by group and rank, with this node's members first.
@@ -220,7 +220,7 @@ impl GroupRouter {
                 }),
             }
         });
-        for peer in self.node.peers.read().iter().filter(|_| self.node.peers.topics.has_groups()) {
+        for peer in self.deps.peers.read().iter().filter(|_| self.deps.peers.topics.has_groups()) {
             all.extend(peer.interest.read().members(topic).map(|count| Candidate {
                 group: count.group.clone(),
                 rank: if peer.is_linked() { Rank::Member(count.load) } else { Rank::Unlinked },
@@ -239,7 +239,7 @@ impl GroupRouter {
         if !self.has_groups() {
             return (Vec::new(), 0);
         }
-        let mut local = self.table.read().reports(Some(topic), self.node.clock.now());
+        let mut local = self.table.read().reports(Some(topic), self.deps.clock.now());
         let here = local.values().map(|report| report.members).sum();
         let mut all = self.candidates(topic, None);
         all.retain(|it| it.rank != Rank::Unlinked);
@@ -258,7 +258,7 @@ impl GroupRouter {
     }
 
     pub(super) fn totals(&self) -> GroupTotals {
-        self.table.read().totals(self.node.clock.now())
+        self.table.read().totals(self.deps.clock.now())
     }
 
     /// Whether a group receives the topic.
@@ -309,11 +309,11 @@ impl GroupRouter {
             for (part, first) in parts.into_iter().zip((head.first..).step_by(size)) {
                 let (key, head) =
                     (part.once, Head { first, count: part.len() as u32, ..head.clone() });
-                let mut batch = Arc::new(Batch::local(head, part, self.node.origin.clone()));
+                let mut batch = Arc::new(Batch::local(head, part, self.deps.origin.clone()));
                 if has_false_timeout {
                     batch = codec::with_timeout(&batch, None);
                 }
-                self.node.registry.count_share(&batch);
+                self.deps.registry.count_share(&batch);
                 let share =
                     Share { group: group[0].group.clone(), batch, hops: 0, deadline: *deadline };
                 let pushed = match key {
@@ -330,7 +330,7 @@ impl GroupRouter {
     fn push_keyed(&self, share: &Share, key: OnceKey, group: &[Candidate], now: Time) -> Pushed {
         let weight = |candidate: &&Candidate| {
             let name = match &candidate.target {
-                Target::Here => &self.node.origin.name,
+                Target::Here => &self.deps.origin.name,
                 Target::Peer(peer) => &peer.origin,
             };
             (candidate.rank < Rank::Leaving, mix(key.bits(), name))
@@ -346,7 +346,7 @@ impl GroupRouter {
         if let Some(used) = share.batch.key_use() {
             let (topic, namespace) = (share.batch.topic(), share.batch.topic().namespace());
             let key = used.key.scoped(&self.gap_topic(namespace, &share.group, &[])?, None);
-            let mut keys = self.node.registry.keys();
+            let mut keys = self.deps.registry.keys();
             if keys.get(namespace, key, used.time_ms).is_some() {
                 return None;
             }
@@ -440,7 +440,7 @@ impl GroupRouter {
         now: Time,
     ) -> Result<(PushOutcome, Arc<Mailbox>), Gone> {
         let head = Head { topic, first: 0, count, time_ms: 0, exclude: None, ticket: 0 };
-        let carrier = Arc::new(Batch::ready_made(head, self.node.origin.name.clone(), item));
+        let carrier = Arc::new(Batch::ready_made(head, self.deps.origin.name.clone(), item));
         carrier.link(|carrier| carrier.grpc().clone());
         let send_queue = peer.send_queue.read().clone().ok_or(Gone)?;
         Ok((send_queue.push(&carrier, now), send_queue))
@@ -450,13 +450,13 @@ impl GroupRouter {
     fn gap_topic(&self, namespace: &Namespace, group: &str, glob: &[u8]) -> Option<Topic> {
         [glob, &[]].into_iter().find_map(|glob| {
             let (namespace, name) = gap_topic(namespace, group, glob);
-            self.node.hasher.binary_topic(&namespace, &name, TOPIC_LEN_CEILING).ok()
+            self.deps.hasher.binary_topic(&namespace, &name, TOPIC_LEN_CEILING).ok()
         })
     }
 
     /// Sends a possible gap to the members that it concerns, also on another instance.
     fn report_loss(&self, loss: &Loss) {
-        if let Some(effects) = self.node.effects.upgrade() {
+        if let Some(effects) = self.deps.effects.upgrade() {
             effects.relay_loss(&loss.namespace, &loss.group);
         }
         self.report_loss_in_instance(loss);
@@ -477,7 +477,7 @@ impl GroupRouter {
         };
         for topic in globs.iter().filter_map(|it| self.gap_topic(&loss.namespace, &loss.group, it))
         {
-            for peer in self.node.peers.all().iter() {
+            for peer in self.deps.peers.all().iter() {
                 let Some(queue) = peer.send_queue.read().clone() else { continue };
                 queue.push_gap(Gap { topics: vec![topic.clone()], ..gap.clone() });
             }

@@ -38,7 +38,8 @@ impl Peers {
         search(&list, name).ok().map(|at| list[at].clone())
     }
 
-    /// The limit for members bounds the number of peers too.
+    /// Returns the state of a peer, and creates it if necessary. The limit for members bounds the
+    /// number of peers too.
     pub(super) fn find_or_add(&self, name: &NodeName) -> Arc<PeerState> {
         if let Some(peer) = self.find(name) {
             return peer;

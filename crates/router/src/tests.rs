@@ -1,10 +1,12 @@
 //! Two routers whose links are in memory. A frame arrives only when the test passes it on.
+//! Gossip uses UDP on loopback.
 
 mod page_sessions;
 mod repeats;
 mod rounds;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use tokio::net::UdpSocket;
 use waxwing_base::history_rules::{HistoryRules, Keep, PatternHistory};
 use waxwing_base::types::{LinkEpoch, Namespace, Topic};
@@ -17,6 +19,7 @@ use waxwing_runtime::supervise::Shutdown;
 use super::*;
 
 const PATIENCE: Duration = Duration::from_secs(20);
+const EXCHANGES_MAX: usize = 100;
 const SESSION: SessionId = SessionId([7; 16]);
 
 pub(super) fn name(name: &str) -> NodeName {
@@ -127,6 +130,12 @@ async fn start_router(own: &str, seeds: Vec<String>) -> RouterHandle {
     Router::start(config, membership, LimitsHandle::default(), &supervisor, clock)
 }
 
+impl Drop for Pair {
+    fn drop(&mut self) {
+        tokio::time::resume();
+    }
+}
+
 impl Pair {
     async fn start() -> Self {
         let a = start_router("a", Vec::new()).await;
@@ -136,6 +145,8 @@ impl Pair {
             let sees_other = members.wait_for(|members| members.live_peers().count() == 1);
             tokio::time::timeout(PATIENCE, sees_other).await.unwrap().unwrap();
         }
+        // Requests must not expire on a busy machine.
+        tokio::time::pause();
         let pair = Self { to_a: Link::new(&b, &a), to_b: Link::new(&a, &b), a, b };
         pair.exchange();
         pair
@@ -156,12 +167,14 @@ impl Pair {
 
     /// Passes frames on until `work` ends.
     async fn run<T>(&self, work: impl Future<Output = T>) -> T {
-        let mut work = std::pin::pin!(tokio::time::timeout(PATIENCE, work));
-        loop {
-            tokio::select! {
-                result = &mut work => return result.expect("the routers finish the work"),
-                () = tokio::task::yield_now() => self.exchange(),
+        let mut work = std::pin::pin!(work);
+        for _ in 0..EXCHANGES_MAX {
+            if let Some(result) = work.as_mut().now_or_never() {
+                return result;
             }
+            self.exchange();
+            tokio::task::yield_now().await;
         }
+        panic!("the work has not ended after {EXCHANGES_MAX} exchanges");
     }
 }

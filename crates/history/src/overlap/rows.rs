@@ -1,7 +1,7 @@
 //! Puts the publishes for other instances into numbered rows, and finds the losses between rows.
 //!
 //! Invariant: a reader reports a gap if the queue was full, if a row is missing, or if the rows end
-//! without the last one.
+//! without the last one. `exchange_once` finds the last case with `RelayReader::has_last`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -50,7 +50,7 @@ pub(super) struct RelayReader {
 }
 
 impl RelayQueue {
-    /// A full queue records a loss, and does not call `copy`.
+    /// Queues a publish. A full queue records a loss, and does not call `copy`.
     pub(super) fn push(&mut self, copy: impl FnOnce() -> Relayed) {
         self.has_loss |= self.bytes >= QUEUE_BYTES;
         if !self.has_loss {
@@ -147,9 +147,13 @@ mod tests {
         queue
     }
 
-    /// Returns the next row with its number, as a reader decodes it.
     fn write(writer: &mut RelayWriter, sizes: &[usize], reader: Start) -> Option<(u64, RelayRow)> {
         writer.begin_write(start(), queue(sizes), &[reader].into(), false, Time::ZERO);
+        take_row(writer)
+    }
+
+    /// Returns the prepared row with its number, as a reader decodes it.
+    fn take_row(writer: &mut RelayWriter) -> Option<(u64, RelayRow)> {
         let (key, row) = writer.open.take()?.rows[0].clone();
         Some((parse_row_key(&key).unwrap().1, codec::parse_row(row.unwrap(), &hasher()).unwrap()))
     }
@@ -173,6 +177,20 @@ mod tests {
         let mut writer = RelayWriter::default();
         let writes = [1, 1, 2].map(|ms| write(&mut writer, &[], Start::new(ms, 0)).is_some());
         assert_eq!(writes, [true, false, true]);
+    }
+
+    #[test]
+    fn last_row_and_lost_groups_need_no_publish() {
+        let (mut writer, mut reader) = (RelayWriter::default(), RelayReader::default());
+        write(&mut writer, &[], start());
+        for (group, is_last) in [(Some((Namespace::default(), "g".into())), false), (None, true)] {
+            let lost_groups = BTreeSet::from_iter(group);
+            let queue = RelayQueue { lost_groups: lost_groups.clone(), ..RelayQueue::default() };
+            writer.begin_write(start(), queue, &[start()].into(), is_last, Time::ZERO);
+            let (number, row) = take_row(&mut writer).unwrap();
+            reader.advance(start(), number, &row, start());
+            assert_eq!((row.lost_groups, reader.has_last), (lost_groups, is_last));
+        }
     }
 
     #[test]

@@ -39,18 +39,18 @@ impl GroupRouter {
         &self,
         change: impl FnOnce(&mut Groups, Announce<'_>, Time) -> T,
     ) -> (T, u64) {
-        let (mut interest, mut table) = (self.node.interest.lock(), self.table.write());
+        let (mut interest, mut table) = (self.deps.interest.lock(), self.table.write());
         let before = interest.version();
         let mut announce = |pattern, adds| match adds {
             true => interest.add_now(Subject::Pattern(pattern)),
             false => _ = interest.remove_now(Subject::Pattern(pattern)),
         };
-        let result = change(&mut table, &mut announce, self.node.clock.now());
+        let result = change(&mut table, &mut announce, self.deps.clock.now());
         self.has_members.store(!table.is_empty(), Ordering::Release);
         let version = interest.version();
         drop((table, interest));
         if version != before
-            && let Some(effects) = self.node.effects.upgrade()
+            && let Some(effects) = self.deps.effects.upgrade()
         {
             effects.interest_changed(version);
         }
@@ -85,7 +85,7 @@ impl GroupRouter {
                     let group = (key.1.namespace().clone(), key.0.clone());
                     let bytes = budgets.entry(group).or_insert(part);
                     let shares =
-                        self.table.write().take_backlog(&key, bytes, self.node.clock.now());
+                        self.table.write().take_backlog(&key, bytes, self.deps.clock.now());
                     self.pass_on(&shares, &peers);
                 }
             }
@@ -100,7 +100,7 @@ impl GroupRouter {
     }
 
     fn pass_on(&self, shares: &[Share], peers: &Candidates) {
-        let now = self.node.clock.now();
+        let now = self.deps.clock.now();
         for share in shares {
             if let Err(Gone) = self.push_in_turn(share, peers, true, now) {
                 self.move_share(share, now);
@@ -119,7 +119,7 @@ impl GroupRouter {
                 let peers = self.peers_with(&key, Load::Busy);
                 if !peers.is_empty() {
                     let shares =
-                        table.write().take_unclaimed(id, &key, &mut bytes, self.node.clock.now());
+                        table.write().take_unclaimed(id, &key, &mut bytes, self.deps.clock.now());
                     self.pass_on(&shares, &peers);
                 }
             }

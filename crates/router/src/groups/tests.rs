@@ -55,7 +55,7 @@ impl Node {
 
     /// Returns the peer's send queue.
     fn add_peer(&self, peer: &str, members: u32, load: Load) -> Arc<Mailbox> {
-        let peer = self.groups.node.peers.find_or_add(&name(peer));
+        let peer = self.groups.deps.peers.find_or_add(&name(peer));
         let subject = Subject::Pattern(announced(&exact_pattern(&topic()), GROUP, load));
         let mut interest = peer.interest.write();
         interest.snapshot_part(0, true, Some(LocalInterest::default().digest()), &[]).unwrap();

@@ -60,16 +60,21 @@ async fn next_page_takes_session_from_its_last_node() {
 
 #[tokio::test]
 async fn both_nodes_choose_the_same_page() {
-    for (on_a, on_b, expected) in [
+    for (on_a, on_b, expected_loser) in [
         ((1, PageState::Alive), (2, GONE), "b"),
         ((2, PageState::Silent), (1, PageState::Alive), "b"),
+        ((2, GONE), (1, GONE), "b"),
         ((1, PageState::Alive), (1, PageState::Alive), "a"),
     ] {
         let (pair, (losers, mut loser)) = (Pair::start().await, mpsc::channel(2));
         let _pages = [open_page(&pair.a, on_a, &losers), open_page(&pair.b, on_b, &losers)];
         pair.exchange();
         for _decision in 0..2 {
-            assert_eq!(pair.run(loser.recv()).await, Some(name(expected)), "{on_a:?}, {on_b:?}");
+            assert_eq!(
+                pair.run(loser.recv()).await,
+                Some(name(expected_loser)),
+                "{on_a:?}, {on_b:?}"
+            );
         }
     }
 }

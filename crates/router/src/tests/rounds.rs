@@ -22,8 +22,10 @@ fn join(router: &RouterHandle, since: Option<Since>) -> Option<Round> {
 
 #[tokio::test]
 async fn only_reads_with_peers_need_a_round() {
-    assert!(join(&pair_with_history().await.a, None).is_none());
-    assert!(join(&start_router("a", Vec::new()).await, Some(Since::Last(5))).is_none());
+    let pair = pair_with_history().await;
+    assert!(join(&pair.a, None).is_none());
+    pair.a.0.peers.retain(|_| false);
+    assert!(join(&pair.a, Some(Since::Last(5))).is_none());
 }
 
 #[tokio::test]
