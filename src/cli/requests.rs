@@ -96,7 +96,7 @@ pub(super) async fn serve(args: ServeArgs, globals: &Globals) -> anyhow::Result<
             let event = tokio::select! {
                 biased;
                 Some(event) = events.next() => event,
-                () = service.ended() => bail!("the node has refused the service; check the rights of its key"),
+                () = service.ended() => bail!("the node has refused the service; check the rights of its access key"),
             };
             check_key(&event, &client)?;
             let text = match event {

@@ -85,7 +85,10 @@ pub(super) async fn run(args: SubscribeArgs, globals: &Globals) -> anyhow::Resul
         }
         let Some(member) = &mut member else { return listener.listen(&client).await };
         let is_done = listener.listen_to_group(member, &client).await?;
-        anyhow::ensure!(is_done, "the node has refused the member; check the rights of its key");
+        anyhow::ensure!(
+            is_done,
+            "the node has refused the member; check the rights of its access key"
+        );
         Ok(())
     };
     let (can_print, mut done) = tokio::select! {

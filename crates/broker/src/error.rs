@@ -317,7 +317,7 @@ impl BrokerError {
                 "change join of this topic's rule in waxwing.app.toml; without that file: waxwing namespace rule, or the access file"
             }
             Self::HandlerOnly => {
-                "use a client such as phoenix.js; to subscribe, a key with the right serve also works"
+                "use a client such as phoenix.js; to subscribe, an access key with the right serve also works"
             }
             Self::NoHandler => {
                 "set handler in waxwing.app.toml; without that file: waxwing namespace rule --handler, or the access file"

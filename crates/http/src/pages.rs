@@ -140,7 +140,7 @@ pub(super) async fn readyz(
             (reason, "see: waxwing status")
         } else {
             let reason = "this node does not accept clients".to_owned();
-            (reason, "for the reason, use a key with the observe right: waxwing status")
+            (reason, "for the reason, use an access key with the observe right: waxwing status")
         };
         ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "not_ready", reason, hint)
     })

@@ -79,7 +79,7 @@ pub(super) fn topic_off(facts: &Facts) -> Option<Cause> {
             format!(
                 "A handler decides who joins {topic}, and only Phoenix and Supabase clients can ask it."
             ),
-            "Connect with waxwing-client/browser or phoenix.js, or with a key that has the right serve.".to_owned(),
+            "Connect with waxwing-client/browser or phoenix.js, or with an access key that has the right serve.".to_owned(),
         ),
         "no_handler" => (
             format!("A handler must decide who joins {topic}, but no rule names a handler."),
