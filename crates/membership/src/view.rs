@@ -385,7 +385,7 @@ impl View {
 }
 
 impl View {
-    /// Whether the replica died early or was replaced, so that it cannot come back.
+    /// Whether the replica is proven dead or was replaced, so that it cannot come back.
     pub(crate) fn confirmed_dead(&self, replica: &Replica, now: Time) -> bool {
         if self.floor(&replica.name) >= replica.incarnation {
             return true;
@@ -396,7 +396,7 @@ impl View {
         }
         let seen = self.observations.get(&replica.name).and_then(|seen| seen.get(&shown.key));
         shown.down_since.is_some()
-            && seen.is_some_and(|seen| seen.early_death(self.awake(now)).is_some())
+            && seen.is_some_and(|seen| seen.proven_death(self.awake(now)).is_some())
     }
 
     pub(crate) fn has_left(&self, name: &NodeName) -> bool {

@@ -137,9 +137,9 @@ impl Observation {
         self.record.as_ref().map(|record| record.state)
     }
 
-    /// Returns why the link proves that the node is dead, if it does.
-    fn link_dead(&self) -> Option<Down> {
-        self.link.ended?;
+    /// Returns why the link proves that the silent node is dead, if it does.
+    pub(super) fn proven_death(&self, awake: Awake) -> Option<Down> {
+        self.link.ended.filter(|_| self.silent(awake) >= DEAD_EARLY)?;
         if self.link.other.is_some() {
             return Some(Down::Replaced);
         }
@@ -147,17 +147,10 @@ impl Observation {
         (last.since(first) >= REFUSALS_APART).then_some(Down::Refused)
     }
 
-    /// Detects a death sooner than silence alone does. A draining member is excluded, because it
-    /// closes its listeners while it lives.
-    pub(super) fn early_death(&self, awake: Awake) -> Option<Down> {
-        if self.silent(awake) < DEAD_EARLY || self.state() == Some(MemberState::Draining) {
-            return None;
-        }
-        self.link_dead()
-    }
-
     pub(super) fn down(&self, awake: Awake, timing: &Timing) -> Option<Down> {
-        if let Some(early) = self.early_death(awake) {
+        // A draining member may have left. Gossip needs time to report that.
+        let is_draining = self.state() == Some(MemberState::Draining);
+        if let Some(early) = self.proven_death(awake).filter(|_| !is_draining) {
             return Some(early);
         }
         let (silent, limit) = (self.silent(awake), timing.down_after + self.path.margin());

@@ -275,7 +275,7 @@ fn early_death_needs_link_evidence() {
         assert_eq!(cluster.shows(), expected, "{what}");
         let confirmed =
             cluster.view.confirmed_dead(&replica("b", 1), Time::from_millis(cluster.now));
-        assert_eq!(confirmed, down && state != Draining, "{what}");
+        assert_eq!(confirmed, down, "{what}");
         // The next heartbeat brings the member back.
         cluster.entry("b", 1, 2).live = true;
         cluster.pass(100);
