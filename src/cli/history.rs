@@ -44,7 +44,7 @@ struct Listing {
 #[derive(Debug, clap::Args)]
 #[command(
     subcommand_negates_reqs = true,
-    after_help = "Nodes keep the messages of a topic only if a rule sets --history: see waxwing namespace rule --help. `waxwing dev` keeps the messages of topics that begin with history:.\n\n\
+    after_help = "Nodes keep the messages of a topic only if a rule sets history: in waxwing.app.toml, or with waxwing namespace rule. Without that file, `waxwing dev` keeps the messages of topics that begin with history:.\n\n\
                   With -o json: {\"topic\", \"messages\": [{\"id\", \"time\", \"event\", \"headers\", \"payload\"}], \"position\", \"more\", \"recovered\", \"reason\"}\n\n\
                   Examples:\n  waxwing history room:1\n  waxwing history room:1 --since 5m\n  waxwing history delete room:1\n  waxwing history delete --user ann"
 )]
