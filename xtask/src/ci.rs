@@ -241,6 +241,8 @@ fn run_step(xtask: &Path, step: &CiStep) -> Verdict {
     println!("==== {}: started", step.name);
     let timed = format!(r#"TIMEFORMAT='{} %0U %0S'; time "$0" "$@""#, report::CPU_TIME);
     let mut process = step.priority.command();
+    // A script's background job ignores SIGINT, but checks stop programs with that signal.
+    process.args(["env", "--default-signal=INT"]);
     process.env("CARGO_MANIFEST_DIR", root().join("xtask")).args(["bash", "-c", &timed]);
     let result = run_in_group(process.arg(xtask).args(["ci", "--only", step.name]), &log(step));
     let log = read_log(step);
