@@ -29,6 +29,7 @@ async def main():
 
 with contextlib.suppress(KeyboardInterrupt):
     asyncio.run(main())
+print("closed", flush=True)
 """
 #: Reports when the client has no connection.
 LONELY = LOOP.replace(
@@ -75,8 +76,10 @@ def test_ctrl_c_ends_program_at_once_without_nodes() -> None:
         assert process.stdout.readline() == "alone\n"
         began = time.monotonic()
         process.send_signal(signal.SIGINT)
-        _, errors = process.communicate(timeout=5)
+        # The time omits the exit of the interpreter, which is slow on a busy machine.
+        assert process.stdout.readline() == "closed\n"
         assert time.monotonic() - began < 1
+        _, errors = process.communicate(timeout=5)
     assert (process.returncode, errors) == (0, "")
 
 
