@@ -36,6 +36,12 @@ fn text(value: &Value) -> &str {
     value.as_str().unwrap()
 }
 
+/// Replaces `${NAME:-DEFAULT}` with the default, as Compose does for an unset variable.
+fn interpolate(value: &str) -> &str {
+    let variable = value.strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
+    variable.and_then(|it| it.split_once(":-")).map_or(value, |(_, default)| default)
+}
+
 #[test]
 fn deployments_of_release_keep_keys_and_settings() {
     for copy in applications() {
@@ -47,7 +53,7 @@ fn deployments_of_release_keep_keys_and_settings() {
             }
             let variables = facts["variables"].as_object().unwrap();
             let mut command = node_command(&copy, platform, "check-config");
-            command.envs(variables.iter().map(|(name, value)| (name, text(value))));
+            command.envs(variables.iter().map(|(name, value)| (name, interpolate(text(value)))));
             let _ = cli::output(command.env("APP_URL", "https://localhost")).expect_code(0);
         }
     }
