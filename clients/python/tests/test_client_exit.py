@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import select
 import signal
 import subprocess
 import sys
@@ -14,7 +15,10 @@ from scenario import new_topic
 from waxwing_client.testing import Cluster
 
 LOOP = """
-import asyncio, contextlib, signal, sys
+import asyncio, atexit, contextlib, signal, sys
+
+# The first exit handler runs last, and after Python has joined its threads.
+atexit.register(print, "ended", flush=True)
 from waxwing_client import connect
 
 # A shell starts its background jobs with this signal ignored.
@@ -29,7 +33,6 @@ async def main():
 
 with contextlib.suppress(KeyboardInterrupt):
     asyncio.run(main())
-print("closed", flush=True)
 """
 #: Reports when the client has no connection.
 LONELY = LOOP.replace(
@@ -76,8 +79,10 @@ def test_ctrl_c_ends_program_at_once_without_nodes() -> None:
         assert process.stdout.readline() == "alone\n"
         began = time.monotonic()
         process.send_signal(signal.SIGINT)
-        # The time omits the exit of the interpreter, which is slow on a busy machine.
-        assert process.stdout.readline() == "closed\n"
+        # The time omits only the unloading of modules, which is slow on a busy machine.
+        if not select.select([process.stdout], [], [], 5)[0]:
+            process.kill()
+        assert process.stdout.readline() == "ended\n"
         assert time.monotonic() - began < 1
         _, errors = process.communicate(timeout=5)
     assert (process.returncode, errors) == (0, "")
