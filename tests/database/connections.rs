@@ -41,6 +41,13 @@ async fn node_reports_unusable_database_without_password() {
     };
     let reports = async |cause: &str, next_step: &str| {
         until(&format!("the log has {cause}"), async || node.log_text().contains(cause)).await;
+        // The heartbeat may log a cause before the request for the role finds it.
+        until(&format!("the answer has {cause}"), async || {
+            let (status, response) = add_job().await;
+            assert_eq!(status, 503, "{response}");
+            response.contains(cause)
+        })
+        .await;
         let (status, response) = add_job().await;
         assert_eq!(status, 503, "{response}");
         assert_contains(&response, &[cause, next_step]);
