@@ -6,7 +6,7 @@ import asyncio
 import os
 import subprocess
 import time
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
@@ -38,7 +38,6 @@ GRPC: list[tuple[str, Callable[[Client], Awaitable[object]]]] = [
     ("topic_too_long", lambda it: it.subscribe(patterns=[LONG])),
     ("frame_too_large", lambda it: it.subscribe(HUGE)),
     ("frame_too_large", lambda it: it.subscribe(*(f"{n:01000}" for n in range(5000)))),
-    ("too_many_patterns", lambda it: it.subscribe(patterns=[f"p{n}*" for n in range(10_001)])),
     ("invalid", lambda it: first(it, since=LONG)),
     ("frame_too_large", lambda it: first(it, since=HUGE)),
     ("metadata_too_large", lambda it: it.track("t", "ann", LONG)),
@@ -92,6 +91,11 @@ async def first(client: Client, since: str) -> object:
         return await anext(events)
 
 
+async def texts_or_gaps(events: AsyncIterator[object], count: int) -> list[object]:
+    """Return the next events. A new connection would put a gap between the texts."""
+    return [it.text if isinstance(it, Message) else it for it in await take(events, count)]
+
+
 @contextmanager
 def node_with(*options: str) -> Iterator[str]:
     """Start a node, and return its gRPC address."""
@@ -127,12 +131,19 @@ async def test_grpc_refusal_costs_only_its_request(cluster: Cluster) -> None:
                 await call(client)
             await others
             await room.publish("after")
-            # A new connection would put a gap between the messages.
-            events = await take(room, 2)
-            assert [it.text if isinstance(it, Message) else it for it in events] == [
-                str(row),
-                "after",
-            ]
+            assert await texts_or_gaps(room, 2) == [str(row), "after"]
+
+
+@scenario
+async def test_pattern_past_the_limit_costs_only_its_request(cluster: Cluster) -> None:
+    async with connect(cluster.grpc[0]) as client, client.join(new_topic(), "bob") as room:
+        # The node accepts these patterns, so their time is no part of the refusal.
+        async with client.subscribe(patterns=[f"p{n}*" for n in range(10_000)]):
+            await room.publish("before", confirm="cluster")
+            with refused("too_many_patterns", 0):
+                await client.subscribe(patterns=["one-more*"])
+        await room.publish("after")
+        assert await texts_or_gaps(room, 2) == ["before", "after"]
 
 
 @pytest.mark.parametrize(("payload", "frame"), [(8 << 10, 32 << 10), (5 << 20, 6 << 20)])
