@@ -11,7 +11,7 @@ use std::time::Duration;
 use std::{env, fs, process};
 
 use crate::check::selects_targets;
-use crate::ci::report::Verdict;
+use crate::ci::report::{Verdict, failure};
 use crate::ci::run_in_group;
 use crate::ci::schedule::{LANES, NodeClient, schedule};
 use crate::ci::steps::{STEPS, step};
@@ -206,4 +206,11 @@ fn bench_accepts_each_measurement() {
     for name in names {
         assert!(crate::runs::BENCH_HELP.contains(&format!("\n  {name} ")), "{name}");
     }
+}
+
+#[test]
+fn failure_shows_the_error_after_a_long_test() {
+    let log = format!("passed\n= FAILURES =\n{}E   assert 4 < 3\nend\n", "    code\n".repeat(40));
+    let lines = failure(&log);
+    assert_eq!((lines[0], &lines[15..]), ("= FAILURES =", &["E   assert 4 < 3"][..]));
 }

@@ -63,13 +63,15 @@ fn cpu_time(log: &str) -> Duration {
     seconds.filter_map(|it| it.parse().ok()).map(Duration::from_secs).sum()
 }
 
-/// The lines of a log from its first failure on, or else its last ones.
-fn failure(log: &str) -> Vec<&str> {
+/// The lines of a log from its first failure on, or else its last ones. The errors of pytest
+/// follow, because it prints them after the code of the test.
+pub(crate) fn failure(log: &str) -> Vec<&str> {
     const LINES: usize = 15;
     let lines: Vec<_> = log.lines().collect();
     let first = lines.iter().position(|line| line.contains("FAIL") || line.contains("not ok "));
     let first = first.unwrap_or(lines.len().saturating_sub(LINES));
-    lines.into_iter().skip(first).take(LINES).collect()
+    let errors = lines.iter().skip(first + LINES).filter(|line| line.starts_with("E  "));
+    lines.iter().skip(first).take(LINES).chain(errors.take(LINES)).copied().collect()
 }
 
 /// Prints a row for each name, outcome and log of a step, the checks that have not run, and how
