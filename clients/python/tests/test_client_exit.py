@@ -25,6 +25,8 @@ from waxwing_client import connect
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
 async def main():
+    # A busy machine exceeds the default of 0.1 s, and asyncio then logs a warning.
+    asyncio.get_running_loop().slow_callback_duration = 2
     async with connect(*sys.argv[2:]) as client:
         async with client.join(sys.argv[1], "alice") as room:
             print("joined", flush=True)
@@ -47,6 +49,7 @@ import asyncio, sys
 from waxwing_client import connect
 
 async def main():
+    asyncio.get_running_loop().slow_callback_duration = 2
     client = await connect(*sys.argv[2:])
     events = await client.subscribe(sys.argv[1])
     await client.publish(sys.argv[1], "hello")
