@@ -206,14 +206,16 @@ async function testPage(tests, mock, open) {
   });
 
   await run("a hidden tab requests nothing", async () => {
-    const before = mock.streams.size;
+    // The stream of an earlier page may end at any time.
+    const earlier = new Set(mock.streams);
+    const streams = () => [...mock.streams].filter(stream => !earlier.has(stream)).length;
     const page = await open(`${mock.url}well/`);
-    await until("the page has a stream", () => mock.streams.size === before + 1);
+    await until("the page has a stream", () => streams() === 1);
     await hide(page, true);
-    await until("the stream has ended", () => mock.streams.size === before);
+    await until("the stream has ended", () => streams() === 0);
     assert.equal(await page.title(), "Waxwing (paused)");
     await hide(page, false);
-    await until("the page has a stream again", () => mock.streams.size === before + 1);
+    await until("the page has a stream again", () => streams() === 1);
     await headline(page, "All well");
   });
 
