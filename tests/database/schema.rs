@@ -189,9 +189,9 @@ async fn node_finishes_work_from_before_the_migration() {
         let (sql, config) = (postgres.connect().await, handler.config("a", &postgres.url()));
         sql.run(&released).await;
         sql.run(WAITING_WORK).await;
-        sql.run(&format!("SELECT waxwing._lead('old', '{}', 0)", config.cluster.name)).await;
+        sql.run(&format!("UPDATE waxwing.meta SET cluster = '{}'", config.cluster.name)).await;
         // The old node has the role until the subscriber is there.
-        sql.run("UPDATE waxwing.meta SET until = now() + '1 h'").await;
+        sql.run("UPDATE waxwing.meta SET dispatcher = 'old', until = now() + '1 h'").await;
         migrate(&postgres, &released).await;
         let app = App { node: Box::pin(TestNode::ready(config)).await, handler, sql, postgres };
         let mut events = app.subscribe(&["orders"]).await;
