@@ -41,18 +41,16 @@ async fn node_reports_unusable_database_without_password() {
     };
     let reports = async |cause: &str, next_step: &str| {
         until(&format!("the log has {cause}"), async || node.log_text().contains(cause)).await;
-        // The heartbeat may log a cause before the request for the role finds it.
-        until(&format!("the answer has {cause}"), async || {
+        // The heartbeat may log a new cause while requests still receive the previous one.
+        let response = eventually(&format!("the answer has {cause}"), async || {
             let (status, response) = add_job().await;
             assert_eq!(status, 503, "{response}");
-            response.contains(cause)
+            let all = format!("{response} {} {}", cluster.status(0).await.0, node.log_text());
+            assert!(!all.contains("canary"), "{all}");
+            if response.contains(cause) { Ok(response) } else { Err(response) }
         })
         .await;
-        let (status, response) = add_job().await;
-        assert_eq!(status, 503, "{response}");
-        assert_contains(&response, &[cause, next_step]);
-        let all = format!("{response} {} {}", cluster.status(0).await.0, node.log_text());
-        assert!(!all.contains("canary"), "{all}");
+        assert_contains(&response, &[next_step]);
     };
 
     reports("password authentication failed", "check the user and the password").await;

@@ -136,12 +136,14 @@ async def test_grpc_refusal_costs_only_its_request(cluster: Cluster) -> None:
 
 @scenario
 async def test_pattern_past_the_limit_costs_only_its_request(cluster: Cluster) -> None:
-    async with connect(cluster.grpc[0]) as client, client.join(new_topic(), "bob") as room:
-        # The node accepts these patterns, so their time is no part of the refusal.
-        async with client.subscribe(patterns=[f"p{n}*" for n in range(10_000)]):
-            await room.publish("before", confirm="cluster")
+    topic = new_topic()
+    async with connect(cluster.grpc[0]) as client, client.join(topic, "bob") as room:
+        # The node accepts these patterns, so their time is not part of the refusal.
+        async with client.subscribe(patterns=[f"p{n}*" for n in range(9_999)]):
+            others = asyncio.gather(room.publish("before", confirm="cluster"), client.who(topic))
             with refused("too_many_patterns", 0):
-                await client.subscribe(patterns=["one-more*"])
+                await client.subscribe(patterns=["last*", "one-more*"])
+            await others
         await room.publish("after")
         assert await texts_or_gaps(room, 2) == ["before", "after"]
 
