@@ -11,3 +11,6 @@ mod v0_3_0;
 
 #[path = "0.4.0-37e56dbc/rust/items.rs"]
 mod v0_4_0;
+
+#[path = "0.5.0-4b5134ba/rust/items.rs"]
+mod v0_5_0;
