@@ -135,12 +135,12 @@ def test_message_with_unknown_outcome_is_not_repeated() -> None:
 
 def test_silent_node_delays_only_one_message(cluster: Cluster) -> None:
     with server(None) as (silent, _):
-        client = Http(silent, cluster.http[0], timeout=3)
+        client = Http(silent, cluster.http[0], timeout=1)
         with pytest.raises(WaxwingError, match="may or may not"):
             client.publish("room:1", "first")
         start = time.monotonic()
         assert client.publish("room:1", "second").id
-        assert time.monotonic() - start < 2.5
+        assert time.monotonic() - start < 0.9
 
 
 def test_draining_node_is_skipped(cluster: Cluster) -> None:
