@@ -58,7 +58,10 @@ export function checkOptions<Options extends object>(
 
 const OF_CLIENTS = {
   http: ['app', 'key', 'keyFile', 'namespace', 'timeout', 'fetch'],
-  connect: ['app', 'key', 'keyFile', 'namespace', 'timeout', 'tls', 'ca', 'cert', 'certKey', 'linger', 'onWarning'],
+  connect: [
+    'app', 'key', 'keyFile', 'namespace', 'timeout', 'tls', 'ca', 'cert', 'certKey', 'linger', 'onWarning',
+    'onUnconfirmed',
+  ],
 };
 
 /** Splits the arguments of `http` or `connect` into addresses and options. */

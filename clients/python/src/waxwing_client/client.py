@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Literal, overload
 
 from . import _proto as pb
@@ -48,6 +48,7 @@ def connect(
     cert_key: File | None = None,
     linger: float | None = None,
     timeout: float = 20.0,
+    on_unconfirmed: Callable[[int], object] | None = None,
 ) -> Client:
     """Connect to a node, learn the addresses of the others, and stay connected.
 
@@ -63,6 +64,8 @@ def connect(
       if the authority is a public one.
     - `linger` is how many seconds the client's presences outlive a broken connection.
     - `timeout` is how many seconds a call may take, including new connections.
+    - `on_unconfirmed` receives the number of messages that may be lost when a connection ends:
+      publishes with `confirm="none"`, and replies of services. The client also logs a warning.
     """
     check_no_options('connect(namespace="acme")', *nodes)
     return Client(
@@ -78,6 +81,7 @@ def connect(
             cert_key=cert_key,
             linger=linger,
             timeout=timeout,
+            on_unconfirmed=on_unconfirmed,
         )
     )
 
@@ -161,6 +165,14 @@ class Client(AsyncResource):
             reply.stored,
             reply.repeated,
         )
+
+    async def flush(self) -> None:
+        """Wait until a node has all earlier publishes, also those with `confirm="none"`.
+
+        It fails with `outcome_unknown` if a connection has ended with unconfirmed publishes since
+        the previous flush, and with the node's error if a node has refused one.
+        """
+        await self._session.flush()
 
     @overload
     def subscribe(

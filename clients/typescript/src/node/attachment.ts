@@ -1,10 +1,11 @@
 import type { Metadata } from '@grpc/grpc-js';
 import { WaxwingError } from '../errors.js';
 import { FRAME_MAX, frameTooLarge, reasonOf } from '../input.js';
+import type { Losses } from './losses.js';
 import type { Event, Hello, Reply, Request, Welcome } from './proto.js';
 import { callError, Connection, encodeFrame, nodeError, FLUSH, type DeepPartial } from './rpc.js';
 import type { Settings } from './settings.js';
-import { deferred } from './time.js';
+import { deferred, type Deferred } from './time.js';
 
 /** Only small messages share a frame. */
 const SMALL = 16 << 10;
@@ -12,8 +13,9 @@ const BATCH = 64;
 /** Limit of the events that an attachment keeps, and the size of a message without its payload. */
 const KEPT_MAX = 64 << 20;
 const OVERHEAD = 500;
-/** One request with a reply follows this many that request none. */
+/** One request with a reply follows this many that request none, or the first after these milliseconds. */
 const CONFIRM_EVERY = 256;
+const CONFIRM_DELAY = 500;
 /** Milliseconds between two empty frames. */
 const KEEP_ALIVE = 5000;
 
@@ -48,15 +50,20 @@ export class Attachment {
   error?: WaxwingError;
   hasEnded = false;
   hasSentBye = false;
+  /** Receives the failures of `tell`. */
+  losses?: Losses;
 
   readonly connection: Connection;
   private stream?: ReturnType<Connection['openStream']>;
-  private drained?: Promise<unknown>;
+  private drained?: Deferred<void>;
   private keepAlive?: NodeJS.Timeout;
   private ids = 0;
   /** Messages that request no reply, and how many of them the node certainly has. */
   private oneWay = 0;
   private confirmed = 0;
+  private confirmTimer?: NodeJS.Timeout;
+  /** The node ignores messages, because another node has the session. */
+  private isIgnored = false;
   /** The node's `limits.frame`. A larger frame would end the stream. */
   private frameMax = FRAME_MAX;
   private readonly unsent: DeepPartial<Request>[] = [];
@@ -110,9 +117,13 @@ export class Attachment {
     this.connection.onSilence(() => this.close(late()));
     // The node ends a silent connection, and its ping may wait behind messages.
     this.keepAlive = setInterval(() => this.write([]), KEEP_ALIVE).unref();
+    this.stream.on('drain', () => {
+      this.drained?.resolve();
+      this.drained = undefined;
+    });
     this.stream.on('error', (error) => this.close(callError(error)));
     this.stream.on('end', () => {
-      if (!this.hasEnded && this.hasSentBye) this.confirmed = this.oneWay;
+      if (!this.hasEnded && this.hasSentBye && !this.isIgnored) this.confirmed = this.oneWay;
       this.close();
     });
     const timer = setTimeout(() => this.close(late()), milliseconds);
@@ -152,21 +163,28 @@ export class Attachment {
 
   /** Sends a request that is answered only if it fails. Waits while the connection is busy. */
   async tell(body: Body): Promise<void> {
-    if (this.hasEnded) throw new Unsent();
+    if (this.hasEnded || this.hasSentBye) throw new Unsent();
     const bytes = (payloadOf(body)?.length ?? 0) + (body.respond ? OVERHEAD : 0);
     if (bytes > this.frameMax) throw frameTooLarge('payload_too_large', bytes, this.frameMax);
     this.send({ id: 0, ...body });
     this.oneWay += 1;
     if (this.oneWay % CONFIRM_EVERY === 0) void this.ping();
-    if (!this.stream?.writableNeedDrain) return;
-    this.drained ??= Promise.race([new Promise((resolve) => this.stream?.once('drain', resolve)), this.end]);
-    await this.drained;
-    this.drained = undefined;
+    else this.confirmTimer ??= setTimeout(() => void this.ping(), CONFIRM_DELAY).unref();
+    if (this.stream?.writableNeedDrain) await (this.drained ??= deferred()).promise;
   }
 
   /** Sends a request without an effect. Its answer shows that the node has the earlier ones. */
   async ping(): Promise<void> {
+    clearTimeout(this.confirmTimer);
+    this.confirmTimer = undefined;
     await this.ask({ unwatch: { topic: '_waxwing_ping' } }).catch(() => {});
+  }
+
+  /** Waits until the node has the earlier messages, or the stream has ended. */
+  async confirm(): Promise<void> {
+    const earlier = this.oneWay;
+    if (this.confirmed < earlier) await this.ping();
+    if (this.confirmed < earlier) await this.end;
   }
 
   /** Asks like `ask`, for a subscription that the session had before. */
@@ -214,6 +232,9 @@ export class Attachment {
     this.hasEnded = true;
     this.error = error;
     clearInterval(this.keepAlive);
+    clearTimeout(this.confirmTimer);
+    if (this.unconfirmed > 0) this.losses?.unconfirmed(this.unconfirmed);
+    this.drained?.resolve();
     this.welcome.reject(error ?? new WaxwingError('no_node', 'the node has ended the stream'));
     this.supersede();
     for (const { reject } of this.pending.values()) {
@@ -236,24 +257,23 @@ export class Attachment {
     if (this.keptBytes > KEPT_MAX) this.fill.resolve();
   }
 
-  /**
-   * Returns whether the listener needs the reply, too: it has the positions of later messages, or
-   * belongs to `tell`.
-   */
+  /** Returns whether the listener needs the reply, too: it has the positions of later messages. */
   private answer(reply: Reply): boolean {
+    if (reply.id === 0 && reply.error?.code === 'superseded') this.isIgnored = true;
+    else if (reply.id === 0 && reply.error) this.losses?.refused(nodeError(reply.error));
     if (reply.id === 1 && reply.error) this.close(nodeError(reply.error));
     const pending = this.pending.get(reply.id);
     this.pending.delete(reply.id);
-    this.confirmed = Math.max(this.confirmed, pending?.oneWay ?? 0);
+    if (!this.isIgnored) this.confirmed = Math.max(this.confirmed, pending?.oneWay ?? 0);
     if (reply.error?.code === 'superseded') pending?.reject(new Unsent());
     else if (reply.error) pending?.reject(nodeError(reply.error));
     else pending?.resolve(reply);
-    return reply.topics.length > 0 || reply.id === 0;
+    return reply.topics.length > 0;
   }
 
   /**
    * Small messages share a frame if they are published at the same moment, or during a write. A node
-   * ends a connection that has thousands of unread small frames.
+   * of 0.5.0 ends a connection that has thousands of unread small frames.
    */
   send(request: DeepPartial<Request>): void {
     const isSmall = (payloadOf(request)?.length ?? Infinity) <= SMALL;
@@ -292,9 +312,9 @@ export class Attachment {
 
   /** Fails a request in the same way as a refusal of the node. */
   private refuse(id: number, error: WaxwingError): void {
-    const { code, message } = error;
-    const payload = Buffer.alloc(0);
+    if (id === 0) this.losses?.refused(error);
+    if (id === 1) this.close(error);
     this.pending.get(id)?.reject(error);
-    this.receive({ reply: { id, error: { code, message, hint: '' }, topics: [], publish: null, ref: '', payload } });
+    this.pending.delete(id);
   }
 }

@@ -147,15 +147,33 @@ export class Client {
       confirm: CONFIRM[once && confirm === 'none' ? 'node' : confirm] ?? CONFIRM.node,
       once,
     };
-    if (confirm === 'none' && !once) {
-      await this.session.tell({ publish });
-      return { id: '', members: 0, subscriptions: 0, unknown: 0, copies: 0, stored: false, repeated: false };
+    const number = this.session.losses.beginPublish();
+    let failure: unknown;
+    try {
+      if (confirm === 'none' && !once) {
+        await this.session.tell({ publish });
+        return { id: '', members: 0, subscriptions: 0, unknown: 0, copies: 0, stored: false, repeated: false };
+      }
+      const reply = once
+        ? await this.session.askWithKey({ publish })
+        : await this.session.ask({ publish }, { isRepeatable: false });
+      const { id, members, subscriptions, unknown, copies, stored, repeated } = reply.publish!;
+      return { id, members, subscriptions, unknown, copies, stored, repeated };
+    } catch (error) {
+      failure = error;
+      throw error;
+    } finally {
+      this.session.losses.endPublish(number, failure);
     }
-    const reply = once
-      ? await this.session.askWithKey({ publish })
-      : await this.session.ask({ publish }, { isRepeatable: false });
-    const { id, members, subscriptions, unknown, copies, stored, repeated } = reply.publish!;
-    return { id, members, subscriptions, unknown, copies, stored, repeated };
+  }
+
+  /**
+   * Waits until a node has all earlier publishes, also those with `confirm: 'none'`. It fails with
+   * `outcome_unknown` if a connection has ended with unconfirmed publishes since the previous flush,
+   * and with the node's error if a node has refused one.
+   */
+  flush(): Promise<void> {
+    return this.session.flush();
   }
 
   /** Shares the messages of topics with the other members of a group. Each arrives at most once. */

@@ -1,6 +1,7 @@
 // The stream that the requests and responses of a client share. Invariant: none is sent twice.
 import { WaxwingError } from '../errors.js';
 import type { Attachment } from './attachment.js';
+import { Losses } from './losses.js';
 import type { CallRequest, CallResponse } from './proto.js';
 import { BYE } from './session.js';
 import { isTemporary, streamError, type Streams } from './streams.js';
@@ -11,8 +12,11 @@ export class Requests {
   private opening?: Promise<void>;
   private readonly open = new Set<Attachment>();
   private readonly closing = new AbortController();
+  private readonly losses: Losses;
 
-  constructor(private readonly streams: Streams) {}
+  constructor(private readonly streams: Streams) {
+    this.losses = new Losses(streams.settings, this.closing.signal, 'a reply was not sent');
+  }
 
   async call(call: Partial<CallRequest>, seconds: number): Promise<Buffer> {
     const end = performance.now() + seconds * 1000;
@@ -66,9 +70,9 @@ export class Requests {
     this.current = stream;
     this.open.add(stream);
     void stream.end.then(() => this.open.delete(stream));
-    stream.listen(({ goAway, reply }) => {
+    stream.losses = this.losses;
+    stream.listen(({ goAway }) => {
       if (goAway) void this.move(stream);
-      else if (reply?.error) this.streams.settings.warn(`a reply was not sent: ${reply.error.message}`);
     });
   }
 

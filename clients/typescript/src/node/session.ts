@@ -4,6 +4,7 @@ import { Attachment, Unsent } from './attachment.js';
 import { explain } from './diagnose.js';
 import { Duplicates } from './duplicates.js';
 import { Interest, type Kind } from './interest.js';
+import { Losses } from './losses.js';
 import { Presences } from './presences.js';
 import type { Batch, Event, Mark, PresenceEvent, Reply } from './proto.js';
 import { callError, NoConnection, FLUSH, type Connection } from './rpc.js';
@@ -41,10 +42,9 @@ export interface SessionListener {
 export class Session {
   readonly interest = new Interest();
   readonly presences = new Presences();
+  readonly losses: Losses;
   /** The attachment that receives requests. */
   private current?: Attachment;
-  /** The attachment that has received requests last. */
-  private last?: Attachment;
   private readonly waiting = new Set<(attachment?: Attachment) => void>();
   private readonly duplicates = new Duplicates();
   private token: Buffer = Buffer.alloc(0);
@@ -58,7 +58,9 @@ export class Session {
   constructor(
     private readonly settings: Settings,
     private readonly listener: SessionListener,
-  ) {}
+  ) {
+    this.losses = new Losses(settings, this.closing.signal, 'a message was not published');
+  }
 
   /** Connects for the first time. */
   async connect(): Promise<void> {
@@ -151,6 +153,12 @@ export class Session {
     this.current?.ask(body).catch(() => {});
   }
 
+  async flush(): Promise<void> {
+    if (this.isClosed) throw new WaxwingError('closed', 'the client is closed');
+    const confirm = () => Promise.all([...this.open].map((attachment) => attachment.confirm()));
+    await this.losses.flush(confirm, () => tooLate(true));
+  }
+
   async close(): Promise<void> {
     if (this.isClosed) return;
     this.closing.abort();
@@ -159,14 +167,11 @@ export class Session {
     this.use(undefined);
     this.waiting.forEach((wake) => wake());
     await last?.bye(false, BYE);
-    const left = this.last?.unconfirmed;
-    if (left) this.settings.warn(`closed with up to ${left} messages that have not reached a node`);
     this.open.forEach((attachment) => attachment.close());
   }
 
   private use(attachment: Attachment | undefined): void {
     this.current = attachment;
-    this.last = attachment ?? this.last;
     if (attachment) this.waiting.forEach((wake) => wake(attachment));
   }
 
@@ -253,6 +258,7 @@ export class Session {
     hello: number,
   ): Promise<Attachment> {
     const next = new Attachment(address, this.settings);
+    next.losses = this.losses;
     this.open.add(next);
     void next.end.then(() => this.open.delete(next));
     let isWelcome = false;
@@ -338,8 +344,7 @@ export class Session {
       const messages = batch.messages.filter(({ id }) => this.duplicates.isNew(topic, origin, id));
       messages.forEach(({ id }) => interest.positions.receive(topic, id));
       if (messages.length > 0) listener.messages({ topic, origin, messages });
-    } else if (reply?.id === 0) this.settings.warn(`a message was not published: ${reply.error?.message}`);
-    else if (reply) this.receivePositions(attachment, reply);
+    } else if (reply) this.receivePositions(attachment, reply);
     else if (mark) {
       if (!listener.wants(mark.topic)) return;
       interest.positions.set(mark.topic, mark.position);

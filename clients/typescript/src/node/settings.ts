@@ -27,6 +27,11 @@ export interface ConnectOptions extends AppOptions {
   timeout?: number;
   /** Receives problems that no call reports, such as a long interruption. Default: `console.warn`. */
   onWarning?: (text: string) => void;
+  /**
+   * Receives the number of messages that may be lost when a connection ends: publishes with
+   * `confirm: 'none'`, and replies of services. The client also warns.
+   */
+  onUnconfirmed?: (count: number) => unknown;
 }
 
 /** The options of a client, with their defaults. */
@@ -39,13 +44,14 @@ export interface Settings {
   linger?: number;
   timeout: number;
   warn: (text: string) => void;
+  onUnconfirmed?: (count: number) => unknown;
 }
 
 /** Timers can't wait more seconds. */
 export const TIMEOUT_MAX = 2_000_000;
 
 export function readSettings(addresses: readonly string[], options: ConnectOptions): Settings {
-  checkValues(options, ['linger', 'timeout']);
+  checkValues(options, ['linger', 'timeout', 'onUnconfirmed']);
   const variable = process.env['WAXWING_NODES'];
   const given = checkAddresses(addresses.length > 0 || !variable ? addresses : variable.split(','));
   const ca = options.ca ?? (process.env['WAXWING_CA'] || undefined);
@@ -74,6 +80,7 @@ export function readSettings(addresses: readonly string[], options: ConnectOptio
     tls,
     metadata: () => metadata,
     linger: options.linger,
+    onUnconfirmed: options.onUnconfirmed,
     timeout: Math.min(options.timeout ?? 20, TIMEOUT_MAX),
     // An error of the application's function must not interrupt the session.
     warn: (text) => queueMicrotask(() => warn(text)),

@@ -15,6 +15,7 @@ const RULES: Record<string, Rule> = {
   excludeSelf: ['true or false', (it) => typeof it === 'boolean'],
   group: ["a name such as 'billing'", (it) => typeof it === 'string' && it !== ''],
   signal: ['an AbortSignal', (it) => 'aborted' in Object(it)],
+  onUnconfirmed: ['a function', (it) => typeof it === 'function'],
   concurrency: COUNT,
   prefetch: COUNT,
   linger: SECONDS,
@@ -23,7 +24,7 @@ const RULES: Record<string, Rule> = {
   wait: ['a number of seconds', (it) => !Number.isNaN(Number(it))],
 };
 /** A call works with a wrong value of these, so programs may have one. */
-const TOLERATED = ['confirm', 'linger'];
+const TOLERATED = ['confirm', 'linger', 'onUnconfirmed'];
 
 export function checkValues(options: object | null, names: readonly string[]): void {
   for (const name of names) {

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-import logging
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -20,15 +19,15 @@ from .resource import finish
 from .settings import Settings
 from .timeout import wait_for
 
-log = logging.getLogger("waxwing_client")
-
 HANDSHAKE_MAX = 5.0
 #: How long the end of a stream may take while bytes arrive. A silent connection fails sooner.
 FLUSH_MAX = 60.0
 #: Seconds between idle checks. The client pings if no frame has arrived since the last one.
 _IDLE_CHECK = 2.0
-#: One request with a reply follows this many that request none.
-_CONFIRM_EVERY = 256
+#: One request with a reply follows this many that request none, or the first after this time.
+_CONFIRM_EVERY, _CONFIRM_SECONDS = 256, 0.5
+#: Stands in the queue for the id of a message that requests no reply.
+_ONE_WAY = -1
 #: Bytes of requests that share a frame.
 FRAME_MAX = 256 << 10
 #: Bytes of queued requests. Above this, publishes wait.
@@ -74,6 +73,7 @@ class Attachment:
         settings: Settings,
         receive: Callable[[pb.Event], None],
         on_end: Callable[[Attachment], None],
+        on_refusal: Callable[[WaxwingError], None],
     ) -> None:
         self.address = address
         #: The name of the node, after `hello`.
@@ -90,6 +90,7 @@ class Attachment:
         #: one breaks, with the reasons. None: there is no older one.
         self.uncertain: dict[str, str] | None = None
         self._settings, self._receive, self._on_end = settings, receive, on_end
+        self._on_refusal = on_refusal
         self._channel: aio.Channel | None = open_channel(address, settings)
         self._frame_max = DEFAULT_MAX
         self._welcome: asyncio.Future[pb.Welcome] = asyncio.get_running_loop().create_future()
@@ -97,6 +98,11 @@ class Attachment:
         self._ids = 0
         #: Messages that request no reply, and how many of them the node certainly has.
         self._one_way = self._confirmed = 0
+        self._confirm_timer: asyncio.TimerHandle | None = None
+        #: The node ignores messages, because another node has the session.
+        self._is_ignored = False
+        #: The stream has ended, and each message is confirmed, handed over or given up.
+        self._is_settled = asyncio.Event()
         self._is_quiet = False
         self._pending: dict[int, _Pending] = {}
         self._queue: deque[tuple[int, bytes]] = deque()
@@ -150,22 +156,57 @@ class Attachment:
             id = self._ids
             answer.add_done_callback(lambda _: self._pending.pop(id, None))
         if error := self._enqueue(self._ids, _frame(id=self._ids, **kind)):
+            self._pending[self._ids].one_way = 0  # This reply confirms nothing.
             # Like a node's refusal, this reaches the handler after the caller has continued.
             answer.get_loop().call_soon(self._on_reply, pb.Reply(id=self._ids, error=error))
         return answer
 
     def tell(self, **kind: Any) -> None:
         """Send a request that needs no answer. Raise WaxwingError if it is too large."""
-        if error := self._enqueue(0, _frame(**kind)):
+        is_message = "publish" in kind or "respond" in kind
+        if error := self._enqueue(_ONE_WAY if is_message else 0, _frame(**kind)):
             raise refused(error)
-        if "publish" in kind or "respond" in kind:
-            self._one_way += 1
-            if self._one_way % _CONFIRM_EVERY == 0:
-                self.ping()
 
     def ping(self) -> asyncio.Future[pb.Reply]:
         """Send a request without an effect. Its answer shows that the node has the earlier ones."""
+        self._stop_confirm_timer()
         return self.ask(unwatch=pb.WatchRequest(topic="_waxwing_ping"))
+
+    async def confirm(self) -> None:
+        """Wait until each earlier message is confirmed, handed over or given up."""
+        earlier = self._one_way
+        if self.unconfirmed and not self._is_last:
+            await asyncio.wait([self.ping()])
+        if self._confirmed < min(earlier, self._one_way):
+            await self._is_settled.wait()
+
+    def give_up(self, *, keep_unsent: bool) -> int:
+        """After the end, forget the unconfirmed messages, and return their number."""
+        if not keep_unsent:
+            self._queue.clear()
+        count = self.unconfirmed - len(self._unsent())
+        self._forget(count)
+        return count
+
+    def _unsent(self) -> list[bytes]:
+        return [data for id, data in self._queue if id == _ONE_WAY]
+
+    def _forget(self, messages: int) -> None:
+        self._one_way -= messages
+        if self.ended.is_set() and not self.unconfirmed:
+            self._is_settled.set()
+
+    def _count_message(self) -> None:
+        self._one_way += 1
+        if self._one_way % _CONFIRM_EVERY == 0:
+            self.ping()
+        elif not self._confirm_timer:
+            self._confirm_timer = asyncio.get_running_loop().call_later(_CONFIRM_SECONDS, self.ping)
+
+    def _stop_confirm_timer(self) -> None:
+        if self._confirm_timer:
+            self._confirm_timer.cancel()
+            self._confirm_timer = None
 
     @property
     def unconfirmed(self) -> int:
@@ -198,13 +239,14 @@ class Attachment:
                 del self._pending[id]
                 _interrupt(pending)
         # Publishes without an answer have no caller that could repeat them.
-        unsent = [data for id, data in self._queue if id == 0]
+        unsent = self._unsent()
         self._queue.clear()
         self._queued = 0
         self._has_space.set()
-        successor._one_way += len(unsent)
+        self._forget(len(unsent))
+        successor._is_settled.clear()  # It may have ended already.
         for data in unsent:
-            if error := successor._enqueue(0, data):
+            if error := successor._enqueue(_ONE_WAY, data):
                 successor._on_reply(pb.Reply(error=error))
 
     def deliver(self) -> None:
@@ -223,6 +265,7 @@ class Attachment:
             seconds = max(seconds, FLUSH_MAX)
         self.tell(bye=pb.Bye(keep_session=keep_session))
         self._is_last = True
+        self._stop_confirm_timer()
         try:
             await wait_for(self.ended.wait(), seconds)
         except asyncio.TimeoutError:
@@ -253,6 +296,8 @@ class Attachment:
         if self._queued > _QUEUE_MAX:
             self._has_space.clear()
         self._has_requests.set()
+        if id == _ONE_WAY:
+            self._count_message()
         return None
 
     async def _keep_alive(self) -> None:
@@ -269,7 +314,7 @@ class Attachment:
         """Send the queued requests. The reader learns why this fails."""
         try:
             while True:
-                while self._queue:
+                while self._queue and not self.ended.is_set():
                     await call.write(self._next_frame())
                 if self._is_last:
                     # Without this, haproxy reports an error when the node ends the stream.
@@ -303,7 +348,7 @@ class Attachment:
                 for event in frame.events:
                     self._on_event(event)
             self.failure = None
-            if self._is_last:
+            if self._is_last and not self._unsent() and not self._is_ignored:
                 self._confirmed = self._one_way
         except aio.AioRpcError as error:
             self.failure = status_error(error)
@@ -335,10 +380,13 @@ class Attachment:
     def _on_reply(self, reply: pb.Reply) -> None:
         pending = self._pending.pop(reply.id, None)
         if pending is None:
-            if reply.id == 0 and reply.HasField("error"):
-                log.warning("a node has refused a message: %s", refused(reply.error))
+            if reply.id == 0 and reply.error.code == "superseded":
+                self._is_ignored = True
+            elif reply.id == 0 and reply.HasField("error"):
+                self._on_refusal(refused(reply.error))
             return
-        self._confirmed = max(self._confirmed, pending.one_way)
+        if not self._is_ignored:
+            self._confirmed = max(self._confirmed, pending.one_way)
         if reply.error.code == "superseded":
             # The node has ignored the request, because another node has the session.
             pending.was_sent = False
@@ -359,6 +407,7 @@ class Attachment:
         if self.ended.is_set():
             return
         self.ended.set()
+        self._stop_confirm_timer()
         self.must_leave.set()
         self._has_space.set()
         pending, self._pending = self._pending, {}

@@ -22,6 +22,7 @@ from .attachment import FLUSH_MAX, Attachment, Handler, Interrupted
 from .channel import HIDDEN, refused
 from .diagnosis import explain
 from .fork import is_forked, refuse_if_forked
+from .losses import Flushes, Losses
 from .presences import Presences
 from .resource import AsyncResource, spawn
 from .settings import Settings
@@ -55,6 +56,8 @@ class Session:
         self.settings = settings
         self.topics = Topics(self)
         self.presences = Presences(self)
+        self.losses = Losses(settings.on_unconfirmed)
+        self._flushes = Flushes()
         #: These have streams of their own, and end with the client.
         self.services: set[AsyncResource] = set()
         self.members: set[Member] = set()
@@ -109,8 +112,8 @@ class Session:
             await asyncio.gather(self._runner, return_exceptions=True)
         if self._newest and not self._newest.ended.is_set():
             await self._newest.leave(keep_session=False, seconds=BYE_MAX)
-        if self._newest and (left := self._newest.unconfirmed):
-            log.warning("closed with up to %d messages that have not reached a node", left)
+        if self._newest:
+            self._on_end(self._newest)  # It may have kept messages for a successor.
         if self._current and self._current is not self._newest:
             await self._current.close()
         if self._warning:
@@ -200,8 +203,36 @@ class Session:
         """Publish a message. It is sent twice only if it has a key."""
         if elsewhere := self.hand_over(lambda: self.publish(request)):
             return await elsewhere
-        if not request.once:
+        number, failure = self._flushes.begin_publish(), None
+        try:
+            if request.once:
+                return await self._publish_once(request)
             return await self._publish(request, time.monotonic() + self.settings.timeout)
+        except WaxwingError as error:
+            failure = error
+            raise
+        finally:
+            self._flushes.end_publish(number, failure)
+
+    async def flush(self) -> None:
+        if elsewhere := self.hand_over(self.flush):
+            return await elsewhere
+        self.check_open()
+        await asyncio.sleep(0)  # A task that was created to publish begins first.
+        try:
+            await self._flushes.flush(self._confirm, self.settings.timeout)
+        except asyncio.TimeoutError:
+            raise self._timed_out() from None
+
+    async def _confirm(self) -> None:
+        """Follow the messages to the attachments that take them over."""
+        newest = None
+        while newest is not self._newest:
+            newest = self._newest
+            for attachment in filter(None, dict.fromkeys((self._current, newest))):
+                await attachment.confirm()
+
+    async def _publish_once(self, request: pb.PublishRequest) -> pb.PublishResponse:
         if request.confirm == pb.CONFIRM_NONE:
             request.confirm = pb.CONFIRM_NODE
         end = time.monotonic() + min(self.settings.timeout, ONCE_SECONDS)
@@ -300,6 +331,18 @@ class Session:
     def _on_end(self, attachment: Attachment) -> None:
         if self._sender is attachment:
             self._set_sender(None)
+        has_successor = attachment is self._newest and not self._is_closed
+        if count := attachment.give_up(keep_unsent=has_successor):
+            self._flushes.fail(self.losses.unconfirmed(count, self._is_closed))
+
+    def on_stream_end(self, stream: Attachment) -> None:
+        """Report the unconfirmed responses of a stream beside the session."""
+        if count := stream.give_up(keep_unsent=False):
+            self.losses.unconfirmed(count, self._is_closed)
+
+    def _on_refusal(self, error: WaxwingError) -> None:
+        self.losses.refused(error)
+        self._flushes.fail(error)
 
     async def _run(self, current: Attachment) -> None:
         """Replace the attachment whenever it breaks, or its node drains."""
@@ -346,7 +389,7 @@ class Session:
 
     async def _attach(self, address: str, old: Attachment | None) -> Attachment:
         """Open an attachment and restore on it what the client has. `old` may still receive."""
-        new = Attachment(address, self.settings, self._receive, self._on_end)
+        new = Attachment(address, self.settings, self._receive, self._on_end, self._on_refusal)
         try:
             await new.connect(CONNECT_MAX)
             if old and not old.ended.is_set():
@@ -359,7 +402,7 @@ class Session:
                 if self.settings.linger is not None:
                     hello.linger.FromMilliseconds(round(self.settings.linger * 1000))
                 welcome = await new.hello(hello)
-                self._newest = new
+                previous, self._newest = self._newest, new
         except BaseException:
             await new.close()
             if old:
@@ -368,6 +411,8 @@ class Session:
         self._token, self._epoch = welcome.resume_token or self._token, welcome.epoch
         self.endpoints = list(welcome.endpoints)
         new.uncertain = {} if overlap else None
+        if previous and previous is not old:  # A move to it has failed.
+            previous.hand_over(new)
         if old:
             old.hand_over(new)
         self.topics.restore(new)

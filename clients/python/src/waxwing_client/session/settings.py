@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import socket
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
 from .._app import VARIABLE, find_app
@@ -45,6 +45,7 @@ class Settings:
     linger: float | None = None
     #: Seconds until a call fails.
     timeout: float = 20.0
+    on_unconfirmed: Callable[[int], object] | None = None
 
 
 def read_settings(
@@ -60,11 +61,14 @@ def read_settings(
     cert_key: File | None = None,
     linger: float | None = None,
     timeout: float = 20.0,
+    on_unconfirmed: Callable[[int], object] | None = None,
 ) -> Settings:
     """Fill in what is missing from the environment. Raise SettingError for a wrong value."""
     check_seconds("timeout", timeout)
     if linger is not None:
         check_seconds("linger", linger)
+    if on_unconfirmed is not None and not callable(on_unconfirmed):
+        raise SettingError("on_unconfirmed", "it is not a function; pass one that takes a number")
     # The command line uses the second names.
     nodes = os.environ.get("WAXWING_NODES") or os.environ.get("WAXWING_NODE")
     given = tuple(map(check_address, addresses or (nodes.split(",") if nodes else ())))
@@ -96,6 +100,7 @@ def read_settings(
         tls=secure if tls or pinned or any(files.values()) else None,
         linger=linger,
         timeout=timeout,
+        on_unconfirmed=on_unconfirmed,
     )
 
 

@@ -22,7 +22,11 @@ async def open_stream(
 
     async def open_at(address: str) -> Attachment:
         stream: Attachment = Attachment(
-            address, session.settings, lambda event: receive(stream, event), lambda _: None
+            address,
+            session.settings,
+            lambda event: receive(stream, event),
+            session.on_stream_end,
+            session.losses.refused,
         )
         try:
             await stream.connect(CONNECT_MAX)

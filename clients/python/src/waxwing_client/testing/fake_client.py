@@ -52,6 +52,9 @@ class FakeClient(AsyncResource):
         excluded = [it._receive for it in self._streams if exclude_self]
         return self._memory.publish(topic, data, event, headers or {}, once, excluded)
 
+    async def flush(self) -> None:
+        await asyncio.sleep(0)  # A task that was created to publish begins first.
+
     def subscribe(
         self,
         *topics: str,
