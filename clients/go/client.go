@@ -42,7 +42,9 @@ type Client struct {
 	topics    topics
 	presences presences
 	calls     calls
+	losses    losses
 	services  map[*Service]bool
+	members   map[*Member]bool // without those of services
 }
 
 // Connect tries each node once, and returns when one has accepted the client.
@@ -52,6 +54,8 @@ func Connect(ctx context.Context, options Options) (*Client, error) {
 	}
 	c := &Client{options: options, topics: newTopics(), presences: newPresences()}
 	c.services, c.calls.streams = map[*Service]bool{}, map[*stream]bool{}
+	c.members = map[*Member]bool{}
+	c.losses = losses{flushes: map[*error]bool{}, warned: map[string]time.Time{}}
 	c.random = rand.New(rand.NewSource(time.Now().UnixNano()))
 	c.life, c.end = context.WithCancel(context.Background())
 	ctx, leave := c.enter(ctx)
@@ -63,6 +67,7 @@ func Connect(ctx context.Context, options Options) (*Client, error) {
 		c.end()
 		return nil, err
 	}
+	c.session.oldest = first
 	c.spawn(func() { c.keepSession(first) })
 	return c, nil
 }
@@ -80,20 +85,19 @@ func (c *Client) Close() (err error) {
 		if late := c.wait(ctx, &c.changed, func() bool { return len(c.services) == 0 }); late != nil {
 			err = fmt.Errorf("waxwing: handlers still run; call Service.Drain first: %w", late)
 		}
+		for member := range c.members {
+			member.completeDrain()
+		}
 		c.isClosed = true
 		c.changed.notify()
 		// Only the newest stream can end the session.
 		c.waitFor(handshakeMax, func() bool { return !c.session.isGreeting })
 		last := c.session.newest
-		if last.leave(false, byeMax) {
-			return
-		}
-		const text = "closed with up to %d messages that have not reached a node"
+		last.leave(false, byeMax)
 		if left := last.oneWay - last.confirmed; left > 0 && last.queued > 0 && err == nil {
-			err = ErrNoNode.with(text, left)
-		} else if left > 0 {
-			c.unlocked(func() { c.options.Logf("waxwing: "+text, left) })
+			err = ErrNoNode.with(closedText, left)
 		}
+		c.reportAtClose()
 	})
 	return err
 }

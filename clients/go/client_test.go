@@ -142,3 +142,17 @@ func TestRoomReportsPeopleNotDevices(t *testing.T) {
 	c.ok(bob.Close())
 	c.expect(room, "-bob")
 }
+
+func TestOlderHandleUpdatesPresence(t *testing.T) {
+	c := newCluster(t, 1)
+	client, tab := c.connect(0), TrackOptions{Key: "ann", ID: "laptop"}
+	older, err := client.Track(c.ctx, "room", tab)
+	c.ok(err)
+	_, err = client.Track(c.ctx, "room", tab)
+	c.ok(err)
+	c.ok(older.Update(c.ctx, []byte("typing")))
+	older.End(0)
+	room, err := client.Join(c.ctx, "room", JoinOptions{Key: "bob"})
+	c.ok(err)
+	c.equal(string(room.People()[0].Presences[0].Meta), "typing")
+}

@@ -151,7 +151,9 @@ func (c *cluster) connect(index int) *Client {
 
 func (c *cluster) connectWith(options Options) *Client {
 	c.Helper()
-	options.App, options.Logf = c.app, func(string, ...any) {}
+	if options.App = c.app; options.Logf == nil {
+		options.Logf = func(string, ...any) {}
+	}
 	client, err := Connect(c.ctx, options)
 	c.ok(err)
 	c.Cleanup(func() { client.Close() })

@@ -38,6 +38,7 @@ type Member struct {
 	hasTimer  bool
 	news      signal
 	isLeaving bool
+	isClosing bool  // the application has handled the events that it has taken
 	err       error // why no events follow
 }
 
@@ -51,7 +52,11 @@ type delivery struct {
 func (c *Client) JoinGroup(ctx context.Context, group string, o GroupOptions) (*Member, error) {
 	ctx, leave := c.enter(ctx)
 	defer leave()
-	return c.joinGroup(ctx, group, o)
+	m, err := c.joinGroup(ctx, group, o)
+	if err == nil {
+		c.members[m] = true
+	}
+	return m, err
 }
 
 func (c *Client) joinGroup(ctx context.Context, group string, o GroupOptions) (*Member, error) {
@@ -98,10 +103,12 @@ func (m *Member) Drain() {
 	m.drain()
 }
 
-// Close leaves at once. Unread messages are lost, and the other members receive a gap.
+// Close leaves at once. Unread messages are lost, and the other members receive a gap. After
+// Drain, they receive none if Next has returned all messages.
 func (m *Member) Close() error {
 	m.client.mu.Lock()
 	defer m.client.mu.Unlock()
+	m.completeDrain()
 	unread := len(m.queue)
 	m.queue = nil
 	if m.end(ErrClosed); unread > 0 {
@@ -115,7 +122,18 @@ func (m *Member) drain() {
 	m.client.changed.notify()
 }
 
+// completeDrain waits briefly for the bye of a draining member that has no unread events.
+func (m *Member) completeDrain() {
+	ctx, cancel := context.WithTimeout(m.client.life, byeMax)
+	defer cancel()
+	m.isClosing = true
+	m.news.notify()
+	// The caller ends the member in any case.
+	_ = m.client.wait(ctx, &m.news, func() bool { return !m.isLeaving || m.err != nil || len(m.queue) > 0 })
+}
+
 func (m *Member) end(err error) {
+	delete(m.client.members, m)
 	if m.err == nil {
 		m.err = err
 	}
@@ -203,7 +221,9 @@ func (m *Member) awaitHandled(s *stream) bool {
 	if _, err := s.await(ctx, s.ask(stop, nil)); err != nil {
 		return false
 	}
-	isHandled := func() bool { return m.err != nil || m.readers > 0 && len(m.queue)+m.running == 0 }
+	isHandled := func() bool {
+		return m.err != nil || (m.readers > 0 || m.isClosing) && len(m.queue)+m.running == 0
+	}
 	if c.wait(c.life, &m.news, isHandled) != nil {
 		s.finish(ErrClosed)
 	}

@@ -24,14 +24,31 @@ func TestAbandonedMessagesBecomeGap(t *testing.T) {
 	quitter := c.joinGroup(client, 0)
 	c.publish(client, "orders", "read", "unread")
 	c.expect(quitter, "read")
-	c.until("the message has arrived", func() bool {
-		client.mu.Lock()
-		defer client.mu.Unlock()
-		return len(quitter.queue) == 1
-	})
+	c.untilLocked(client, "the message has arrived", func() bool { return len(quitter.queue) == 1 })
 	stayer := c.joinGroup(client, 0)
 	c.is(quitter.Close(), ErrClosed)
 	c.expect(stayer, "gap member_lost 0")
+}
+
+func TestCloseAfterDrainLeavesWithoutGap(t *testing.T) {
+	c := newCluster(t, 1)
+	other := c.connect(0)
+	for _, closesClient := range []bool{false, true} {
+		client := c.connect(0)
+		quitter := c.joinGroup(client, 0)
+		c.publish(other, "orders", "first")
+		c.expect(quitter, "first")
+		stayer := c.joinGroup(other, 0)
+		if quitter.Drain(); !closesClient {
+			c.ok(quitter.Close())
+		}
+		c.ok(client.Close())
+		c.publish(other, "orders", "second")
+		c.expect(stayer, "second")
+		stayer.Drain()
+		_, err := stayer.Next(c.ctx)
+		c.is(err, ErrClosed)
+	}
 }
 
 func TestRevokedKeyEndsMember(t *testing.T) {

@@ -5,7 +5,6 @@ package waxwing
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"log"
 	"net"
 	"os"
@@ -35,7 +34,15 @@ type Options struct {
 	Traceparent func(context.Context) string
 	// Logf receives failures that no call can return. Default: log.Printf.
 	Logf func(format string, values ...any)
+	// OnUnconfirmed runs in a goroutine when a connection ends, and up to count publishes with
+	// ConfirmNone or replies of services may be lost.
+	OnUnconfirmed func(count int)
+
+	files []*fileOption
 }
+
+// appNodeName is the name in all certificates of an app's authority.
+const appNodeName = "node.waxwing.internal"
 
 var (
 	hostName    = regexp.MustCompile(`^[\w.-]+$`)
@@ -63,17 +70,18 @@ func (o *Options) complete() (err error) {
 	}
 	o.Key = either(o.Key, os.Getenv("WAXWING_KEY"))
 	if file := os.Getenv("WAXWING_KEY_FILE"); o.Key == "" && file != "" {
-		key, err := os.ReadFile(file)
-		if err != nil {
-			return ErrInvalid.with("WAXWING_KEY_FILE: %w", err)
+		if err := o.readFiles(readKey, file); err != nil {
+			return err
 		}
-		o.Key = string(key)
+		if o.Key == "" { // An empty file is like an unset variable.
+			o.files = nil
+		}
 	}
 	if o.Key = strings.TrimSpace(o.Key); !headerValue.MatchString(o.Key + o.Namespace) {
 		return ErrInvalid.with("Key or Namespace has a space or a letter outside ASCII; remove it")
 	}
 	if o.TLS == nil {
-		if o.TLS, err = tlsOfEnvironment(); err != nil {
+		if err := o.readTLS(); err != nil {
 			return err
 		}
 	}
@@ -100,7 +108,7 @@ func (o *Options) useApp(app *App) error {
 	hasCA := o.TLS != nil && (o.TLS.RootCAs != nil || hasNodes)
 	if app.ca != nil && (!hasCA || hasNodes && !hasKey) {
 		o.TLS = either(o.TLS, &tls.Config{}).Clone()
-		o.TLS.RootCAs, o.TLS.ServerName = app.ca, "node.waxwing.internal"
+		o.TLS.RootCAs, o.TLS.ServerName = app.ca, appNodeName
 	} else if !hasKey {
 		for _, address := range o.Nodes {
 			host, _, _ := net.SplitHostPort(address)
@@ -119,30 +127,19 @@ func (o *Options) useApp(app *App) error {
 	return nil
 }
 
-func tlsOfEnvironment() (*tls.Config, error) {
+func (o *Options) readTLS() (err error) {
 	ca := either(os.Getenv("WAXWING_CA"), os.Getenv("WAXWING_TLS_CA"))
 	cert, key := os.Getenv("WAXWING_CLIENT_CERT"), os.Getenv("WAXWING_CLIENT_KEY")
 	if ca+cert+key == "" {
-		return nil, nil
+		return nil
 	}
-	config := &tls.Config{}
-	if ca != "" {
-		pem, err := os.ReadFile(ca)
-		if err != nil {
-			return nil, ErrInvalid.with("WAXWING_CA: %w", err)
-		}
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, ErrInvalid.with("WAXWING_CA: %s has no certificate in PEM format", ca)
-		}
+	if o.TLS = new(tls.Config); ca != "" {
+		err = o.readFiles(readAuthority, ca)
 	}
-	if cert+key != "" {
-		pair, err := tls.LoadX509KeyPair(cert, either(key, cert))
-		if err != nil {
-			return nil, ErrInvalid.with("WAXWING_CLIENT_CERT and WAXWING_CLIENT_KEY: %w", err)
-		}
-		config.Certificates = []tls.Certificate{pair}
+	if err == nil && cert+key != "" {
+		err = o.readFiles(readCertificate, cert, either(key, cert))
 	}
-	return config, nil
+	return err
 }
 
 // isAddress refuses hosts like "24000", which the system reads as an IPv4 address.

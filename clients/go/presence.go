@@ -66,13 +66,10 @@ func (c *Client) Track(ctx context.Context, topic string, o TrackOptions) (*Trac
 	return t, nil
 }
 
-// Update replaces the metadata. It fails with "not_owner" if a later Track has taken over.
+// Update replaces the metadata. It fails with "not_owner" if another client has taken over.
 func (t *Tracked) Update(ctx context.Context, meta []byte) error {
 	ctx, leave := t.client.enter(ctx)
 	defer leave()
-	if either(t.owner(), t) != t {
-		return (&Error{Code: "not_owner"}).with("a later Track has taken over; update its result")
-	}
 	return t.set(ctx, meta, true)
 }
 

@@ -24,6 +24,7 @@ const (
 type session struct {
 	token      []byte
 	epoch      uint64
+	oldest     *stream // differs from newest while the session moves
 	newest     *stream // the last stream with a welcome
 	sender     *stream // receives the requests; nil while the session moves
 	isGreeting bool
@@ -35,6 +36,7 @@ type session struct {
 func (c *Client) keepSession(current *stream) {
 	for current != nil {
 		old := current
+		c.session.oldest = old
 		old.deliver()
 		if c.wait(c.life, &c.changed, func() bool { return old.mustLeave }) != nil {
 			return
@@ -69,7 +71,7 @@ func (c *Client) attach(ctx context.Context, address string, old *stream) (*stre
 			}
 		}
 	}
-	s.isHolding, s.receive = true, c.receive
+	s.isSession, s.isHolding, s.receive = true, true, c.receive
 	if c.isClosed {
 		return nil, ErrClosed
 	}
@@ -166,8 +168,9 @@ func (c *Client) query(ctx context.Context, method string, in, out any) error {
 			return err
 		}
 		var trailer metadata.MD
+		keyed := c.withKey(ctx)
 		c.unlocked(func() {
-			err = s.conn.Invoke(c.withKey(ctx), "/waxwing.v1."+method, in, out, grpc.Trailer(&trailer))
+			err = s.conn.Invoke(keyed, "/waxwing.v1."+method, in, out, grpc.Trailer(&trailer))
 		})
 		if err == nil {
 			return nil

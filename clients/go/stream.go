@@ -4,6 +4,7 @@ package waxwing
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"strconv"
 	"time"
@@ -22,7 +23,6 @@ const (
 	handshakeMax  = 5 * time.Second
 	byeMax        = 2 * time.Second
 	flushMax      = time.Minute // for the end of a stream; a silent connection fails sooner
-	confirmEvery  = 256         // messages without a reply, until a request with one
 	frameBytesMax = 64 << 20
 	batchBytesMax = 256 << 10 // of requests that share a frame
 	queueBytesMax = 1 << 20   // above this, callers wait
@@ -45,7 +45,14 @@ type stream struct {
 	queued   int // bytes
 	writable signal
 
-	oneWay, confirmed int // messages without a reply, and how many of them the node certainly has
+	// Messages without a reply have numbers, which continue on the next stream.
+	oneWay       int // the last one that is queued
+	sent         int // the last one that has left the queue
+	fenced       int // the last one before a fence
+	confirmed    int // the last one that the node certainly has
+	hasTimer     bool
+	isSession    bool // they are publishes
+	isSuperseded bool // the node discards them, because the session has a newer stream
 
 	isHolding bool // events wait until deliver
 	held      []func()
@@ -62,7 +69,7 @@ type request struct {
 	frame     []byte
 	wasSent   bool
 	isPublish bool
-	oneWay    int             // the number of earlier messages without a reply
+	oneWay    int             // the last message without a reply, up to this request
 	onReply   func(*pb.Reply) // runs before all later events
 	reply     *pb.Reply
 	err       error
@@ -70,6 +77,7 @@ type request struct {
 }
 
 func (c *Client) dial(ctx context.Context, address string) (*stream, error) {
+	c.rereadFiles()
 	security := grpc.WithInsecure()
 	if c.options.TLS != nil {
 		security = grpc.WithTransportCredentials(credentials.NewTLS(c.options.TLS))
@@ -156,17 +164,20 @@ func (s *stream) ask(message *pb.Request, onReply func(*pb.Reply)) *request {
 
 // tell queues a request that needs no reply.
 func (s *stream) tell(message *pb.Request) error {
-	err := s.encode(&request{}, message)
-	if err == nil && (message.GetPublish() != nil || message.GetRespond() != nil) {
-		if s.oneWay++; s.oneWay%confirmEvery == 0 {
-			s.fence()
-		}
+	if message.GetPublish() == nil && message.GetRespond() == nil {
+		return s.encode(&request{}, message)
+	}
+	err := s.encode(&request{oneWay: s.oneWay + 1}, message)
+	if err == nil {
+		s.oneWay++
+		s.confirmSoon()
 	}
 	return err
 }
 
 // fence queues a request that changes nothing. Its reply follows all earlier ones.
 func (s *stream) fence() *request {
+	s.fenced = s.oneWay
 	nothing := &pb.WatchRequest{Topic: "_waxwing_ping"}
 	return s.ask(&pb.Request{Kind: &pb.Request_Unwatch{Unwatch: nothing}}, nil)
 }
@@ -176,16 +187,19 @@ func (s *stream) encode(r *request, message *pb.Request) (err error) {
 	if r.frame, err = proto.Marshal(&pb.ClientFrame{Requests: []*pb.Request{message}}); err != nil {
 		return ErrInvalid.with("%w; names and headers must be UTF-8", err)
 	}
-	return s.enqueue(r)
-}
-
-func (s *stream) enqueue(r *request) error {
 	if !s.isOpen() {
 		return errUnsent
 	}
+	if err := s.enqueue(r); err != nil {
+		return err
+	}
+	return nil
+}
+
+func (s *stream) enqueue(r *request) *Error {
 	if len(r.frame) > s.frameMax { // The node would end the stream.
 		const text = "a request of %d bytes is larger than limits.frame, %d; send less at once"
-		return (&Error{Code: "frame_too_large"}).with(text, len(r.frame), s.frameMax)
+		return &Error{Code: "frame_too_large", Message: fmt.Sprintf(text, len(r.frame), s.frameMax)}
 	}
 	s.queue, s.queued = append(s.queue, r), s.queued+len(r.frame)
 	s.writable.notify()
@@ -210,17 +224,18 @@ func (s *stream) settle(r *request, reply *pb.Reply, err error) {
 
 // handOver moves unsent requests to the next stream, or lets their callers do so.
 func (s *stream) handOver(next *stream) {
+	next.oneWay, next.sent, next.fenced, next.confirmed = s.oneWay, s.sent, s.sent, s.sent
 	for _, r := range s.queue {
 		if s.pending[r.id] != nil {
 			s.settle(r, nil, errUnsent)
 		} else if r.id == 0 {
-			next.oneWay++
 			if err := next.enqueue(r); err != nil {
-				s.client.warn("a message is lost: %v", err)
+				next.reportRefusal(err)
 			}
 		}
 	}
-	s.queue, s.queued = nil, 0
+	s.queue, s.queued, s.oneWay = nil, 0, s.sent
+	next.confirm()
 }
 
 func (s *stream) inOrder(action func()) {
@@ -259,6 +274,10 @@ func (s *stream) finish(failure error) {
 	}
 	s.isEnded, s.mustLeave, s.failure = true, true, failure
 	s.cancel()
+	if s.hasBye && len(s.queue) == 0 && failure == nil {
+		s.setConfirmed(s.sent)
+	}
+	s.reportUnconfirmed()
 	for _, r := range s.pending {
 		if r.wasSent {
 			s.settle(r, nil, ErrOutcomeUnknown.with("the connection broke, so the outcome is unknown"))
@@ -281,6 +300,9 @@ func (s *stream) write(life context.Context) {
 			}
 			r := shift(&s.queue)
 			joined, r.frame, r.wasSent = append(joined, r.frame...), nil, true
+			if r.oneWay > s.sent {
+				s.sent = r.oneWay
+			}
 		}
 		if s.queued > queueBytesMax {
 			c.changed.notify()
@@ -359,15 +381,15 @@ func (s *stream) onEvent(event *pb.Event) {
 
 func (s *stream) onReply(reply *pb.Reply) {
 	switch r := s.pending[reply.Id]; {
+	case reply.Id == 0 && reply.Error.GetCode() == "superseded":
+		s.isSuperseded = true
 	case reply.Id == 0 && reply.Error != nil:
-		s.client.warn("a node has refused a message: %v", refused(reply.Error))
+		s.reportRefusal(refused(reply.Error).(*Error))
 	case r == nil: // The caller has stopped waiting.
 	case reply.Error.GetCode() == "superseded":
 		s.settle(r, nil, errUnsent)
 	default:
-		if r.oneWay > s.confirmed {
-			s.confirmed = r.oneWay
-		}
+		s.setConfirmed(r.oneWay)
 		if s.settle(r, reply, refused(reply.Error)); r.onReply != nil {
 			r.onReply(reply)
 		}
