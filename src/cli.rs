@@ -24,6 +24,7 @@ mod history;
 mod implied;
 mod init;
 mod keys;
+mod last_good;
 mod lease;
 mod members;
 mod namespaces;

@@ -7,6 +7,7 @@ use waxwing_client::{Client, ClientError, Events, Options};
 
 use super::Globals;
 use super::failure::Hinted;
+use super::output::{print_notice, thousands};
 use super::unreachable::unreachable;
 
 /// The options of a client for this command.
@@ -22,6 +23,18 @@ pub(super) fn options(globals: &Globals, command: &str) -> anyhow::Result<Option
     options.tls = globals.tls()?;
     options.client = format!("waxwing-{command}/{}", env!("CARGO_PKG_VERSION"));
     Ok(options)
+}
+
+/// Returns a function that reads the key again.
+pub(super) fn current_key(globals: &Globals) -> impl Fn() -> Option<String> + use<> {
+    let globals = globals.clone();
+    move || String::from_utf8(globals.key().ok()??.expose().to_vec()).ok()
+}
+
+fn warn_of_unconfirmed(globals: &Globals, count: usize) {
+    let count = thousands(count as u64);
+    let what = format!("warning: a connection has ended; up to {count} messages may be lost");
+    print_notice(globals, &what);
 }
 
 /// Opens a session on the first node of `--node` that accepts it. If none does, the error gives the
@@ -40,8 +53,13 @@ pub(super) async fn attach_with(
     change(&mut options);
     globals.warn_of_plaintext(&options.addresses);
     let tried = options.addresses.clone();
-    match tokio::time::timeout(globals.timeout, Client::connect(options)).await {
-        Ok(Ok(attached)) => Ok(attached),
+    let connecting = Client::connect_with_key(options, current_key(globals));
+    match tokio::time::timeout(globals.timeout, connecting).await {
+        Ok(Ok((client, events))) => {
+            let globals = globals.clone();
+            client.on_unconfirmed(move |count| warn_of_unconfirmed(&globals, count));
+            Ok((client, events))
+        }
         Ok(Err(ClientError::Unreachable { tried })) => {
             let tried = tried.iter().map(|(address, why)| format!("\n  {address}: {why}"));
             Err(unreachable(&tried.collect::<String>()))

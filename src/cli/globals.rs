@@ -17,6 +17,7 @@ use waxwing_rights::derive::ClusterSecret;
 
 use super::failure::Usage;
 use super::implied::{self, Implied};
+use super::last_good::LastGood;
 use super::output::print_notice;
 
 const GRPC_PORT: u16 = 7400;
@@ -82,6 +83,10 @@ pub struct Globals {
     /// An error counts only for commands that connect to a node.
     #[arg(skip = Ok(Implied::default()))]
     pub(super) implied: Result<Implied, String>,
+    #[arg(skip)]
+    pub(super) last_key: LastGood<Option<Secret>>,
+    #[arg(skip)]
+    pub(super) last_tls: LastGood<Option<ClientTls>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -129,8 +134,13 @@ impl Globals {
         Ok(implied::cluster_secrets(self).map_err(Usage)?)
     }
 
-    fn implied(&self) -> Result<&Implied, Usage> {
-        self.implied.as_ref().map_err(|what| Usage(what.clone()))
+    /// Reads `--cluster-secret-file` again.
+    fn implied(&self) -> Result<Implied, Usage> {
+        let mut current = self.clone();
+        if self.cluster_secret_file.is_some() && self.implied.is_ok() {
+            current.complete(true);
+        }
+        current.implied.map_err(Usage)
     }
 
     /// Whether the user has named a key, and not only a secret that gives one.
@@ -143,8 +153,14 @@ impl Globals {
         !self.has_own_key() && self.key().is_ok_and(|key| key.is_some())
     }
 
-    /// The TLS settings, or `None` without an authority.
+    /// The TLS settings, or `None` without an authority. Each connection reads their files again.
     pub fn tls(&self) -> anyhow::Result<Option<ClientTls>> {
+        let globals = self.clone();
+        let current = move || globals.last_tls.read(&globals, |_| globals.read_tls());
+        Ok(current()?.map(|tls| tls.reloading(move || current().ok().flatten())))
+    }
+
+    fn read_tls(&self) -> anyhow::Result<Option<ClientTls>> {
         let read = |text: Result<String, String>| text.map_err(anyhow::Error::msg);
         let invalid =
             |file: &Path, what: String| anyhow::anyhow!("read {}: {what}", file.display());
@@ -196,13 +212,26 @@ impl Globals {
     /// The key or token to authenticate with. It never comes from the arguments, because other
     /// users of the host can read them.
     pub fn key(&self) -> anyhow::Result<Option<Secret>> {
+        self.last_key.read(self, |last| {
+            let key = self.read_key()?;
+            let is_valid = key.iter().flat_map(Secret::expose).all(u8::is_ascii_graphic);
+            // The node judges the first key.
+            anyhow::ensure!(
+                is_valid || last.is_none_or(|last| *last == key),
+                "read key: it has characters that are invalid in a key"
+            );
+            Ok(key)
+        })
+    }
+
+    fn read_key(&self) -> anyhow::Result<Option<Secret>> {
         let text = match &self.key_file {
             Some(path) => read_private(path).map_err(anyhow::Error::msg).context("read key")?,
             // An option comes before a variable.
-            None if self.cluster_secret_file.is_some() => return Ok(self.implied()?.key.clone()),
+            None if self.cluster_secret_file.is_some() => return Ok(self.implied()?.key),
             None => match std::env::var("WAXWING_KEY") {
                 Ok(text) => text,
-                Err(std::env::VarError::NotPresent) => return Ok(self.implied()?.key.clone()),
+                Err(std::env::VarError::NotPresent) => return Ok(self.implied()?.key),
                 Err(std::env::VarError::NotUnicode(_)) => {
                     anyhow::bail!("read key: WAXWING_KEY is not valid UTF-8");
                 }

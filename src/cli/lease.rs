@@ -15,7 +15,7 @@ use waxwing_client::{
 };
 use waxwing_config::value::parse_duration;
 
-use super::attach::options;
+use super::attach::{current_key, options};
 use super::failure::Hinted;
 use super::output::{escape_line, json, line, partial_list, print_notice};
 use super::service::OTHER_PORT;
@@ -186,7 +186,7 @@ pub(super) async fn run(args: LeaseArgs, globals: &Globals) -> anyhow::Result<()
 fn leases(globals: &Globals) -> anyhow::Result<Leases> {
     let options = options(globals, "lease")?;
     globals.warn_of_plaintext(&options.addresses);
-    Ok(Leases::new(&options)?)
+    Ok(Leases::with_key(&options, current_key(globals))?)
 }
 
 /// Adds a hint to the error of the last request.

@@ -214,6 +214,19 @@ fn tls_error_names_the_invalid_file() {
 }
 
 #[test]
+fn key_file_gives_its_last_good_key() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("key");
+    let globals = parsed(&format!("members -q --key-file {}", file.display())).unwrap().globals;
+    assert!(globals.key().is_err());
+    let current = super::attach::current_key(&globals);
+    for (text, key) in [("old", "old"), ("", "old"), ("new\n", "new"), ("a b", "new")] {
+        replace(&file, text, 0o600, |_| Ok(())).unwrap();
+        assert_eq!(current().as_deref(), Some(key), "{text:?}");
+    }
+}
+
+#[test]
 fn flags_of_start_become_sources() {
     let cli = parsed("start --join a:1 b:2 --join c:3 --allow-anonymous --allow-plaintext=false");
     let Command::Start(args) = cli.expect("valid arguments").command else { panic!("not start") };

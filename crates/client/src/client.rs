@@ -11,16 +11,18 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use waxwing_base::clock::Clock;
 
+use super::dial_options::DialOptions;
 use super::driver::{Command, ConnectionInfo, Driver};
 use super::event_queue::EventQueue;
 use super::groups::{Dialer, Groups};
-use super::lease::{self, Leases};
+use super::lease::Leases;
 use super::message::{ClientError, Confirm, Event, Outcome, Publish, ServerError, TopicResult};
 use super::presence::{Track, Untrack};
 use super::publish_queue::{PublishQueue, Queued};
-use super::session::{self, PresenceRequest, Session, Settings, SubscriptionRequest};
+use super::session::{PresenceRequest, Session, Settings, SubscriptionRequest};
+use super::spawn;
 use super::tls::ClientTls;
-use super::{connect, spawn};
+use super::unconfirmed::Reporter;
 
 /// Limit of commands that wait for the driver. Further calls wait until there is room.
 const COMMANDS_MAX: usize = 64;
@@ -87,7 +89,8 @@ pub struct Client {
     commands: mpsc::Sender<Command>,
     publish_queue: Arc<PublishQueue>,
     connection_info: Arc<Mutex<ConnectionInfo>>,
-    dial_options: Arc<lease::DialOptions>,
+    dial_options: Arc<DialOptions>,
+    reporter: Reporter,
     pub(crate) groups: Arc<Groups>,
 }
 
@@ -101,15 +104,17 @@ impl Client {
     /// Tries each address once, in order, until a node accepts the session. The client then stays
     /// connected until it is closed.
     pub async fn connect(options: Options) -> Result<(Self, Events), ClientError> {
-        for address in &options.addresses {
-            connect::endpoint(address, session::CONNECT_MAX)?;
-        }
-        let metadata = connect::metadata(&options.namespace, options.key.as_deref())?;
-        let dial_options = Arc::new(lease::DialOptions {
-            addresses: options.addresses.clone(),
-            metadata: metadata.clone(),
-            tls: options.tls.clone(),
-        });
+        Self::connect_with_key(options, || None).await
+    }
+
+    /// Like `connect`. A result of `current_key` replaces `Options::key` for one connection.
+    #[doc(hidden)]
+    pub async fn connect_with_key(
+        options: Options,
+        current_key: impl Fn() -> Option<String> + Send + Sync + 'static,
+    ) -> Result<(Self, Events), ClientError> {
+        let dial_options = Arc::new(DialOptions::new(&options, current_key)?);
+        let reporter = Reporter::default();
         let clock = Clock::new();
         let mut seed = [0; 8];
         // The seed only spreads clients over the nodes, so the clock is a sufficient fallback.
@@ -130,8 +135,8 @@ impl Client {
         let driver = Driver::new(
             Session::new(settings, seed),
             clock,
-            metadata,
-            options.tls,
+            Arc::clone(&dial_options),
+            reporter.clone(),
             Arc::clone(&publish_queue),
             Arc::clone(&event_queue),
             Arc::clone(&connection_info),
@@ -139,14 +144,22 @@ impl Client {
             started,
             options.inbox_bytes,
         );
-        spawn(driver.run());
+        let queue = Arc::clone(&publish_queue);
+        spawn(async move {
+            tokio::select! {
+                biased;
+                () = queue.fence_bursts() => {}
+                () = driver.run() => {}
+            }
+        });
         let dialer = Dialer {
             options: Arc::clone(&dial_options),
             info: Arc::clone(&connection_info),
             client: options.client,
         };
-        let groups = Arc::new(Groups::new(dialer, Arc::clone(&event_queue)));
-        let client = Self { commands, publish_queue, connection_info, dial_options, groups };
+        let groups = Arc::new(Groups::new(dialer, Arc::clone(&event_queue), reporter.clone()));
+        let client =
+            Self { commands, publish_queue, connection_info, dial_options, reporter, groups };
         start.await.unwrap_or(Err(ClientError::Closed))?;
         Ok((client, Events { event_queue }))
     }
@@ -350,6 +363,22 @@ impl Client {
             Queued::Sent => Some(Confirmation { answer: None }),
             Queued::Full => None,
         })
+    }
+
+    /// Waits until a node has all publishes that were queued before the call. Like `publish`, it
+    /// has no time limit, and you can drop its future.
+    ///
+    /// Fails with `ClientError::Refused` if a publish with `Confirm::None` has failed since the
+    /// previous flush. The code is `outcome_unknown` after a broken connection, or else the node's.
+    pub async fn flush(&self) -> Result<(), ClientError> {
+        self.publish_queue.flush().await
+    }
+
+    /// Sets the function that runs when a connection ends with unconfirmed messages: publishes with
+    /// `Confirm::None`, or replies of services. It receives how many may be lost, and must not
+    /// block. The client also logs a warning with `tracing`.
+    pub fn on_unconfirmed(&self, callback: impl Fn(usize) + Send + Sync + 'static) {
+        self.reporter.set(Arc::new(callback));
     }
 
     /// Leases of this session. They move with the session to other nodes, and end when the client

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use http::HeaderMap;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Sleep;
@@ -29,10 +28,12 @@ use super::session::{
 use super::{codec, connect};
 use crate::ClientTls;
 use crate::connect::{error_code, reason, status_reason};
+use crate::dial_options::DialOptions;
 use crate::reader::Reader;
 use crate::request_queue::RequestQueue;
 use crate::scan::Batch;
 use crate::session::CONNECT_MAX;
+use crate::unconfirmed::Reporter;
 
 /// A call of the application.
 #[derive(Debug)]
@@ -70,8 +71,8 @@ pub(crate) struct ConnectionInfo {
 pub(crate) struct Driver {
     pub(crate) session: Session,
     pub(crate) clock: Clock,
-    pub(crate) metadata: HeaderMap,
-    tls: Option<ClientTls>,
+    dial_options: Arc<DialOptions>,
+    reporter: Reporter,
     pub(crate) publish_queue: Arc<PublishQueue>,
     pub(crate) event_queue: Arc<EventQueue>,
     pub(crate) connection_info: Arc<Mutex<ConnectionInfo>>,
@@ -84,6 +85,8 @@ pub(crate) struct Driver {
     last_call: CallId,
     dedup: Deduplicator,
     closing: Vec<oneshot::Sender<bool>>,
+    /// Unconfirmed publishes of the attachments that have ended during the close.
+    lost_at_close: u64,
     closed: bool,
     events: Vec<ServerEvent>,
 }
@@ -105,8 +108,8 @@ impl Driver {
     pub(crate) fn new(
         session: Session,
         clock: Clock,
-        metadata: HeaderMap,
-        tls: Option<ClientTls>,
+        dial_options: Arc<DialOptions>,
+        reporter: Reporter,
         publish_queue: Arc<PublishQueue>,
         event_queue: Arc<EventQueue>,
         connection_info: Arc<Mutex<ConnectionInfo>>,
@@ -117,8 +120,8 @@ impl Driver {
         Self {
             session,
             clock,
-            metadata,
-            tls,
+            dial_options,
+            reporter,
             publish_queue,
             event_queue,
             connection_info,
@@ -131,6 +134,7 @@ impl Driver {
             last_call: 0,
             dedup: Deduplicator::default(),
             closing: Vec::new(),
+            lost_at_close: 0,
             closed: false,
             events: Vec::new(),
         }
@@ -219,7 +223,12 @@ impl Driver {
             }
             Signal::Connected(id) => self.decide(Input::Connected(id)),
             Signal::Run(id, run) => self.on_run(id, &run),
-            Signal::Ended(id, end) => self.decide(Input::Ended(id, end)),
+            Signal::Ended(id, end) => {
+                if end.is_ok() && self.find(id).is_some_and(|it| it.request_queue.is_done()) {
+                    self.publish_queue.confirm_all(id);
+                }
+                self.decide(Input::Ended(id, end));
+            }
             Signal::Failed(id, status) => {
                 let code = Some(error_code(&status)).filter(|code| !code.is_empty());
                 self.connection_info.lock().error_code = code.map(str::to_owned);
@@ -264,7 +273,7 @@ impl Driver {
                 self.deliver_or_hold(id, HeldEvent::Event(Event::Presence(event)));
             }
             ServerEvent::Reply(reply) => {
-                if self.publish_queue.on_reply(&reply) {
+                if self.publish_queue.on_reply(id, &reply) {
                     self.report_answered();
                 } else {
                     self.decide(Input::Replied(id, reply));
@@ -315,12 +324,14 @@ impl Driver {
     fn perform(&mut self, output: Output) {
         match output {
             Output::Connect { attachment, address } => {
-                let (tls, now) = (self.tls.clone(), self.clock.now());
+                let (tls, now) = (self.dial_options.tls.clone(), self.clock.now());
                 self.attachments.push(Attachment::new(attachment, address, tls, now));
             }
             Output::Send { attachment, request } => self.send(attachment, request),
             Output::Publishes(owner) => {
-                self.publish_queue.set_owner(owner);
+                if let Some((previous, fence)) = self.publish_queue.set_owner(owner) {
+                    self.send(previous, fence);
+                }
                 if let Some(attachment) = owner.and_then(|id| self.find(id)) {
                     attachment.request_queue.wake();
                 }
@@ -338,7 +349,12 @@ impl Driver {
                     attachment.request_queue.stop();
                 }
                 self.attachments.retain(|attachment| attachment.id != id);
-                self.publish_queue.lost(id);
+                let lost = self.publish_queue.lost(id);
+                if self.closing.is_empty() {
+                    self.reporter.report(lost);
+                } else {
+                    self.lost_at_close += lost;
+                }
             }
             Output::Event(event) => self.event_queue.push(event),
             Output::Positions { attachment, positions } => {
@@ -365,8 +381,11 @@ impl Driver {
             Output::GaveUp(tried) => self.start(Err(ClientError::Unreachable { tried })),
             Output::Closed { clean } => {
                 let clean = clean && !self.publish_queue.has_queued();
+                let lost = self.lost_at_close + self.publish_queue.unsent();
+                self.reporter.report(lost);
                 if !clean {
-                    self.connection_info.lock().unconfirmed = self.publish_queue.unconfirmed();
+                    self.connection_info.lock().unconfirmed =
+                        lost.max(self.publish_queue.unconfirmed()) as usize;
                 }
                 for done in self.closing.drain(..) {
                     let _ = done.send(clean);
@@ -399,10 +418,9 @@ impl Driver {
     }
 
     fn send(&mut self, id: AttachmentId, request: super::session::Request) {
-        let (publish_queue, metadata) = (Arc::clone(&self.publish_queue), self.metadata.clone());
-        let Some(attachment) = self.find(id) else { return };
+        let Some(attachment) = self.attachments.iter_mut().find(|a| a.id == id) else { return };
         match attachment.request_queue.send(request, attachment.frame_max) {
-            None => attachment.open(metadata, publish_queue),
+            None => attachment.open(&self.dial_options, &self.publish_queue),
             // `decide` performs the outputs that follow from this.
             Some(refusal) => self.session.handle(Input::Replied(id, refusal), self.clock.now()),
         }
@@ -466,11 +484,12 @@ impl Attachment {
     }
 
     /// Opens the stream if the attachment is connected. The queued hello is its first message.
-    fn open(&mut self, metadata: HeaderMap, publish_queue: Arc<PublishQueue>) {
+    fn open(&mut self, options: &DialOptions, publish_queue: &Arc<PublishQueue>) {
         if let Stream::Connected(_) = self.stream
             && let Stream::Connected(channel) = std::mem::replace(&mut self.stream, Stream::Ended)
         {
-            let source = self.request_queue.source(self.id, publish_queue);
+            let source = self.request_queue.source(self.id, Arc::clone(publish_queue));
+            let metadata = options.metadata();
             self.stream = Stream::Opening(Box::pin(async move {
                 let opened = connect::open(channel, &metadata, source).await;
                 opened.map_err(|status| status_reason(&status))

@@ -168,6 +168,14 @@ impl State {
         {
             return;
         }
+        // Repeated refusals must not fill the queue, which would stop the client's publishes.
+        if let Event::Refused { topic: None, error } = &event
+            && self.bytes > self.bytes_max / 2
+            && let Some((Event::Refused { topic: None, error: last }, _)) = self.events.back()
+            && last.code == error.code
+        {
+            return;
+        }
         let size = EVENT_BYTES
             + match &event {
                 Event::Presence(event) => event.bytes(),

@@ -20,9 +20,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use waxwing_base::clock::BootClock;
 
+use super::Options;
+use super::dial_options::DialOptions;
 use super::driver::ConnectionInfo;
-use super::{Options, connect, session};
-pub(super) use codec::DialOptions;
 use codec::{ANSWER_MAX, AcquireReply, Calls, Holder};
 pub use held::{HeldLease, LeaseLost};
 use timer::LeaseTimer;
@@ -63,15 +63,16 @@ impl Leases {
     /// Creates a client for leases without a session. Each acquisition has its own owner, unless
     /// `Acquire::owner` is set.
     pub fn new(options: &Options) -> Result<Self, LeaseError> {
-        for address in &options.addresses {
-            connect::endpoint(address, session::CONNECT_MAX).map_err(LeaseError::Client)?;
-        }
-        let metadata = connect::metadata(&options.namespace, options.key.as_deref());
-        let dial_options = DialOptions {
-            addresses: options.addresses.clone(),
-            metadata: metadata.map_err(LeaseError::Client)?,
-            tls: options.tls.clone(),
-        };
+        Self::with_key(options, || None)
+    }
+
+    /// Like `new`. A result of `current_key` replaces `Options::key` for one call.
+    #[doc(hidden)]
+    pub fn with_key(
+        options: &Options,
+        current_key: impl Fn() -> Option<String> + Send + Sync + 'static,
+    ) -> Result<Self, LeaseError> {
+        let dial_options = DialOptions::new(options, current_key).map_err(LeaseError::Client)?;
         Ok(Self { calls: Arc::new(Calls::new(Arc::new(dial_options), None, BootClock::new())) })
     }
 

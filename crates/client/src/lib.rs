@@ -3,7 +3,8 @@
 //! The client tries several addresses and reconnects after a break. It then restores its
 //! subscriptions, presences and watches. It receives what it has missed on topics with history. It
 //! moves to another node without a gap when its node requests that. It batches publishes, and repeats
-//! only those with a key. It reports every possible loss of messages as an event.
+//! only those with a key. It reports every possible loss: of received messages as an event, and of
+//! sent ones in the log and to `Client::on_unconfirmed`.
 //!
 //! Modules, in reading order:
 //!
@@ -14,7 +15,8 @@
 //! - `scan`, `codec`, `publish_encoding`: decode and encode frames
 //! - `dedup`: drops messages that both connections of a move delivered
 //! - `publish_queue`, `event_queue`: publishes to the node, events to the application
-//! - `reader`, `request_queue`, `connect`, `idle_timeout`: the parts of one stream
+//! - `unconfirmed`: counts and reports sent messages that may be lost
+//! - `reader`, `request_queue`, `dial_options`, `connect`, `idle_timeout`: the parts of one stream
 //! - `driver`: the task that runs the session and its streams
 //! - `groups`: groups, requests and services, which have streams of their own
 //! - `lease`: leases, which use unary calls
@@ -27,6 +29,7 @@ mod codec;
 #[doc(hidden)]
 pub mod connect;
 mod dedup;
+mod dial_options;
 mod driver;
 mod event_queue;
 mod groups;
@@ -53,6 +56,7 @@ pub mod testing;
 mod tests;
 #[doc(hidden)]
 pub mod tls;
+mod unconfirmed;
 
 pub use client::{Client, Confirmation, Events, Options};
 pub use groups::{Call, Group, Member, Request, RequestError, Serve, Service};

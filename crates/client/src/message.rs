@@ -198,7 +198,8 @@ pub enum ClientError {
     /// Nothing was sent.
     #[error("invalid client option {address:?}: {reason}")]
     BadAddress { address: String, reason: String },
-    /// The node rejected the request and changed nothing.
+    /// The node rejected the request and changed nothing. Only the code `outcome_unknown` of
+    /// `Client::flush` leaves open what the node has received.
     #[error(transparent)]
     Refused(#[from] ServerError),
     /// Nothing was sent.

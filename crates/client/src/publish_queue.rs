@@ -4,6 +4,8 @@
 //! at a time, so batches grow with the load. Only one attachment, the owner, takes frames. No frame
 //! is sent twice.
 
+mod flush;
+
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::task::{Context, Poll, Waker};
 
@@ -14,13 +16,12 @@ use tokio::sync::{Notify, oneshot};
 use super::connect::DEFAULT_FRAME_MAX;
 use super::message::{ClientError, Confirm, Outcome, Publish, ServerError};
 use super::publish_encoding::{begin_frame, publish_len, put_publish, seal};
-use super::session::{AttachmentId, Reply};
+use super::session::{AttachmentId, Reply, Request};
+use super::unconfirmed::{Unconfirmed, fence, fence_frame, fenced_by};
+use flush::{Fences, Flushes};
 
 /// Size limit of a frame. A single publish may exceed it.
 const FRAME_BYTES: usize = 256 << 10;
-/// A node's flow control window and the frames that HTTP/2 holds are smaller. So the node has read
-/// the publishes that this many bytes have followed.
-const IN_FLIGHT_BYTES: usize = 6 * FRAME_BYTES;
 
 type Answer = oneshot::Sender<Result<Outcome, ClientError>>;
 
@@ -28,6 +29,10 @@ type Answer = oneshot::Sender<Result<Outcome, ClientError>>;
 pub(crate) struct PublishQueue {
     state: Mutex<State>,
     room: Notify,
+    /// A running flush may be complete.
+    settled: Notify,
+    /// A publish follows the last fence.
+    burst: Notify,
 }
 
 #[derive(Debug)]
@@ -49,9 +54,11 @@ struct State {
     closed: bool,
     /// Size of the last sent frame. New frames start with this capacity.
     size_hint: usize,
-    /// Publishes without an answer in the last `sent_bytes`, and in the `IN_FLIGHT_BYTES` before.
-    unconfirmed: [usize; 2],
-    sent_bytes: usize,
+    unconfirmed: Unconfirmed,
+    fences: Fences,
+    flushes: Flushes,
+    /// The client has closed with publishes left.
+    has_discarded: bool,
 }
 
 #[derive(Debug, Default)]
@@ -60,7 +67,7 @@ struct Frame {
     /// Ids of the publishes in this frame that need an answer.
     ids: Vec<u64>,
     /// The number of the other publishes.
-    unconfirmed: usize,
+    unconfirmed: u64,
     /// The frame holds only one publish, which has a key. It is dropped if its caller no longer
     /// waits: after a long outage, the nodes would have forgotten the key.
     is_keyed: bool,
@@ -70,6 +77,8 @@ struct Frame {
 struct Waiting {
     answer: Answer,
     taken_by: Option<AttachmentId>,
+    /// The number of earlier publishes with `Confirm::None`.
+    follows: u64,
 }
 
 /// The result of queueing a publish.
@@ -95,10 +104,17 @@ impl PublishQueue {
             ids: 1,
             closed: false,
             size_hint: 0,
-            unconfirmed: [0; 2],
-            sent_bytes: 0,
+            unconfirmed: Unconfirmed::default(),
+            fences: Fences::default(),
+            flushes: Flushes::default(),
+            has_discarded: false,
         };
-        Self { state: Mutex::new(state), room: Notify::new() }
+        Self {
+            state: Mutex::new(state),
+            room: Notify::new(),
+            settled: Notify::new(),
+            burst: Notify::new(),
+        }
     }
 
     /// Queues the publish. `Full` leaves the queue unchanged.
@@ -124,12 +140,14 @@ impl PublishQueue {
         put_publish(&mut frame.bytes, publish, once, id, len);
         let queued = if id == 0 {
             frame.unconfirmed += 1;
+            state.unconfirmed.queued += 1;
             Queued::Sent
         } else {
             frame.ids.push(id);
             state.ids += 2;
             let (answer, receiver) = oneshot::channel();
-            state.waiting.insert(id, Waiting { answer, taken_by: None });
+            let follows = state.unconfirmed.queued;
+            state.waiting.insert(id, Waiting { answer, taken_by: None, follows });
             Queued::Awaits(receiver)
         };
         state.bytes += len.total;
@@ -165,7 +183,11 @@ impl PublishQueue {
         if state.owner != Some(by) {
             return Poll::Pending;
         }
+        if let Some(messages) = state.take_fence() {
+            return Poll::Ready(fence_frame(messages).freeze());
+        }
         while state.pop_abandoned() {
+            self.settled.notify_waiters();
             self.room.notify_waiters();
             // The writer may wait for an empty queue to send its bye.
             cx.waker().wake_by_ref();
@@ -180,11 +202,10 @@ impl PublishQueue {
                 *state.unanswered.entry(by).or_default() += 1;
             }
         }
-        if state.sent_bytes >= IN_FLIGHT_BYTES {
-            (state.unconfirmed, state.sent_bytes) = ([0, state.unconfirmed[0]], 0);
+        if frame.unconfirmed > 0 && state.unfenced() == 0 {
+            self.burst.notify_one();
         }
-        state.unconfirmed[0] += frame.unconfirmed;
-        state.sent_bytes += frame.bytes.len().min(FRAME_BYTES);
+        state.unconfirmed.send(by, frame.unconfirmed);
         state.size_hint = frame.bytes.len();
         state.bytes =
             if state.frames.is_empty() { 0 } else { state.bytes.saturating_sub(frame.bytes.len()) };
@@ -204,19 +225,41 @@ impl PublishQueue {
         self.state.lock().frame_max = frame_max;
     }
 
-    /// Wakes no writer. The caller must wake the new owner.
-    pub(crate) fn set_owner(&self, owner: Option<AttachmentId>) {
+    /// Wakes no writer. The caller must wake the new owner, and send the returned fence on the
+    /// previous one.
+    pub(crate) fn set_owner(&self, owner: Option<AttachmentId>) -> Option<(AttachmentId, Request)> {
         let mut state = self.state.lock();
-        state.owner = owner;
         state.waker = None;
+        let previous =
+            std::mem::replace(&mut state.owner, owner).filter(|it| Some(*it) != owner)?;
+        let (unfenced, sent) = (state.unfenced(), state.unconfirmed.sent);
+        (state.fences.last, state.fences.unanswered) = (sent, 0);
+        (unfenced > 0).then(|| (previous, fence(sent)))
     }
 
-    /// Passes the reply to the caller that waits for it. Returns false if no publish has this id.
-    pub(crate) fn on_reply(&self, reply: &Reply) -> bool {
+    /// Passes the reply to the caller that waits for it. Returns false if no publish or fence has
+    /// this id.
+    pub(crate) fn on_reply(&self, by: AttachmentId, reply: &Reply) -> bool {
         let mut state = self.state.lock();
-        let Some(Waiting { answer, taken_by }) = state.waiting.remove(&reply.id) else {
+        if state.flushes.is_running() {
+            self.settled.notify_waiters();
+        }
+        if let Some(messages) = fenced_by(reply.id) {
+            state.unconfirmed.confirm(by, messages);
+            if state.owner == Some(by) {
+                state.fences.unanswered = state.fences.unanswered.saturating_sub(1);
+            }
+            return true;
+        }
+        match reply.error.as_ref().filter(|_| reply.id == 0) {
+            Some(error) if error.code == "superseded" => state.unconfirmed.superseded = Some(by),
+            Some(error) => state.flushes.fail(error),
+            None => {}
+        }
+        let Some(Waiting { answer, taken_by, follows }) = state.waiting.remove(&reply.id) else {
             return false;
         };
+        state.unconfirmed.confirm(by, follows);
         if let Some(by) = taken_by
             && let Some(count) = state.unanswered.get_mut(&by)
         {
@@ -237,25 +280,41 @@ impl PublishQueue {
         self.state.lock().unanswered.get(&by).copied().unwrap_or(0)
     }
 
-    /// Returns `Ready` if a publish waits for its answer. Otherwise wakes `cx` when one does.
+    /// Returns `Ready` if a publish or a flush waits. Otherwise wakes `cx` when one does.
     pub(crate) fn poll_waiting(&self, cx: &mut Context<'_>) -> Poll<()> {
         let mut state = self.state.lock();
-        if !state.waiting.is_empty() {
+        if !state.waiting.is_empty() || state.flushes.is_running() {
             return Poll::Ready(());
         }
         state.reader = Some(cx.waker().clone());
         Poll::Pending
     }
 
+    /// The node has read the attachment's bye, and so all its publishes.
+    pub(crate) fn confirm_all(&self, by: AttachmentId) {
+        self.state.lock().unconfirmed.confirm(by, u64::MAX);
+        self.settled.notify_waiters();
+    }
+
     /// Handles the end of an attachment. The outcome of its unanswered publishes is unknown.
-    pub(crate) fn lost(&self, by: AttachmentId) {
+    /// Returns the number of its unconfirmed publishes with `Confirm::None`.
+    pub(crate) fn lost(&self, by: AttachmentId) -> u64 {
         let mut state = self.state.lock();
-        if state.unanswered.remove(&by).is_none_or(|count| count == 0) {
-            return;
+        if state.owner == Some(by) {
+            // Its writer may still run, and must take no frame after this count.
+            state.owner = None;
+            (state.fences.last, state.fences.unanswered) = (state.unconfirmed.sent, 0);
+        }
+        let unconfirmed = state.unconfirmed.lose(by);
+        let unanswered = state.unanswered.remove(&by).unwrap_or(0) as u64;
+        if unconfirmed > 0 || (unanswered > 0 && state.flushes.is_running()) {
+            state.flushes.lose(unconfirmed + unanswered);
+            self.settled.notify_waiters();
         }
         for (_, waiting) in state.waiting.extract_if(|_, waiting| waiting.taken_by == Some(by)) {
             let _ = waiting.answer.send(Ok(Outcome::Unknown));
         }
+        unconfirmed
     }
 
     /// Closes the queue. The outcome of sent publishes is unknown. Queued publishes fail, because
@@ -263,6 +322,9 @@ impl PublishQueue {
     pub(crate) fn close(&self) {
         let mut state = self.state.lock();
         state.closed = true;
+        state.has_discarded =
+            !state.waiting.is_empty() || state.unconfirmed.settled() < state.unconfirmed.queued;
+        self.settled.notify_waiters();
         state.frames.clear();
         state.bytes = 0;
         for (_, waiting) in state.waiting.drain() {
@@ -282,10 +344,16 @@ impl PublishQueue {
         self.room.notify_waiters();
     }
 
-    /// At most this many publishes with `Confirm::None` have not reached the node.
-    pub(crate) fn unconfirmed(&self) -> usize {
+    /// The number of publishes with `Confirm::None` after the last confirmed one.
+    pub(crate) fn unconfirmed(&self) -> u64 {
         let state = self.state.lock();
-        state.frames.iter().map(|frame| frame.unconfirmed).chain(state.unconfirmed).sum()
+        state.unconfirmed.queued - state.unconfirmed.confirmed
+    }
+
+    /// The number of publishes with `Confirm::None` that no attachment has taken.
+    pub(crate) fn unsent(&self) -> u64 {
+        let state = self.state.lock();
+        state.unconfirmed.queued - state.unconfirmed.sent
     }
 
     pub(crate) fn has_queued(&self) -> bool {
@@ -328,10 +396,10 @@ impl State {
 mod tests {
     use super::*;
 
-    const A: AttachmentId = AttachmentId(1);
-    const B: AttachmentId = AttachmentId(2);
+    pub(super) const A: AttachmentId = AttachmentId(1);
+    pub(super) const B: AttachmentId = AttachmentId(2);
 
-    fn push(publish_queue: &PublishQueue, payload: &[u8], confirm: Confirm) -> Queued {
+    pub(super) fn push(publish_queue: &PublishQueue, payload: &[u8], confirm: Confirm) -> Queued {
         publish_queue.try_push(&Publish::new("t", payload).confirm(confirm)).unwrap()
     }
 
@@ -342,7 +410,7 @@ mod tests {
         }
     }
 
-    fn take(publish_queue: &PublishQueue, by: AttachmentId) -> Option<Bytes> {
+    pub(super) fn take(publish_queue: &PublishQueue, by: AttachmentId) -> Option<Bytes> {
         match publish_queue.poll_take(by, &mut Context::from_waker(Waker::noop())) {
             Poll::Ready(frame) => Some(frame),
             Poll::Pending => None,
@@ -414,8 +482,8 @@ mod tests {
 
         publish_queue.set_owner(Some(B));
         take(&publish_queue, B);
-        assert!(publish_queue.on_reply(&Reply { id: 3, ..Reply::default() }));
-        assert!(!publish_queue.on_reply(&Reply { id: 3, ..Reply::default() }));
+        assert!(publish_queue.on_reply(B, &Reply { id: 3, ..Reply::default() }));
+        assert!(!publish_queue.on_reply(B, &Reply { id: 3, ..Reply::default() }));
         assert!(matches!(queued.try_recv().unwrap(), Ok(Outcome::Confirmed(_))));
         assert_eq!(publish_queue.unanswered(B), 0);
     }

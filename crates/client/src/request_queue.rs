@@ -65,6 +65,11 @@ impl RequestQueue {
         wake(&mut self.shared.lock());
     }
 
+    /// Whether the bye was sent, or the queue was stopped.
+    pub(crate) fn is_done(&self) -> bool {
+        self.shared.lock().done
+    }
+
     pub(crate) fn stop(&self) {
         let mut state = self.shared.lock();
         state.done = true;

@@ -258,3 +258,47 @@ async fn answer_behind_unread_messages_arrives() {
     assert_eq!(delivered + missing, 2_000);
     assert!(missing > 0);
 }
+
+#[tokio::test]
+async fn only_broken_connection_reports_publishes() {
+    let hub = Hub::new();
+    let (a, b, _c) = (hub.node("a").await, hub.node("b").await, hub.node("c").await);
+    let (counts, reported) = std::sync::mpsc::channel();
+    for (node, is_killed) in [(&a, false), (&b, true)] {
+        let ((client, mut events), counts) = (connect(&[&node.address]).await, counts.clone());
+        client.on_unconfirmed(move |count| {
+            counts.send(count).unwrap();
+            panic!("the client survives this");
+        });
+        client.subscribe(["t"], NO_NAMES).await.unwrap();
+        client.publish(Publish::new("t", b"flushed")).await.unwrap();
+        within("a flush", client.flush()).await.unwrap();
+        hub.mute(b"last");
+        client.publish(Publish::new("t", b"last")).await.unwrap();
+        read_until(&mut events, "last").await;
+        if is_killed {
+            node.kill()
+        } else {
+            node.go_away()
+        }
+        assert_eq!(within("a flush", client.flush()).await.is_err(), is_killed);
+        client.publish(Publish::new("t", b"flushed")).await.unwrap();
+        within("a flush", client.flush()).await.unwrap();
+        client.publish(Publish::new("t", b"closing")).await.unwrap();
+        assert!(within("close", client.close()).await);
+        assert_eq!(client.flush().await, Err(ClientError::Closed));
+        assert_eq!(Vec::from_iter(reported.try_iter()), Vec::from_iter(is_killed.then_some(1)));
+    }
+}
+
+#[test]
+fn repeated_refusals_leave_room_for_events() {
+    let queue = event_queue::EventQueue::new(10_000);
+    let error =
+        ServerError { code: "rate".to_owned(), message: String::new(), hint: String::new() };
+    for _ in 0..1_000 {
+        queue.push(Event::Refused { topic: None, error: error.clone() });
+    }
+    let mut cx = std::task::Context::from_waker(std::task::Waker::noop());
+    assert!(queue.poll_room(&mut cx).is_ready());
+}

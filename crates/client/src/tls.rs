@@ -31,12 +31,15 @@ tokio::task_local! {
     static CERTIFICATE_REQUESTED: Cell<bool>;
 }
 
+type CurrentTls = dyn Fn() -> Option<ClientTls> + Send + Sync;
+
 /// The trusted authority and an optional client certificate. Cheap to clone.
 #[derive(Clone)]
 pub struct ClientTls {
     config: Arc<ClientConfig>,
     /// Whether the authorities come from cluster secrets.
     is_derived: bool,
+    current: Option<Arc<CurrentTls>>,
 }
 
 /// Stands in for a client certificate, and records when a node requests one.
@@ -99,7 +102,7 @@ impl ClientTls {
             }
         };
         config.alpn_protocols = vec![b"h2".to_vec()];
-        Ok(Self { config: Arc::new(config), is_derived: false })
+        Ok(Self { config: Arc::new(config), is_derived: false, current: None })
     }
 
     /// The same settings for the HTTP port of a node.
@@ -107,6 +110,21 @@ impl ClientTls {
     pub fn for_http(mut self) -> Self {
         Arc::make_mut(&mut self.config).alpn_protocols = vec![b"http/1.1".to_vec()];
         self
+    }
+
+    /// A result of `current` replaces the certificates for one connection.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reloading(self, current: impl Fn() -> Option<Self> + Send + Sync + 'static) -> Self {
+        Self { current: Some(Arc::new(current)), ..self }
+    }
+
+    fn current_config(&self) -> Arc<ClientConfig> {
+        let Some(Self { mut config, .. }) = self.current.as_ref().and_then(|read| read()) else {
+            return Arc::clone(&self.config);
+        };
+        Arc::make_mut(&mut config).alpn_protocols.clone_from(&self.config.alpn_protocols);
+        config
     }
 
     /// Connects to a node. Its certificate must contain `host`, which is a DNS name or an IP
@@ -117,7 +135,7 @@ impl ClientTls {
         let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
         let tcp = TcpStream::connect((bare, port)).await?;
         tcp.set_nodelay(true)?;
-        let handshake = TlsConnector::from(self.config.clone()).connect(name, tcp);
+        let handshake = TlsConnector::from(self.current_config()).connect(name, tcp);
         // Boxed, because this future and its result are large.
         let (connected, certificate_requested) = Box::pin(note_request(handshake)).await;
         let mut stream = match connected {

@@ -12,10 +12,12 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::codec;
+use super::responses::Responses;
 use super::stream::{Dialer, Stream, backoff, checked, error, explained};
 use crate::codec::ServerEvent;
 use crate::event_queue::EventQueue;
 use crate::session::Reply;
+use crate::unconfirmed::{Reporter, fenced_by};
 use crate::{Client, ClientError, Event, spawn};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -96,6 +98,9 @@ pub(super) struct Calls {
     current: tokio::sync::Mutex<Option<Arc<Outlet>>>,
     /// Whether the client is closed. The task of each stream holds a receiver.
     is_closed: watch::Sender<bool>,
+    reporter: Reporter,
+    /// Those of each stream.
+    responses: Mutex<Vec<Weak<Responses>>>,
 }
 
 /// The sending side of a stream. The stream ends in order when its last user drops this.
@@ -104,6 +109,7 @@ struct Outlet {
     sender: mpsc::Sender<BytesMut>,
     frame_max: usize,
     callers: Mutex<Callers>,
+    responses: Arc<Responses>,
     _in_use: DropGuard,
 }
 
@@ -124,12 +130,14 @@ impl Drop for Waiting<'_> {
 }
 
 impl Calls {
-    pub(super) fn new(dialer: Dialer, events: Arc<EventQueue>) -> Self {
+    pub(super) fn new(dialer: Dialer, events: Arc<EventQueue>, reporter: Reporter) -> Self {
         Self {
             dialer,
             events,
             current: tokio::sync::Mutex::default(),
             is_closed: watch::Sender::default(),
+            reporter,
+            responses: Mutex::default(),
         }
     }
 
@@ -175,7 +183,10 @@ impl Calls {
         let frame = first.or_else(|error| {
             frame(Bytes::new(), format!("the reply is too large: {}", error.message))
         })?;
-        permit.send(frame);
+        outlet.responses.send(permit, frame);
+        if outlet.callers.lock().has_ended {
+            outlet.responses.report();
+        }
         Ok(())
     }
 
@@ -187,6 +198,9 @@ impl Calls {
             self.is_closed.closed().await;
         };
         let _ = tokio::time::timeout(TIMEOUT, closing).await;
+        // The program may end before a stream that is late.
+        let late = std::mem::take(&mut *self.responses.lock());
+        late.iter().filter_map(Weak::upgrade).for_each(|responses| responses.report());
     }
 
     /// Waits for a stream with room for one frame. The caller limits the time.
@@ -223,22 +237,38 @@ impl Calls {
 
     fn start(self: &Arc<Self>, mut stream: Stream) -> Arc<Outlet> {
         let unused = CancellationToken::new();
+        let responses = Arc::new(Responses::new(self.reporter.clone()));
+        let mut all = self.responses.lock();
+        all.retain(|it| it.strong_count() > 0);
+        all.push(Arc::downgrade(&responses));
+        drop(all);
         let outlet = Arc::new(Outlet {
             sender: stream.sender.clone(),
             frame_max: stream.reader.node_frame_max,
             callers: Mutex::default(),
+            responses: Arc::clone(&responses),
             _in_use: unused.clone().drop_guard(),
         });
         let replies = Replies { calls: Arc::downgrade(self), outlet: Arc::downgrade(&outlet) };
         let running = self.is_closed.subscribe();
         spawn(async move {
-            if unused.run_until_cancelled(replies.read(&mut stream)).await.is_none() {
+            let sender = stream.sender.clone();
+            let is_unused = tokio::select! {
+                biased;
+                () = responses.fence_bursts(sender) => false,
+                _ = replies.read(&mut stream, &responses) => false,
+                () = unused.cancelled() => true,
+            };
+            if is_unused {
                 stream.bye().await;
-                replies.read(&mut stream).await;
+                if replies.read(&mut stream, &responses).await.is_ok() {
+                    responses.settle(u64::MAX);
+                }
             }
             if let Some(outlet) = replies.outlet.upgrade() {
                 *outlet.callers.lock() = Callers { has_ended: true, ..Callers::default() };
             }
+            responses.report();
             drop(running);
         });
         outlet
@@ -253,8 +283,8 @@ struct Replies {
 }
 
 impl Replies {
-    async fn read(&self, stream: &mut Stream) {
-        while let Ok(Some(event)) = stream.next().await {
+    async fn read(&self, stream: &mut Stream, responses: &Responses) -> Result<(), String> {
+        while let Some(event) = stream.next().await? {
             match event {
                 ServerEvent::Reply(Reply { id: 0, error: Some(error), .. }) => {
                     if let Some(calls) = self.calls.upgrade() {
@@ -262,7 +292,9 @@ impl Replies {
                     }
                 }
                 ServerEvent::Reply(reply) => {
-                    if let Some(caller) = self
+                    if let Some(end) = fenced_by(reply.id) {
+                        responses.settle(end);
+                    } else if let Some(caller) = self
                         .outlet
                         .upgrade()
                         .and_then(|it| it.callers.lock().waiting.remove(&reply.id))
@@ -274,6 +306,7 @@ impl Replies {
                 _ => {}
             }
         }
+        Ok(())
     }
 
     /// Moves later calls to another node. They use the old stream until then.

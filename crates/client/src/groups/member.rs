@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use parking_lot::Mutex;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task;
 use tokio_util::sync::CancellationToken;
 use waxwing_base::clock::Clock;
 use waxwing_base::types::Time;
@@ -109,34 +110,68 @@ impl Credit {
 /// An event. Messages come with the credit of their stream, and the time of their arrival.
 type Delivery = (Event, Option<(Arc<Credit>, Time)>);
 
+/// The batch that the application is handling.
+#[derive(Debug)]
+struct Current {
+    credit: Arc<Credit>,
+    messages: u32,
+    reader: Option<task::Id>,
+}
+
+impl Current {
+    /// A loop that leaves and then ends has handled its current message. It may have skipped the
+    /// rest of a larger batch.
+    fn end_loop(current: &mut Option<Self>) {
+        if let Some(last) = current.take_if(|it| it.messages == 1) {
+            last.credit.give(1);
+        }
+    }
+}
+
 /// A member of a group. If you drop it without `leave`, the other members receive a gap.
 #[derive(Debug)]
 #[must_use = "dropping a member ends it"]
 pub struct Member {
     pub(super) deliveries: mpsc::Receiver<Delivery>,
     pub(super) clock: Clock,
-    /// The messages that the application is handling.
-    current: Option<(Arc<Credit>, u32)>,
+    current: Arc<Mutex<Option<Current>>>,
+    /// Passes `deliveries` to the member's task, which then completes the leave.
+    unread: Option<oneshot::Sender<mpsc::Receiver<Delivery>>>,
     leaving: CancellationToken,
     results: Vec<TopicResult>,
+}
+
+impl Drop for Member {
+    fn drop(&mut self) {
+        if self.leaving.is_cancelled() && !std::thread::panicking() {
+            let mut current = self.current.lock();
+            Current::end_loop(&mut current);
+            if let Some(unread) = self.unread.take().filter(|_| current.is_none()) {
+                let _ = unread.send(std::mem::replace(&mut self.deliveries, mpsc::channel(1).1));
+            }
+        }
+    }
 }
 
 impl Member {
     /// Returns `None` after the member has left, or has lost its right to the group. Dropping the
     /// future loses no event.
     pub async fn next(&mut self) -> Option<Event> {
-        if let Some((credit, messages)) = self.current.take() {
+        let handled = self.current.lock().take();
+        if let Some(Current { credit, messages, .. }) = handled {
             credit.give(messages);
         }
         let (event, credit) = self.deliveries.recv().await?;
         if let Event::Messages(batch) = &event {
-            self.current = credit.map(|(credit, _)| (credit, batch.len() as u32));
+            let (messages, reader) = (batch.len() as u32, task::try_id());
+            *self.current.lock() = credit.map(|(credit, _)| Current { credit, messages, reader });
         }
         Some(event)
     }
 
     /// Begins to leave the group. Call `next` until it returns `None`, because no other member
-    /// receives the remaining messages. If the member ends before, the others receive a gap.
+    /// receives the remaining messages. If the member ends with unread messages, or during a batch
+    /// of several, the others receive a gap.
     pub fn leave(&self) {
         self.leaving.cancel();
     }
@@ -188,23 +223,35 @@ impl Groups {
             clock,
         };
         let (joined, results) = task.join("").await?;
+        let current = Arc::new(Mutex::new(None::<Current>));
+        let (handling, closer) = (Arc::clone(&current), Arc::clone(&self.closer));
+        let (unread, left_over) = oneshot::channel::<mpsc::Receiver<Delivery>>();
         spawn(async move {
+            let dropped = async {
+                if let Ok(mut unread) = left_over.await {
+                    // Only messages come with credit.
+                    while let Some((_, None)) = unread.recv().await {}
+                }
+            };
             let abandoned = async {
                 closing.cancelled().await;
                 if task.leaving.is_cancelled() {
+                    if handling.lock().as_ref().is_some_and(|it| closer.get() == Some(&it.reader)) {
+                        Current::end_loop(&mut handling.lock());
+                    }
                     std::future::pending::<()>().await;
                 }
                 let _ = task.out.try_send((Event::Gap(Gap::default()), None));
             };
             tokio::select! {
                 biased;
-                () = task.out.closed() => {}
+                () = dropped => {}
                 () = abandoned => {}
                 () = task.run(joined) => {}
             }
             drop(running);
         });
-        Ok(Member { deliveries, clock, current: None, leaving, results })
+        Ok(Member { deliveries, clock, current, unread: Some(unread), leaving, results })
     }
 }
 

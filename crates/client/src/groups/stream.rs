@@ -18,8 +18,8 @@ use waxwing_proto::frames::{FrameSource, PREFIX_LEN};
 use super::codec::{bye, hello};
 use crate::codec::{self, ServerEvent};
 use crate::connect::{self, reason, status_reason};
+use crate::dial_options::DialOptions;
 use crate::driver::ConnectionInfo;
-use crate::lease::DialOptions;
 use crate::reader::Reader;
 use crate::session::{CONNECT_MAX, Reply};
 use crate::{ClientError, ServerError};
@@ -70,7 +70,8 @@ impl Dialer {
         let (sender, frames) = mpsc::channel(QUEUE_MAX);
         let _ = sender.try_send(hello(self.client.clone(), overlap));
         let opened =
-            connect::open(channel, &self.options.metadata, Source { frames, is_done: false }).await;
+            connect::open(channel, &self.options.metadata(), Source { frames, is_done: false })
+                .await;
         if let Err(status) = &opened
             && FINAL_CODES.contains(&connect::error_code(status))
         {

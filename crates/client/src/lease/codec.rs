@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use http::HeaderMap;
 use parking_lot::Mutex;
 use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
@@ -22,8 +21,8 @@ use super::timer::LeaseTimer;
 use super::types::{
     Acquire, LeaseChange, LeaseEntry, LeaseError, LeaseList, LeaseOwner, LeaseWatched,
 };
-use crate::ClientTls;
 use crate::codec::proto_duration;
+use crate::dial_options::DialOptions;
 use crate::driver::ConnectionInfo;
 use nodes::{CallFailure, call_failure};
 
@@ -36,14 +35,6 @@ pub(super) const ANSWER_MAX: Duration = Duration::from_secs(5);
 /// Limits of one renewal. It starts again if the lease has time left.
 const RENEWAL_MAX: Duration = Duration::from_secs(30);
 const RENEWAL_TRIES: usize = 6;
-
-/// How to connect to nodes and authenticate.
-#[derive(Debug)]
-pub(crate) struct DialOptions {
-    pub(crate) addresses: Vec<String>,
-    pub(crate) metadata: HeaderMap,
-    pub(crate) tls: Option<ClientTls>,
-}
 
 /// The identity that holds a lease.
 #[derive(Debug, Clone)]
@@ -277,7 +268,7 @@ impl Calls {
 
     fn request<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
-        *request.metadata_mut() = MetadataMap::from_headers(self.dial_options.metadata.clone());
+        *request.metadata_mut() = MetadataMap::from_headers(self.dial_options.metadata());
         request
     }
 }

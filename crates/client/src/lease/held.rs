@@ -247,8 +247,8 @@ impl HeldLease {
     #[doc(hidden)]
     #[allow(clippy::unwrap_used, reason = "only tests have it")]
     pub fn alone(ttl: Duration, clock: BootClock) -> Self {
-        let metadata = http::HeaderMap::new();
-        let dial_options = super::DialOptions { addresses: Vec::new(), metadata, tls: None };
+        let options = crate::Options::new(None::<String>);
+        let dial_options = super::DialOptions::new(&options, || None).unwrap();
         let sent = clock.now();
         let calls = Arc::new(Calls::new(Arc::new(dial_options), None, clock));
         let holder = Holder::Owner(LeaseOwner::new().unwrap());

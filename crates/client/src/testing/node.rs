@@ -39,7 +39,7 @@ struct State {
     epochs: HashMap<Vec<u8>, u64>,
     /// The payloads of all publishes, in order.
     published: Vec<Vec<u8>>,
-    /// Publishes with this payload get no answer.
+    /// Publishes with this payload get no answer, and neither do the fences after them.
     mute: Vec<u8>,
     /// Topics and keys of the publishes that had a key.
     keys: Vec<(String, String)>,
@@ -317,6 +317,8 @@ impl State {
                 let r#ref = track.revision.to_string();
                 me.reply(id, v1::Reply { r#ref, ..v1::Reply::default() });
             }
+            request::Kind::Unwatch(_)
+                if !self.mute.is_empty() && self.published.last() == Some(&self.mute) => {}
             request::Kind::Untrack(_) | request::Kind::Watch(_) | request::Kind::Unwatch(_) => {
                 me.reply(id, v1::Reply::default());
             }
