@@ -110,6 +110,7 @@ async def test_older_handle_owns_presence_until_another_is_accepted(
             await client.track(topic, "ann", object() if is_fake else "x" * 2**20, id="tab")
         await old.update("kept")
         async with client.track(topic, "ann", id="tab"):
+            await old.update("typing")
             await old.end()
-            assert len(await client.who(topic)) == 1
+            assert [it.presences[0].meta for it in await client.who(topic)] == ["typing"]
         assert await client.who(topic) == []

@@ -49,8 +49,8 @@ class Tracked(AsyncResource):
             raise
 
     async def update(self, meta: object) -> None:
-        """Replace the metadata. Fails with `not_owner` if a later `track` has taken over."""
-        await self._session.presences.update(self.name, _meta(meta), self)
+        """Replace the metadata. Fails with `not_owner` if another client has taken over."""
+        await self._session.presences.update(self.name, _meta(meta))
 
     async def end(self, linger: float = 0) -> None:
         """End the presence after `linger` seconds.

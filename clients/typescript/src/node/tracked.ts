@@ -1,4 +1,4 @@
-import { WaxwingError } from '../errors.js';
+import type { WaxwingError } from '../errors.js';
 import { encode, type Data } from '../model.js';
 import type { Session } from './session.js';
 import { toDuration } from './time.js';
@@ -35,12 +35,8 @@ export class Tracked {
     }
   }
 
-  /** Changes the metadata. */
+  /** Changes the metadata. Fails with `not_owner` if another client has taken the presence over. */
   async update(meta: Data): Promise<void> {
-    if ((this.session.presences.owner(this) ?? this) !== this) {
-      const text = 'a later track with the same id has taken the presence over';
-      throw new WaxwingError('not_owner', text, 'update the result of that call');
-    }
     await this.request('update', meta);
   }
 

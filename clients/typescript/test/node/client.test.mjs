@@ -249,3 +249,12 @@ test('burst of small messages needs few frames', async (t) => {
   for (let at = 24; at + 9 <= bytes.length; at += 9 + bytes.readUIntBE(at, 3)) frames += 1;
   assert.ok(frames > 10 && frames < 1000, `${frames} frames`);
 });
+
+test('older handle changes a presence without ending it', async () => {
+  const client = await connectTo(0);
+  const track = () => client.track('client:handles', 'ann', {}, { id: 'tab' });
+  const [old] = [await track(), await track()];
+  await old.update({ typing: true });
+  await old.end();
+  assert.deepEqual((await client.who('client:handles'))[0].presences[0].meta, { typing: true });
+});

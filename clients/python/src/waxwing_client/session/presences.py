@@ -4,7 +4,7 @@ After each reconnect, the client restores what a node has accepted. In a resumed
 updates its presences. Otherwise it would take back a presence that another session has taken over
 meanwhile.
 
-A presence belongs to its newest handle. Older handles can neither change nor end it.
+A presence belongs to its newest handle. Older handles can change it, but not end it.
 """
 
 from __future__ import annotations
@@ -95,11 +95,8 @@ class Presences:
                 handles.remove(handle)
             raise
 
-    async def update(self, name: Name, meta: bytes, handle: object) -> None:
+    async def update(self, name: Name, meta: bytes) -> None:
         """Change the metadata of a presence that the session still has."""
-        if self._handles.get(name, [handle])[-1] is not handle:
-            text = "a later track with the same id has taken the presence over"
-            raise WaxwingError(text, code="not_owner", hint="update the result of that call")
         await self._request("update", name, meta)
 
     async def _request(self, kind: str, name: Name, meta: bytes) -> None:

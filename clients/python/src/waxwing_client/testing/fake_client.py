@@ -116,7 +116,7 @@ class FakeClient(AsyncResource):
         self, topic: str, key: Identifier, meta: object = None, *, id: Identifier = ""
     ) -> FakeTracked:
         key, id = identifier("key", key), identifier("id", "" if id is None else id)
-        return FakeTracked(self._memory, topic, key, meta, id)
+        return FakeTracked(self._memory, topic, key, meta, id, self)
 
     def join(
         self,
@@ -242,7 +242,16 @@ class FakeService(FakeEvents):
 class FakeTracked(AsyncResource):
     """One presence."""
 
-    def __init__(self, memory: Memory, topic: str, key: str, meta: object, id: str) -> None:
+    def __init__(
+        self,
+        memory: Memory,
+        topic: str,
+        key: str,
+        meta: object,
+        id: str,
+        client: FakeClient | None = None,
+    ) -> None:
+        self._client = client
         self.id = id or secrets.token_hex(8)
         self._memory, self._name, self._meta = memory, (topic, key, self.id), meta
 
@@ -251,8 +260,9 @@ class FakeTracked(AsyncResource):
         self._memory.handles[self._name] = self
 
     async def update(self, meta: object) -> None:
-        if self._memory.handles.get(self._name, self) is not self:
-            text = "a later track with the same id has taken the presence over"
+        owner = self._memory.handles.get(self._name)
+        if isinstance(owner, FakeTracked) and owner._client is not self._client:
+            text = "another client has taken the presence over"
             raise WaxwingError(text, code="not_owner")
         self._memory.track(*self._name, meta)
 
