@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 import pytest
@@ -177,3 +178,38 @@ async def test_long_handlers_leave_free_slots_usable(cluster: Cluster) -> None:
             await client.request(topic, 0, timeout=20)
         done.set()
         await long
+
+
+@pytest.mark.parametrize("way", ["break", "close", "task", "outside", "unread", "raise"])
+@scenario
+async def test_drained_loop_reports_only_unhandled_messages(cluster: Cluster, way: str) -> None:
+    topic, closes = new_topic(), []
+    async with connect(cluster.grpc[0]) as other, connect(cluster.grpc[0], timeout=600) as client:
+        successor = other.subscribe(topic, group="g")
+
+        async def retire(orders: GroupSubscription) -> None:
+            async for _ in orders:
+                await successor
+                await orders.drain()
+                if way == "raise":
+                    raise KeyError
+                if way == "close":
+                    await client.close()
+                elif way == "outside":
+                    closes.append(asyncio.create_task(client.close()))
+                    for number in range(20):
+                        await client.publish("t", number)
+                else:
+                    break
+
+        with suppress(KeyError):
+            async with client.subscribe(topic, group="g") as orders:
+                for number in range(2 if way == "unread" else 1):
+                    await other.publish(topic, number, confirm="cluster")
+                await (asyncio.create_task(retire(orders)) if way == "task" else retire(orders))
+        await asyncio.gather(client.close(), *closes)
+        if way in ("unread", "raise"):
+            assert isinstance(await anext(successor), Gap)
+        await other.publish(topic, 7, confirm="cluster")
+        await successor.drain()
+        assert await read(successor) == [7]

@@ -109,6 +109,8 @@ class Client(AsyncResource):
         in the background if the calling task is cancelled.
         """
         if self._session.can_close():
+            for member in self._session.members:
+                member.before_close()
             self._closing = self._closing or spawn(self._close())
             await asyncio.shield(self._closing)
 

@@ -28,7 +28,7 @@ class GroupSubscription(AsyncResource):
 
     def __del__(self) -> None:
         if self._member in self._session.members:
-            self._session.close_later(self._member.close)
+            self._session.close_later(self._member.close_unused)
 
     async def _open(self) -> None:
         try:
@@ -45,9 +45,11 @@ class GroupSubscription(AsyncResource):
     async def close(self) -> None:
         """Leave the group. Unread messages are lost, and the other members receive a `Gap`."""
         if self._session.can_close():
+            self._member.before_close()
             await finish(self._member.close())
 
     def __aiter__(self) -> GroupSubscription:
+        self._member.begin_loop()
         return self
 
     async def __anext__(self) -> Message | Gap:

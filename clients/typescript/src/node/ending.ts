@@ -6,10 +6,10 @@ export type Loop<Event> = AsyncGenerator<Event, void, undefined>;
  * Calls `end` at once for `return()` and `throw()`. A generator alone queues both behind a waiting
  * `next()`, and skips its `finally` if it has not begun. `end` must wake the generator.
  */
-export function endable<Event>(loop: Loop<Event>, end: () => Promise<void> | void): Loop<Event> {
+export function endable<Event>(loop: Loop<Event>, end: (isReturn: boolean) => Promise<void> | void): Loop<Event> {
   const [finish, fail] = [loop.return.bind(loop), loop.throw.bind(loop)];
-  loop.return = async (value) => (await Promise.all([end(), finish(value)]))[1];
-  loop.throw = async (error) => (await Promise.all([end(), fail(error)]))[1];
+  loop.return = async (value) => (await Promise.all([end(true), finish(value)]))[1];
+  loop.throw = async (error) => (await Promise.all([end(false), fail(error)]))[1];
   return loop;
 }
 

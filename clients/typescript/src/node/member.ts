@@ -4,6 +4,7 @@ import { WaxwingError } from '../errors.js';
 import { brief } from '../input.js';
 import type { Gap, Message } from '../model.js';
 import type { Attachment } from './attachment.js';
+import { callers } from './callers.js';
 import { endable, onAbort, type Loop } from './ending.js';
 import type { Event } from './proto.js';
 import { EventQueue } from './queue.js';
@@ -75,7 +76,7 @@ export class Member implements AsyncIterable<Message | Gap> {
   private readonly queue = new EventQueue<Delivery>({ isLimited: false });
   private readonly open = new Set<Attachment>();
   private readonly leaving = new AbortController();
-  private readonly events = endable(this.read(), () => this.abandon());
+  private readonly events = endable(this.read(), (isReturn) => (isReturn ? this.leaveLoop() : this.abandon()));
   private readonly ended: Promise<void>;
   /** The stream that has joined last. */
   private current?: Attachment;
@@ -83,6 +84,9 @@ export class Member implements AsyncIterable<Message | Gap> {
   private hasAll = false;
   /** The loop has a message, and has not requested the next one. */
   private isBusy = false;
+  /** The function with the loop, and whether it has called `drain`. */
+  private reader?: string;
+  private isDrainedByLoop = false;
   private taken = 0;
   private isCancelled = false;
   private isAwaited = false;
@@ -99,25 +103,22 @@ export class Member implements AsyncIterable<Message | Gap> {
   }
 
   [Symbol.asyncIterator](): Loop<Message | Gap> {
+    [this.reader] = callers();
     return this.events;
   }
 
   /** Leaves the group without a loss. Let the loop run: it receives the last messages, and ends. */
   async drain(): Promise<void> {
-    this.leaving.abort();
+    this.isDrainedByLoop ||= this.isCalledByLoop();
     await (this.draining ??= this.stopTaking());
   }
 
   /** Leaves the group. The other members receive a gap unless a loop receives all messages. */
   async close(): Promise<void> {
     if (this.draining || (this.isAwaited && this.queue.isEmpty)) {
-      await this.drain();
-      // The time limit counts only while the loop takes no message.
-      for (let before; !this.isHandled && this.open.size > 0 && before !== this.taken;) {
-        before = this.taken;
-        await waitAtMost(this.ended, this.streams.settings.timeout);
-      }
-      if (!this.isHandled && this.open.size > 0) this.warn('the loop has not ended after drain()');
+      await (this.draining ??= this.stopTaking());
+      if (this.isDrainedByLoop && this.isCalledByLoop()) this.isBusy = false;
+      else await this.waitForLoop();
     }
     this.leaving.abort();
     if (!this.isHandled) this.open.forEach((stream) => stream.close());
@@ -171,6 +172,28 @@ export class Member implements AsyncIterable<Message | Gap> {
     return this.hasAll && this.queue.isEmpty && !this.isBusy;
   }
 
+  private isCalledByLoop(): boolean {
+    return this.isBusy && callers().some((caller) => caller === this.reader);
+  }
+
+  /** The time limit counts only while the loop takes no message. */
+  private async waitForLoop(): Promise<void> {
+    for (let before; !this.isHandled && this.open.size > 0 && before !== this.taken;) {
+      before = this.taken;
+      await waitAtMost(this.ended, this.streams.settings.timeout);
+    }
+    if (!this.isHandled && this.open.size > 0) this.warn('the loop has not ended after drain()');
+  }
+
+  /** A loop that ends after `drain` has handled its current message. */
+  private async leaveLoop(): Promise<void> {
+    if (!this.draining || !this.isBusy) return this.abandon();
+    this.isBusy = false;
+    await this.draining;
+    // An exception looks like a `break`. An uncaught one must end the process before the bye.
+    setImmediate(() => this.abandon());
+  }
+
   /** The application reads no further. */
   private abandon(): void {
     if (this.isHandled) void this.finish();
@@ -179,6 +202,7 @@ export class Member implements AsyncIterable<Message | Gap> {
 
   /** A node of 0.4.0 refuses the request, and sends the last messages after the bye. */
   private async stopTaking(): Promise<void> {
+    this.leaving.abort();
     const stop = async (stream: Attachment) => {
       if (stream !== this.current) return this.bye(stream);
       const reply = within(this.streams.settings.timeout, stream.ask({ stopTaking: {} }), () => new Error());

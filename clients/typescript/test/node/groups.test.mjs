@@ -106,3 +106,28 @@ test('closing a member without a reader causes a gap', LIMIT, async (t) => {
   await member.close();
   await until('a gap', () => other.gaps.length > 0);
 });
+
+for (const way of ['break', 'early', 'close', 'outside', 'unread']) {
+  test(`drained loop reports only unhandled messages: ${way}`, LIMIT, async (t) => {
+    const [other, client, topic] = [await connectTo(t, 0), await connectTo(t, 0), `retire:${way}`];
+    const orders = client.subscribe(topic, { group: way });
+    await orders.ready;
+    for (const it of range(way === 'unread' ? 2 : 1)) await other.publish(topic, it, { confirm: 'cluster' });
+    let successor, closed;
+    for await (const order of orders) {
+      successor = await collect(other, order.topic, { group: way });
+      const drained = orders.drain();
+      if (way !== 'early') await drained;
+      if (way === 'close') await client.close();
+      else if (way === 'outside') {
+        closed = client.close();
+        for (const it of range(20)) await client.publish('t', it);
+      } else break;
+    }
+    await (closed ?? client.close());
+    if (way === 'unread') await until('a gap', () => successor.gaps.shift());
+    await other.publish(topic, 7, { confirm: 'cluster' });
+    await Promise.all([successor.member.drain(), successor.ended]);
+    assert.deepEqual([successor.numbers, successor.gaps], [[7], []]);
+  });
+}

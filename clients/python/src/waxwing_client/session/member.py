@@ -10,11 +10,13 @@ from __future__ import annotations
 import asyncio
 import itertools
 import logging
+import sys
 import time
 from collections import deque
+from contextlib import suppress
 from dataclasses import dataclass
-from typing import NamedTuple
-from weakref import WeakKeyDictionary
+from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary, WeakSet
 
 from .. import _proto as pb
 from .._once import TEMPORARY_CODES
@@ -75,6 +77,9 @@ class Member:
         self._is_busy = False
         self._is_leaving = self._is_ended = False
         self._readers = 0
+        #: The tasks with a loop. A cancelled task keeps its frames, so the references are weak.
+        self._loops: WeakSet[asyncio.Task[Any]] = WeakSet()
+        self._is_closed_by_loop = self._has_failed = False
         self._error: WaxwingError | None = None
 
     async def open(self) -> None:
@@ -136,6 +141,41 @@ class Member:
         else:
             self._end()
 
+    def begin_loop(self) -> None:
+        with suppress(RuntimeError):  # A web framework may call `aiter` in a thread.
+            if (task := asyncio.current_task()) and task not in self._loops and not self._is_ended:
+                self._loops.add(task)
+                task.add_done_callback(self._on_loop_end)
+
+    def before_close(self) -> None:
+        """Call this in the task that closes. A loop in that task can't continue meanwhile."""
+        if self._is_leaving and set(self._loops) == {asyncio.current_task()}:
+            error = sys.exc_info()[1]
+            self._is_closed_by_loop = True
+            self._end_loop(not error or (isinstance(error, SystemExit) and not error.code))
+
+    def _on_loop_end(self, task: asyncio.Task[Any]) -> None:
+        self._loops.discard(task)
+        if self._is_leaving and self._is_busy and not self._loops:
+            # asyncio does not log an exception that was read.
+            if error := None if task.cancelled() else task.exception():
+                log.warning("group %s: the loop has failed", self.group, exc_info=error)
+            self._end_loop(not error and not task.cancelled())
+
+    def _end_loop(self, is_orderly: bool) -> None:
+        """A loop that ends in order after `drain` has handled its current message."""
+        self._has_failed |= not is_orderly
+        if not self._has_failed:
+            self._is_busy = False
+            if self._has_all.is_set() and not self._events:
+                self._is_handled.set()
+
+    async def close_unused(self) -> None:
+        """Close a member that the application does not refer to."""
+        if self._is_leaving and self._loops:
+            self._end_loop(is_orderly=True)
+        await self.close()
+
     async def finish(self) -> None:
         """Leave the group after `drain`, without a gap."""
         self._is_handled.set()
@@ -157,7 +197,8 @@ class Member:
     async def close_with_client(self) -> None:
         """After `drain`, the loop keeps its messages."""
         if self._is_leaving:
-            await self._leave_after_loop(self._session.settings.timeout)
+            seconds = 0 if self._is_closed_by_loop else self._session.settings.timeout
+            await self._leave_after_loop(seconds)
         else:
             await self.close()
 
@@ -177,6 +218,8 @@ class Member:
     def _end(self) -> None:
         self._is_ended = True
         self._session.members.discard(self)
+        for task in self._loops:
+            task.remove_done_callback(self._on_loop_end)
         self._has_all.set()
         self._has_news.set()
         self._has_joined.set()
