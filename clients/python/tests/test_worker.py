@@ -451,6 +451,26 @@ def test_outage_and_refused_result_stop_no_job(monkeypatch: pytest.MonkeyPatch) 
     assert results == [{"id": 1, "ticket": "t", "status": "done"}]
 
 
+def test_key_rotation_during_take_stops_no_worker(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    (file := tmp_path / "key").write_text("old")
+
+    def node(method: str, path: str, body: bytes, *_: object, **__: object) -> object:
+        if file.read_text() == "old":
+            file.write_text("new")
+            raise WaxwingError("the key is revoked", code="unauthenticated")
+        if "take" in json.loads(body):
+            worker.stop()
+        return {"jobs": []}
+
+    http = Http("http://127.0.0.1:1", key_file=file)
+    monkeypatch.setattr(http._transport, "request", node)
+    monkeypatch.setitem(registry, ("rotation", "print"), Job(print, "rotation", "print"))
+    worker = Worker("rotation", client=http)
+    worker.run()
+
+
 def test_long_response_drops_its_largest_results() -> None:
     answers = [{"status": "done", "result": "x" * it} for it in [1, *[60_000] * 20]]
     body = Request([Call("job", "job_1", "", "default", "", 0)] * 21, True).answer(answers)

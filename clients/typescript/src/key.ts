@@ -1,5 +1,6 @@
 // The key and the namespace of a client for backends, from its options or the environment.
 import { WaxwingError } from './errors.js';
+import { fromFiles } from './files.js';
 import { TOKEN_LENGTH_MAX } from './input.js';
 import { runtime } from './runtime.js';
 
@@ -28,13 +29,22 @@ export function checkTenant(namespace: string | null | undefined): string | unde
   throw new WaxwingError('invalid', `the namespace ${fault}`, 'pass the name of a tenant');
 }
 
-/** Returns the key of the options or of the environment. Empty: there is none. */
-export function findKey(options: Options): string {
-  const [key, file] =
+/** Returns the key of the options or of the environment, or else its file. */
+export function keySource(options: Options): Options {
+  const [key, keyFile] =
     (options.key ?? options.keyFile)
       ? [options.key, options.keyFile]
       : [runtime.variable('WAXWING_KEY'), runtime.variable('WAXWING_KEY_FILE')];
-  const found = (key || (file ? readKey(file) : '')).trim();
+  return key ? { key } : { keyFile };
+}
+
+/** Returns a function that reads the current key. Empty: there is none. */
+export function findKey(options: Options, warn: (text: string) => void): () => string {
+  const { key, keyFile } = keySource(options);
+  return fromFiles([keyFile], ([file]) => checkKey((key || (file ? readKey(file) : '')).trim()), warn);
+}
+
+function checkKey(found: string): string {
   if (/[^\x21-\x7e]/.test(found)) {
     throw new WaxwingError('invalid', 'the key has a space, a line break or a letter that no key has');
   }

@@ -2,7 +2,8 @@
 // file. No other file outside `node/` may import a module of Node.js, or use `Buffer` or `process`.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { createHmac, createPrivateKey, randomBytes, sign } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import { resolve } from 'node:path';
 import type { Client } from './node/client.js';
 import type * as Disk from './node/disk.js';
 import { pinnedFetch } from './node/pinned.js';
@@ -12,6 +13,8 @@ export interface Runtime {
   /** A variable of the environment. */
   variable(name: string): string | undefined;
   readFile(path: string): string;
+  /** The absolute path of a file that can be read again, unlike a pipe. */
+  regularFile?(path: string): string | undefined;
   fromBase64(text: string): Uint8Array;
   toBase64(bytes: Uint8Array): string;
   /** The value with which `fetch` sends a text as UTF-8. `undefined` if there is none. */
@@ -36,6 +39,10 @@ export interface Runtime {
 export const runtime: Runtime = {
   variable: (name) => process.env[name],
   readFile: (path) => readFileSync(path, 'utf8'),
+  regularFile(path) {
+    if (!existsSync(path) || !statSync(path).isFile()) return undefined;
+    return typeof path === 'string' ? resolve(path) : path; // JavaScript may pass a URL
+  },
   fromBase64: (text) => Buffer.from(text, 'base64'),
   toBase64: (bytes) => Buffer.from(bytes).toString('base64'),
   toHeader: (text) => Buffer.from(text).toString('latin1'),

@@ -13,6 +13,7 @@ from http.client import HTTPConnection
 from typing import Any
 from urllib.parse import urlsplit
 
+from ._files import FromFiles
 from .errors import SettingError
 
 
@@ -52,7 +53,7 @@ class Address:
 class Connection(HTTPConnection):
     """An HTTP connection that connects within its timeout, also if a name has many addresses."""
 
-    def __init__(self, address: Address, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, address: Address, tls: FromFiles[ssl.SSLContext] | None) -> None:
         super().__init__(address.host, address.port)
         self._tls = tls if address.secure else None
         self._used = time.monotonic()
@@ -68,7 +69,7 @@ class Connection(HTTPConnection):
                 sock.connect(address)
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 if self._tls:
-                    sock = _start_tls(sock, self._tls, self.host)
+                    sock = _start_tls(sock, self._tls.get(), self.host)
             except BaseException as error:
                 sock.close()
                 if isinstance(error, OSError) and index + 1 < len(found):

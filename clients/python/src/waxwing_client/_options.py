@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, SupportsFloat
 
 from ._app import NODE_NAME, App
+from ._files import FromFiles
 from .errors import MissingFileError, SettingError
 from .model import identifier
 
@@ -70,11 +71,15 @@ def _check_member(group: object, name: str, credit: object) -> int:
     return credit
 
 
-def find_key(key: str | None, key_file: File | None) -> str:
+def find_key(key: str | None, key_file: File | None) -> FromFiles[str]:
     """Return the key or token. An argument overrides the environment."""
     if key is None and key_file is None:
         key = os.environ.get("WAXWING_KEY")
         key_file = os.environ.get("WAXWING_KEY_FILE")
+    return FromFiles(lambda file: _read_key(key, file), None if key else key_file)
+
+
+def _read_key(key: str | None, key_file: File | None) -> str:
     found = key or (read_file("key_file", key_file) or b"").decode(errors="replace")
     found = found.strip()
     return _header("key" if key else "key_file", found, "key", _KEY_LENGTH_MAX)

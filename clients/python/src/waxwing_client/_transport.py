@@ -24,6 +24,7 @@ from ._faults import (
     unknown_behind_proxy,
     unknown_outcome,
 )
+from ._files import FromFiles
 from ._json import loads
 from ._once import ONCE_SECONDS, TEMPORARY_CODES
 from ._trace import trace_header
@@ -68,11 +69,13 @@ class Transport:
         self,
         addresses: Sequence[Address],
         headers: Mapping[str, str],
-        tls: ssl.SSLContext | None,
+        key: Callable[[], str],
+        tls: FromFiles[ssl.SSLContext] | None,
         timeout: float,
     ) -> None:
         self._addresses = tuple(addresses)
         self._headers = dict(headers)
+        self.key = key
         self._tls = tls
         self._timeout = timeout
         self._thread = threading.local()
@@ -119,7 +122,7 @@ class Transport:
         the timeout, even if a node may have carried it out.
         """
         _check_path(path)
-        all_headers = {**self._headers, **trace_header(), **(headers or {})}
+        all_headers = {**self._own_headers(), **trace_header(), **(headers or {})}
         end = time.monotonic() + (min(self._timeout, ONCE_SECONDS) if keyed else self._timeout)
 
         def attempt(address: Address, until: float) -> Any:
@@ -191,7 +194,7 @@ class Transport:
         Reading fails after `quiet_max` seconds without data.
         """
         _check_path(path)
-        headers = {**self._headers, **headers, "Accept": "text/event-stream"}
+        headers = {**self._own_headers(), **headers, "Accept": "text/event-stream"}
 
         def attempt(address: Address, until: float) -> tuple[Connection, HTTPResponse]:
             connection = Connection(address, self._tls)
@@ -241,6 +244,10 @@ class Transport:
                 self._outage_until = time.monotonic() + _OUTAGE_SECONDS
                 raise no_node(failures)
             time.sleep(min(left, random.uniform(0.5, 1) * _PAUSE_SECONDS_MAX))
+
+    def _own_headers(self) -> dict[str, str]:
+        key = self.key()
+        return {**self._headers, "Authorization": f"Bearer {key}"} if key else self._headers
 
     def _try_last(self, address: Address) -> None:
         """Let later requests of all threads prefer the other addresses."""

@@ -17,6 +17,7 @@ from base64 import b64decode, b64encode
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import datetime, timedelta
+from functools import partial
 from types import TracebackType
 from typing import Any, Literal
 from urllib.parse import quote, urlencode
@@ -26,6 +27,7 @@ from . import tokens
 from ._app import COPY, VARIABLE, find_app
 from ._connection import Address
 from ._faults import error_of_node
+from ._files import FromFiles
 from ._jobs import batch_number, event_row, job_number, job_row
 from ._json import dumps, utf8
 from ._once import once_key, once_keys
@@ -77,7 +79,7 @@ class Http:
     - `nodes` (`WAXWING_URL`, with commas) are tried in their order. Default: `waxwing dev`.
     - `key` (`WAXWING_KEY`) is a key or a token, and `key_file` (`WAXWING_KEY_FILE`) its file.
     - `ca` (`WAXWING_CA`) is the file with the certificate of the nodes' authority. `cert` and
-      `cert_key` are for nodes that require a certificate.
+      `cert_key` are for nodes that require a certificate. The client follows changes of all files.
     - `namespace` is for calls that name none. Without it, they use the tenant of the running job,
       handler, live part or topic with state, unless the client has another key or app.
     - `timeout` is how many seconds a request may take.
@@ -103,7 +105,8 @@ class Http:
         ca = ca or os.environ.get("WAXWING_CA")
         if not nodes and (url := os.environ.get("WAXWING_URL")):
             nodes = tuple(url.split(","))
-        key = find_key(key, key_file)
+        own_key = find_key(key, key_file)
+        key = own_key.get()
         found = find_app(app, is_configured=bool(nodes or key or ca))
         pinned = pinned_ca(found, has_nodes=bool(nodes), has_key=bool(key), has_ca=bool(ca))
         addresses = [
@@ -116,13 +119,13 @@ class Http:
             unchecked = [(it.host, it.port) for it in addresses if not (pinned and it.secure)]
             found.check_plain(unchecked, found.http)
         is_secure = any(address.secure for address in addresses)
-        tls = tls_context(ca, cert, cert_key, pinned) if is_secure else None
+        context = partial(tls_context, pinned=pinned)
+        tls = FromFiles(context, ca, cert, cert_key) if is_secure else None
         headers = {"User-Agent": "waxwing-client (Python)"}
-        if key := key or (found.key if found else ""):
-            headers["Authorization"] = f"Bearer {key}"
+        key = key or (found.key if found else "")
         if namespace := check_namespace(namespace):
             headers["Waxwing-Namespace"] = namespace
-        self._transport = Transport(addresses, headers, tls, timeout)
+        self._transport = Transport(addresses, headers, lambda: own_key.get() or key, tls, timeout)
         self._pages = found.pages if found else ()
         self._namespace = namespace or None
         self._follows_tenant = _opens_all_tenants(key)

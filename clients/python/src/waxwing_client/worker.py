@@ -154,6 +154,7 @@ class Worker:
             with self._changed:
                 take, count = str(uuid4()), self._concurrency - self._busy()
             body = {"take": take, "count": count, "wait": _WAIT_SECONDS}
+            key = self._client._transport.key()
             try:
                 if len(kinds := self._known_kinds()) <= _LIST_MAX:
                     body["kinds"] = sorted(kinds)
@@ -165,7 +166,8 @@ class Worker:
                     self._held |= {it.row["ticket"]: it for it in jobs}
                 self._accept(jobs)
             except Exception as error:
-                if not isinstance(error, WaxwingError) or error.code in _FINAL:
+                has_same_key = key == self._client._transport.key()
+                if not isinstance(error, WaxwingError) or (error.code in _FINAL and has_same_key):
                     self._fail(error)
                 elif error.code not in ("no_node", "not_found"):
                     self._abandoned.append(take)

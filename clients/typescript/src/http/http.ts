@@ -111,7 +111,8 @@ export class Http {
   constructor(addresses: string[], options: HttpOptions, plain?: Send) {
     const variable = runtime.variable('WAXWING_URL');
     const given = (addresses.length > 0 || !variable ? addresses : variable.split(',')).map(checkUrl);
-    const key = findKey(options);
+    const currentKey = findKey(options, (text) => console.warn(`waxwing: ${text}`));
+    const key = currentKey();
     const app = findApp(options.app, given.length > 0 || key !== '');
     const ofApp = app?.http.map((address) => `http${app.ca || isPublic(app) ? 's' : ''}://${address}`);
     const urls = given.length > 0 ? given : (ofApp ?? ['http://127.0.0.1:7402']);
@@ -130,11 +131,12 @@ export class Http {
     // Some platforms refuse `fetch` as the method of another object.
     const send: Send = (url, init) =>
       ((isPinned(url) && pinned) || (url.startsWith('http:') && plain) || own || fetch)(url, init);
-    const access = accessHeaders(key || app?.key, options.namespace);
+    const { namespace } = options;
+    const access = () => accessHeaders(currentKey() || app?.key, namespace);
     this.requests = new Requests(urls, access, timeout, send, (named) => this.tenantOf(named));
     this.#endpoints = urls.map((url) => ({
       url,
-      headers: { ...access, 'content-type': 'application/json' },
+      headers: { ...access(), 'content-type': 'application/json' },
       ...(isPinned(url) && { ca: app?.ca, servername: NODE_NAME }),
     }));
     this.namespace = options.namespace?.trim() || undefined;

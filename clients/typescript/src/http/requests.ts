@@ -50,12 +50,12 @@ const OUTAGE_MS = 10_000;
 /** Sends requests to the first node that answers. */
 export class Requests {
   /** `console.log` does not show this field, which has the key. */
-  readonly #headers: Record<string, string>;
+  readonly #headers: () => Record<string, string>;
   private outageUntil = 0;
 
   constructor(
     public addresses: readonly string[],
-    headers: Record<string, string>,
+    headers: () => Record<string, string>,
     private readonly timeout: number,
     private readonly fetch: Send,
     private readonly tenantOf: (named?: string) => string | undefined,
@@ -71,7 +71,7 @@ export class Requests {
     }
     const { isRepeatable = true, isKeyed, patience = 0, doubtfulCode, namespace, headers, ...rest } = init;
     const tenant = tenantHeader(this.tenantOf(namespace));
-    const request = { ...rest, headers: { ...this.#headers, ...tenant, ...traceHeader(), ...headers } };
+    const request = { ...rest, headers: { ...this.#headers(), ...tenant, ...traceHeader(), ...headers } };
     if (isKeyed) return (await this.repeat(path, member, request)) as T;
     const start = Date.now();
     const retry = isRepeatable || start < this.outageUntil ? 0 : Math.min(RETRY_MS, this.timeout * 500);
@@ -144,7 +144,7 @@ export class Requests {
   /** Posts JSON to one node, for a caller that decides about repeats. */
   async once<T>(path: string, member: string, init: RequestInit, seconds: number): Promise<Outcome<T>> {
     const address = this.addresses[0]!;
-    const headers = { ...this.#headers, 'content-type': 'application/json' };
+    const headers = { ...this.#headers(), 'content-type': 'application/json' };
     try {
       const [reply, text] = await this.send(address + path, { ...init, method: 'POST', headers }, seconds);
       const { ok, status } = reply;

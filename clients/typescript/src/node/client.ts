@@ -334,9 +334,8 @@ export class Client {
   /** Returns whether the options name a tenant, as those of `Http` do. It must be that of the session. */
   private checkNamespace(options: { namespace?: string } | null): boolean {
     if (options?.namespace === undefined) return false;
-    const [own] = this.settings.metadata().get('waxwing-namespace');
     const hint = 'write connect({ namespace }) for each tenant, or use http()';
-    checkSameNamespace(options.namespace, own, hint);
+    checkSameNamespace(options.namespace, this.settings.namespace, hint);
     return true;
   }
 

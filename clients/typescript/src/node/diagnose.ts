@@ -3,7 +3,7 @@ import { connect as connectTls } from 'node:tls';
 import { isOtherAuthority, KEY_STEP, OTHER_AUTHORITY } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { hostOf } from './addresses.js';
-import type { Settings } from './settings.js';
+import type { Settings, Tls } from './settings.js';
 
 /** Why an address does not work, and what to do. */
 interface Finding {
@@ -31,7 +31,7 @@ export async function explain(
 ): Promise<WaxwingError> {
   const found = await Promise.all(
     [...failures].map(async ([address, error]) => {
-      const finding = error ? ofNode(error) : await diagnose(address, settings.tls);
+      const finding = error ? ofNode(error) : await diagnose(address, settings.tls?.());
       return { address, ...finding };
     }),
   );
@@ -48,7 +48,7 @@ function ofNode(error: WaxwingError): Finding {
   return { reason: error.message, step };
 }
 
-function diagnose(address: string, tls: Settings['tls']): Promise<Finding> {
+function diagnose(address: string, tls: Tls | undefined): Promise<Finding> {
   const host = hostOf(address) ?? '';
   const port = Number(address.split(':').at(-1));
   return new Promise((resolve) => {

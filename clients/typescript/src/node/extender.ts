@@ -3,7 +3,10 @@
 // Invariant: the worker starts no job of a take that the thread has abandoned.
 import type { Worker } from 'node:worker_threads';
 import type { Endpoint } from '../http/http.js';
-import { reasonOf } from '../input.js';
+import { reasonOf, TOKEN_LENGTH_MAX } from '../input.js';
+import { keySource } from '../key.js';
+import { runtime } from '../runtime.js';
+import type { WorkSettings } from '../work.js';
 import { startThread } from './thread.js';
 
 interface Ticket {
@@ -15,7 +18,7 @@ const [POLL_MS, BLOCKED_MS, ABANDON_MS, ANSWER_MS] = [250, 500, 2000, 3000];
 
 // `beat` is the time of the event loop's last turn, or 0 after the thread has abandoned the takes.
 const THREAD = `
-const { beat, tickets, takes, endpoints, queues, limitMs } = data;
+const { beat, tickets, takes, endpoints, queues, limitMs, keyFile } = data;
 const sleep = require('node:timers/promises').setTimeout;
 const read = (memory) => {
   const bytes = Buffer.from(memory);
@@ -24,6 +27,12 @@ const read = (memory) => {
   } catch {
     return []; // The event loop runs again, and is writing.
   }
+};
+const readKey = () => {
+  try {
+    const key = require('node:fs').readFileSync(keyFile, 'utf8').trim();
+    if (/^[!-~]{1,${TOKEN_LENGTH_MAX}}$/.test(key)) for (const it of endpoints) it.headers.authorization = 'Bearer ' + key;
+  } catch {} // The event loop warns about a bad file.
 };
 const post = ({ url, ...options }, body) => new Promise((resolve) => {
   const { request } = require(url.startsWith('https:') ? 'node:https' : 'node:http');
@@ -34,6 +43,7 @@ const post = ({ url, ...options }, body) => new Promise((resolve) => {
 });
 (async () => {
   for (let since = 0n, abandoned = []; ; await sleep(${POLL_MS})) {
+    if (keyFile) readKey();
     const last = Atomics.load(beat, 0);
     if (last) [since, abandoned] = [last, []];
     const blockedMs = Number(process.hrtime.bigint() - since) / 1e6;
@@ -78,14 +88,16 @@ export class Extender {
   private readonly thread?: Worker;
 
   /** Tickets expire if one job blocks the event loop for more than `timeout` seconds. */
-  constructor(endpoints: Endpoint[], queues: readonly string[], timeout?: number) {
+  constructor(endpoints: Endpoint[], settings: WorkSettings) {
+    const { queues, timeout } = settings;
+    const keyFile = runtime.regularFile?.(keySource(settings).keyFile ?? '')?.toString();
     this.touch();
     const memory = { beat: this.beat, tickets: this.tickets.bytes.buffer, takes: this.takes.bytes.buffer };
     const limitMs = (timeout || Infinity) * 1000;
     const warn = (error: unknown) =>
       console.warn(`waxwing: the worker has no thread, so jobs must not block the event loop: ${reasonOf(error)}`);
     try {
-      this.thread = startThread(THREAD, { ...memory, endpoints, queues, limitMs }).on('error', warn);
+      this.thread = startThread(THREAD, { ...memory, endpoints, queues, limitMs, keyFile }).on('error', warn);
     } catch (error) {
       warn(error);
     }

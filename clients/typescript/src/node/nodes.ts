@@ -71,6 +71,7 @@ export class Nodes {
   }
 
   private connection(address: string): Connection {
+    if (this.others.get(address)?.isOutdated) this.closeOther(address);
     const known = this.others.get(address) ?? this.session.connection(address);
     if (known) return known;
     const connection = new Connection(address, this.settings);

@@ -6,7 +6,7 @@ import { WaxwingError } from '../errors.js';
 import { hostOf } from './addresses.js';
 import { definitions } from './proto.js';
 import type * as proto from './proto.js';
-import type { Settings } from './settings.js';
+import type { Settings, Tls } from './settings.js';
 
 /** A message to send. Fields that are missing have their default values. */
 export type DeepPartial<T> = T extends Buffer | string | number | boolean | null
@@ -58,6 +58,7 @@ export class NoConnection extends Error {
 export class Connection {
   private readonly client: grpc.Client;
   private readonly calls = new Set<grpc.ClientUnaryCall>();
+  private readonly tls?: Tls;
   private socket?: Socket;
   private idleCheck?: NodeJS.Timeout;
 
@@ -65,13 +66,14 @@ export class Connection {
     readonly address: string,
     private readonly settings: Settings,
   ) {
-    const host = settings.tls?.servername ?? hostOf(address) ?? '';
-    const credentials = credentialsFor(host, settings.tls);
+    this.tls = settings.tls?.();
+    const host = this.tls?.servername ?? hostOf(address) ?? '';
+    const credentials = credentialsFor(host, this.tls);
     onSocket(credentials, (socket) => (this.socket = socket));
     this.client = new grpc.Client(address, credentials, {
       // Server names are for host names only, and Node.js warns about others.
-      ...(settings.tls && isIP(host) ? { 'grpc.ssl_target_name_override': 'waxwing' } : {}),
-      ...(settings.tls?.servername ? { 'grpc.ssl_target_name_override': host } : {}),
+      ...(this.tls && isIP(host) ? { 'grpc.ssl_target_name_override': 'waxwing' } : {}),
+      ...(this.tls?.servername ? { 'grpc.ssl_target_name_override': host } : {}),
       'grpc.keepalive_time_ms': 5000,
       'grpc.keepalive_timeout_ms': FLUSH,
       // A node can continue to send while the updates of the window wait behind publishes.
@@ -82,6 +84,12 @@ export class Connection {
       // Behind a load balancer, each connection can reach another node.
       'grpc.use_local_subchannel_pool': 1,
     });
+  }
+
+  /** Whether the connection has no call, and gRPC would reconnect it with replaced certificates. */
+  get isOutdated(): boolean {
+    const isOpen = this.client.getChannel().getConnectivityState(false) === grpc.connectivityState.READY;
+    return !isOpen && this.calls.size === 0 && this.tls !== this.settings.tls?.();
   }
 
   /** Waits until the connection is open. gRPC does not report why a connection fails. */
@@ -170,7 +178,7 @@ function onSocket(credentials: grpc.ChannelCredentials, listener: (socket: Socke
 }
 
 /** The certificate of a node must have this host. */
-function credentialsFor(host: string, tls: Settings['tls']): grpc.ChannelCredentials {
+function credentialsFor(host: string, tls: Tls | undefined): grpc.ChannelCredentials {
   if (!tls) return grpc.credentials.createInsecure();
   const { ca = null, key = null, cert = null } = tls;
   return grpc.credentials.createSsl(ca, key, cert, {

@@ -1,9 +1,11 @@
+import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import * as grpc from '@grpc/grpc-js';
 import { checkPlain, findApp, isPublic, NODE_NAME, type AppOptions } from '../app.js';
 import { WaxwingError } from '../errors.js';
-import { accessHeaders, findKey } from '../key.js';
+import { fromFiles } from '../files.js';
+import { accessHeaders, checkTenant, findKey } from '../key.js';
 import { checkAddresses } from './addresses.js';
 import { checkValues } from './values.js';
 
@@ -34,13 +36,21 @@ export interface ConnectOptions extends AppOptions {
   onUnconfirmed?: (count: number) => unknown;
 }
 
+/** With `servername`, `ca` is that of the app, and all nodes have this name. */
+export interface Tls {
+  ca?: Buffer;
+  cert?: Buffer;
+  key?: Buffer;
+  servername?: string;
+}
+
 /** The options of a client, with their defaults. */
 export interface Settings {
   addresses: string[];
-  /** With `servername`, `ca` is that of the app, and all nodes have this name. */
-  tls?: { ca?: Buffer; cert?: Buffer; key?: Buffer; servername?: string };
-  /** A function, so that `console.log` does not show the key. */
+  /** These two functions read their files again. */
+  tls?: () => Tls;
   metadata: () => grpc.Metadata;
+  namespace?: string;
   linger?: number;
   timeout: number;
   warn: (text: string) => void;
@@ -49,13 +59,18 @@ export interface Settings {
 
 /** Timers can't wait more seconds. */
 export const TIMEOUT_MAX = 2_000_000;
+const CERTIFICATES = /-----BEGIN CERTIFICATE.*?(END CERTIFICATE-----|$)/gs;
 
 export function readSettings(addresses: readonly string[], options: ConnectOptions): Settings {
   checkValues(options, ['linger', 'timeout', 'onUnconfirmed']);
   const variable = process.env['WAXWING_NODES'];
   const given = checkAddresses(addresses.length > 0 || !variable ? addresses : variable.split(','));
   const ca = options.ca ?? (process.env['WAXWING_CA'] || undefined);
-  const key = findKey(options);
+  const onWarning = options.onWarning ?? ((text) => console.warn(`waxwing: ${text}`));
+  // An error of the application's function must not interrupt the session.
+  const warn = (text: string) => queueMicrotask(() => onWarning(text));
+  const currentKey = findKey(options, warn);
+  const key = currentKey();
   const app = findApp(options.app, given.length > 0 || Boolean(key || ca));
   if (isPublic(app) && !(given.length > 0 && key)) {
     const text = 'WAXWING_APP has a public address, and connect() needs gRPC';
@@ -65,30 +80,35 @@ export function readSettings(addresses: readonly string[], options: ConnectOptio
   const hasOwnTrust = given.length > 0 ? key && (ca || options.tls !== undefined) : ca && options.tls !== false;
   const pinned = app?.ca && !hasOwnTrust ? { ca: Buffer.from(app.ca), servername: NODE_NAME } : undefined;
   if (app && !key && !pinned) given.forEach((address) => checkPlain(app, `http://${address}`, app.grpc));
-  const tls =
-    pinned || (options.tls ?? (ca || options.cert))
-      ? { ca: read('ca', ca), cert: read('cert', options.cert), key: read('certKey', options.certKey), ...pinned }
-      : undefined;
-  if (tls) check(tls);
-  const metadata = new grpc.Metadata();
-  for (const [name, value] of Object.entries(accessHeaders(key || app?.key, options.namespace))) {
-    metadata.set(name, value);
-  }
-  const warn = options.onWarning ?? ((text) => console.warn(`waxwing: ${text}`));
+  const readTls = ([ca, cert, certKey]: (string | undefined)[], isFirst: boolean): Tls => {
+    const found = { ca: read('ca', ca), cert: read('cert', cert), key: read('certKey', certKey), ...pinned };
+    check(found);
+    // Node.js accepts a damaged authority, and then trusts no node.
+    if (!isFirst) found.ca?.toString().match(CERTIFICATES)?.forEach((it) => new X509Certificate(it));
+    return found;
+  };
+  const isSecure = pinned || (options.tls ?? (ca || options.cert));
+  const tls = isSecure ? fromFiles([ca, options.cert, options.certKey], readTls, warn) : undefined;
+  const namespace = checkTenant(options.namespace?.trim() || undefined);
+  const metadata = () => {
+    const headers = new grpc.Metadata();
+    for (const header of Object.entries(accessHeaders(currentKey() || app?.key, namespace))) headers.set(...header);
+    return headers;
+  };
   return {
     addresses: given.length > 0 ? given : (app?.grpc ?? ['127.0.0.1:7400']),
     tls,
-    metadata: () => metadata,
+    metadata,
+    namespace,
     linger: options.linger,
     onUnconfirmed: options.onUnconfirmed,
     timeout: Math.min(options.timeout ?? 20, TIMEOUT_MAX),
-    // An error of the application's function must not interrupt the session.
-    warn: (text) => queueMicrotask(() => warn(text)),
+    warn,
   };
 }
 
-function check(tls: Settings['tls']): void {
-  if (tls?.ca && !tls.ca.includes('-----BEGIN CERTIFICATE')) {
+function check(tls: Tls): void {
+  if (tls.ca && !tls.ca.includes('-----BEGIN CERTIFICATE')) {
     throw new WaxwingError('invalid', 'ca: the file contains no certificate in PEM format');
   }
   try {

@@ -100,7 +100,7 @@ class Worker {
   }
 
   async run(): Promise<void> {
-    const { signal, grace, queues, timeout } = this.settings;
+    const { signal, grace } = this.settings;
     const stop = () => {
       const now = performance.now();
       // A second signal ends the grace period.
@@ -110,7 +110,7 @@ class Worker {
     if (signal?.aborted) return;
     if (signal) signal.addEventListener('abort', stop);
     else for (const name of SIGNALS) process.on(name, stop);
-    if (!this.supervisor) this.extender = new Extender(this.http.endpoints(), queues, timeout);
+    if (!this.supervisor) this.extender = new Extender(this.http.endpoints(), this.settings);
     while (!this.refusal && !this.mayEnd()) {
       this.supervisor?.tick();
       if (this.supervisor?.failure && this.graceEnd === undefined) stop();

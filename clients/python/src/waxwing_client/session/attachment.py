@@ -91,7 +91,7 @@ class Attachment:
         self.uncertain: dict[str, str] | None = None
         self._settings, self._receive, self._on_end = settings, receive, on_end
         self._on_refusal = on_refusal
-        self._channel: aio.Channel | None = open_channel(address, settings)
+        self._channel: aio.Channel | None = open_channel(address, settings.tls)
         self._frame_max = DEFAULT_MAX
         self._welcome: asyncio.Future[pb.Welcome] = asyncio.get_running_loop().create_future()
         self._tasks: list[asyncio.Task[None]] = []

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Coroutine
+from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -16,6 +17,7 @@ from ..errors import NoNodeError, WaxwingError
 from .channel import connected, open_channel, status_error
 from .clock import boot_time
 from .resource import spawn
+from .settings import Tls
 
 if TYPE_CHECKING:
     from .session import Session
@@ -38,12 +40,19 @@ _FINAL_CODES = ("not_held", "control_full", "frame_too_large", "old_members", "t
 Answer = TypeVar("Answer", bound=Message)
 
 
+@dataclass
+class _Channel:
+    channel: aio.Channel
+    calls: int = 0
+
+
 class Calls:
     """Calls the node that answered last, and the others if it fails."""
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self._channels: dict[str, aio.Channel] = {}
+        #: A channel reconnects with its first certificates, so new ones need another channel.
+        self._channels: dict[tuple[str, Tls | None], _Channel] = {}
         self._last = ""
         self._cleanups: set[asyncio.Task[None]] = set()
         self._is_closed = False
@@ -111,7 +120,7 @@ class Calls:
         await asyncio.gather(*self._cleanups, return_exceptions=True)
         self._is_closed = True
         channels, self._channels = self._channels, {}
-        await asyncio.gather(*(channel.close() for channel in channels.values()))
+        await asyncio.gather(*(it.channel.close() for it in channels.values()))
 
     def _addresses(self) -> list[str]:
         known = [self._last, *self._session.endpoints, *self._session.settings.addresses]
@@ -121,14 +130,22 @@ class Calls:
         self, address: str, method: str, request: Message, answer: type[Answer], seconds: float
     ) -> tuple[Answer, float]:
         settings = self._session.settings
-        if address not in self._channels:
-            self._channels[address] = open_channel(address, settings)
-        channel = self._channels[address]
-        await connected(channel, min(seconds, _CONNECT_MAX))
-        call = channel.unary_unary(
-            f"/waxwing.v1.{method}", type(request).SerializeToString, answer.FromString
-        )
-        sent = boot_time()
-        reply = await call(request, timeout=seconds, metadata=settings.metadata)
+        tls = settings.tls
+        if (address, tls) not in self._channels:
+            self._channels[address, tls] = _Channel(open_channel(address, tls))
+        for name, other in list(self._channels.items()):
+            if name[1] != tls and not other.calls:
+                spawn(self._channels.pop(name).channel.close())
+        used = self._channels[address, tls]
+        used.calls += 1
+        try:
+            await connected(used.channel, min(seconds, _CONNECT_MAX))
+            call = used.channel.unary_unary(
+                f"/waxwing.v1.{method}", type(request).SerializeToString, answer.FromString
+            )
+            sent = boot_time()
+            reply = await call(request, timeout=seconds, metadata=settings.metadata)
+        finally:
+            used.calls -= 1
         self._last = address
         return reply, sent

@@ -11,7 +11,7 @@ from .. import _proto as pb
 from .._app import NODE_NAME
 from ..errors import NoNodeError, WaxwingError
 from .fork import starting_grpc
-from .settings import Settings
+from .settings import Tls
 from .timeout import wait_for
 
 _OPTIONS = (
@@ -40,14 +40,12 @@ HIDDEN = "Internal error from Core"
 
 
 @starting_grpc()
-def open_channel(address: str, settings: Settings) -> aio.Channel:
+def open_channel(address: str, tls: Tls | None) -> aio.Channel:
     """Return a channel that has not connected yet."""
-    if settings.tls is None:
+    if tls is None:
         return aio.insecure_channel(address, options=_OPTIONS)
-    credentials = grpc.ssl_channel_credentials(
-        settings.tls.ca, settings.tls.cert_key, settings.tls.cert
-    )
-    name = [("grpc.ssl_target_name_override", NODE_NAME)] if settings.tls.is_pinned else []
+    credentials = grpc.ssl_channel_credentials(tls.ca, tls.cert_key, tls.cert)
+    name = [("grpc.ssl_target_name_override", NODE_NAME)] if tls.is_pinned else []
     return aio.secure_channel(address, credentials, options=[*_OPTIONS, *name])
 
 

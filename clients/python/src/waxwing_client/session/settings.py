@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
 from .._app import VARIABLE, find_app
+from .._files import FromFiles
 from .._options import (
     File,
     check_namespace,
@@ -38,14 +39,26 @@ class Settings:
     """How the client connects."""
 
     addresses: tuple[str, ...]
-    #: The headers of each call.
-    metadata: tuple[tuple[str, str], ...] = field(default=(), repr=False)
-    tls: Tls | None = None
+    key: Callable[[], str] = field(default=str, repr=False)
+    namespace: str = ""
+    certificates: FromFiles[Tls] | None = None
     #: How many seconds the session outlives its connection. None: the node decides.
     linger: float | None = None
     #: Seconds until a call fails.
     timeout: float = 20.0
     on_unconfirmed: Callable[[int], object] | None = None
+
+    @property
+    def metadata(self) -> tuple[tuple[str, str], ...]:
+        """The headers of a call, with the current key."""
+        key = self.key()
+        headers = {"waxwing-namespace": self.namespace, "authorization": key and f"Bearer {key}"}
+        return tuple((name, value) for name, value in headers.items() if value)
+
+    @property
+    def tls(self) -> Tls | None:
+        """The current certificates."""
+        return self.certificates.get() if self.certificates else None
 
 
 def read_settings(
@@ -75,10 +88,8 @@ def read_settings(
     ca = ca or os.environ.get("WAXWING_CA") or os.environ.get("WAXWING_TLS_CA")
     cert = cert or os.environ.get("WAXWING_CLIENT_CERT")
     cert_key = cert_key or os.environ.get("WAXWING_CLIENT_KEY")
-    files = {"ca": ca, "cert": cert, "cert_key": cert_key}
-    if any(files.values()):
-        tls_context(ca, cert, cert_key)  # gRPC does not report a wrong file.
-    key = find_key(key, key_file)
+    own_key = find_key(key, key_file)
+    key = own_key.get()
     found = find_app(app, is_configured=bool(given or key or ca))
     if found and found.is_public and not (given and key):
         reason = "it has a public address, and connect() needs gRPC"
@@ -88,16 +99,19 @@ def read_settings(
     if found and not key and not pinned:
         found.check_plain(map(split_address, given), found.grpc)
     key = key or (found.key if found else "")
-    headers = {
-        "waxwing-namespace": check_namespace(namespace),
-        "authorization": key and f"Bearer {key}",
-    }
-    own_ca, chain, private = (read_file(*it) for it in files.items())
-    secure = Tls(pinned.encode() or own_ca, chain, private, bool(pinned))
+
+    def read_tls(*files: File | None) -> Tls:
+        own_ca, chain, private = map(read_file, ("ca", "cert", "cert_key"), files)
+        if any(files):
+            tls_context(files[0], files[1], files[2])  # gRPC does not report a wrong file.
+        return Tls(pinned.encode() or own_ca, chain, private, bool(pinned))
+
+    is_secure = tls or pinned or ca or cert or cert_key
     return Settings(
         addresses=given or (found.grpc if found else (DEFAULT_NODE,)),
-        metadata=tuple((name, value) for name, value in headers.items() if value),
-        tls=secure if tls or pinned or any(files.values()) else None,
+        key=lambda: own_key.get() or key,
+        namespace=check_namespace(namespace),
+        certificates=FromFiles(read_tls, ca, cert, cert_key) if is_secure else None,
         linger=linger,
         timeout=timeout,
         on_unconfirmed=on_unconfirmed,
