@@ -2,7 +2,8 @@
 //!
 //! - A subscription can receive messages before the answer to its request. The first of these
 //!   messages waits for the answer. All later messages wait too, because their order is guaranteed
-//!   across topics.
+//!   across topics. A subscribe holds no entry that arrived before it, so a client that subscribes
+//!   all the time still receives its messages.
 //! - While a Redis client publishes, all messages wait for the answer (`hold`).
 //!
 //! Replies don't wait. Replies keep their own order and pass the held messages.
@@ -54,9 +55,12 @@ impl Unanswered {
 /// Subscriptions whose answers are missing, and the messages that wait for these answers.
 #[derive(Debug, Default)]
 pub(super) struct HeldMessages {
-    /// Number of missing answers for each topic.
-    topics: HashMap<Topic, u32, RandomState>,
-    patterns: PatternMap<u32>,
+    topics: HashMap<Topic, MissingAnswers, RandomState>,
+    patterns: PatternMap<MissingAnswers>,
+    /// The number of the first entry in `queue`. Entries have consecutive numbers.
+    first: u64,
+    /// The number of the first entry after the newest subscribe.
+    after_subscribes: u64,
     /// Whether all messages wait.
     all: bool,
     pub(super) queue: VecDeque<MailboxEntry>,
@@ -66,16 +70,32 @@ pub(super) struct HeldMessages {
     checked: usize,
 }
 
+/// The missing answers for a topic or a pattern.
+#[derive(Debug, Clone, Copy)]
+struct MissingAnswers {
+    count: u32,
+    /// The number of the first entry that they can hold.
+    from: u64,
+}
+
 impl HeldMessages {
+    /// The number of the next new entry.
+    fn end(&self) -> u64 {
+        self.first + self.queue.len() as u64
+    }
+
     pub(super) fn add(&mut self, topics: &[Topic], patterns: &[Pattern]) {
+        let from = self.end();
+        self.after_subscribes = from;
         for topic in topics.iter().filter(|topic| !self.aside.contains_key(topic)) {
-            *self.topics.entry(topic.clone()).or_default() += 1;
+            self.topics.entry(topic.clone()).or_insert(MissingAnswers { count: 0, from }).count +=
+                1;
         }
         for pattern in patterns {
             match self.patterns.get_mut(pattern) {
-                Some(answers) => *answers += 1,
+                Some(answers) => answers.count += 1,
                 None => {
-                    self.patterns.insert(pattern, 1);
+                    self.patterns.insert(pattern, MissingAnswers { count: 1, from });
                 }
             }
         }
@@ -85,7 +105,7 @@ impl HeldMessages {
         for topic in topics {
             self.queue.extend(self.aside.remove(topic).into_iter().flatten());
             match self.topics.get_mut(topic) {
-                Some(answers) if *answers > 1 => *answers -= 1,
+                Some(answers) if answers.count > 1 => answers.count -= 1,
                 _ => {
                     self.topics.remove(topic);
                 }
@@ -93,7 +113,7 @@ impl HeldMessages {
         }
         for pattern in patterns {
             match self.patterns.get_mut(pattern) {
-                Some(answers) if *answers > 1 => *answers -= 1,
+                Some(answers) if answers.count > 1 => answers.count -= 1,
                 _ => {
                     self.patterns.remove(pattern);
                 }
@@ -105,34 +125,37 @@ impl HeldMessages {
         self.topics.is_empty() && self.patterns.is_empty()
     }
 
-    fn covers(&self, topic: &Topic) -> bool {
-        self.topics.contains_key(topic) || self.patterns.matching(topic).next().is_some()
+    fn covers(&self, topic: &Topic, number: u64) -> bool {
+        self.topics.get(topic).is_some_and(|answers| answers.from <= number)
+            || self.patterns.matching(topic).any(|(_, answers)| answers.from <= number)
     }
 
-    fn covers_gap(&self, gap: &Gap) -> bool {
+    fn covers_gap(&self, gap: &Gap, number: u64) -> bool {
         if gap.topics.is_empty() {
-            return !self.is_answered();
+            let patterns = self.patterns.values();
+            return self.topics.values().chain(patterns).any(|answers| answers.from <= number);
         }
-        gap.topics.iter().any(|topic| self.covers(topic))
+        gap.topics.iter().any(|topic| self.covers(topic, number))
     }
 
-    /// Whether the entry must follow an answer that is still missing.
-    fn needs_answer(&self, entry: &MailboxEntry) -> bool {
+    /// Whether the entry with this number must follow an answer that is still missing.
+    fn needs_answer(&self, entry: &MailboxEntry, number: u64) -> bool {
         match entry {
-            MailboxEntry::Gap(gap) => self.covers_gap(gap),
-            _ => entry.batch().is_some_and(|batch| self.covers(batch.topic())),
+            MailboxEntry::Gap(gap) => self.covers_gap(gap, number),
+            _ => entry.batch().is_some_and(|batch| self.covers(batch.topic(), number)),
         }
     }
 
     /// Whether the new entry must wait here.
     pub(super) fn must_hold(&self, entry: &MailboxEntry) -> bool {
         !matches!(entry, MailboxEntry::Event(_))
-            && (self.all || !self.queue.is_empty() || self.needs_answer(entry))
+            && (self.all || !self.queue.is_empty() || self.needs_answer(entry, self.end()))
     }
 
-    /// Whether the gap would be the first entry that waits.
+    /// Whether the gap may be the first entry that waits for some answer.
     pub(super) fn begins_with(&self, gap: &Gap) -> bool {
-        self.queue.is_empty() && (self.all || self.covers_gap(gap))
+        let is_first = self.queue.is_empty() || self.after_subscribes == self.end();
+        is_first && (self.all || self.covers_gap(gap, self.end()))
     }
 }
 
@@ -186,12 +209,15 @@ impl Mailbox {
         let mut freed = 0;
         if let Some(held) = &mut state.held {
             held.checked = 0;
+            let end = held.end();
             held.queue.retain(|entry| {
                 let batch = entry.batch();
                 let is_unanswered = batch.is_some_and(|it| request.topics.contains(it.topic()));
                 freed += if is_unanswered { entry.cost() } else { 0 };
                 !is_unanswered
             });
+            // No entry gets a lower number, so none passes its answer.
+            held.first = end - held.queue.len() as u64;
         }
         state.bytes -= freed;
         let waiters = state.ready_waiters();
@@ -248,10 +274,11 @@ impl QueueState {
     pub(super) fn release(&mut self) {
         let Some(held) = self.held.as_mut().filter(|held| !held.all) else { return };
         while let Some(entry) = held.queue.pop_front() {
-            if held.needs_answer(&entry) {
+            if held.needs_answer(&entry, held.first) {
                 held.queue.push_front(entry);
                 break;
             }
+            held.first += 1;
             self.queue.push_back(entry);
         }
         if held.is_answered() && held.aside.is_empty() {
@@ -264,6 +291,7 @@ impl QueueState {
         let Some(held) = &mut self.held else { return };
         let count = count.min(held.queue.len());
         self.queue.extend(held.queue.drain(..count));
+        held.first += count as u64;
         held.checked = held.checked.saturating_sub(count);
     }
 
@@ -272,8 +300,8 @@ impl QueueState {
     pub(super) fn drop_unanswered(&mut self) {
         let Some(mut held) = self.held.take() else { return };
         self.bytes -= held.aside.values().flatten().map(MailboxEntry::cost).sum::<usize>();
-        for entry in std::mem::take(&mut held.queue) {
-            if entry.batch().is_some() && held.needs_answer(&entry) {
+        for (number, entry) in (held.first..).zip(std::mem::take(&mut held.queue)) {
+            if entry.batch().is_some() && held.needs_answer(&entry, number) {
                 self.bytes -= entry.cost();
             } else {
                 self.queue.push_back(entry);

@@ -105,6 +105,11 @@ impl<V> PatternMap<V> {
         Some(removed)
     }
 
+    pub fn values(&self) -> impl Iterator<Item = &V> {
+        let groups = self.by_namespace.values().flat_map(|own| own.groups.values());
+        groups.flatten().map(|(_, value)| value)
+    }
+
     /// All patterns that match the topic, in no particular order.
     pub fn matching<'a>(&'a self, topic: &'a Topic) -> impl Iterator<Item = (&'a Pattern, &'a V)> {
         let name = topic.name();

@@ -114,3 +114,22 @@ fn entries_set_aside_follow_only_an_answer() {
         assert!(mailbox.report().bytes == 0 && mailbox.state.lock().held.is_none(), "{end}");
     }
 }
+
+#[test]
+fn later_subscribe_holds_only_later_entries() {
+    let mailbox = soft_limit();
+    let [first, later] = [0, 1].map(|number| Unanswered::new(vec![topic(number)], Vec::new()));
+    let push_gap_and_message = |number| {
+        mailbox.push_gap(Gap::possible(None, GapReason::Link));
+        mailbox.push(&batch(1, number, 1), secs(1));
+    };
+    mailbox.await_answer(&first);
+    push_gap_and_message(1);
+    mailbox.push_gap(Gap::possible(None, GapReason::Link));
+    mailbox.await_answer(&later);
+    push_gap_and_message(2);
+    mailbox.answer("first".into(), &first);
+    assert_eq!(texts(&mailbox), ["first", "gap []", "message 1", "gap []"]);
+    mailbox.answer("later".into(), &later);
+    assert_eq!(texts(&mailbox), ["later", "gap []", "message 2"]);
+}
