@@ -315,6 +315,14 @@ impl NamespaceUsage {
         more.map(drop).map_err(full)
     }
 
+    /// Whether the quota has room for this many new topics and patterns.
+    pub(crate) fn may_add(&self, topics: usize, patterns: usize) -> bool {
+        let quota = self.quota();
+        let subscriptions = self.subscriptions.load(Ordering::Relaxed) + (topics + patterns) as u64;
+        quota.subscriptions.is_none_or(|max| subscriptions <= max)
+            && quota.topics.is_none_or(|max| (self.topics.lock().len() + topics) as u64 <= max)
+    }
+
     /// `None` counts a pattern.
     pub(crate) fn subscribe(&self, topic: Option<&Topic>) -> Result<(), BrokerError> {
         let quota = self.quota();

@@ -166,6 +166,9 @@ async fn process_requests(
             let Some(part) = next? else { break };
             match part {
                 Part::Run(run) => {
+                    if pending.delays_publish(&run.topic) {
+                        pending.wait_until(|it| !it.delays_publish(&run.topic)).await?;
+                    }
                     let now = keep_to_rate(deps, pending, &mut patience, now).await?;
                     if !deps.broker.is_ready() {
                         pending.wait(deps.broker.until_ready()).await?;
@@ -296,8 +299,6 @@ async fn process_request(
             pending.change(ChangeRequest { id, names, unsubscribes: false }).await?;
         }
         SessionRequest::Unsubscribe(names) => {
-            // A pending subscribe cannot be undone before it is active.
-            pending.subscribes_done().await?;
             pending.change(ChangeRequest { id, names, unsubscribes: true }).await?;
         }
         SessionRequest::Credit(messages) => {

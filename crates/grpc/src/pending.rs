@@ -133,10 +133,11 @@ impl Pending {
         .await;
     }
 
-    /// Waits until no subscribe is pending, apart from those that read missed messages.
-    pub(super) async fn subscribes_done(&mut self) -> Result<(), Ended> {
-        self.wait_until(|this| this.running.is_none() && !this.changes.has_ordered_subscribes())
-            .await
+    /// Whether an earlier change must be carried out first, because it decides whether the session
+    /// receives the message.
+    pub(super) fn delays_publish(&self, topic: &Topic) -> bool {
+        self.running.is_some()
+            || self.changes.waits_for_confirmation() && self.changes.has_waiting(topic)
     }
 
     pub(super) async fn all_done(&mut self) -> Result<(), Ended> {
@@ -175,7 +176,10 @@ impl Pending {
             && self.changes.names_bytes() < PENDING_NAMES_MAX
     }
 
-    async fn wait_until(&mut self, mut is_true: impl FnMut(&Self) -> bool) -> Result<(), Ended> {
+    pub(super) async fn wait_until(
+        &mut self,
+        mut is_true: impl FnMut(&Self) -> bool,
+    ) -> Result<(), Ended> {
         poll_fn(|cx| {
             self.poll(cx);
             if is_true(self) {
@@ -206,9 +210,10 @@ impl Pending {
     /// Carries out a subscribe or an unsubscribe, now or when it no longer has to wait for another
     /// one. The next request comes after it.
     pub(super) async fn change(&mut self, request: ChangeRequest) -> Result<(), Ended> {
-        if self.running.is_some() {
-            // `admit` doesn't know its names.
-            self.wait_until(|this| this.running.is_none()).await?;
+        // `admit` doesn't know the names of a running change.
+        let may_begin = |this: &Self| this.running.is_none() && !this.lacks_room_for(&request);
+        if !may_begin(self) {
+            self.wait_until(may_begin).await?;
         }
         if let Some(request) = self.changes.admit(request) {
             self.carry_out(request);
@@ -217,6 +222,13 @@ impl Pending {
             self.wait_until(|this| this.running.is_none()).await?;
         }
         Ok(())
+    }
+
+    /// Whether a limit could refuse the subscribe only because an earlier unsubscribe waits.
+    fn lacks_room_for(&self, ChangeRequest { names, unsubscribes, .. }: &ChangeRequest) -> bool {
+        !unsubscribes
+            && self.changes.waits_for_confirmation()
+            && !self.attachment.may_add(names.topics.len(), names.patterns.len())
     }
 
     fn carry_out(&mut self, request: ChangeRequest) {
@@ -233,7 +245,7 @@ impl Pending {
                 self.run_step(RunningChange { id, names, steps, done });
             }
             Err(error) if unsubscribes => {
-                self.changes.push(0, false, ready(Change::Refused { id, error }));
+                self.changes.push(0, ready(Change::Refused { id, error }));
             }
             Err(error) => self.events.refused(id, &error),
         }
@@ -272,7 +284,6 @@ impl Pending {
         }
         let reads_history = pending.reads_history();
         let confirmed = self.attachment.confirmed(pending);
-        let names_bytes = names.bytes();
         let answer = move |names| async move {
             let (pending, confirmed) = confirmed.await;
             Change::Subscribed(Box::new(Subscribe { id, names, pending, confirmed }))
@@ -280,7 +291,7 @@ impl Pending {
         if reads_history {
             self.changes.push_reading(names, answer);
         } else {
-            self.changes.push(names_bytes, true, answer(names));
+            self.changes.push_subscribe(names, answer);
         }
     }
 
@@ -290,7 +301,7 @@ impl Pending {
             return;
         }
         let uncounted = ended.version.map(|version| self.attachment.uncounted(version));
-        self.changes.push(names.bytes(), false, async move {
+        self.changes.push(names.bytes(), async move {
             if let Some(uncounted) = uncounted {
                 uncounted.await;
             }

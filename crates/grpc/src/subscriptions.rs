@@ -5,6 +5,8 @@
 //! - A subscribe that reads missed messages has no place in this order, because the read can take 8
 //!   seconds. Other requests pass it. Only a change of the same names waits for it, and other
 //!   requests pass this change, too.
+//! - A subscribe can't be undone before its reply. So an unsubscribe of the same names waits for
+//!   that reply, in the same way.
 
 pub(super) mod codec;
 
@@ -15,8 +17,8 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use foldhash::fast::RandomState;
-use futures_util::StreamExt as _;
 use futures_util::stream::{FuturesOrdered, FuturesUnordered};
+use futures_util::{FutureExt as _, StreamExt as _};
 use waxwing_base::types::Topic;
 use waxwing_broker::{Attachment, BrokerError, ParsedNames};
 
@@ -41,33 +43,30 @@ pub(super) enum ChangeStep<T> {
 /// `T` is what the session needs for an answer.
 pub(super) struct ChangeQueue<T> {
     /// In the order of their requests.
-    ordered: FuturesOrdered<BoxFuture<Ordered<T>>>,
-    /// Number of subscribes in `ordered`.
-    subscribes: usize,
+    ordered: FuturesOrdered<BoxFuture<Done<T>>>,
+    /// The names of the subscribes in `ordered`.
+    subscribing: UsedNames,
     /// Subscribes that read missed messages. `None` if there are none.
-    reading: Option<FuturesUnordered<BoxFuture<Read<T>>>>,
+    reading: Option<FuturesUnordered<BoxFuture<Done<T>>>>,
     /// Requests that share a name with a subscribe in `reading`, or with an earlier request here.
+    /// Also unsubscribes that share one with `subscribing`.
     waiting: VecDeque<(ChangeRequest, Hashes)>,
     /// The part of `waiting` that may no longer have to wait.
     retried: VecDeque<(ChangeRequest, Hashes)>,
-    /// A subscribe in `reading` has ended, so requests in `waiting` may continue.
-    has_read: bool,
+    /// A subscribe has ended, so requests in `waiting` may continue.
+    may_retry: bool,
     /// The names of `reading` and `waiting`.
     used: UsedNames,
+    hasher: RandomState,
     /// The size of all names.
     names_bytes: usize,
 }
 
 type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-struct Ordered<T> {
+struct Done<T> {
     answer: T,
-    subscribes: bool,
-    names_bytes: usize,
-}
-
-struct Read<T> {
-    answer: T,
+    /// Empty unless the change is a subscribe.
     hashes: Hashes,
     names_bytes: usize,
 }
@@ -76,11 +75,12 @@ impl<T> Default for ChangeQueue<T> {
     fn default() -> Self {
         Self {
             ordered: FuturesOrdered::new(),
-            subscribes: 0,
+            subscribing: UsedNames::default(),
             reading: None,
             waiting: VecDeque::new(),
             retried: VecDeque::new(),
-            has_read: false,
+            may_retry: false,
+            hasher: RandomState::default(),
             used: UsedNames::default(),
             names_bytes: 0,
         }
@@ -97,9 +97,19 @@ impl<T: Send + 'static> ChangeQueue<T> {
         self.names_bytes
     }
 
-    /// Whether a subscribe has a place in the order, and no answer.
-    pub(super) const fn has_ordered_subscribes(&self) -> bool {
-        self.subscribes > 0
+    /// Whether a request waits while a subscribe lacks the confirmation of other nodes.
+    pub(super) fn waits_for_confirmation(&self) -> bool {
+        !self.waiting.is_empty() && !self.subscribing.is_empty()
+    }
+
+    /// Whether a request that waits names the topic, or any pattern. Its patterns have passed no
+    /// limit yet, so they are too costly to match.
+    pub(super) fn has_waiting(&self, topic: &Topic) -> bool {
+        let hash = topic.as_str().map(|name| self.hasher.hash_one(name));
+        let hash = hash.filter(|hash| self.used.has_any(&[*hash]));
+        self.waiting.iter().any(|(request, hashes)| {
+            hash.is_some_and(|hash| hashes.contains(&hash)) || !request.names.patterns.is_empty()
+        })
     }
 
     /// Whether a change has a place in the order, and no answer.
@@ -110,13 +120,20 @@ impl<T: Send + 'static> ChangeQueue<T> {
     /// Returns the request if it can be carried out now. Otherwise, `poll_step` returns it later.
     ///
     /// A client that moves to another node sends an unsubscribe without names, whose reply must
-    /// follow all others. So this request waits for every subscribe that reads.
+    /// follow all others. So this request waits for every request that reads or waits.
     pub(super) fn admit(&mut self, request: ChangeRequest) -> Option<ChangeRequest> {
-        if self.used.is_empty() {
+        if self.used.is_empty() && (!request.unsubscribes || self.subscribing.is_empty()) {
             return Some(request);
         }
-        let hashes = self.used.hashes(&request.names);
-        if !hashes.is_empty() && !self.used.has_any(&hashes) {
+        let hashes = self.hashes(&request.names);
+        self.admit_hashed(request, hashes)
+    }
+
+    fn admit_hashed(&mut self, request: ChangeRequest, hashes: Hashes) -> Option<ChangeRequest> {
+        let must_wait = self.used.has_any(&hashes)
+            || hashes.is_empty() && !self.used.is_empty()
+            || request.unsubscribes && self.subscribing.has_any(&hashes);
+        if !must_wait {
             return Some(request);
         }
         self.used.add(&hashes);
@@ -125,18 +142,31 @@ impl<T: Send + 'static> ChangeQueue<T> {
         None
     }
 
+    fn hashes(&self, names: &Names) -> Hashes {
+        names.topics.iter().chain(&names.patterns).map(|name| self.hasher.hash_one(name)).collect()
+    }
+
     /// Adds a change whose answer follows the earlier ones.
     pub(super) fn push(
         &mut self,
         names_bytes: usize,
-        subscribes: bool,
         answer: impl Future<Output = T> + Send + 'static,
     ) {
         self.names_bytes += names_bytes;
-        self.subscribes += usize::from(subscribes);
-        self.ordered.push_back(Box::pin(async move {
-            Ordered { answer: answer.await, subscribes, names_bytes }
-        }));
+        let done = move |answer| Done { answer, hashes: Hashes::default(), names_bytes };
+        self.ordered.push_back(Box::pin(answer.map(done)));
+    }
+
+    /// Like `push`, for a subscribe to `names`. `answer` returns its result.
+    pub(super) fn push_subscribe<F>(&mut self, names: Names, answer: impl FnOnce(Names) -> F)
+    where
+        F: Future<Output = T> + Send + 'static,
+    {
+        let (hashes, names_bytes) = (self.hashes(&names), names.bytes());
+        self.subscribing.add(&hashes);
+        self.names_bytes += names_bytes;
+        let done = move |answer| Done { answer, hashes, names_bytes };
+        self.ordered.push_back(Box::pin(answer(names).map(done)));
     }
 
     /// Adds a subscribe that reads missed messages of `names`. `answer` returns its result.
@@ -144,27 +174,28 @@ impl<T: Send + 'static> ChangeQueue<T> {
     where
         F: Future<Output = T> + Send + 'static,
     {
-        let (hashes, names_bytes) = (self.used.hashes(&names), names.bytes());
+        let (hashes, names_bytes) = (self.hashes(&names), names.bytes());
         self.used.add(&hashes);
         self.names_bytes += names_bytes;
         let answer = answer(names);
         self.reading
             .get_or_insert_default()
-            .push(Box::pin(async move { Read { answer: answer.await, hashes, names_bytes } }));
+            .push(Box::pin(async move { Done { answer: answer.await, hashes, names_bytes } }));
     }
 
     /// Call this until it returns `Pending`, and after each change.
     pub(super) fn poll_step(&mut self, cx: &mut Context<'_>) -> Poll<ChangeStep<T>> {
         loop {
-            while let Some((request, _)) = self.retried.pop_front() {
+            while let Some((request, hashes)) = self.retried.pop_front() {
                 self.names_bytes -= request.names.bytes();
-                if let Some(request) = self.admit(request) {
+                if let Some(request) = self.admit_hashed(request, hashes) {
                     return Poll::Ready(ChangeStep::CarryOut(request));
                 }
             }
             if let Poll::Ready(Some(done)) = self.ordered.poll_next_unpin(cx) {
                 self.names_bytes -= done.names_bytes;
-                self.subscribes -= usize::from(done.subscribes);
+                self.subscribing.remove(&done.hashes);
+                self.may_retry |= self.used.has_any(&done.hashes);
                 return Poll::Ready(ChangeStep::Answer(done.answer));
             }
             if let Some(reading) = &mut self.reading {
@@ -172,14 +203,14 @@ impl<T: Send + 'static> ChangeQueue<T> {
                     Poll::Ready(Some(done)) => {
                         self.names_bytes -= done.names_bytes;
                         self.used.remove(&done.hashes);
-                        self.has_read = true;
+                        self.may_retry = true;
                         return Poll::Ready(ChangeStep::Answer(done.answer));
                     }
                     Poll::Ready(None) => self.reading = None,
                     Poll::Pending => {}
                 }
             }
-            if !mem::take(&mut self.has_read) || self.waiting.is_empty() {
+            if !mem::take(&mut self.may_retry) || self.waiting.is_empty() {
                 return Poll::Pending;
             }
             self.retried = mem::take(&mut self.waiting);
@@ -201,11 +232,6 @@ struct UsedNames(HashMap<u64, u32, RandomState>);
 impl UsedNames {
     fn is_empty(&self) -> bool {
         self.0.is_empty()
-    }
-
-    fn hashes(&self, names: &Names) -> Hashes {
-        let hasher = self.0.hasher();
-        names.topics.iter().chain(&names.patterns).map(|name| hasher.hash_one(name)).collect()
     }
 
     fn has_any(&self, hashes: &[u64]) -> bool {
@@ -302,7 +328,7 @@ mod tests {
             let _ = is_read.await;
             "read".to_owned()
         });
-        queue.push(0, true, ready("later".to_owned()));
+        queue.push(0, ready("later".to_owned()));
         assert_eq!(steps(&mut queue), ["later"]);
         assert!(!waits(&mut queue, 2, &["c"]));
         assert!(waits(&mut queue, 3, &["c", "b"]));

@@ -194,6 +194,14 @@ impl Attachment {
         Some(Join::new(topic.clone(), since.or(latest), is_return))
     }
 
+    /// Whether the session and its namespace have room for this many new topics and patterns.
+    pub fn may_add(&self, topics: usize, patterns: usize) -> bool {
+        let (limits, held) = (self.limits(), self.state.mailbox.subscriptions.lock());
+        held.len() + topics + patterns <= limits.subscriptions
+            && held.patterns.len() + patterns <= limits.patterns
+            && self.info.auth.usage().is_none_or(|usage| usage.may_add(topics, patterns))
+    }
+
     /// Returns whether the topic is new.
     fn add_topic(
         &self,
