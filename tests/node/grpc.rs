@@ -13,3 +13,5 @@ mod order;
 mod presence;
 mod publish;
 mod sessions;
+mod specification;
+mod waiting;

@@ -7,7 +7,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -15,7 +15,7 @@ use std::time::Duration;
 use axum::Extension;
 use futures_util::task::AtomicWaker;
 use futures_util::{FutureExt as _, Stream};
-use tokio::io::{AsyncRead as _, ReadBuf};
+use tokio::io::{AsyncRead as _, AsyncReadExt as _, ReadBuf, Take};
 use tokio::sync::mpsc;
 use tokio::time::Sleep;
 use tonic::Code;
@@ -32,6 +32,7 @@ use waxwing_runtime::supervise::{Cancelled, Shutdown};
 use waxwing_runtime::tls::{Front, Tls};
 
 use super::convert;
+use super::server::TURN_BYTES;
 
 /// HTTP/2 queues up to this much for a stream while the socket is full.
 const SEND_BUFFER_BYTES: usize = 400 << 10;
@@ -63,6 +64,7 @@ struct AuthState {
     has_progress: AtomicBool,
     progress: AtomicWaker,
     has_sent: AtomicBool,
+    turn_bytes: AtomicUsize,
 }
 
 impl Caller {
@@ -79,6 +81,16 @@ impl Caller {
     /// Notes that the client has received a frame, so it needs no empty one.
     pub(super) fn note_sent(&self) {
         self.auth.has_sent.store(true, Ordering::Relaxed);
+    }
+
+    /// The bytes that the connection has read since `begin_turn`. At `TURN_BYTES`, reads are
+    /// pending, and wake no task.
+    pub(super) fn turn_bytes(&self) -> usize {
+        self.auth.turn_bytes.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn begin_turn(&self) {
+        self.auth.turn_bytes.store(0, Ordering::Relaxed);
     }
 
     /// The signal that ends the connection.
@@ -243,6 +255,7 @@ impl ClientGuard {
 
     fn note_bytes(&mut self, bytes: usize) {
         let now = self.silence.reset();
+        self.caller.auth.turn_bytes.fetch_add(bytes, Ordering::Relaxed);
         if self.caller.auth.has_sent.swap(false, Ordering::Relaxed) {
             self.unreported.0 = 0;
         }
@@ -256,7 +269,7 @@ impl ClientGuard {
 
     fn poll_read_within_limits(
         &mut self,
-        stream: &mut net::Stream,
+        stream: &mut Take<&mut net::Stream>,
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
@@ -284,7 +297,7 @@ impl ClientGuard {
     /// HTTP/2 would read its complete window before a stream reports the bytes to the memory budget.
     fn poll_read_slowly(
         &mut self,
-        stream: &mut net::Stream,
+        stream: &mut Take<&mut net::Stream>,
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
@@ -305,7 +318,7 @@ impl ClientGuard {
     /// client is authenticated or its deadline passes.
     fn poll_read_unauthenticated(
         &mut self,
-        stream: &mut net::Stream,
+        stream: &mut Take<&mut net::Stream>,
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
@@ -317,7 +330,7 @@ impl ClientGuard {
 
 /// Reads at most `most` bytes and 4 KiB, and returns their number.
 fn poll_read_part(
-    stream: &mut net::Stream,
+    stream: &mut Take<&mut net::Stream>,
     cx: &mut Context<'_>,
     buf: &mut ReadBuf<'_>,
     most: usize,
@@ -341,7 +354,11 @@ impl Guard for ClientGuard {
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let before = buf.filled().len();
-        let read = self.poll_read_within_limits(stream, cx, buf);
+        let left = TURN_BYTES - self.caller.turn_bytes();
+        if left == 0 {
+            return Poll::Pending;
+        }
+        let read = self.poll_read_within_limits(&mut stream.take(left as u64), cx, buf);
         if read.is_ready() {
             self.note_bytes(buf.filled().len() - before);
         } else if self.deadline.is_none() && self.pause.is_none() {

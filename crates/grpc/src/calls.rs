@@ -4,6 +4,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use http::{HeaderMap, Request, Response};
 use prost::Message;
@@ -11,7 +12,8 @@ use tonic::body::Body;
 use tonic::{Code, Status};
 use waxwing_broker::{Attachment, AuthContext, ConnectRequest};
 use waxwing_proto::frames::{PREFIX_LEN, message_bytes};
-use waxwing_runtime::supervise::{Task, boxed};
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::{LogLimit, Task, boxed};
 
 use super::convert::{authenticate, status};
 use super::reading::{FrameReader, ReadError};
@@ -45,10 +47,12 @@ pub(super) fn unary<R: Unary>(Call { deps, caller, request }: Call) -> Answer {
         let answer = pin!(async {
             let auth = authenticate(deps.broker.authenticator(), &metadata)?;
             let frame_max = deps.limits.get().frame;
-            let request: R = read_request(&mut reader, frame_max).await?;
-            // HTTP/2 resets a stream whose response ends before its request.
+            let request: R = read_request(&deps, &mut reader, frame_max).await?;
             if !reader.is_at_end() {
-                reader.discard_rest(request.encoded_len(), frame_max).await.map_err(unreadable)?;
+                let rest = reader.discard_rest(request.encoded_len(), frame_max);
+                if rest.await.map_err(unreadable)? {
+                    warn_of_extra_messages(&deps);
+                }
             }
             let response = request.answer(&deps, &auth, &metadata).await?;
             Ok(message_bytes(&response))
@@ -81,7 +85,7 @@ where
         token: Vec::new(),
         epoch: 0,
         // The client does not receive the token, so it cannot resume.
-        linger: Some(std::time::Duration::ZERO),
+        linger: Some(Duration::ZERO),
         overlap: false,
     };
     let (mut opened, response) = writing::response(caller.cut().clone(), None);
@@ -93,7 +97,7 @@ where
             () = opened.closed() => return,
             result = async move {
                 let limits = deps.limits.get();
-                let request = read_request(&mut reader, limits.frame);
+                let request = read_request(&deps, &mut reader, limits.frame);
                 let request = tokio::time::timeout(limits.handshake, request).await.map_err(|_| {
                     status(Code::FailedPrecondition, "no_request", "no request within limits.handshake")
                 })??;
@@ -116,14 +120,26 @@ where
 
 /// Reads the first message. The call has only one.
 async fn read_request<R: Message + Default>(
+    deps: &GrpcDeps,
     reader: &mut FrameReader,
     frame_max: usize,
 ) -> Result<R, Status> {
     let missing = || status(Code::InvalidArgument, "malformed", "the request is missing");
     let frames = reader.read(frame_max).await.map_err(unreadable)?.ok_or_else(missing)?;
     let len = frames[1..PREFIX_LEN].iter().fold(0, |len, byte| len << 8 | usize::from(*byte));
+    if frames.len() > PREFIX_LEN + len {
+        warn_of_extra_messages(deps);
+    }
     R::decode(frames.slice(PREFIX_LEN..PREFIX_LEN + len))
         .map_err(|error| status(Code::InvalidArgument, "malformed", error.to_string()))
+}
+
+/// gRPC's specification would refuse such a call, but released nodes answer its first message.
+fn warn_of_extra_messages(deps: &GrpcDeps) {
+    static WARNING: LogLimit = LogLimit::new(Duration::from_secs(60));
+    if WARNING.allows(deps.clock.now()) {
+        log::warn!("ignored the further messages of a gRPC call that takes one; use Session.Open");
+    }
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]

@@ -7,7 +7,7 @@ use std::io::Read as _;
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use flate2::bufread::MultiGzDecoder;
-use http::{HeaderName, Request};
+use http::{HeaderMap, HeaderName, HeaderValue, Request, Response};
 use http_body::Frame;
 use http_body_util::{BodyExt as _, StreamBody};
 use tonic::body::Body;
@@ -21,6 +21,16 @@ use super::reading::ReadError;
 use super::{UNAUTHENTICATED_BYTES_MAX, convert};
 
 static ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
+
+pub(super) fn has_unknown_encoding(headers: &HeaderMap) -> bool {
+    headers.get(&ENCODING).is_some_and(|encoding| encoding != "gzip" && encoding != "identity")
+}
+
+pub(super) fn name_encodings(mut response: Response<Body>) -> Response<Body> {
+    let known = HeaderValue::from_static("gzip,identity");
+    response.headers_mut().insert("grpc-accept-encoding", known);
+    response
+}
 
 pub(super) fn inflated(
     mut request: Request<Body>,

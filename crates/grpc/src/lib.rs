@@ -3,6 +3,7 @@
 mod accept;
 mod calls;
 mod codec;
+mod content_type;
 mod context;
 pub mod convert;
 mod deadline;

@@ -31,7 +31,7 @@ pub(super) struct FrameReader {
 pub(super) enum ReadError {
     #[error("a message of {size} bytes is larger than limits.frame, {max}")]
     TooLarge { size: usize, max: usize },
-    #[error("a compressed message is not valid gzip; use grpc-encoding gzip, or no compression")]
+    #[error("a message has an unsupported compression; use grpc-encoding gzip, or no compression")]
     Compressed,
     #[error("a compressed message is not valid gzip")]
     BadGzip,
@@ -86,15 +86,19 @@ impl FrameReader {
     }
 
     /// Reads to the end of the stream. Meanwhile, the memory budget counts `held` more bytes.
+    /// Returns whether the stream had another message.
     pub(super) async fn discard_rest(
         &mut self,
         held: usize,
         frame_max: usize,
-    ) -> Result<(), ReadError> {
+    ) -> Result<bool, ReadError> {
         let mut holding = Holding::default();
         holding.set(held, &self.connection);
-        while self.read(frame_max).await?.is_some() {}
-        Ok(())
+        let mut had_more = false;
+        while self.read(frame_max).await?.is_some() {
+            had_more = true;
+        }
+        Ok(had_more)
     }
 
     fn take(&mut self, data: &Bytes, frame_max: usize) -> Result<Option<Bytes>, ReadError> {
@@ -222,7 +226,7 @@ mod tests {
         let mut rest = Box::pin(reader.discard_rest(HELD, 64));
         assert!(rest.as_mut().now_or_never().is_none() && is_counted());
         drop(sender);
-        assert_eq!(rest.await, Ok(()));
+        assert_eq!(rest.await, Ok(false));
         assert!(!is_counted());
     }
 

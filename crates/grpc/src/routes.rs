@@ -5,8 +5,8 @@ use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::Arc;
 
-use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, lazy};
+use futures_util::{FutureExt as _, TryFutureExt as _};
 use http::{Request, Response};
 use http_body_util::BodyExt as _;
 use tonic::Status;
@@ -16,7 +16,9 @@ use tower_service::Service as _;
 use waxwing_runtime::memory::Holding;
 
 use super::calls::Call;
-use super::{Caller, GrpcDeps, convert, deadline, gzip, name_limit, presence, pubsub, session};
+use super::{
+    Caller, GrpcDeps, content_type, convert, deadline, gzip, name_limit, presence, pubsub, session,
+};
 
 pub(super) type Answer = BoxFuture<'static, Result<Response<Body>, Infallible>>;
 
@@ -41,6 +43,26 @@ impl Services {
         {
             caller.mark_authenticated();
         }
+        if content_type::is_grpc(request.headers()) {
+            return self.call_grpc(caller, request);
+        }
+        let (this, caller) = (self.clone(), caller.clone());
+        Box::pin(async move {
+            match content_type::if_body_is_grpc(request).await {
+                Some(request) => this.call_grpc(&caller, request).await,
+                None => Ok(content_type::refusal()),
+            }
+        })
+    }
+
+    fn call_grpc(&self, caller: &Caller, request: Request<Body>) -> Answer {
+        let has_unknown_encoding = gzip::has_unknown_encoding(request.headers());
+        let answer = self.route(caller, request);
+        if has_unknown_encoding { answer.map_ok(gzip::name_encodings).boxed() } else { answer }
+    }
+
+    fn route(&self, caller: &Caller, request: Request<Body>) -> Answer {
+        let deps = &self.deps;
         let request = gzip::inflated(request, caller.cut(), &deps.limits);
         let path = request.uri().path().strip_prefix('/').filter(|_| !self.is_reserved);
         let service = match path.and_then(|path| path.split_once('/')) {

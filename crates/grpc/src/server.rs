@@ -1,26 +1,40 @@
 //! Serves HTTP/2 connections. Every limit of HTTP/2 is set here.
 //!
-//! tonic's server runs connections and calls as tasks of Tokio. Here they are tasks of the
-//! scheduler, so that they take turns with those of other namespaces.
+//! Connections and calls are tasks of the scheduler, so that they take turns with those of other
+//! namespaces. A connection reads `TURN_BYTES` at most. Then it starts the new calls, and takes the
+//! unread frames out of h2. So the backlog after a pause never collects in h2, whose guards would
+//! take it for a flood.
+//!
+//! Invariant: flow control slows a valid client, and no limit here ends its connection.
+
+mod cancellations;
+mod keep_alive;
+mod request_body;
+mod response;
 
 use std::future::poll_fn;
+use std::io;
 use std::pin::pin;
-use std::task::{Poll, ready};
+use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
+use h2::server::{Builder, SendResponse};
+use h2::{Reason, RecvStream};
 use http::Request;
-use hyper::body::Incoming;
-use hyper::server::conn::http2;
-use hyper::service::service_fn;
-use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio_util::task::TaskTracker;
 use tonic::body::Body;
 use waxwing_config::Limits;
 use waxwing_runtime::log;
-use waxwing_runtime::supervise::{Cancelled, Shutdown, Supervisor, Task};
+use waxwing_runtime::net::Violation;
+use waxwing_runtime::supervise::{Cancelled, Shutdown, Task};
 
-use super::accept::Connection;
+use self::cancellations::Cancellations;
+use self::keep_alive::KeepAlive;
+use self::request_body::RequestBodies;
+use super::accept::{Caller, Connection};
 use super::routes::Services;
 
 /// Flow control. The windows are large enough for a fast, distant client. They also bound the
@@ -30,20 +44,10 @@ const CONNECTION_WINDOW: u32 = 4 << 20;
 const HTTP2_FRAME_MAX: u32 = 1 << 20;
 const HEADERS_MAX: u32 = 16 << 10;
 
-/// Limits on streams that the client resets before the node has processed them (CVE-2023-44487),
-/// and on streams that the node resets because of client errors.
-const PENDING_RESETS_MAX: usize = 20;
+pub(super) const TURN_BYTES: usize = 64 << 10;
+
+/// The limit for streams that the node resets because of client errors.
 const ERROR_RESETS_MAX: usize = 256;
-
-/// Starts the task of each call, in the namespace of its connection.
-#[derive(Debug, Clone)]
-struct Calls(Supervisor);
-
-impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Calls {
-    fn execute(&self, call: F) {
-        self.0.spawn_for_client(Task::GrpcCall, call);
-    }
-}
 
 /// Serves until `stop` is cancelled. Then sends GOAWAY, and waits until the open calls have ended.
 pub(super) async fn serve(
@@ -52,30 +56,117 @@ pub(super) async fn serve(
     stop: Shutdown,
 ) {
     let deps = services.deps.clone();
-    let builder = builder(&deps.supervisor, &deps.limits.get());
+    let builder = builder(&deps.limits.get());
     let open = TaskTracker::new();
     let mut connections = pin!(connections.take_until(stop.cancelled()));
     while let Some(connection) = connections.next().await {
-        let (caller, services) = (connection.guard().caller().clone(), services.clone());
-        let from = caller.address;
-        let service = service_fn(move |request: Request<Incoming>| {
-            services.call(&caller, request.map(Body::new))
+        let caller = connection.guard().caller().clone();
+        let (from, services, stop) = (caller.address, services.clone(), stop.clone());
+        // The box frees the handshake's memory while the connection continues.
+        let handshake = Box::pin(builder.handshake(connection));
+        let task = open.track_future(async move {
+            let mut served = match handshake.await {
+                Ok(http2) => Box::new(Served::new(http2, caller, services, stop)),
+                Err(error) => return log::debug!(%from, %error, "a gRPC handshake failed"),
+            };
+            if let Err(violation) = poll_fn(|cx| served.poll(cx)).await {
+                violation.report(super::FRONT, &from);
+            }
         });
-        let mut served = Box::pin(builder.serve_connection(TokioIo::new(connection), service));
-        let mut stopped = Some(Cancelled::new(stop.clone()));
-        let task = open.track_future(poll_fn(move |cx| {
-            if stopped.take_if(|stopped| stopped.poll_unpin(cx).is_ready()).is_some() {
-                served.as_mut().graceful_shutdown();
-            }
-            if let Err(error) = ready!(served.poll_unpin(cx)) {
-                log::debug!(%from, %error, "a gRPC connection failed");
-            }
-            Poll::Ready(())
-        }));
         deps.supervisor.spawn_for_client(Task::Session(format!("grpc {from}")), task);
     }
     open.close();
     open.wait().await;
+}
+
+type Http2 = h2::server::Connection<Connection, Bytes>;
+
+/// A connection after its handshake.
+struct Served {
+    http2: Http2,
+    caller: Caller,
+    services: Services,
+    bodies: RequestBodies,
+    cancellations: Arc<Cancellations>,
+    keep_alive: KeepAlive,
+    /// `None` after the GOAWAY.
+    stop: Option<Cancelled>,
+}
+
+impl Served {
+    fn new(mut http2: Http2, caller: Caller, services: Services, stop: Shutdown) -> Self {
+        let (limits, clock) = (services.deps.limits.get(), services.deps.clock);
+        Self {
+            keep_alive: KeepAlive::new(http2.ping_pong(), &limits, clock),
+            cancellations: Arc::new(Cancellations::new(limits.streams)),
+            bodies: RequestBodies::default(),
+            stop: Some(Cancelled::new(stop)),
+            http2,
+            caller,
+            services,
+        }
+    }
+
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Violation>> {
+        if self.stop.take_if(|stop| stop.poll_unpin(cx).is_ready()).is_some() {
+            self.http2.graceful_shutdown();
+        }
+        if self.caller.turn_bytes() == TURN_BYTES {
+            self.begin_turn(cx)?;
+        }
+        let read_before = self.caller.turn_bytes();
+        while let Poll::Ready(next) = self.http2.poll_accept(cx) {
+            match next {
+                Some(Ok((request, respond))) => self.start_call(request, respond),
+                Some(Err(error)) => return Poll::Ready(self.violation(&error).map_or(Ok(()), Err)),
+                None => return Poll::Ready(Ok(())),
+            }
+        }
+        let read = self.caller.turn_bytes();
+        if read == TURN_BYTES {
+            cx.waker().wake_by_ref();
+        }
+        self.keep_alive.poll(cx, read > read_before).map(|()| Err(Violation::Silence))
+    }
+
+    fn begin_turn(&mut self, cx: &mut Context<'_>) -> Result<(), Violation> {
+        if self.cancellations.is_flood(self.services.deps.clock.now()) {
+            self.http2.abrupt_shutdown(Reason::ENHANCE_YOUR_CALM);
+            // This client may never read, so the GOAWAY has one attempt.
+            let _ = self.http2.poll_closed(cx);
+            return Err(Violation::CancelledCalls);
+        }
+        self.bodies.compact();
+        self.caller.begin_turn();
+        Ok(())
+    }
+
+    fn start_call(&mut self, request: Request<RecvStream>, mut respond: SendResponse<Bytes>) {
+        let (head, stream) = request.into_parts();
+        let (body, rest) = self.bodies.add(stream);
+        let answer = self.services.call(&self.caller, Request::from_parts(head, Body::new(body)));
+        let (cancellations, deps) = (self.cancellations.clone(), &self.services.deps);
+        let clock = deps.clock;
+        deps.supervisor.spawn_for_client(Task::GrpcCall, async move {
+            let Ok(body) = response::begin(answer, &mut respond).await else {
+                return cancellations.note_cancelled(clock.now());
+            };
+            cancellations.note_answered();
+            if body.await.is_ok() {
+                rest.discard().await;
+            }
+        });
+    }
+
+    fn violation(&self, error: &h2::Error) -> Option<Violation> {
+        log::debug!(from = %self.caller.address, %error, "a gRPC connection failed");
+        let is_silent = error.get_io().is_some_and(|it| it.kind() == io::ErrorKind::TimedOut);
+        // A channel without calls ends after `limits.handshake`, which is usual and loses nothing.
+        if is_silent && self.caller.is_authenticated() {
+            return Some(Violation::Silence);
+        }
+        Violation::of(error)
+    }
 }
 
 /// How long a connection may be silent. A ping makes a quiet client answer before that.
@@ -83,23 +174,21 @@ pub(super) fn silence_max(limits: &Limits) -> Duration {
     limits.idle.max(Duration::from_secs(2))
 }
 
-/// Sets every limit, because hyper and h2 disable some of them by default.
-fn builder(supervisor: &Supervisor, limits: &Limits) -> http2::Builder<Calls> {
-    let ping = (limits.idle / 3).max(Duration::from_secs(1));
-    let mut builder = http2::Builder::new(Calls(supervisor.clone()));
+/// Sets every limit, because h2 disables some of them by default.
+fn builder(limits: &Limits) -> Builder {
+    let mut builder = Builder::new();
     builder
-        .timer(TokioTimer::new())
-        // gRPC has no use for it.
-        .auto_date_header(false)
         .max_concurrent_streams(limits.streams)
-        .initial_stream_window_size(STREAM_WINDOW)
+        .initial_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_frame_size(HTTP2_FRAME_MAX)
         .max_header_list_size(HEADERS_MAX)
-        .max_pending_accept_reset_streams(PENDING_RESETS_MAX)
-        .max_local_error_reset_streams(ERROR_RESETS_MAX)
-        .keep_alive_interval(ping)
-        // On a slow line, the ping waits behind the messages.
-        .keep_alive_timeout(silence_max(limits) * 3);
+        // `TURN_BYTES` bounds the memory of both, and `Cancellations` ends a flood of resets.
+        .data_frame_budget(usize::MAX)
+        .max_pending_accept_reset_streams(usize::MAX)
+        // A late frame of a stream that the node has reset is no error while h2 knows the stream.
+        .max_concurrent_reset_streams(limits.streams as usize)
+        .reset_stream_duration(silence_max(limits))
+        .max_local_error_reset_streams(Some(ERROR_RESETS_MAX));
     builder
 }

@@ -170,7 +170,10 @@ async fn connection(
         }
     };
     if let Err(error) = ended {
-        log::debug!(%from, %error, "connection failed");
+        match net::Violation::of(&error) {
+            Some(violation) => violation.report("http", &from),
+            None => log::debug!(%from, %error, "connection failed"),
+        }
     }
 }
 

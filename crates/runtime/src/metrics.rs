@@ -90,6 +90,7 @@ pub mod names {
     pub const CONTROL_APPLIED: &str = "waxwing_control_applied_index";
     pub const GOSSIP_REJECTED: &str = "waxwing_gossip_rejected_total";
     pub const LIMIT_REJECTIONS: &str = "waxwing_limit_rejections_total";
+    pub const GUARD_DISCONNECTS: &str = "waxwing_guard_disconnects_total";
     pub const AUTH_FAILURES: &str = "waxwing_auth_failures_total";
     pub const TASK_RESTARTS: &str = "waxwing_task_restarts_total";
     pub const LOG_DROPPED: &str = "waxwing_log_lines_dropped_total";
@@ -463,6 +464,12 @@ pub const TABLE: &[Metric] = {
             "Index of the last Raft log entry that this node applied.",
         ),
         row(n::LIMIT_REJECTIONS, Counter, &["limit"], "Requests refused because of a limit."),
+        row(
+            n::GUARD_DISCONNECTS,
+            Counter,
+            &["port", "guard"],
+            "Connections that the node ended because they broke a rule of HTTP or HTTP/2.",
+        ),
         row(n::AUTH_FAILURES, Counter, &["front", "reason"], "Rejected credentials."),
         row(n::TASK_RESTARTS, Counter, &["task"], "Tasks restarted after they ended."),
         row(n::LOG_DROPPED, Counter, &[], "Log lines dropped because stderr was not read in time."),

@@ -11,6 +11,7 @@ mod guarded;
 mod listener;
 mod stall;
 mod stream;
+mod violation;
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -26,6 +27,7 @@ pub use guarded::{Guard, Guarded};
 pub use listener::{Accept, Listener};
 pub use stall::StallGuard;
 pub use stream::{Duplex, Stream};
+pub use violation::Violation;
 
 pub type SharedNetwork = Arc<dyn Network>;
 

@@ -38,7 +38,7 @@ use tokio::sync::Notify;
 use tokio::task::coop::unconstrained;
 use waxwing_runtime::log;
 use waxwing_runtime::metrics::names;
-use waxwing_runtime::net::AcceptLoop;
+use waxwing_runtime::net::{AcceptLoop, Violation};
 use waxwing_runtime::supervise::descriptors::{Descriptor, Place};
 use waxwing_runtime::supervise::{Shutdown, Task, boxed, within};
 use waxwing_runtime::tls::client_socket::Io;
@@ -270,7 +270,10 @@ async fn serve_http(
         }
     };
     if let Err(error) = ended {
-        log::debug!(%error, "a connection to the port for browsers failed");
+        match Violation::of(&error) {
+            Some(violation) => violation.report("web", &from),
+            None => log::debug!(%error, "a connection to the port for browsers failed"),
+        }
     }
     peer.finish_upgrade();
 }

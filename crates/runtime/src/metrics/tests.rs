@@ -36,6 +36,8 @@ fn names_labels_and_help_follow_conventions() {
         "code",
         "severity",
         "queue",
+        "port",
+        "guard",
     ];
     for metric in TABLE {
         assert!(metric.name.starts_with("waxwing_"), "{metric:?}");
