@@ -116,6 +116,7 @@ async fn dial(
 ) -> Result<Channel, String> {
     let endpoint = Endpoint::from_shared(format!("http://{address}"))
         .map_err(|_| "this is not an address".to_owned())?
+        .initial_connection_window_size(waxwing_base::grpc::TRUSTED_CONNECTION_WINDOW)
         .connect_timeout(timeout);
     channel(&endpoint, tls).await.map_err(|error| root_cause(&error))
 }

@@ -1,12 +1,14 @@
 //! Tests of clients that flood a node with useless HTTP/2 frames or never finish a TLS handshake.
 //! The node disconnects them or stops reading, and other clients notice nothing.
 
+mod valid;
+
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use cluster_tests::http::Duplex;
-use cluster_tests::in_process::{Cluster, connect, publish, texts};
-use cluster_tests::wait::within;
+use cluster_tests::in_process::{Cluster, TestNode, connect, metrics, publish, texts};
+use cluster_tests::wait::{until, within};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
@@ -214,6 +216,37 @@ async fn http2_floods_do_not_affect_other_clients() {
         assert_eq!(end, End::Closed, "{what}");
     }
     bystander.expect_delivery("after all of them").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn guards_end_and_count_connections() {
+    let node = TestNode::with_config(|config| {
+        (config.listen.web, config.web.development) = (config.listen.http, true);
+    })
+    .await;
+    let bound = node.bound();
+    let http2 = |name, count| {
+        let (_, first, next, _) = floods().into_iter().find(|flood| flood.0 == name).unwrap();
+        [PREFACE.to_vec(), first, (0..count).flat_map(next).collect()].concat()
+    };
+    let head = format!("GET / HTTP/1.1\r\n{}\r\n", "a: b\r\n".repeat(1_000)).into_bytes();
+    for (address, sent, port, guard) in [
+        (bound.grpc, http2("rapid reset", 200_000), "grpc", "cancelled_calls"),
+        (bound.grpc, http2("empty data", 1_000), "grpc", "frames"),
+        (bound.grpc, http2("window overflow", 2), "grpc", "protocol"),
+        (bound.peer, http2("priorities", 2_000), "peer", "handshake_bytes"),
+        (bound.http.unwrap(), head.clone(), "http", "headers"),
+        (bound.web.unwrap(), head, "web", "headers"),
+    ] {
+        let labels = [("port", port), ("guard", guard)];
+        let count = async || metrics(&node).await.sum("waxwing_guard_disconnects_total", &labels);
+        let before = count().await;
+        let (mut reader, mut writer) = TcpStream::connect(address).await.unwrap().into_split();
+        let mut answer = Vec::new();
+        let both = async { tokio::join!(writer.write_all(&sent), reader.read_to_end(&mut answer)) };
+        let _ = within("the node closes the connection", both).await;
+        until(&format!("the node counts {labels:?}"), async || count().await > before).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -7,6 +7,12 @@ use bytes::{Buf, Bytes, BytesMut};
 /// Length of the gRPC prefix: one byte with flags and a big-endian length.
 pub const PREFIX_LEN: usize = 5;
 
+/// The HTTP/2 connection window for a trusted sender, whose stream windows bound the memory.
+///
+/// h2 charges up to 256 bytes for each unread frame against half of this window, and then ends the
+/// connection. So it has room for 4 million frames, and a stream's window stops the sender first.
+pub const TRUSTED_CONNECTION_WINDOW: u32 = i32::MAX as u32;
+
 /// Why the rest of a stream is unusable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidPrefix {

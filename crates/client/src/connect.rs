@@ -13,6 +13,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 use tower::ServiceExt;
 use tower_service::Service;
+use waxwing_base::grpc::TRUSTED_CONNECTION_WINDOW;
 use waxwing_base::silence::Silence;
 use waxwing_base::types::address::check;
 use waxwing_proto::frames::{FrameBody, FrameSource};
@@ -27,9 +28,8 @@ pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// How long a ping, a move or a close may take while bytes arrive.
 pub(crate) const FLUSH_MAX: Duration = Duration::from_secs(60);
-/// HTTP/2 flow control windows of a stream and of a connection.
+/// HTTP/2 flow control window of a stream.
 const STREAM_WINDOW: u32 = 4 << 20;
-const CONNECTION_WINDOW: u32 = 32 << 20;
 /// Lets a run of 256 KiB arrive as one HTTP/2 frame.
 const FRAME_SIZE: u32 = 1 << 20;
 
@@ -58,7 +58,9 @@ pub fn endpoint(address: &str, timeout: Duration) -> Result<Endpoint, ClientErro
     Ok(endpoint
         .connect_timeout(timeout)
         .initial_stream_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(CONNECTION_WINDOW)
+        .initial_connection_window_size(TRUSTED_CONNECTION_WINDOW)
+        // h2 would count each late answer to a call, for the life of the connection.
+        .http2_max_local_error_reset_streams(None)
         .max_frame_size(FRAME_SIZE))
 }
 
@@ -203,6 +205,39 @@ mod tests {
     use tonic::{Code, Status};
 
     use super::{TOO_MANY_FILES, endpoint, reason, status_reason};
+
+    #[tokio::test]
+    async fn unread_small_frames_keep_connection() {
+        const FRAMES: usize = 80_000;
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let client = async {
+            let channel = endpoint(&address, super::IDLE).unwrap().connect().await.unwrap();
+            let _unread = super::open(channel, &http::HeaderMap::new(), None).await.unwrap();
+            std::future::pending::<()>().await;
+        };
+        let node = async {
+            let mut http2 = h2::server::handshake(listener.accept().await.unwrap().0).await?;
+            let mut pings = http2.ping_pong().unwrap();
+            let (_request, mut respond) = http2.accept().await.unwrap()?;
+            let mut stream = respond.send_response(http::Response::new(()), false)?;
+            let send = async {
+                for _ in 0..FRAMES / 1_000 {
+                    (0..1_000).try_for_each(|_| stream.send_data([0; 5][..].into(), false))?;
+                    pings.ping(h2::Ping::opaque()).await?;
+                }
+                Ok::<_, h2::Error>(())
+            };
+            tokio::select! {
+                sent = send => sent,
+                ended = http2.accept() => panic!("the client has left: {ended:?}"),
+            }
+        };
+        tokio::select! {
+            () = client => {}
+            sent = node => sent.unwrap(),
+        }
+    }
 
     #[test]
     fn misread_addresses_are_refused() {

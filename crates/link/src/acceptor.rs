@@ -47,7 +47,8 @@ pub(super) async fn serve(shared: Arc<LinksInner>, listener: Listener, shutdown:
         .max_concurrent_streams(limits.http2_streams)
         .http2_max_header_list_size(limits.http2_headers)
         .http2_max_pending_accept_reset_streams(Some(limits.http2_resets))
-        .http2_max_local_error_reset_streams(Some(limits.http2_resets))
+        // h2 would count each late frame of a finished call, for the life of the connection.
+        .http2_max_local_error_reset_streams(None)
         .add_service(service)
         .add_service(calls)
         .serve_with_incoming_shutdown(incoming, shutdown.cancelled());

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use http_body::Body;
 use waxwing_base::grpc::{InvalidPrefix, MessageSplitter};
 use waxwing_runtime::log;
+use waxwing_runtime::net::Violation;
 
 use super::error::LinkError;
 
@@ -19,16 +20,23 @@ pub(super) struct Deframer<B> {
     splitter: MessageSplitter,
     len_max: usize,
     received: metrics::Counter,
+    /// The other end of the connection, if this stream reports its violations.
+    peer: Option<String>,
 }
 
 impl<B> Deframer<B>
 where
     B: Body<Data = Bytes> + Unpin,
-    B::Error: std::fmt::Display,
+    B::Error: std::error::Error + 'static,
 {
     pub(super) fn new(body: B, len_max: usize) -> Self {
         let received = metrics::Counter::noop();
-        Self { body, splitter: MessageSplitter::default(), len_max, received }
+        Self { body, splitter: MessageSplitter::default(), len_max, received, peer: None }
+    }
+
+    /// Like `new`, for the stream that lasts as long as its connection.
+    pub(super) fn first(body: B, len_max: usize, peer: &impl ToString) -> Self {
+        Self { peer: Some(peer.to_string()), ..Self::new(body, len_max) }
     }
 
     /// The peer is authenticated: sets another limit, and counts bytes from here on.
@@ -54,7 +62,10 @@ where
             match ready!(Pin::new(&mut self.body).poll_frame(cx)) {
                 None => return Poll::Ready(Err(closed(""))),
                 Some(Err(err)) => {
-                    log::debug!(%err, "a link's connection broke");
+                    match Violation::of(&err).zip(self.peer.take()) {
+                        Some((violation, peer)) => violation.report("peer", &peer),
+                        None => log::debug!(%err, "a link's connection broke"),
+                    }
                     return Poll::Ready(Err(LinkError::Broke));
                 }
                 Some(Ok(frame)) => match frame.into_data() {

@@ -291,7 +291,6 @@ async fn open(
         .max_frame_size(limits.http2_frame)
         .max_header_list_size(limits.http2_headers)
         .max_send_buf_size(limits.ahead_bytes.saturating_sub(2 * limits.chunk_bytes))
-        .max_concurrent_reset_streams(limits.http2_resets)
         .handshake(connection.io(tcp))
         .await
         .map_err(broke)?;
@@ -313,7 +312,7 @@ async fn open(
         let why: String = status.message().chars().filter(|c| !c.is_control()).take(300).collect();
         return Err(LinkError::Http(format!("{:?} {why}", status.code())));
     }
-    Ok((Deframer::new(response.into_body(), limits.handshake_bytes), connection))
+    Ok((Deframer::first(response.into_body(), limits.handshake_bytes, peer), connection))
 }
 
 async fn handshake(

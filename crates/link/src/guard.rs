@@ -5,6 +5,7 @@
 //! open for a moment, so that the last frame can leave.
 
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -18,7 +19,7 @@ use tokio::time::Sleep;
 use tonic::transport::server::Connected;
 use waxwing_base::types::{Incarnation, NodeName};
 use waxwing_runtime::metrics::names;
-use waxwing_runtime::net::{self, AcceptLoop, Guard, Guarded};
+use waxwing_runtime::net::{self, AcceptLoop, Guard, Guarded, Violation};
 use waxwing_runtime::tls::{CallerName, Tls};
 
 use super::LinkLimits;
@@ -39,6 +40,7 @@ pub(super) struct ConnectionGuard(Arc<GuardState>);
 
 #[derive(Debug)]
 struct GuardState {
+    address: SocketAddr,
     stage: AtomicU8,
     reader: AtomicWaker,
     /// The name in the caller's certificate, if links use TLS.
@@ -57,6 +59,10 @@ pub(super) struct ProvenCaller {
 }
 
 impl ConnectionGuard {
+    pub(super) fn address(&self) -> SocketAddr {
+        self.0.address
+    }
+
     /// Whether the caller's certificate names `node`. Always true if no certificate is required.
     pub(super) fn may_be(&self, node: &NodeName) -> bool {
         self.0.certified.as_ref().is_none_or(|name| name.get() == Some(node))
@@ -147,9 +153,9 @@ pub(super) fn accept_all(
     stream::unfold(all, async |mut all| {
         let (accept_loop, listener, limits, tls, open) = &mut all;
         let permit = |_: &net::Stream, _| Counted::try_new(open, limits.connections);
-        let (tcp, _, counted) = accept_loop.next(|| listener.accept(), permit).await;
+        let (tcp, address, counted) = accept_loop.next(|| listener.accept(), permit).await;
         let (tcp, certified) = start_tls(tcp, tls.as_ref());
-        let stream = Guarded::new(tcp, StageLimits::new(certified, limits, counted));
+        let stream = Guarded::new(tcp, StageLimits::new(address, certified, limits, counted));
         Some((Ok(stream), all))
     })
 }
@@ -164,8 +170,14 @@ fn start_tls(tcp: net::Stream, tls: Option<&Tls>) -> (net::Stream, Option<Caller
 }
 
 impl StageLimits {
-    fn new(certified: Option<CallerName>, limits: &LinkLimits, counted: Counted) -> Self {
+    fn new(
+        address: SocketAddr,
+        certified: Option<CallerName>,
+        limits: &LinkLimits,
+        counted: Counted,
+    ) -> Self {
         let state = GuardState {
+            address,
             stage: AtomicU8::new(UNAUTHENTICATED),
             reader: AtomicWaker::new(),
             certified,
@@ -211,6 +223,9 @@ impl Guard for StageLimits {
         ready!(Pin::new(stream).poll_read(cx, buf))?;
         let read = buf.filled().len() - before;
         if read > self.budget {
+            if stage != ENDING {
+                Violation::HandshakeBytes.report("peer", &self.guard.address());
+            }
             let err = "too much data before authentication";
             return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, err)));
         }

@@ -79,7 +79,7 @@ impl Handshake {
         let handshake = Self {
             shared: shared.clone(),
             shutdown: shutdown.clone(),
-            frames: Deframer::new(request.into_body(), limits.handshake_bytes),
+            frames: Deframer::first(request.into_body(), limits.handshake_bytes, &guard.address()),
             ending: CloseOnDrop { writer, guard },
             caller: Caller::default(),
         };

@@ -125,7 +125,8 @@ pub struct LinkLimits {
     /// further streams.
     pub http2_streams: u32,
     pub http2_headers: u32,
-    /// Streams that were reset before they were accepted. The connection is closed at the limit.
+    /// Streams that were reset before they were accepted. The connection is closed at the limit,
+    /// which is far above the calls that time out while a node pauses for `silence`.
     pub http2_resets: usize,
 }
 
@@ -146,11 +147,11 @@ impl Default for LinkLimits {
             window_age: Duration::from_secs(30),
             connections: 1_024,
             stream_window: 8 << 20,
-            connection_window: 16 << 20,
+            connection_window: waxwing_base::grpc::TRUSTED_CONNECTION_WINDOW,
             http2_frame: 1 << 20,
             http2_streams: 16,
             http2_headers: 8 << 10,
-            http2_resets: 20,
+            http2_resets: 16 << 10,
         }
     }
 }

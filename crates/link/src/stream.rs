@@ -137,7 +137,7 @@ impl LinkReader {
     ) -> LinkError
     where
         B: Body<Data = Bytes> + Unpin,
-        B::Error: std::fmt::Display,
+        B::Error: std::error::Error + 'static,
     {
         let most = self.shared.config.limits.silence;
         let mut silence = Silence::new(most, self.shared.clock.now());

@@ -274,7 +274,7 @@ async fn prove(
     writer.send_handshake(hello);
     let response = requests.send_request(request).await.map_err(|_| LinkError::Broke)?;
     check_response(&response)?;
-    let mut frames = Deframer::new(response.into_body(), limits.handshake_bytes);
+    let mut frames = Deframer::first(response.into_body(), limits.handshake_bytes, peer);
     loop {
         match session.handle(Input::Frame(decode(frames.next().await?)?))? {
             Output::Send(frame) => writer.send_handshake(frame),
@@ -311,7 +311,8 @@ async fn handshake(
         .initial_connection_window_size(limits.connection_window)
         .max_frame_size(limits.http2_frame)
         .max_header_list_size(limits.http2_headers)
-        .max_concurrent_reset_streams(limits.http2_resets)
+        // h2 would count each late answer to a call, for the life of the connection.
+        .max_local_error_reset_streams(None)
         .keep_alive_interval(PING_EVERY)
         .keep_alive_timeout(PING_MAX)
         .keep_alive_while_idle(true)

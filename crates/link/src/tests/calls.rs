@@ -279,3 +279,17 @@ async fn third_restart_of_a_link_is_reported() {
         proxy.cut();
     }
 }
+
+#[tokio::test]
+async fn abandoned_calls_keep_their_connection() {
+    let (a, b, proxy) = behind_proxy(Duration::ZERO).await;
+    call(&a, "b", b"").await.unwrap();
+    proxy.hold(true);
+    for _ in 0..100 {
+        let _ = tokio::time::timeout(Duration::from_millis(1), call(&a, "b", b"wait")).await;
+    }
+    proxy.hold(false);
+    assert_eq!(call(&a, "b", b"later").await.unwrap(), "a@1:later");
+    a.stop().await;
+    b.stop().await;
+}

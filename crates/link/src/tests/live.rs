@@ -520,3 +520,32 @@ async fn invalid_frame_ends_only_its_own_link() {
         node.stop().await;
     }
 }
+
+#[tokio::test]
+async fn backlog_of_small_frames_keeps_link() {
+    const ITEMS: usize = 50_000;
+    let [a, b] = ["a", "b"].map(|name| {
+        let mut plan = Plan::new(name);
+        plan.config.limits.silence = Duration::from_secs(3_600);
+        plan.config.limits.window_age = Duration::from_secs(3_600);
+        plan
+    });
+    let (a, b) = (a.start().await, b.start().await);
+    let proxy = Proxy::before(&b, &b.supervisor).await;
+    a.directory.dial_at("b", proxy.address);
+    b.meet(&a);
+    a.meet(&b);
+    let source = eventually("the link", || a.recorder.source("b", Direction::Out)).await;
+    proxy.hold(true);
+    for _ in 0..ITEMS {
+        source.content([Bytes::from_static(b"x")]);
+        tokio::task::yield_now().await;
+    }
+    proxy.hold(false);
+    let downs = || b.recorder.count("a", Direction::In, &Event::Down);
+    let is_over = || b.recorder.items("a").len() == ITEMS || downs() > 0;
+    eventually("all items", || is_over().then_some(())).await;
+    assert_eq!(downs(), 0);
+    a.stop().await;
+    b.stop().await;
+}
