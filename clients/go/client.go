@@ -44,7 +44,6 @@ type Client struct {
 	calls     calls
 	losses    losses
 	services  map[*Service]bool
-	members   map[*Member]bool // without those of services
 }
 
 // Connect tries each node once, and returns when one has accepted the client.
@@ -54,7 +53,6 @@ func Connect(ctx context.Context, options Options) (*Client, error) {
 	}
 	c := &Client{options: options, topics: newTopics(), presences: newPresences()}
 	c.services, c.calls.streams = map[*Service]bool{}, map[*stream]bool{}
-	c.members = map[*Member]bool{}
 	c.losses = losses{flushes: map[*error]bool{}, warned: map[string]time.Time{}}
 	c.random = rand.New(rand.NewSource(time.Now().UnixNano()))
 	c.life, c.end = context.WithCancel(context.Background())
@@ -73,7 +71,7 @@ func Connect(ctx context.Context, options Options) (*Client, error) {
 }
 
 // Close drains the services, sends what is queued, and ends all presences and subscriptions.
-// It ends members of groups as Member.Close does.
+// Members of groups leave at once, and the other members receive a gap.
 func (c *Client) Close() (err error) {
 	c.closing.Do(func() {
 		ctx, leave := c.enter(context.Background())
@@ -84,9 +82,6 @@ func (c *Client) Close() (err error) {
 		}
 		if late := c.wait(ctx, &c.changed, func() bool { return len(c.services) == 0 }); late != nil {
 			err = fmt.Errorf("waxwing: handlers still run; call Service.Drain first: %w", late)
-		}
-		for member := range c.members {
-			member.completeDrain()
 		}
 		c.isClosed = true
 		c.changed.notify()

@@ -52,11 +52,7 @@ type delivery struct {
 func (c *Client) JoinGroup(ctx context.Context, group string, o GroupOptions) (*Member, error) {
 	ctx, leave := c.enter(ctx)
 	defer leave()
-	m, err := c.joinGroup(ctx, group, o)
-	if err == nil {
-		c.members[m] = true
-	}
-	return m, err
+	return c.joinGroup(ctx, group, o)
 }
 
 func (c *Client) joinGroup(ctx context.Context, group string, o GroupOptions) (*Member, error) {
@@ -133,7 +129,6 @@ func (m *Member) completeDrain() {
 }
 
 func (m *Member) end(err error) {
-	delete(m.client.members, m)
 	if m.err == nil {
 		m.err = err
 	}

@@ -30,7 +30,7 @@ func TestAbandonedMessagesBecomeGap(t *testing.T) {
 	c.expect(stayer, "gap member_lost 0")
 }
 
-func TestCloseAfterDrainLeavesWithoutGap(t *testing.T) {
+func TestOnlyMemberCloseCompletesDrain(t *testing.T) {
 	c := newCluster(t, 1)
 	other := c.connect(0)
 	for _, closesClient := range []bool{false, true} {
@@ -43,6 +43,9 @@ func TestCloseAfterDrainLeavesWithoutGap(t *testing.T) {
 			c.ok(quitter.Close())
 		}
 		c.ok(client.Close())
+		if closesClient {
+			c.expect(stayer, "gap member_lost 0")
+		}
 		c.publish(other, "orders", "second")
 		c.expect(stayer, "second")
 		stayer.Drain()

@@ -188,3 +188,20 @@ async fn commands_serve_request_and_share_messages() {
     }
     assert_eq!(printed, "m\n".repeat(600));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leaving_after_last_message_gives_no_gap() {
+    let cluster = Cluster::start(&["a"]).await;
+    for (topic, keeps_member) in [("break", false), ("close", true)] {
+        let (client, other) = (cluster.client("a").await.0, cluster.client("a").await.0);
+        let mut member = client.join(Group::new(topic, [topic])).await.unwrap();
+        publish(&other, topic, "1").await;
+        within("a message", member.next()).await.unwrap();
+        let successor = other.join(Group::new(topic, [topic])).await.unwrap();
+        member.leave();
+        let _member = keeps_member.then_some(member);
+        assert!(client.close().await);
+        publish(&other, topic, "2").await;
+        assert_eq!(rest(successor).await, (vec![2], 0));
+    }
+}

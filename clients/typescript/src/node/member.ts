@@ -185,9 +185,9 @@ export class Member implements AsyncIterable<Message | Gap> {
     if (!this.isHandled && this.open.size > 0) this.warn('the loop has not ended after drain()');
   }
 
-  /** A loop that ends after `drain` has handled its current message. */
+  /** A loop that ends after its own `drain` has handled its current message. */
   private async leaveLoop(): Promise<void> {
-    if (!this.draining || !this.isBusy) return this.abandon();
+    if (!this.isDrainedByLoop || !this.isBusy) return this.abandon();
     this.isBusy = false;
     await this.draining;
     // An exception looks like a `break`. An uncaught one must end the process before the bye.
