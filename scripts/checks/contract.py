@@ -1,10 +1,13 @@
 """Runs the scenarios of docs/clients.md against clients, with real nodes.
 
-    contract.py WAXWING [--driver NAME=COMMAND ...] [--only TEXT ...]
+    contract.py WAXWING [--load] [--driver NAME=COMMAND ...] [--only TEXT ...]
 
 Without `--driver`, it runs the clients for Python, Node.js, Go and Rust. The Rust driver is the
 example `driver` beside WAXWING. `--only` selects the runs whose name contains the text.
 client_contract/driver.py describes the commands of a driver.
+
+`--load` runs the troubles of client_contract/troubles.py instead. Without `--driver`, it also runs
+them with generated gRPC stubs, and on the ports for Redis, HTTP and WebSockets.
 """
 
 from __future__ import annotations
@@ -16,34 +19,40 @@ import sys
 import tempfile
 import time
 import traceback
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from client_contract.run import Lacks, Run
-from client_contract.scenarios import SCENARIOS, Scenario
+from client_contract.scenarios import SCENARIOS
+from client_contract.troubles import TROUBLES
 
 HERE = Path(__file__).resolve().parent
-#: Scenarios mostly wait.
-AT_ONCE = 10
+#: Scenarios mostly wait, but load needs a processor.
+AT_ONCE, LOADS_AT_ONCE = 10, 2
+PORTS = "Stubs", "Redis", "HTTP", "WebSocket"
+Play = Callable[[Run], str | None]
 
 
-def own_drivers(program: Path, folder: Path) -> dict[str, list[str]]:
+def own_drivers(program: Path, folder: Path, is_load: bool) -> dict[str, list[str]]:
     go, script = folder / "driver", HERE / "../../clients/go/scripts/go.sh"
-    subprocess.run([script, "build", "-race", "-o", go, "./internal/driver"], check=True)
+    race = f"-race={not is_load}"
+    subprocess.run([script, "build", race, "-o", go, "./internal/driver"], check=True)
+    ports = ["node", str(HERE / "client_contract/ports.mjs")]
     return {
         "Python": [sys.executable, str(HERE / "client_contract/driver.py")],
         "Node.js": ["node", str(HERE / "client_contract/driver.mjs")],
         "Go": [str(go)],
         "Rust": [str(program.parent / "examples/driver")],
+        **{name: [*ports, name.lower()] for name in PORTS if is_load},
     }
 
 
-def play(name: str, scenario: Scenario, run: Run) -> str:
-    """Returns `passed`, `FAILED`, or why the scenario was skipped."""
+def play(name: str, scenario: Play, run: Run) -> str:
+    """Returns `passed` with the scenario's figures, `FAILED`, or why the scenario was skipped."""
     started, details = time.monotonic(), ""
     try:
-        scenario(run)
-        result = "passed"
+        result = f"passed {scenario(run) or ''}".strip()
     except Lacks as feature:
         result = f"skipped, the client has no {feature}"
     except Exception:
@@ -54,25 +63,44 @@ def play(name: str, scenario: Scenario, run: Run) -> str:
     return result
 
 
+def print_table(clients: list[str], results: dict[str, str]) -> None:
+    print("\nMessages that were refused or reported as lost, of all that were sent:\n")
+    rows = [["", *TROUBLES], ["---"] * (1 + len(TROUBLES))]
+    for client in clients:
+        cells = (results.get(f"{client} {trouble}", "") for trouble in TROUBLES)
+        rows.append([client, *(it.removeprefix("passed ").split(",")[0] for it in cells)])
+    for row in rows:
+        print("|", " | ".join(cell.ljust(14) for cell in row), "|")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("program", type=lambda text: Path(text).resolve())
+    parser.add_argument("--load", action="store_true")
     parser.add_argument("--driver", action="append", default=[])
     parser.add_argument("--only", action="append", default=[])
     arguments, started = parser.parse_args(), time.monotonic()
     with tempfile.TemporaryDirectory(prefix="waxwing-") as folder:
         given = (text.partition("=") for text in arguments.driver)
         drivers = {name: shlex.split(command) for name, _, command in given}
-        drivers = drivers or own_drivers(arguments.program, Path(folder))
-        results = {}
-        with ThreadPoolExecutor(AT_ONCE) as pool:
-            for scenario, is_slow in sorted(SCENARIOS, key=lambda it: not it[1]):
+        drivers = drivers or own_drivers(arguments.program, Path(folder), arguments.load)
+        plays: list[tuple[str, Play, bool]]
+        if arguments.load:
+            plays = [(title, trouble, False) for title, trouble in TROUBLES.items()]
+        else:
+            plays = [(scenario.__name__, scenario, is_slow) for scenario, is_slow in SCENARIOS]
+        running = {}
+        with ThreadPoolExecutor(LOADS_AT_ONCE if arguments.load else AT_ONCE) as pool:
+            for title, scenario, is_slow in sorted(plays, key=lambda it: not it[2]):
                 for client, command in drivers.items():
-                    name = f"{client} {scenario.__name__}{' on a slow line' * is_slow}"
+                    name = f"{client} {title}{' on a slow line' * is_slow}"
                     if any(text in name for text in arguments.only or [""]):
                         run = Run(arguments.program, command, Path(folder), is_slow)
-                        results[name] = pool.submit(play, name, scenario, run)
-    others = {name: it.result() for name, it in results.items() if it.result() != "passed"}
+                        running[name] = pool.submit(play, name, scenario, run)
+    results = {name: it.result() for name, it in running.items()}
+    if arguments.load:
+        print_table(list(drivers), results)
+    others = {name: it for name, it in results.items() if not it.startswith("passed")}
     print(f"\n{len(results) - len(others)} passed in {time.monotonic() - started:.0f} s")
     for name, result in others.items():
         print(f"{name}: {result}")

@@ -3,15 +3,17 @@
 #![allow(clippy::print_stdout, clippy::unwrap_used, clippy::disallowed_methods, reason = "a test")]
 
 use std::collections::HashMap;
-use std::fmt::Display;
+use std::fmt::{Debug, Display};
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
+use tracing::field::Field;
+use tracing::span::{Attributes, Id, Record};
 use waxwing_client::{
-    Acquire, Acquired, Call, Client, Confirm, Event, Group, Options, Outcome, Publish,
+    Acquire, Acquired, Call, Client, ClientTls, Confirm, Event, Group, Options, Outcome, Publish,
     RequestError, Roster, Serve, Track, Untrack,
 };
 
@@ -23,6 +25,28 @@ struct Driver {
     timeout: Duration,
     tracks: Mutex<HashMap<String, Track>>,
     tasks: Mutex<HashMap<String, Task>>,
+}
+
+/// Prints the warnings that the client logs.
+struct Warnings;
+
+impl tracing::Subscriber for Warnings {
+    fn enabled(&self, metadata: &tracing::Metadata<'_>) -> bool {
+        *metadata.level() <= tracing::Level::WARN
+    }
+
+    fn event(&self, event: &tracing::Event<'_>) {
+        event.record(&mut |_: &Field, text: &dyn Debug| println!("warning {text:?}"));
+    }
+
+    fn new_span(&self, _: &Attributes<'_>) -> Id {
+        Id::from_u64(1)
+    }
+
+    fn record(&self, _: &Id, _: &Record<'_>) {}
+    fn record_follows_from(&self, _: &Id, _: &Id) {}
+    fn enter(&self, _: &Id) {}
+    fn exit(&self, _: &Id) {}
 }
 
 fn seconds(text: &str) -> Duration {
@@ -86,6 +110,29 @@ impl Driver {
                 for number in 0..count.parse::<u32>().unwrap() {
                     self.publish(&[topic, &number.to_string(), size, "none"]).await?;
                 }
+            }
+            ["flush"] => client.flush().await.map_err(code)?,
+            ["stream", topic, first, count] => {
+                for number in (first.parse::<u32>().unwrap()..).take(count.parse().unwrap()) {
+                    if let Err(code) =
+                        self.publish(&[topic, &number.to_string(), "0", "none"]).await
+                    {
+                        println!("failed {topic} {number} {code}");
+                    }
+                    for _ in 0..4 {
+                        tokio::task::yield_now().await;
+                    }
+                }
+            }
+            ["arrive", topic] => {
+                client.subscribe([topic], [""; 0]).await.map_err(code)?;
+                client.track(Track::new(topic, "ann")).await.map_err(code)?;
+                client.watch(topic).await.map_err(code)?;
+            }
+            ["depart", topic] => {
+                client.unsubscribe([topic], [""; 0]).await.map_err(code)?;
+                client.unwatch(topic).await.map_err(code)?;
+                client.untrack(Untrack::new(topic, "ann")).await.map_err(code)?;
             }
             ["track", handle, topic, key, id] => {
                 self.tracks.lock().insert(handle.to_owned(), Track::new(topic, key).id(id));
@@ -169,11 +216,7 @@ impl Driver {
                 self.tasks.lock().insert(name.to_owned(), (stop, task));
                 return Ok(token.to_string());
             }
-            ["close"] => {
-                if !client.close().await {
-                    println!("warning up to {} messages are lost", client.unconfirmed_at_close());
-                }
-            }
+            ["close"] => drop(client.close().await),
             _ => return Err("unknown_command".to_owned()),
         }
         Ok(String::new())
@@ -182,9 +225,18 @@ impl Driver {
 
 #[tokio::main(worker_threads = 2)]
 async fn main() {
+    tracing::subscriber::set_global_default(Warnings).unwrap();
     let arguments: Vec<String> = std::env::args().collect();
-    let options = Options { linger: Some(seconds("30")), ..Options::new([&arguments[1]]) };
+    let read = |name| std::env::var(name).ok().map(|path| std::fs::read_to_string(path).unwrap());
+    let tls = read("WAXWING_CA").map(|ca| ClientTls::new(&ca, None).unwrap());
+    let options = Options {
+        tls,
+        key: read("WAXWING_KEY_FILE"),
+        linger: Some(seconds("30")),
+        ..Options::new([&arguments[1]])
+    };
     let (client, mut events) = Client::connect(options).await.unwrap();
+    client.on_unconfirmed(|count| println!("unconfirmed {count}"));
     tokio::spawn(async move {
         let mut roster = Roster::new();
         while let Some(event) = events.next().await {
@@ -193,7 +245,7 @@ async fn main() {
     });
     let (timeout, tracks, tasks) = (seconds(&arguments[2]), Mutex::default(), Mutex::default());
     let driver = Arc::new(Driver { client, timeout, tracks, tasks });
-    println!("ready handles");
+    println!("ready handles +flush +load +tls");
     for line in std::io::stdin().lines().map(Result::unwrap) {
         let driver = driver.clone();
         tokio::spawn(async move {

@@ -3,14 +3,22 @@
     driver.py ADDRESS TIMEOUT
 
 It connects with a linger of 30 s and this timeout in seconds. Then it prints `ready`, followed by
-the features that its client lacks: `leases`, or `handles` of presences.
+the features that its client lacks: `leases`, or `handles` of presences. It also lists the optional
+features that it has. Scenarios that need a missing feature are skipped.
+
+    +flush    the command `flush`, and the event `unconfirmed` from the client's callback
+    +load     the commands `stream`, `arrive` and `depart`
+    +who      the command `who`
+    +tls      it uses the files in the variables WAXWING_CA and WAXWING_KEY_FILE
+    +files    the client reads these files itself
 
 Each input line is a number, the name of a method of `Driver`, and its arguments. Commands run
 concurrently. The answer is `NUMBER ok`, perhaps with a value, or `NUMBER error CODE`. Other lines
 are events, with `*` for all topics:
 
     message TOPIC TEXT    gap TOPIC    joined TOPIC KEY    left TOPIC KEY    lost LEASE
-    warning TEXT          request TOPIC TEXT
+    warning TEXT          request TOPIC TEXT               unconfirmed COUNT
+    failed TOPIC TEXT CODE
 
 A payload is its text, filled with dots up to SIZE bytes. Events have no dots at the end.
 """
@@ -40,6 +48,8 @@ class Driver:
             print(id, "ok", await getattr(self, verb)(*arguments) or "")
         except WaxwingError as error:
             print(id, "error", error.code)
+        except asyncio.TimeoutError:
+            print(id, "error", "timeout")
 
     async def report(self, topic: str, events: AsyncIterable[object], pause_ms: str = "0") -> None:
         async for event in events:
@@ -64,6 +74,30 @@ class Driver:
     async def burst(self, topic: str, count: str, size: str) -> None:
         for number in range(int(count)):
             await self.publish(topic, str(number), size, "none")
+
+    async def flush(self) -> None:
+        await self.client.flush()
+
+    async def stream(self, topic: str, first: str, count: str) -> None:
+        """Publishes numbers without confirmation. The client gets time to write each one alone."""
+        for number in range(int(first), int(first) + int(count)):
+            try:
+                await self.publish(topic, str(number), "0", "none")
+            except WaxwingError as error:
+                print("failed", topic, number, error.code)
+            for _ in range(4):
+                await asyncio.sleep(0)
+
+    async def arrive(self, topic: str) -> None:
+        """Subscribes, watches and tracks for a user."""
+        self.open[topic] = await self.client.join(topic, "ann")
+
+    async def depart(self, topic: str) -> None:
+        await self.open.pop(topic).close()
+
+    async def who(self, topic: str, deadline_ms: str) -> None:
+        """A unary call that its caller cancels, in the way of the language."""
+        await asyncio.wait_for(self.client.who(topic), int(deadline_ms) / 1000)  # noqa: TID251
 
     async def track(self, handle: str, topic: str, key: str, id: str) -> None:
         self.open[handle] = await self.client.track(topic, key, id=id)
@@ -136,8 +170,11 @@ class Driver:
 async def main() -> None:
     sys.stdout.reconfigure(line_buffering=True)  # type: ignore[union-attr]
     logging.basicConfig(stream=sys.stdout, format="warning %(message)s")
-    driver = Driver(await connect(sys.argv[1], linger=30, timeout=int(sys.argv[2])))
-    print("ready")
+    options: dict[str, Any] = {"linger": 30, "timeout": int(sys.argv[2])}
+    if has_flush := hasattr(Client, "flush"):
+        options["on_unconfirmed"] = lambda count: print("unconfirmed", count)
+    driver = Driver(await connect(sys.argv[1], **options))
+    print("ready +load +who +tls +files", "+flush" * has_flush)
     while words := (await asyncio.to_thread(sys.stdin.readline)).split():
         driver.spawn(words[0], driver.run(*words))
 

@@ -1,4 +1,4 @@
-"""The network between a client and the nodes. Like a proxy, it buffers all that it can't pass."""
+"""The network in front of the nodes' ports. Like a proxy, it buffers all that it can't pass."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import queue
 import socket
 import threading
 import time
+from collections.abc import Callable
 
 PACKET = 4096
 
@@ -18,6 +19,8 @@ class Line:
         self.round_trip, self.bits = round_trip, bits
         #: The last bytes that clients have received.
         self.last_answers = b""
+        #: The bytes that frozen connections have not passed.
+        self.swallowed = {"up": bytearray(), "down": bytearray()}
         self._is_cut = False
         self._listeners: list[socket.socket] = []
         self._sockets: list[socket.socket] = []
@@ -25,14 +28,38 @@ class Line:
         self._busy_until = {"up": 0.0, "down": 0.0}
         self._lock = threading.Lock()
 
-    def to(self, address: str) -> str:
-        """Returns an address that leads through the line to `address`."""
+    def to(self, address: str, own_port: int) -> str:
+        """Returns an address on the same host that leads through the line to `address`."""
         host, port = address.split(":")
-        listener = socket.create_server((host, 0))
+        listener = socket.create_server((host, own_port))
         self._listeners.append(listener)
         target = (host, int(port))
         threading.Thread(target=self._accept, args=(listener, target), daemon=True).start()
-        return f"{host}:{listener.getsockname()[1]}"
+        return f"{host}:{own_port}"
+
+    def pass_datagrams(self, address: str, own_port: int) -> None:
+        """Forwards gossip and its replies, without delay."""
+        host, port = address.split(":")
+        routes: dict[tuple[str, int], socket.socket] = {}
+
+        def listen(port: int, forward: Callable[[bytes, tuple[str, int]], object]) -> socket.socket:
+            def read() -> None:
+                with contextlib.suppress(OSError):
+                    while (datagram := one.recvfrom(1 << 16))[0]:
+                        forward(*datagram)
+
+            one = socket.socket(type=socket.SOCK_DGRAM)
+            one.bind((host, port))
+            self._listeners.append(one)
+            threading.Thread(target=read, daemon=True).start()
+            return one
+
+        def to_node(data: bytes, sender: tuple[str, int]) -> None:
+            if sender not in routes:
+                routes[sender] = listen(0, lambda reply, _: front.sendto(reply, sender))
+            routes[sender].sendto(data, (host, int(port)))
+
+        front = listen(own_port, to_node)
 
     def cut(self) -> None:
         """Ends all connections, and all new ones until `mend`."""
@@ -93,6 +120,9 @@ class Line:
                     end = self._busy_until[direction] = start + 8 * len(data) / self.bits
                 time.sleep(max(0, end - time.monotonic()))
                 if target in self._frozen:
+                    self.swallowed[direction] += data
+                    if data:
+                        continue
                     return
                 if not data:
                     return target.shutdown(socket.SHUT_WR)

@@ -6,7 +6,8 @@ import itertools
 import os
 import subprocess
 import threading
-from collections.abc import Callable
+from collections import defaultdict
+from contextlib import ExitStack
 from pathlib import Path
 
 from nodes import ENVIRONMENT, Failed, Node, wait_linked, wait_until
@@ -14,7 +15,8 @@ from nodes import ENVIRONMENT, Failed, Node, wait_linked, wait_until
 from .line import Line
 
 PATIENCE = 60
-PORT = 21400
+#: The first of five ports, for gRPC, peers, HTTP, Redis and browsers: of a node, and of its lines.
+PORT, LINE_PORT = 21400, 21410
 _numbers = itertools.count()
 
 
@@ -22,18 +24,45 @@ class Lacks(Exception):
     """The client does not have a feature that the scenario needs."""
 
 
+class Answer:
+    """Calling it waits for the text, such as `ok` or `error not_owner`."""
+
+    def __init__(self, command: str) -> None:
+        self.command, self.text = command, ""
+        self.is_over = threading.Event()
+
+    def __call__(self) -> str:
+        if not self.is_over.wait(PATIENCE):
+            raise Failed(f"not within {PATIENCE} s: the answer to {self.command[:100]}")
+        if not self.text:
+            raise Failed(f"the driver has ended without an answer to {self.command[:100]}")
+        return self.text
+
+    @property
+    def is_ok(self) -> bool:
+        return self.text.startswith("ok")
+
+    def value(self) -> str:
+        if not self().startswith("ok"):
+            raise Failed(f"{self.command}: {self.text}")
+        return self.text.removeprefix("ok").strip()
+
+
 class Client:
     """A driver. Calling it sends a command, and returns the value of the answer."""
 
-    def __init__(self, command: list[str]) -> None:
+    def __init__(self, command: list[str], variables: dict[str, str]) -> None:
         self.process = subprocess.Popen(
             command,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,
-            env=ENVIRONMENT,
+            env=ENVIRONMENT | variables,
         )
         self.lines: list[str] = []
+        #: The lines by their first word.
+        self.by_word: dict[str, list[str]] = defaultdict(list)
+        self._unanswered: dict[str, Answer] = {}
         self._ids = itertools.count(1)
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
@@ -41,22 +70,28 @@ class Client:
     def _read(self) -> None:
         for line in self.process.stdout or ():
             self.lines.append(line.strip() + " ")
+            word, _, rest = line.strip().partition(" ")
+            if answer := self._unanswered.pop(word, None):
+                answer.text = rest
+                answer.is_over.set()
+            else:
+                self.by_word[word].append(self.lines[-1])
+        for answer in list(self._unanswered.values()):
+            answer.is_over.set()
 
-    def begin(self, command: str) -> Callable[[], str]:
-        """Sends a command. The result waits for its answer, such as `ok` or `error not_owner`."""
-        id = next(self._ids)
+    def begin(self, command: str) -> Answer:
+        id = str(next(self._ids))
+        answer = self._unanswered[id] = Answer(command)
         print(id, command, file=self.process.stdin, flush=True)
-        return lambda: self.expect(str(id))
+        return answer
 
     def __call__(self, command: str) -> str:
-        answer = self.begin(command)()
-        if not answer.startswith("ok"):
-            raise Failed(f"{command}: {answer}")
-        return answer.removeprefix("ok").strip()
+        return self.begin(command).value()
 
     def events(self, start: str) -> list[str]:
         """The rest of each line that starts with these words."""
-        return [it[len(start) :].strip() for it in self.lines if it.startswith(start + " ")]
+        lines = self.by_word[start.split()[0]]
+        return [it[len(start) :].strip() for it in lines if it.startswith(start + " ")]
 
     def expect(self, start: str, seconds: float = PATIENCE) -> str:
         def find() -> list[str]:
@@ -67,9 +102,12 @@ class Client:
 
         return wait_until(f"the line: {start}", seconds, find, pause=0.02)[0]
 
+    def has(self, feature: str) -> bool:
+        return (feature in self.expect("ready").split()) == feature.startswith("+")
+
     def needs(self, feature: str) -> None:
-        if feature in self.expect("ready").split():
-            raise Lacks(feature)
+        if not self.has(feature):
+            raise Lacks(feature.lstrip("+"))
 
 
 class Run:
@@ -84,6 +122,11 @@ class Run:
             folder / str(number),
         )
         self.line = Line(round_trip=0.3, bits=1e6) if is_slow else Line()
+        #: The line between the nodes that start later.
+        self.peer_line: Line | None = None
+        #: The environment of the drivers that start later.
+        self.variables: dict[str, str] = {}
+        self.resources = ExitStack()
         self.nodes: list[Node] = []
         self.addresses: dict[str, str] = {}
         self._clients: list[Client] = []
@@ -97,9 +140,14 @@ class Run:
                 f"{self._network}.{len(self.nodes) + 1}",
             )
             node.grpc, node.peer, node.http, node.redis = (f"{host}:{PORT + i}" for i in range(4))
-            self.addresses[name] = self.line.to(node.grpc)
+            self.addresses[name] = self.line.to(node.grpc, LINE_PORT)
+            for offset in range(2, 5):
+                self.line.to(f"{host}:{PORT + offset}", LINE_PORT + offset)
             flags = [*settings, "--development", f"--listen-web={host}:{PORT + 4}"]
             flags += [f"--join={it.peer}" for it in self.nodes if it.is_running()]
+            if self.peer_line:
+                self.peer_line.pass_datagrams(node.peer, LINE_PORT + 1)
+                flags += [f"--advertise-peer={self.peer_line.to(node.peer, LINE_PORT + 1)}"]
             node.start(self._program, f"--advertise-grpc={self.addresses[name]}", *flags)
             self.nodes.append(node)
         self.converge()
@@ -117,13 +165,16 @@ class Run:
         return self._connect(node.grpc, PATIENCE)
 
     def _connect(self, address: str, timeout: int) -> Client:
-        client = Client([*self._driver, address, str(timeout)])
+        client = Client([*self._driver, address, str(timeout)], self.variables)
         self._clients.append(client)
         client.expect("ready")
         return client
 
     def report(self) -> str:
-        clients = [f"client {at}: {it.lines[-20:]}" for at, it in enumerate(self._clients, 1)]
+        clients = [
+            f"client {at}: {it.lines[-20:]}\nits warnings: {it.events('warning')[-3:]}"
+            for at, it in enumerate(self._clients, 1)
+        ]
         return "\n".join(clients + [f"node {it.name}:\n{it.log_end()[-800:]}" for it in self.nodes])
 
     def end(self) -> None:
@@ -133,3 +184,6 @@ class Run:
         for node in self.nodes:
             node.kill()
         self.line.end()
+        if self.peer_line:
+            self.peer_line.end()
+        self.resources.close()

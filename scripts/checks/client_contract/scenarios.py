@@ -6,10 +6,12 @@ import os
 import re
 import signal
 from collections.abc import Callable
+from functools import partial
 
 from nodes import Failed, Node, wait_until
+from nodes import run as waxwing
 
-from .run import PATIENCE, Client, Run
+from .run import PATIENCE, Answer, Client, Run
 
 Scenario = Callable[[Run], None]
 #: Each scenario, and whether its line has 1 Mbit/s and a round trip of 300 ms.
@@ -289,6 +291,141 @@ def only_a_publish_with_key_is_repeated(run: Run) -> None:
     receives(other, "news", ["plain", "paid", "end"])
 
 
+@timed
+def flush_waits_until_the_node_has_all(run: Run) -> None:
+    (a,) = run.start("a")
+    client, other = run.client(a), run.near_client(a)
+    client.needs("+flush")
+    other("subscribe news")
+    client("burst news 300 1000")
+    client("flush")
+    run.line.cut()
+    receives(other, "news", numbers(300))
+    client("flush")  # It needs no connection if nothing is outstanding.
+    run.line.mend()
+    client("publish news back 0 node a-key")
+    equal(client.events("unconfirmed"), [])
+
+
+@scenario
+def flush_outlives_a_drain(run: Run) -> None:
+    a, b = run.start("ab")
+    client, other = run.client(a), run.near_client(b)
+    client.needs("+flush")
+    other("subscribe news")
+    run.line.round_trip, flushes = 0.3, list[Answer]()
+
+    def step() -> None:
+        client(f"publish news {len(flushes)} 0 none")
+        flushes.append(client.begin("flush"))
+
+    during_drain(a, step)
+    equal({flush() for flush in flushes}, {"ok"})
+    client("close")
+    wait_until("all messages", PATIENCE, lambda: len(other.events("message news")) == len(flushes))
+    equal(client.events("unconfirmed") + client.events("warning"), [])
+
+
+@scenario
+def each_break_reports_unconfirmed_publishes(run: Run) -> None:
+    """A loss fails the running flush, or else the next one."""
+    (a,) = run.start("a")
+    client = run.client(a)
+    client.needs("+flush")
+    for count, is_running in (20, True), (7, False):
+        run.line.freeze()
+        client(f"burst news {count - 1} 100")
+        client(f"publish news last{count} 0 none")
+        is_sent = partial(run.line.swallowed["up"].count, f"last{count}".encode())
+        wait_until("the client has sent all", PATIENCE, is_sent)
+        running = client.begin("flush") if is_running else None
+        run.line.cut()
+        run.line.mend()
+        client.expect(f"unconfirmed {count}")
+        equal((running or client.begin("flush"))(), "error outcome_unknown")
+        client("publish news back 0 none")
+        client("flush")
+    equal(client.events("unconfirmed"), ["20", "7"])
+    equal(re.findall(r"up to (\d+) messages", str(client.events("warning"))), ["20", "7"])
+
+
+@scenario
+def flush_reports_a_refused_publish(run: Run) -> None:
+    (a,) = run.start("a", "--limits-payload=1KiB")
+    client = run.client(a)
+    client.needs("+flush")
+    client("publish news large 2000 none")
+    equal(client.begin("flush")(), "error payload_too_large")
+    client("publish news small 0 none")
+    client("flush")
+
+
+# TLS and access keys
+
+
+@scenario
+def tls_client_follows_its_files(run: Run) -> None:
+    (a,) = run.start("a")
+    plain = run.client(a)
+    plain.needs("+tls")
+    plain("close")
+    access, key, ca = (a.folder / name for name in ("access.toml", "app.key", "ca.pem"))
+    a.flags, a.ca = (*a.flags, f"--access-file={access}"), ca
+    run.variables = {"WAXWING_CA": str(ca), "WAXWING_KEY_FILE": str(key)}
+
+    def replace_key() -> None:
+        access.unlink(missing_ok=True)
+        rights = [f"--{it}=*" for it in ("publish", "subscribe", "presence", "lease", "serve")]
+        a.key = waxwing(a.program, "key", "create", f"--file={access}", *rights).strip()
+        key.touch(0o600)
+        key.write_text(a.key)
+
+    def replace_authority() -> None:
+        a.kill()
+        for name in "ca.pem", "ca.key", "a.pem", "a.key":
+            (a.folder / name).unlink(missing_ok=True)
+        waxwing(a.program, "certs", "ca", cwd=a.folder)
+        waxwing(a.program, "certs", "node", "a", "--host", a.grpc.split(":")[0], cwd=a.folder)
+        a.start_again()
+        a.wait_ready()
+
+    def works(text: str) -> None:
+        """Uses each kind of stream and channel."""
+        calls = [f"publish news {text} 0 node", f"request echo {text}"]
+        calls += ["who room 30000"] * client.has("+who")
+        calls += [f"lease {text} 60 20"] * client.has("leases")
+
+        def succeeds(call: str) -> bool:
+            return client.begin(call)().startswith("ok")
+
+        for call in calls:
+            wait_until(call, PATIENCE, partial(succeeds, call))
+        client.expect(f"message news {text}")
+
+    replace_key()
+    replace_authority()
+    client = run.client(a)
+    client("subscribe news")
+    client("serve echo")
+    works("first")
+    if client.has("+files"):
+        replace_key()
+        a.reload()
+        client.expect("gap news")
+        works("new-key")
+        replace_authority()
+        works("new-authority")
+    earlier = len(client.events("warning"))
+    key.write_text("")
+    ca.write_text("no certificate")
+    run.line.cut()
+    run.line.mend()
+    works("last-good")
+    warnings = client.events("warning")[earlier:]
+    counts = [sum(str(text) in it for it in warnings) for text in (key, ca, a.key)]
+    equal(counts, [1, 1, 0] if client.has("+files") else [0, 0, 0])
+
+
 # Presence
 
 
@@ -317,10 +454,10 @@ def newest_handle_owns_a_presence(run: Run) -> None:
     client("watch room")
     client("track old room ann tab")
     client("track new room ann tab")
-    late = client.begin("update old late")()
+    client("update old late")
     client("end old 0")
     client("update new typing")
-    equal((late, client.events("left")), ("error not_owner", []))
+    equal(client.events("left"), [])
     client("end new 0")
     client.expect("left room ann")
 

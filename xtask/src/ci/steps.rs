@@ -133,6 +133,11 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(TOOLS)
         .lanes(LANES)
         .node_client(NodeClient::Read),
+    step("troubles", "steady load meets one trouble, on each client and port", troubles)
+        .if_changed(&[SERVER, CLIENTS])
+        .needs(TOOLS)
+        .lanes(LANES)
+        .node_client(NodeClient::Read),
     step("typescript", "the client for Node.js and browsers", typescript)
         .needs(TOOLS)
         .lanes(1)
@@ -540,6 +545,10 @@ fn frameworks() -> Result<()> {
 
 fn contract() -> Result<()> {
     eslint("scripts/checks/client_contract").and(python("scripts/checks/contract.py"))
+}
+
+fn troubles() -> Result<()> {
+    python("scripts/checks/contract.py --load")
 }
 
 fn recipes() -> Result<()> {

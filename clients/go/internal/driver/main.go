@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,7 +20,7 @@ import (
 var (
 	ctx      = context.Background()
 	client   *waxwing.Client
-	open     sync.Map // by handle or topic: a presence, or the function that drains a member
+	open     sync.Map // by handle or topic: a presence, a room, or the function that drains a member
 	confirms = map[string]waxwing.Confirm{"none": waxwing.ConfirmNone, "cluster": waxwing.ConfirmCluster}
 )
 
@@ -38,6 +39,13 @@ func either(text, otherwise string) string {
 func pause(milliseconds string) { time.Sleep(time.Duration(number(milliseconds)) * time.Millisecond) }
 
 func seconds(text string) time.Duration { return time.Duration(number(text)) * time.Second }
+
+func code(err error) string {
+	if failure := new(waxwing.Error); errors.As(err, &failure) {
+		return failure.Code
+	}
+	return err.Error()
+}
 
 // report prints events, and closes the result after the last one.
 func report(topic string, next func(context.Context) (waxwing.Event, error)) chan bool {
@@ -84,6 +92,28 @@ func run(verb string, a []string) (value string, err error) {
 		for i := 0; i < number(a[1]) && err == nil; i++ {
 			_, err = publish(a[0], strconv.Itoa(i), a[2], "none", "")
 		}
+	case "flush":
+		err = client.Flush(ctx)
+	case "stream":
+		for i := number(a[1]); i < number(a[1])+number(a[2]); i++ {
+			if _, err := publish(a[0], strconv.Itoa(i), "0", "none", ""); err != nil {
+				fmt.Println("failed", a[0], i, code(err))
+			}
+			// time.Sleep can take a millisecond.
+			for start := time.Now(); time.Since(start) < 30*time.Microsecond; {
+				runtime.Gosched()
+			}
+		}
+	case "arrive":
+		room, err := client.Join(ctx, a[0], waxwing.JoinOptions{Key: "ann"})
+		open.Store(a[0], room)
+		return "", err
+	case "depart":
+		known.(*waxwing.Room).Close()
+	case "who":
+		limited, cancel := context.WithTimeout(ctx, time.Duration(number(a[1]))*time.Millisecond)
+		defer cancel()
+		_, err = client.Who(limited, a[0])
 	case "track":
 		tracked, err := client.Track(ctx, a[1], waxwing.TrackOptions{Key: a[2], ID: a[3]})
 		open.Store(a[0], tracked)
@@ -141,20 +171,18 @@ func main() {
 	var err error
 	client, err = waxwing.Connect(ctx, waxwing.Options{
 		Nodes: os.Args[1:2], Linger: 30 * time.Second, Timeout: seconds(os.Args[2]),
-		Logf: log.New(os.Stdout, "warning ", 0).Printf,
+		Logf:          log.New(os.Stdout, "warning ", 0).Printf,
+		OnUnconfirmed: func(count int) { fmt.Println("unconfirmed", count) },
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println("ready leases")
+	fmt.Println("ready leases +flush +load +who +tls +files")
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		words := append(strings.Fields(lines.Text()), "", "")
 		go func() {
-			value, err := run(words[1], words[2:])
-			if failure := new(waxwing.Error); errors.As(err, &failure) {
-				fmt.Println(words[0], "error", failure.Code)
-			} else if err != nil {
-				fmt.Println(words[0], "error", err)
+			if value, err := run(words[1], words[2:]); err != nil {
+				fmt.Println(words[0], "error", code(err))
 			} else {
 				fmt.Println(words[0], "ok", value)
 			}
