@@ -24,7 +24,7 @@ use waxwing_base::silence::Silence;
 use waxwing_base::types::Time;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_runtime::memory::{Holding, Pressure};
-use waxwing_runtime::net::{self, AcceptLoop, Guard, Guarded};
+use waxwing_runtime::net::{self, AcceptLoop, Guard, Guarded, Violation};
 use waxwing_runtime::supervise::descriptors::{
     Descriptor, Descriptors, Place, ReservedConnections,
 };
@@ -35,7 +35,7 @@ use super::convert;
 use super::server::TURN_BYTES;
 
 /// HTTP/2 queues up to this much for a stream while the socket is full.
-const SEND_BUFFER_BYTES: usize = 400 << 10;
+pub(super) const SEND_BUFFER_BYTES: usize = 400 << 10;
 /// While memory is short, a connection pauses after reading this much.
 const BURST_BYTES: usize = 32 << 10;
 /// The pause is this long for each connection that pauses. So all read 130 MB a second together.
@@ -245,6 +245,9 @@ impl ClientGuard {
             return Ok(());
         }
         if deadline.as_mut().poll(cx).is_ready() {
+            if self.unauthenticated_bytes == 0 {
+                Violation::HandshakeBytes.report(super::FRONT, &self.caller.address);
+            }
             return Err(io::Error::new(
                 io::ErrorKind::TimedOut,
                 "no request within limits.handshake",
@@ -356,6 +359,7 @@ impl Guard for ClientGuard {
         let before = buf.filled().len();
         let left = TURN_BYTES - self.caller.turn_bytes();
         if left == 0 {
+            self.check(cx)?;
             return Poll::Pending;
         }
         let read = self.poll_read_within_limits(&mut stream.take(left as u64), cx, buf);

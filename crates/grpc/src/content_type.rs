@@ -13,8 +13,9 @@ use tonic::Code;
 use tonic::body::Body;
 
 use super::convert::status;
+use super::deadline::time_left;
 
-/// A client may wait for the response headers before it sends its first message.
+/// The client of a stream may wait for the response headers before it sends its first message.
 const FIRST_BYTE_WITHIN: Duration = Duration::from_millis(200);
 
 pub(super) fn is_grpc(headers: &HeaderMap) -> bool {
@@ -24,8 +25,10 @@ pub(super) fn is_grpc(headers: &HeaderMap) -> bool {
 
 /// Returns the request unless its body begins with something other than a gRPC message.
 pub(super) async fn if_body_is_grpc(request: Request<Body>) -> Option<Request<Body>> {
+    let has_length = request.headers().contains_key(header::CONTENT_LENGTH);
+    let limit = if has_length { time_left(request.headers()) } else { FIRST_BYTE_WITHIN };
     let mut request = request.map(|body| BodyStream::new(body).peekable());
-    let first = tokio::time::timeout(FIRST_BYTE_WITHIN, Pin::new(request.body_mut()).peek()).await;
+    let first = tokio::time::timeout(limit, Pin::new(request.body_mut()).peek()).await;
     if let Ok(frame) = first {
         frame?.as_ref().ok()?.data_ref()?.first().filter(|flags| **flags <= 1)?;
     }

@@ -226,9 +226,12 @@ impl Pending {
 
     /// Whether a limit could refuse the subscribe only because an earlier unsubscribe waits.
     fn lacks_room_for(&self, ChangeRequest { names, unsubscribes, .. }: &ChangeRequest) -> bool {
-        !unsubscribes
-            && self.changes.waits_for_confirmation()
-            && !self.attachment.may_add(names.topics.len(), names.patterns.len())
+        if *unsubscribes || !self.changes.waits_for_confirmation() {
+            return false;
+        }
+        let all = || self.changes.waiting_subscribes().chain([names]);
+        let topics = all().map(|names| names.topics.len()).sum();
+        !self.attachment.may_add(topics, all().map(|names| names.patterns.len()).sum())
     }
 
     fn carry_out(&mut self, request: ChangeRequest) {

@@ -15,7 +15,7 @@ use waxwing_runtime::supervise::Shutdown;
 
 /// Smaller reads are copied. So a message in a slow mailbox occupies no more memory than it counts
 /// for.
-const COPIED_BELOW: usize = 8 << 10;
+pub(super) const COPIED_BELOW: usize = 8 << 10;
 
 #[derive(Debug)]
 pub(super) struct FrameReader {

@@ -5,7 +5,7 @@
 //! unread frames out of h2. So the backlog after a pause never collects in h2, whose guards would
 //! take it for a flood.
 //!
-//! Invariant: flow control slows a valid client, and no limit here ends its connection.
+//! Invariant: flow control slows a sender, and unread data never ends its connection.
 
 mod cancellations;
 mod keep_alive;
@@ -34,7 +34,7 @@ use waxwing_runtime::supervise::{Cancelled, Shutdown, Task};
 use self::cancellations::Cancellations;
 use self::keep_alive::KeepAlive;
 use self::request_body::RequestBodies;
-use super::accept::{Caller, Connection};
+use super::accept::{Caller, Connection, SEND_BUFFER_BYTES};
 use super::routes::Services;
 
 /// Flow control. The windows are large enough for a fast, distant client. They also bound the
@@ -48,6 +48,8 @@ pub(super) const TURN_BYTES: usize = 64 << 10;
 
 /// The limit for streams that the node resets because of client errors.
 const ERROR_RESETS_MAX: usize = 256;
+/// h2 remembers at least this many streams that the node has reset.
+const KNOWN_RESETS_MIN: usize = 1_000;
 
 /// Serves until `stop` is cancelled. Then sends GOAWAY, and waits until the open calls have ended.
 pub(super) async fn serve(
@@ -67,7 +69,12 @@ pub(super) async fn serve(
         let task = open.track_future(async move {
             let mut served = match handshake.await {
                 Ok(http2) => Box::new(Served::new(http2, caller, services, stop)),
-                Err(error) => return log::debug!(%from, %error, "a gRPC handshake failed"),
+                Err(error) => {
+                    return match Violation::of(&error) {
+                        Some(violation) => violation.report(super::FRONT, &from),
+                        None => log::debug!(%from, %error, "a gRPC handshake failed"),
+                    };
+                }
             };
             if let Err(violation) = poll_fn(|cx| served.poll(cx)).await {
                 violation.report(super::FRONT, &from);
@@ -183,11 +190,12 @@ fn builder(limits: &Limits) -> Builder {
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_frame_size(HTTP2_FRAME_MAX)
         .max_header_list_size(HEADERS_MAX)
+.max_send_buffer_size(SEND_BUFFER_BYTES)
         // `TURN_BYTES` bounds the memory of both, and `Cancellations` ends a flood of resets.
         .data_frame_budget(usize::MAX)
         .max_pending_accept_reset_streams(usize::MAX)
         // A late frame of a stream that the node has reset is no error while h2 knows the stream.
-        .max_concurrent_reset_streams(limits.streams as usize)
+        .max_concurrent_reset_streams(KNOWN_RESETS_MIN.max(limits.streams as usize))
         .reset_stream_duration(silence_max(limits))
         .max_local_error_reset_streams(Some(ERROR_RESETS_MAX));
     builder

@@ -102,14 +102,24 @@ impl<T: Send + 'static> ChangeQueue<T> {
         !self.waiting.is_empty() && !self.subscribing.is_empty()
     }
 
-    /// Whether a request that waits names the topic, or any pattern. Its patterns have passed no
-    /// limit yet, so they are too costly to match.
+    /// Whether a request that waits names the topic, or has a pattern that begins like it. These
+    /// patterns have passed no limit yet, so a complete match could cost too much.
     pub(super) fn has_waiting(&self, topic: &Topic) -> bool {
         let hash = topic.as_str().map(|name| self.hasher.hash_one(name));
         let hash = hash.filter(|hash| self.used.has_any(&[*hash]));
+        let begins_alike = |glob: &String| {
+            let literal = glob.bytes().take_while(|byte| !br"*?[\".contains(byte));
+            literal.zip(topic.name()).all(|(one, other)| one == *other)
+        };
         self.waiting.iter().any(|(request, hashes)| {
-            hash.is_some_and(|hash| hashes.contains(&hash)) || !request.names.patterns.is_empty()
+            hash.is_some_and(|hash| hashes.contains(&hash))
+                || request.names.patterns.iter().any(begins_alike)
         })
+    }
+
+    pub(super) fn waiting_subscribes(&self) -> impl Iterator<Item = &Names> {
+        let requests = self.waiting.iter().map(|(request, _)| request);
+        requests.filter(|request| !request.unsubscribes).map(|request| &request.names)
     }
 
     /// Whether a change has a place in the order, and no answer.

@@ -19,6 +19,7 @@ type Header = (&'static str, &'static str);
 /// Returns the HTTP status, and the headers with the trailers.
 async fn post(node: &TestNode, path: &str, header: Header, body: &[u8]) -> (u16, HeaderMap) {
     let request = Request::post(path).header("content-type", "application/grpc");
+    let request = request.header("content-length", body.len());
     let mut request = request.body(Body::new(Full::new(Bytes::copy_from_slice(body)))).unwrap();
     request.headers_mut().insert(header.0, HeaderValue::from_static(header.1));
     let mut channel = node.channel().await;

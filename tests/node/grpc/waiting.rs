@@ -34,7 +34,8 @@ async fn publish_passes_users_who_come_and_go() {
     session.subscribe(&["old"], &[]).await;
     let links = [cluster.connections("a", "b"), cluster.connections("b", "a")];
     links.iter().for_each(|link| link.hold());
-    let changes = [subscribe("new"), unsubscribe("old"), unsubscribe("new")];
+    let new = names(&["new"], &["new:*"]);
+    let changes = [Kind::Subscribe(new.clone()), unsubscribe("old"), Kind::Unsubscribe(new)];
     session.send((1..).zip(changes).chain([(4, confirmed("news", ""))]).collect()).await;
     assert_eq!(session.reply().await.id, 4);
     links.iter().for_each(|link| link.release());

@@ -21,6 +21,8 @@ use parking_lot::Mutex;
 use tonic::Status;
 use waxwing_runtime::supervise::within;
 
+use crate::reading::COPIED_BELOW;
+
 /// How long the node discards the rest of a request after its response.
 const DISCARD_MAX: Duration = Duration::from_secs(1);
 
@@ -158,7 +160,12 @@ impl Backlog {
         self.bytes += frame.len();
         let len = u8::try_from(frame.len()).unwrap_or(0);
         self.small.push_back(len);
-        if len == 0 { self.large.push_back(frame) } else { self.small.extend(&*frame) }
+        match (len, frame.len()) {
+            (1.., _) => self.small.extend(&*frame),
+            // Without the copy, the frame would keep a much larger receive buffer in memory.
+            (0, ..COPIED_BELOW) => self.large.push_back(Bytes::copy_from_slice(&frame)),
+            (0, _) => self.large.push_back(frame),
+        }
     }
 
     fn pop(&mut self) -> Option<Bytes> {
