@@ -19,6 +19,7 @@ const (
 type losses struct {
 	flushes   map[*error]bool      // the results of the running calls of Flush
 	unflushed error                // the result of the next one
+	flushed   int                  // the last message before the newest call
 	warned    map[string]time.Time // by the code of a refusal
 	atClose   int                  // messages that Close reports
 	reporting int                  // reports that have not returned
@@ -26,7 +27,8 @@ type losses struct {
 
 // Flush waits until a node has all earlier publishes with ConfirmNone. It fails with
 // ErrOutcomeUnknown if some may be lost, and with the node's error if the node has refused one.
-// Each such event fails the calls that are running, or else the next one.
+// Each such event fails the calls that are running, and the next one unless they cover all earlier
+// publishes.
 func (c *Client) Flush(ctx context.Context) error {
 	ctx, leave := c.enter(ctx)
 	defer leave()
@@ -37,6 +39,7 @@ func (c *Client) Flush(ctx context.Context) error {
 	c.losses.unflushed, c.losses.flushes[&failure] = nil, true
 	defer delete(c.losses.flushes, &failure)
 	last := session.newest.oneWay
+	c.losses.flushed = last
 	session.newest.confirm()
 	err := c.wait(ctx, &c.changed, func() bool {
 		return session.oldest.hasSettled(last) && session.newest.hasSettled(last)
@@ -66,7 +69,7 @@ func (s *stream) failFlushes(err error) {
 	for result := range l.flushes {
 		fail(result)
 	}
-	if len(l.flushes) == 0 {
+	if len(l.flushes) == 0 || s.oneWay > l.flushed {
 		fail(&l.unflushed)
 	}
 }
@@ -120,7 +123,7 @@ func (s *stream) reportRefusal(err *Error) {
 
 // reportUnconfirmed runs when the stream ends. Its unsent messages wait for the next stream.
 func (s *stream) reportUnconfirmed() {
-	const text = "a connection has ended, and up to %d messages may not have reached the node"
+	const text = "a connection ended with up to %d messages that may not have reached a node"
 	c, count := s.client, s.sent-s.confirmed
 	if count == 0 {
 		return

@@ -38,6 +38,7 @@ type Member struct {
 	hasTimer  bool
 	news      signal
 	isLeaving bool
+	isLast    bool  // Next has returned no event since Drain
 	isClosing bool  // the application has handled the events that it has taken
 	err       error // why no events follow
 }
@@ -87,6 +88,7 @@ func (m *Member) Next(ctx context.Context) (Event, error) {
 	defer m.client.mu.Unlock()
 	next, err := m.take(ctx)
 	if err == nil {
+		m.isLast = false
 		m.consume(next)
 	}
 	return next.event, err
@@ -96,15 +98,18 @@ func (m *Member) Next(ctx context.Context) (Event, error) {
 func (m *Member) Drain() {
 	m.client.mu.Lock()
 	defer m.client.mu.Unlock()
+	m.isLast = true
 	m.drain()
 }
 
-// Close leaves at once. Unread messages are lost, and the other members receive a gap. After
-// Drain, they receive none if Next has returned all messages.
+// Close leaves at once. Unread messages are lost, and the other members receive a gap. Right
+// after Drain, they receive none if Next has returned all messages.
 func (m *Member) Close() error {
 	m.client.mu.Lock()
 	defer m.client.mu.Unlock()
-	m.completeDrain()
+	if m.isLast {
+		m.completeDrain()
+	}
 	unread := len(m.queue)
 	m.queue = nil
 	if m.end(ErrClosed); unread > 0 {

@@ -51,8 +51,8 @@ type stream struct {
 	fenced       int // the last one before a fence
 	confirmed    int // the last one that the node certainly has
 	hasTimer     bool
-	isSession    bool // they are publishes
-	isSuperseded bool // the node discards them, because the session has a newer stream
+	isSession    bool // the messages without a reply are publishes
+	isSuperseded bool // the node discards requests, because the session has a newer stream
 
 	isHolding bool // events wait until deliver
 	held      []func()

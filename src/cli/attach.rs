@@ -33,7 +33,9 @@ pub(super) fn current_key(globals: &Globals) -> impl Fn() -> Option<String> + us
 
 fn warn_of_unconfirmed(globals: &Globals, count: usize) {
     let count = thousands(count as u64);
-    let what = format!("warning: a connection has ended; up to {count} messages may be lost");
+    let what = format!(
+        "warning: a connection ended with up to {count} messages that may not have reached a node"
+    );
     print_notice(globals, &what);
 }
 

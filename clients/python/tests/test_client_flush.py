@@ -13,6 +13,7 @@ from waxwing_client import Client, Message, WaxwingError, connect
 from waxwing_client import _proto as pb
 from waxwing_client.session import attachment
 from waxwing_client.session.attachment import Attachment
+from waxwing_client.session.losses import Flushes
 from waxwing_client.session.settings import split_address
 from waxwing_client.testing import Cluster, Fake
 
@@ -173,3 +174,17 @@ async def test_fake_flush_follows_earlier_publishes() -> None:
     publish = asyncio.create_task(client.publish("t", "", confirm="none"))
     await client.flush()
     assert publish.done()
+
+
+@scenario
+async def test_earlier_flush_leaves_loss_for_later_one() -> None:
+    flushes = Flushes()
+
+    async def lose_later_publish() -> None:
+        flushes.end_publish(flushes.begin_publish(), None)
+        flushes.fail(WaxwingError("lost", code="outcome_unknown"))
+
+    for confirm in (lose_later_publish, lambda: asyncio.sleep(0)):
+        with pytest.raises(WaxwingError, match="lost"):
+            await flushes.flush(confirm, 600)
+    await flushes.flush(lambda: asyncio.sleep(0), 600)

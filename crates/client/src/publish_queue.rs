@@ -141,6 +141,7 @@ impl PublishQueue {
         let queued = if id == 0 {
             frame.unconfirmed += 1;
             state.unconfirmed.queued += 1;
+            state.flushes.has_later_publish = true;
             Queued::Sent
         } else {
             frame.ids.push(id);

@@ -36,7 +36,7 @@ pub(crate) const fn fenced_by(id: u64) -> Option<u64> {
 }
 
 pub(crate) fn loss_text(count: u64) -> String {
-    format!("a connection has ended, and up to {count} messages may not have reached the node")
+    format!("a connection ended with up to {count} messages that may not have reached a node")
 }
 
 type Callback = Arc<dyn Fn(usize) + Send + Sync>;

@@ -40,6 +40,7 @@ class GroupSubscription(AsyncResource):
     async def drain(self) -> None:
         """Leave the group without a loss. The loop returns the remaining messages, and ends."""
         self._session.check_caller()
+        self._member.before_drain()
         await self._member.drain()
 
     async def close(self) -> None:

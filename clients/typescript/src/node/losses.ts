@@ -1,5 +1,6 @@
 // Reports the failures of messages that request no reply: to the log, a callback and `flush`.
-// Invariant: each failure reaches the flushes that are running, or else the next one.
+// Invariant: each failure reaches the flushes that are running, and the next one unless they cover
+// all earlier publishes.
 import { WaxwingError } from '../errors.js';
 import { reasonOf } from '../input.js';
 import type { Settings } from './settings.js';
@@ -28,6 +29,7 @@ export class Losses {
   private readonly flushes = new Set<Flush>();
   private failure?: WaxwingError;
   private last = 0;
+  private lastAtFailure = 0;
   private running = 0;
 
   constructor(
@@ -89,12 +91,13 @@ export class Losses {
     } finally {
       this.flushes.delete(flush);
     }
-    this.failure = undefined;
+    if (flush.last >= this.lastAtFailure) this.failure = undefined;
     if (flush.failure) throw flush.failure;
   }
 
   private fail(error: WaxwingError): void {
     this.failure = worse(this.failure, error);
+    this.lastAtFailure = this.last;
     for (const flush of this.flushes) flush.failure = worse(flush.failure, error);
   }
 }

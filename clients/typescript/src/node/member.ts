@@ -27,6 +27,9 @@ interface Delivery {
   arrived?: number;
 }
 
+/** The members with a loop. */
+const looping = new Set<Member>();
+
 /** Longest delay before the client returns a handled message's credit, in milliseconds. */
 const CREDIT_DELAY = 50;
 
@@ -104,6 +107,11 @@ export class Member implements AsyncIterable<Message | Gap> {
 
   [Symbol.asyncIterator](): Loop<Message | Gap> {
     [this.reader] = callers();
+    if (!looping.has(this)) {
+      const forget = () => looping.delete(this);
+      looping.add(this);
+      this.ended.then(forget, forget);
+    }
     return this.events;
   }
 
@@ -173,7 +181,9 @@ export class Member implements AsyncIterable<Message | Gap> {
   }
 
   private isCalledByLoop(): boolean {
-    return this.isBusy && callers().some((caller) => caller === this.reader);
+    // A stack trace can't tell two calls of one function apart.
+    const hasTwin = [...looping].some((it) => it !== this && it.isBusy && it.reader === this.reader);
+    return this.isBusy && !hasTwin && callers().some((caller) => caller === this.reader);
   }
 
   /** The time limit counts only while the loop takes no message. */

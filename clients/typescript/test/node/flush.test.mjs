@@ -45,7 +45,7 @@ async function behindLine(t) {
 }
 
 for (const running of [0, 2]) {
-  test(`loss fails ${running ? 'all running flushes' : 'the next flush'}`, async (t) => {
+  test(`loss fails ${running ? 'the running flushes and the next one' : 'the next flush'}`, async (t) => {
     const [client, line] = await behindLine(t);
     const fails = () => assert.rejects(client.flush(), { code: 'outcome_unknown' });
     await Promise.all([client.publish('t', 'kept', NONE), client.flush()]);
@@ -56,7 +56,8 @@ for (const running of [0, 2]) {
     await assert.rejects(client.publish('t', new Uint8Array(20 << 20)), { code: 'payload_too_large' });
     line.cut();
     await until('a report', () => line.reports.length > 0);
-    await Promise.all(running ? flushes : [fails()]);
+    await Promise.all(flushes);
+    await fails(); // No flush has followed the last publish yet.
     await Promise.all([client.publish('t', 'kept', NONE), client.flush()]);
     await client.close();
     assert.deepEqual([line.reports, line.warnings.join().match(/up to \d+ messages/g)], [[3], ['up to 3 messages']]);

@@ -99,7 +99,7 @@ pub(super) struct Calls {
     /// Whether the client is closed. The task of each stream holds a receiver.
     is_closed: watch::Sender<bool>,
     reporter: Reporter,
-    /// Those of each stream.
+    /// The unconfirmed responses of each stream.
     responses: Mutex<Vec<Weak<Responses>>>,
 }
 

@@ -116,13 +116,15 @@ struct Current {
     credit: Arc<Credit>,
     messages: u32,
     reader: Option<task::Id>,
+    /// The reader has called `leave` during this batch.
+    has_left: bool,
 }
 
 impl Current {
     /// A loop that leaves and then ends has handled its current message. It may have skipped the
     /// rest of a larger batch.
     fn end_loop(current: &mut Option<Self>) {
-        if let Some(last) = current.take_if(|it| it.messages == 1) {
+        if let Some(last) = current.take_if(|it| it.has_left && it.messages == 1) {
             last.credit.give(1);
         }
     }
@@ -164,7 +166,8 @@ impl Member {
         let (event, credit) = self.deliveries.recv().await?;
         if let Event::Messages(batch) = &event {
             let (messages, reader) = (batch.len() as u32, task::try_id());
-            *self.current.lock() = credit.map(|(credit, _)| Current { credit, messages, reader });
+            *self.current.lock() =
+                credit.map(|(credit, _)| Current { credit, messages, reader, has_left: false });
         }
         Some(event)
     }
@@ -173,6 +176,9 @@ impl Member {
     /// receives the remaining messages. If the member ends with unread messages, or during a batch
     /// of several, the others receive a gap.
     pub fn leave(&self) {
+        if let Some(current) = &mut *self.current.lock() {
+            current.has_left |= current.reader == task::try_id();
+        }
         self.leaving.cancel();
     }
 

@@ -1,6 +1,7 @@
 //! Decides when the owner sends a fence, and completes the calls of `flush`.
 //!
-//! Invariant: each loss or refusal fails the flushes that are running, or else the next one.
+//! Invariant: each loss or refusal fails the flushes that are running, and the next one unless they
+//! cover all earlier publishes.
 
 use std::collections::BTreeMap;
 use std::task::Waker;
@@ -20,7 +21,7 @@ pub(super) struct Fences {
     pub(super) last: u64,
     /// A fence follows each frame until `last` has reached this.
     wanted: u64,
-    /// Those of the owner.
+    /// The number of the owner's fences without a reply.
     pub(super) unanswered: usize,
 }
 
@@ -29,6 +30,8 @@ pub(super) struct Flushes {
     /// The failure of each running flush, by its number.
     running: BTreeMap<u64, Option<ServerError>>,
     next: Option<ServerError>,
+    /// A publish has followed the start of the newest flush.
+    pub(super) has_later_publish: bool,
 }
 
 impl Flushes {
@@ -38,7 +41,7 @@ impl Flushes {
 
     /// Keeps the first error, but prefers a loss to a refusal.
     pub(super) fn fail(&mut self, error: &ServerError) {
-        let next = self.running.is_empty().then_some(&mut self.next);
+        let next = (self.running.is_empty() || self.has_later_publish).then_some(&mut self.next);
         for failure in self.running.values_mut().chain(next) {
             if failure.is_none() || error.code == UNKNOWN {
                 *failure = Some(error.clone());
@@ -95,7 +98,8 @@ impl PublishQueue {
             if state.closed {
                 return Err(ClientError::Closed);
             }
-            let Flushes { running, next } = &mut state.flushes;
+            let Flushes { running, next, has_later_publish } = &mut state.flushes;
+            *has_later_publish = false;
             let number = running.last_key_value().map_or(0, |(last, _)| last + 1);
             running.insert(number, next.take());
             state.request_fence();

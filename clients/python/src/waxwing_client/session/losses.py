@@ -1,6 +1,7 @@
 """Reports the failures of messages that request no reply: to the log, a callback and `flush`.
 
-Each failure reaches the flushes that are running, or else the next one.
+Each failure reaches the flushes that are running, and the next one unless they cover all
+earlier publishes.
 """
 
 from __future__ import annotations
@@ -67,7 +68,7 @@ class Flushes:
     """Counts the running publishes, which may still wait for a connection or for space."""
 
     def __init__(self) -> None:
-        self._last = self._running = 0
+        self._last = self._running = self._last_at_failure = 0
         self._flushes: set[_Flush] = set()
         self._failure: WaxwingError | None = None
 
@@ -87,7 +88,7 @@ class Flushes:
                     flush.have_returned.set()
 
     def fail(self, error: WaxwingError) -> None:
-        self._failure = _worse(self._failure, error)
+        self._failure, self._last_at_failure = _worse(self._failure, error), self._last
         for flush in self._flushes:
             flush.failure = _worse(flush.failure, error)
 
@@ -108,7 +109,8 @@ class Flushes:
                 raise
         finally:
             self._flushes.remove(flush)
-        self._failure = None
+        if flush.last >= self._last_at_failure:
+            self._failure = None
         if flush.failure:
             raise flush.failure
 

@@ -79,7 +79,7 @@ class Member:
         self._readers = 0
         #: The tasks with a loop. A cancelled task keeps its frames, so the references are weak.
         self._loops: WeakSet[asyncio.Task[Any]] = WeakSet()
-        self._is_closed_by_loop = self._has_failed = False
+        self._is_drained_by_loop = self._is_closed_by_loop = self._has_failed = False
         self._error: WaxwingError | None = None
 
     async def open(self) -> None:
@@ -147,23 +147,27 @@ class Member:
                 self._loops.add(task)
                 task.add_done_callback(self._on_loop_end)
 
+    def before_drain(self) -> None:
+        """Call this in the task that drains."""
+        self._is_drained_by_loop |= asyncio.current_task() in self._loops
+
     def before_close(self) -> None:
         """Call this in the task that closes. A loop in that task can't continue meanwhile."""
-        if self._is_leaving and set(self._loops) == {asyncio.current_task()}:
+        if self._is_drained_by_loop and set(self._loops) == {asyncio.current_task()}:
             error = sys.exc_info()[1]
             self._is_closed_by_loop = True
             self._end_loop(not error or (isinstance(error, SystemExit) and not error.code))
 
     def _on_loop_end(self, task: asyncio.Task[Any]) -> None:
         self._loops.discard(task)
-        if self._is_leaving and self._is_busy and not self._loops:
+        if self._is_drained_by_loop and self._is_busy and not self._loops:
             # asyncio does not log an exception that was read.
             if error := None if task.cancelled() else task.exception():
                 log.warning("group %s: the loop has failed", self.group, exc_info=error)
             self._end_loop(not error and not task.cancelled())
 
     def _end_loop(self, is_orderly: bool) -> None:
-        """A loop that ends in order after `drain` has handled its current message."""
+        """A loop that ends in order after its own `drain` has handled its current message."""
         self._has_failed |= not is_orderly
         if not self._has_failed:
             self._is_busy = False
@@ -172,7 +176,7 @@ class Member:
 
     async def close_unused(self) -> None:
         """Close a member that the application does not refer to."""
-        if self._is_leaving and self._loops:
+        if self._is_drained_by_loop and self._loops:
             self._end_loop(is_orderly=True)
         await self.close()
 
