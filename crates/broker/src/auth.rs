@@ -196,6 +196,13 @@ impl Authenticator {
         Ok(auth)
     }
 
+    /// The rights of a client on a node that requires no key. A development node has quotas.
+    pub fn without_key(&self, front: &'static str, namespace: Namespace) -> AuthContext {
+        let Inner { access, usages, clock, .. } = &*self.0;
+        let usage = access.as_ref().map(|it| usages.of(&namespace, &it.read(), clock.now()));
+        AuthContext { front, usage, ..AuthContext::anonymous(namespace) }
+    }
+
     fn check_credential(
         &self,
         front: &'static str,
@@ -205,9 +212,7 @@ impl Authenticator {
         let Some(access) = self.keys() else {
             let namespace = requested.unwrap_or_default();
             waxwing_scheduler::move_to(&namespace);
-            let Inner { access, usages, clock, .. } = &*self.0;
-            let usage = access.as_ref().map(|it| usages.of(&namespace, &it.read(), clock.now()));
-            return Ok(AuthContext { front, usage, ..AuthContext::anonymous(namespace) });
+            return Ok(self.without_key(front, namespace));
         };
         // The lock is held until the quota is looked up. Otherwise a new entry could keep a quota
         // of the old policy.

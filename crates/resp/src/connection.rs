@@ -15,7 +15,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
-use waxwing_broker::{AuthContext, DisconnectReason};
+use waxwing_broker::DisconnectReason;
 use waxwing_config::Limits;
 use waxwing_pubsub::Resp;
 use waxwing_runtime::metrics::names;
@@ -123,7 +123,8 @@ impl Connection {
     async fn open(&mut self) -> Result<(), DisconnectReason> {
         if !self.session.is_unauthenticated() {
             let namespace = self.shared.channels.clone();
-            self.open_session(AuthContext::anonymous(namespace)).await?;
+            let authenticator = self.shared.deps.broker.authenticator();
+            self.open_session(authenticator.without_key(super::FRONT, namespace)).await?;
             return self.process_input().await;
         }
         let deadline = self.entry.since() + self.shared.deps.limits.get().handshake;

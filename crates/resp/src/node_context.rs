@@ -67,7 +67,8 @@ impl ServerContext for NodeContext<'_> {
         }
         let wanted = config.password.as_ref().map(Secret::expose);
         if user.is_none() && wanted.is_none_or(|wanted| wanted.ct_eq(secret).into()) {
-            return Ok(AuthContext::anonymous(self.shared.channels.clone()));
+            let namespace = self.shared.channels.clone();
+            return Ok(broker.authenticator().without_key(super::FRONT, namespace));
         }
         metrics::counter!(names::AUTH_FAILURES, "front" => super::FRONT, "reason" => "password")
             .increment(1);
