@@ -4,6 +4,7 @@ package waxwing
 
 import (
 	"context"
+	"time"
 
 	"waxwing.invalid/waxwing/internal/pb"
 )
@@ -45,7 +46,7 @@ func (c *Client) Join(ctx context.Context, topic string, o JoinOptions) (*Room, 
 		})
 	}
 	if err != nil {
-		room.leave(err)
+		room.leave(err, 0)
 		return nil, err
 	}
 	w.rooms[room] = true
@@ -68,13 +69,18 @@ func (r *Room) Update(ctx context.Context, meta []byte) error {
 }
 
 // Close leaves the room.
-func (r *Room) Close() {
+func (r *Room) Close() { r.Leave(0) }
+
+// Leave is Close, but your presence stays listed for linger. The others see no Left if a client
+// joins with the same Key and ID until then.
+func (r *Room) Leave(linger time.Duration) {
 	r.client.mu.Lock()
 	defer r.client.mu.Unlock()
-	r.leave(ErrClosed)
+	r.closeChannels()
+	r.leave(ErrClosed, linger)
 }
 
-func (r *Room) leave(err error) {
+func (r *Room) leave(err error, linger time.Duration) {
 	c, w := r.client, r.watch
 	if _, ok := w.rooms[r]; !ok {
 		return
@@ -84,7 +90,7 @@ func (r *Room) leave(err error) {
 		c.release(&pb.Request{Kind: &pb.Request_Unwatch{Unwatch: &pb.WatchRequest{Topic: w.topic}}})
 	}
 	if r.end(err); r.own != nil {
-		r.own.end(0)
+		r.own.end(linger)
 	}
 }
 
@@ -105,7 +111,7 @@ func (w *watch) request() *pb.Request {
 func (w *watch) endIfRefused(reply *pb.Reply) {
 	if reply.Error != nil {
 		for room := range w.rooms {
-			room.leave(refused(reply.Error))
+			room.leave(refused(reply.Error), 0)
 		}
 	}
 }

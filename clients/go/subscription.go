@@ -29,6 +29,8 @@ type Subscription struct {
 	interests []*interest
 	news      signal
 	err       error // why no events follow
+	isClosed  bool  // by the application
+	channels  map[chan Received]context.CancelFunc
 
 	queue      []Event
 	bytes      int
@@ -37,11 +39,11 @@ type Subscription struct {
 	lost       uint64          // other dropped messages
 	isUnclear  bool            // the queue has dropped a gap or a change of presence
 
-	behind     map[string]string // topics whose history comes next, and where it begins
-	page       []Event           // precedes the queue
-	isFetching bool
-	fetched    map[string]position // The session can deliver these messages again.
-	positions  map[string]position
+	behind    map[string]string   // topics whose history comes next, and where it begins
+	page      []Event             // precedes the queue
+	isBusy    bool                // a reader fetches a page, or offers its first event
+	fetched   map[string]position // The session can deliver these messages again.
+	positions map[string]position
 }
 
 // Subscribe returns when the cluster has the subscription, so all later messages arrive.
@@ -59,6 +61,7 @@ func (c *Client) SubscribeWith(ctx context.Context, o SubscribeOptions) (*Subscr
 	sub := &Subscription{
 		client: c, dropped: map[string]bool{}, behind: map[string]string{},
 		fetched: map[string]position{}, positions: map[string]position{},
+		channels: map[chan Received]context.CancelFunc{},
 	}
 	if o.Since != "" {
 		for _, topic := range o.Topics {
@@ -100,19 +103,29 @@ func (sub *Subscription) accept(s *stream, reply *pb.Reply) {
 // Next waits for the next event. If ctx ends first, no event is lost, and you can call it again.
 // After Close, it returns the unread events and then ErrClosed.
 func (sub *Subscription) Next(ctx context.Context) (Event, error) {
+	sub.client.mu.Lock()
+	defer sub.client.mu.Unlock()
+	event, err := sub.peek(ctx)
+	if err == nil {
+		sub.pass(shift(&sub.page))
+	}
+	return event, err
+}
+
+// peek waits until the page begins with an event for the application, and returns that event.
+func (sub *Subscription) peek(ctx context.Context) (Event, error) {
 	c := sub.client
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	hasNews := func() bool { return !sub.isFetching && (sub.hasUnread() || sub.err != nil) }
+	hasNews := func() bool { return !sub.isBusy && (sub.hasUnread() || sub.err != nil) }
 	for ctx.Err() == nil {
 		if err := c.wait(ctx, &sub.news, hasNews); err != nil {
 			return nil, err
 		}
 		switch {
 		case len(sub.page) > 0:
-			if event := shift(&sub.page); sub.pass(event) {
-				return event, nil
+			if _, isMark := sub.page[0].(mark); !isMark {
+				return sub.page[0], nil
 			}
+			sub.pass(shift(&sub.page))
 		case len(sub.behind) > 0:
 			if err := sub.fetch(ctx); err != nil {
 				return nil, err
@@ -121,8 +134,8 @@ func (sub *Subscription) Next(ctx context.Context) (Event, error) {
 			event := shift(&sub.queue)
 			message, isMessage := event.(Message)
 			sub.bytes -= len(message.Data)
-			if !(isMessage && sub.fetched[message.Topic].covers(message.ID)) && sub.pass(event) {
-				return event, nil
+			if !(isMessage && sub.fetched[message.Topic].covers(message.ID)) {
+				sub.page = append(sub.page, event)
 			}
 		case sub.isDropping:
 			sub.endDropping()
@@ -144,6 +157,7 @@ func (sub *Subscription) Position(topic string) string {
 func (sub *Subscription) Close() {
 	sub.client.mu.Lock()
 	defer sub.client.mu.Unlock()
+	sub.closeChannels()
 	sub.end(ErrClosed)
 }
 
@@ -162,16 +176,14 @@ func (sub *Subscription) hasUnread() bool {
 	return len(sub.page)+len(sub.behind)+len(sub.queue) > 0 || sub.isDropping
 }
 
-// pass moves the position past an event, and returns whether the application receives the event.
-func (sub *Subscription) pass(event Event) bool {
+// pass moves the position past an event.
+func (sub *Subscription) pass(event Event) {
 	switch event := event.(type) {
 	case mark:
 		sub.positions[event.topic] = sub.positions[event.topic].replaced(event.position)
-		return false
 	case Message:
 		sub.positions[event.Topic].advance(event.ID)
 	}
-	return true
 }
 
 func (sub *Subscription) put(event Event) {
@@ -221,9 +233,9 @@ func (sub *Subscription) fetch(ctx context.Context) error {
 	}
 	query := &pb.HistoryRequest{Topic: topic, Since: sub.behind[topic], Limit: historyPage}
 	page := &pb.HistoryResponse{}
-	sub.isFetching = true
+	sub.isBusy = true
 	err := sub.client.query(ctx, "PubSub/History", query, page)
-	sub.isFetching = false
+	sub.isBusy = false
 	sub.news.notify()
 	if hasCode(err, "no_history") {
 		page.Reason = "no_history"

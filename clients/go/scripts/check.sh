@@ -9,8 +9,8 @@ scripts/generate.sh "$fresh"
 if ! diff -rq -I '^//.*protoc' "$fresh/internal/pb" internal/pb; then
     echo "the generated code is outdated; run clients/go/scripts/generate.sh" >&2 && exit 1
 fi
-if gofmt -l . | grep .; then
-    echo "these files are not formatted; run gofmt -w clients/go" >&2 && exit 1
+if gofmt -l . ../../examples/go-gateway | grep .; then
+    echo "these files are not formatted; run gofmt -w on them" >&2 && exit 1
 fi
-scripts/go.sh vet -race . ./examples/... ./internal/...
+scripts/go.sh vet -race . ./examples/... ./internal/... waxwing.invalid/gateway
 scripts/go.sh test -race -count=1 "$@" .

@@ -3,8 +3,10 @@
 set -euo pipefail
 client=$(cd "$(dirname "$0")/.." && pwd -P)
 root=$(realpath -m "${CARGO_TARGET_DIR:-$client/../../target}/go")
-link=$root/src/waxwing.invalid/waxwing
-mkdir -p "$(dirname "$link")"
-[[ $link -ef $client ]] || ln -sfn "$client" "$link"
-cd "$link"
+mkdir -p "$root/src/waxwing.invalid"
+cd "$root/src/waxwing.invalid"
+link() { [[ $2 -ef $1 ]] || ln -sfn "$1" "$2"; }
+link "$client" waxwing
+link "$client/../../examples/go-gateway" gateway
+cd waxwing
 GO111MODULE=off GOPATH=$root:/usr/share/gocode exec go "$@"

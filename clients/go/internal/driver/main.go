@@ -20,8 +20,10 @@ import (
 var (
 	ctx      = context.Background()
 	client   *waxwing.Client
-	open     sync.Map // by handle or topic: a presence, a room, or the function that drains a member
-	confirms = map[string]waxwing.Confirm{"none": waxwing.ConfirmNone, "cluster": waxwing.ConfirmCluster}
+	open     sync.Map // by handle or topic: a presence, subscription or room, or a member's drain
+	confirms = map[string]waxwing.Confirm{
+		"none": waxwing.ConfirmNone, "node": waxwing.ConfirmNode, "cluster": waxwing.ConfirmCluster,
+	}
 )
 
 func number(text string) int {
@@ -29,11 +31,12 @@ func number(text string) int {
 	return value
 }
 
-func either(text, otherwise string) string {
-	if text == "" {
-		return otherwise
+// within returns a context with the command's time limit, if the command has one.
+func within(limit string, unit time.Duration) (context.Context, func()) {
+	if limit == "" {
+		return ctx, func() {}
 	}
-	return text
+	return context.WithTimeout(ctx, time.Duration(number(limit))*unit)
 }
 
 func pause(milliseconds string) { time.Sleep(time.Duration(number(milliseconds)) * time.Millisecond) }
@@ -43,6 +46,9 @@ func seconds(text string) time.Duration { return time.Duration(number(text)) * t
 func code(err error) string {
 	if failure := new(waxwing.Error); errors.As(err, &failure) {
 		return failure.Code
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return "timeout"
 	}
 	return err.Error()
 }
@@ -86,6 +92,25 @@ func run(verb string, a []string) (value string, err error) {
 			report(a[0], sub.Next)
 		}
 		return "", err
+	case "open":
+		sub, err := client.SubscribeWith(ctx, waxwing.SubscribeOptions{Topics: a[1:2], Since: a[2]})
+		open.Store(a[0], sub)
+		return "", err
+	case "read":
+		report(a[0], func(ctx context.Context) (waxwing.Event, error) {
+			event, err := known.(*waxwing.Subscription).Next(ctx)
+			if message, ok := event.(waxwing.Message); ok && a[1] != "" {
+				text := strings.TrimRight(string(message.Data), ".")
+				if _, err := client.Publish(ctx, a[1], []byte(text)); err != nil {
+					fmt.Println("failed", a[1], text, code(err))
+				}
+			}
+			return event, err
+		})
+	case "position":
+		return known.(*waxwing.Subscription).Position(a[1]), nil
+	case "drop":
+		known.(*waxwing.Subscription).Close()
 	case "publish":
 		return publish(a[0], a[1], a[2], a[3], a[4])
 	case "burst":
@@ -111,7 +136,7 @@ func run(verb string, a []string) (value string, err error) {
 	case "depart":
 		known.(*waxwing.Room).Close()
 	case "who":
-		limited, cancel := context.WithTimeout(ctx, time.Duration(number(a[1]))*time.Millisecond)
+		limited, cancel := within(a[1], time.Millisecond)
 		defer cancel()
 		_, err = client.Who(limited, a[0])
 	case "track":
@@ -155,7 +180,7 @@ func run(verb string, a []string) (value string, err error) {
 		}
 		_, err = client.ServeWith(ctx, waxwing.ServeOptions{Topics: a[:1], Concurrency: number(a[1])}, echo)
 	case "request":
-		limited, cancel := context.WithTimeout(ctx, seconds(either(a[2], "30")))
+		limited, cancel := within(a[2], time.Second)
 		defer cancel()
 		reply, err := client.Request(limited, a[0], []byte(a[1]))
 		return string(reply), err
@@ -177,7 +202,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println("ready leases +flush +load +who +tls +files")
+	fmt.Println("ready leases +flush +load +who +tls +files +readers")
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		words := append(strings.Fields(lines.Text()), "", "")
 		go func() {
