@@ -24,10 +24,11 @@ const (
 
 // Client is a connection to a cluster. A program needs only one.
 type Client struct {
-	options Options
-	life    context.Context // ends with Close, and ends all streams
-	end     context.CancelFunc
-	closing sync.Once
+	options  Options
+	life     context.Context // ends with Close, and ends all streams
+	end      context.CancelFunc
+	closing  sync.Once
+	handlers sync.Map // the service of each running handler, by goroutineID
 
 	// mu guards the client and all its parts. Unexported methods need it, and release it only while
 	// they wait. Code of the application never runs with it.
@@ -72,7 +73,16 @@ func Connect(ctx context.Context, options Options) (*Client, error) {
 
 // Close drains the services, sends what is queued, and ends all presences and subscriptions.
 // Members of groups leave at once, and the other members receive a gap.
+// In a handler, it returns at once, and the client closes after the handler's reply.
 func (c *Client) Close() (err error) {
+	if c.callingService() != nil {
+		go func() {
+			if err := c.Close(); err != nil {
+				c.options.Logf("%v", err)
+			}
+		}()
+		return nil
+	}
 	c.closing.Do(func() {
 		ctx, leave := c.enter(context.Background())
 		defer leave()
@@ -134,6 +144,16 @@ func (c *Client) unlocked(task func()) {
 	c.mu.Unlock()
 	defer c.mu.Lock()
 	task()
+}
+
+// callBack runs a callback of the application without the lock, and logs a panic.
+func (c *Client) callBack(name string, callback func()) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			c.warn("%s: panic: %v", name, cause)
+		}
+	}()
+	c.unlocked(callback)
 }
 
 func (c *Client) warn(format string, values ...any) {

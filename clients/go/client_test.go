@@ -156,3 +156,62 @@ func TestOlderHandleUpdatesPresence(t *testing.T) {
 	c.ok(err)
 	c.equal(string(room.People()[0].Presences[0].Meta), "typing")
 }
+
+func TestLeftRoomLingers(t *testing.T) {
+	c := newCluster(t, 1)
+	client := c.connect(0)
+	ann, err := client.Join(c.ctx, "room", JoinOptions{Key: "ann"})
+	c.ok(err)
+	bob, err := client.Join(c.ctx, "room", JoinOptions{Key: "bob"})
+	c.ok(err)
+	watcher, err := client.Join(c.ctx, "room", JoinOptions{})
+	c.ok(err)
+	ann.Leave(2 * time.Minute)
+	ann.Close()
+	bob.Leave(time.Millisecond)
+	c.expect(watcher, "-bob")
+	c.equal(len(watcher.People()), 1)
+}
+
+func TestLateReaderReceivesAllSinceSubscribing(t *testing.T) {
+	c := newCluster(t, 1)
+	client := c.connect(0)
+	c.publish(client, "history:a", "a", "b", "c")
+	sub, err := client.SubscribeWith(c.ctx, SubscribeOptions{Topics: []string{"history:a"}, Since: "2"})
+	c.ok(err)
+	room, err := client.Join(c.ctx, "history:a", JoinOptions{Since: "2"})
+	c.ok(err)
+	resumed, err := client.Join(c.ctx, "history:a", JoinOptions{Since: room.Position("history:a")})
+	c.ok(err)
+	texts := append([]string{"b", "c"}, numbers(unreadEventsMax+7)...)
+	c.publish(client, "history:a", texts[2:]...)
+	for _, reader := range []source{sub, room, resumed} {
+		c.expect(reader, texts...)
+	}
+}
+
+func TestLateHistoryPageKeepsQueuedMessages(t *testing.T) {
+	c := newCluster(t, 1)
+	client := c.connect(0)
+	live := c.subscribe(client, "history:a")
+	client.mu.Lock() // as if fixStart had failed
+	late, err := client.subscribe(c.ctx, SubscribeOptions{Topics: []string{"history:a"}, Since: "2"})
+	client.mu.Unlock()
+	c.ok(err)
+	for _, texts := range [][]string{numbers(10), {"end"}} {
+		c.publish(client, "history:a", texts...)
+		c.expect(live, texts...)
+		c.expect(late, texts...)
+	}
+}
+
+func TestQueryWithInvalidTextFailsWithoutRetry(t *testing.T) {
+	c := newCluster(t, 1)
+	client := c.connect(0)
+	_, err := client.Who(c.ctx, "\xff")
+	c.is(err, ErrInvalid)
+	room, err := client.Join(c.ctx, "history:a", JoinOptions{Since: "\xff"})
+	c.ok(err)
+	_, err = room.Next(c.ctx)
+	c.is(err, ErrInvalid)
+}

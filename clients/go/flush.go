@@ -156,13 +156,10 @@ func (c *Client) report(format string, count int) {
 	c.losses.reporting++
 	c.spawn(func() {
 		defer func() {
-			if cause := recover(); cause != nil {
-				c.warn("OnUnconfirmed: panic: %v", cause)
-			}
 			c.losses.reporting--
 			c.changed.notify()
 		}()
-		c.unlocked(func() {
+		c.callBack("OnUnconfirmed", func() {
 			if c.options.Logf("waxwing: "+format, count); c.options.OnUnconfirmed != nil {
 				c.options.OnUnconfirmed(count)
 			}

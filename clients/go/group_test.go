@@ -140,3 +140,23 @@ func TestCloseAnswersRunningRequests(t *testing.T) {
 		c.ok(<-results)
 	}
 }
+
+func TestHandlerEndsItsServiceAndStillReplies(t *testing.T) {
+	c := newCluster(t, 1)
+	caller := c.connect(0)
+	for _, topic := range []string{"drain", "close"} {
+		client, own := c.connect(0), make(chan *Service, 1)
+		service, err := client.Serve(c.ctx, topic, func(context.Context, Message) ([]byte, error) {
+			if topic == "close" {
+				return []byte("bye"), client.Close()
+			}
+			return []byte("bye"), (<-own).Drain(c.ctx)
+		})
+		c.ok(err)
+		own <- service
+		reply, err := caller.Request(c.ctx, topic, nil)
+		c.equal([]any{string(reply), err}, []any{"bye", nil})
+		receive(c, service.Done())
+		c.ok(client.Close())
+	}
+}

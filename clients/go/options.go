@@ -37,6 +37,9 @@ type Options struct {
 	// OnUnconfirmed runs in a goroutine when a connection ends, and up to count publishes with
 	// ConfirmNone or replies of services may be lost.
 	OnUnconfirmed func(count int)
+	// OnConnection receives the changes of the connection between Connect and Close. It runs in a
+	// goroutine, for one event at a time and in order, and may call the client.
+	OnConnection func(ConnectionEvent)
 
 	files []*fileOption
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -147,8 +148,11 @@ func (c *Client) ServeWith(ctx context.Context, o ServeOptions, handler Handler)
 
 // Drain leaves the group, and waits until all received requests are answered. If ctx ends first,
 // it cancels the handlers' context. It also returns the error that has ended the service earlier.
+// In one of the service's own handlers, it only starts the drain: Done reports the end.
 func (s *Service) Drain(ctx context.Context) error {
-	s.member.Drain()
+	if s.member.Drain(); s.member.client.callingService() == s {
+		return nil
+	}
 	select {
 	case <-s.done:
 		return s.err
@@ -156,6 +160,19 @@ func (s *Service) Drain(ctx context.Context) error {
 		s.cancel()
 		return ctx.Err()
 	}
+}
+
+// callingService returns the service whose handler runs in this goroutine, or nil. A context can't
+// show that: Close has none, and a handler may pass any to Drain.
+func (c *Client) callingService() *Service {
+	value, _ := c.handlers.Load(goroutineID())
+	service, _ := value.(*Service)
+	return service
+}
+
+func goroutineID() string {
+	var stack [32]byte // begins like "goroutine 7 [running]:"
+	return strings.Fields(string(stack[:runtime.Stack(stack[:], false)]))[1]
 }
 
 // Done is closed when the service has ended, also if its key has lost the right.
@@ -228,6 +245,9 @@ func (s *Service) handle(ctx context.Context, event Event) {
 
 // call runs the handler, without the lock. As in net/http, a panic fails only its request.
 func (s *Service) call(ctx context.Context, message Message) (reply []byte, failure string) {
+	id := goroutineID()
+	s.member.client.handlers.Store(id, s)
+	defer s.member.client.handlers.Delete(id)
 	defer func() {
 		if cause := recover(); cause != nil {
 			failure = fmt.Sprint("panic: ", cause)

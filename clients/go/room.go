@@ -25,7 +25,9 @@ type Room struct {
 
 // Join subscribes to a topic, tracks a presence there, and returns when People is complete.
 func (c *Client) Join(ctx context.Context, topic string, o JoinOptions) (*Room, error) {
-	sub, err := c.SubscribeWith(ctx, SubscribeOptions{Topics: []string{topic}, Since: o.Since})
+	limited, leave := c.enter(ctx)
+	sub, err := c.subscribe(limited, SubscribeOptions{Topics: []string{topic}, Since: o.Since})
+	leave()
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +38,7 @@ func (c *Client) Join(ctx context.Context, topic string, o JoinOptions) (*Room, 
 			return nil, err
 		}
 	}
-	ctx, leave := c.enter(ctx)
+	ctx, leave = c.enter(ctx)
 	defer leave()
 	w := either(c.presences.watches[topic], &watch{topic: topic, rooms: map[*Room]bool{}})
 	c.presences.watches[topic], room.watch, w.rooms[room] = w, w, false
@@ -49,7 +51,10 @@ func (c *Client) Join(ctx context.Context, topic string, o JoinOptions) (*Room, 
 		room.leave(err, 0)
 		return nil, err
 	}
-	w.rooms[room] = true
+	sub.fixStart(ctx)
+	if _, ok := w.rooms[room]; ok { // A refusal may have ended the room meanwhile.
+		w.rooms[room] = true
+	}
 	return room, nil
 }
 

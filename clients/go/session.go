@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"waxwing.invalid/waxwing/internal/pb"
@@ -31,6 +32,9 @@ type session struct {
 	// uncertain has the names that may lack messages if the old stream breaks, with the reasons.
 	// It is nil unless two streams overlap.
 	uncertain map[string]string
+
+	events      []ConnectionEvent // wait for OnConnection
+	isReporting bool
 }
 
 func (c *Client) keepSession(current *stream) {
@@ -95,7 +99,14 @@ func (c *Client) attach(ctx context.Context, address string, old *stream) (*stre
 	c.restoreTopics(s)
 	c.restorePresences(s)
 	if session.newest != nil {
-		session.newest.handOver(s)
+		if session.newest.handOver(s); session.newest.isEnded {
+			c.reportConnection(Reconnected, s)
+		} else {
+			c.reportConnection(Moved, s)
+		}
+	}
+	if s.isEnded { // right after its welcome
+		c.reportConnection(Disconnected, s)
 	}
 	session.epoch, session.newest, session.sender = s.welcome.Epoch, s, s
 	return s, nil
@@ -161,7 +172,10 @@ func (c *Client) ask(
 func (c *Client) release(message *pb.Request) { c.session.newest.ask(message, nil) }
 
 // query calls a method that only reads, until a node answers.
-func (c *Client) query(ctx context.Context, method string, in, out any) error {
+func (c *Client) query(ctx context.Context, method string, in, out proto.Message) error {
+	if _, err := marshal(in); err != nil {
+		return err
+	}
 	for {
 		s, err := c.ready(ctx, &c.session.sender)
 		if err != nil {

@@ -69,6 +69,7 @@ type request struct {
 	frame     []byte
 	wasSent   bool
 	isPublish bool
+	isFence   bool
 	oneWay    int             // the last message without a reply, up to this request
 	onReply   func(*pb.Reply) // runs before all later events
 	reply     *pb.Reply
@@ -179,13 +180,23 @@ func (s *stream) tell(message *pb.Request) error {
 func (s *stream) fence() *request {
 	s.fenced = s.oneWay
 	nothing := &pb.WatchRequest{Topic: "_waxwing_ping"}
-	return s.ask(&pb.Request{Kind: &pb.Request_Unwatch{Unwatch: nothing}}, nil)
+	r := s.ask(&pb.Request{Kind: &pb.Request_Unwatch{Unwatch: nothing}}, nil)
+	r.isFence = true
+	return r
+}
+
+func marshal(message proto.Message) ([]byte, error) {
+	encoded, err := proto.Marshal(message)
+	if err != nil {
+		return nil, ErrInvalid.with("%w; names and headers must be UTF-8", err)
+	}
+	return encoded, nil
 }
 
 func (s *stream) encode(r *request, message *pb.Request) (err error) {
 	message.Id = r.id
-	if r.frame, err = proto.Marshal(&pb.ClientFrame{Requests: []*pb.Request{message}}); err != nil {
-		return ErrInvalid.with("%w; names and headers must be UTF-8", err)
+	if r.frame, err = marshal(&pb.ClientFrame{Requests: []*pb.Request{message}}); err != nil {
+		return err
 	}
 	if !s.isOpen() {
 		return errUnsent
@@ -206,9 +217,24 @@ func (s *stream) enqueue(r *request) *Error {
 	return nil
 }
 
+// withdraw removes a request from the queue, and returns false if the request has left it.
+func (s *stream) withdraw(r *request) bool {
+	for i, queued := range s.queue {
+		if queued == r {
+			s.queue, s.queued = append(s.queue[:i], s.queue[i+1:]...), s.queued-len(r.frame)
+			s.client.changed.notify()
+			return true
+		}
+	}
+	return false
+}
+
+// await waits for the reply. If ctx ends first, it withdraws an unsent request other than a fence.
 func (s *stream) await(ctx context.Context, r *request) (*pb.Reply, error) {
 	err := s.client.wait(ctx, &r.done, func() bool { return r.reply != nil || r.err != nil })
-	if err != nil {
+	if err != nil && !r.isFence && s.withdraw(r) {
+		s.settle(r, nil, ErrNoNode.with("no node has taken the request: %w", err))
+	} else if err != nil {
 		s.settle(r, nil, ErrOutcomeUnknown.with("no answer, so the outcome is unknown: %w", err))
 	}
 	return r.reply, r.err
@@ -278,6 +304,9 @@ func (s *stream) finish(failure error) {
 		s.setConfirmed(s.sent)
 	}
 	s.reportUnconfirmed()
+	if s == s.client.session.newest {
+		s.client.reportConnection(Disconnected, s)
+	}
 	for _, r := range s.pending {
 		if r.wasSent {
 			s.settle(r, nil, ErrOutcomeUnknown.with("the connection broke, so the outcome is unknown"))

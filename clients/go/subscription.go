@@ -53,11 +53,29 @@ func (c *Client) Subscribe(ctx context.Context, topics ...string) (*Subscription
 
 // SubscribeWith is Subscribe with patterns or history.
 func (c *Client) SubscribeWith(ctx context.Context, o SubscribeOptions) (*Subscription, error) {
+	ctx, leave := c.enter(ctx)
+	defer leave()
+	sub, err := c.subscribe(ctx, o)
+	if err == nil {
+		sub.fixStart(ctx)
+	}
+	return sub, err
+}
+
+// fixStart reads the first pages for a Since that is no position, because a number or an age means
+// other messages later. Next repeats a read that fails, and returns its error.
+func (sub *Subscription) fixStart(ctx context.Context) {
+	for _, topic := range sortedKeys(sub.behind) {
+		if sub.positions[topic] != nil || len(sub.page) >= unreadEventsMax || sub.fetch(ctx, topic) != nil {
+			return
+		}
+	}
+}
+
+func (c *Client) subscribe(ctx context.Context, o SubscribeOptions) (*Subscription, error) {
 	if len(o.Topics) == 0 && (len(o.Patterns) == 0 || o.Since != "") {
 		return nil, ErrInvalid.with("no topic; set Topics, or set Patterns without Since")
 	}
-	ctx, leave := c.enter(ctx)
-	defer leave()
 	sub := &Subscription{
 		client: c, dropped: map[string]bool{}, behind: map[string]string{},
 		fetched: map[string]position{}, positions: map[string]position{},
@@ -70,6 +88,11 @@ func (c *Client) SubscribeWith(ctx context.Context, o SubscribeOptions) (*Subscr
 		}
 	}
 	c.topics.add(sub, o.Topics, false)
+	for _, it := range sub.interests {
+		if it.position != nil { // Messages of a shared topic can precede the reply.
+			sub.put(mark{it.name, it.position.String()})
+		}
+	}
 	c.topics.add(sub, o.Patterns, true)
 	reply, err := c.ask(ctx, subscribeTo(namesOf(sub.interests)), sub.accept)
 	if err == nil {
@@ -127,7 +150,11 @@ func (sub *Subscription) peek(ctx context.Context) (Event, error) {
 			}
 			sub.pass(shift(&sub.page))
 		case len(sub.behind) > 0:
-			if err := sub.fetch(ctx); err != nil {
+			var topic string
+			for topic = range sub.behind {
+				break
+			}
+			if err := sub.fetch(ctx, topic); err != nil {
 				return nil, err
 			}
 		case len(sub.queue) > 0:
@@ -198,7 +225,7 @@ func (sub *Subscription) put(event Event) {
 	case isMark: // A later one replaces it.
 	case !isMessage:
 		sub.isDropping, sub.isUnclear = true, true
-	case sub.positions[message.Topic] != nil || sub.behind[message.Topic] != "":
+	case sub.positions[message.Topic] != nil, sub.fetched[message.Topic] != nil, sub.behind[message.Topic] != "":
 		sub.isDropping, sub.dropped[message.Topic] = true, true
 	default:
 		sub.isDropping, sub.lost = true, sub.lost+1
@@ -222,14 +249,21 @@ func (sub *Subscription) endDropping() {
 	sub.isDropping, sub.dropped, sub.lost, sub.isUnclear = false, map[string]bool{}, 0, false
 }
 
+// queuedBefore returns the unread messages that a page of history with this beginning would skip.
+func (sub *Subscription) queuedBefore(topic string, begin position) (messages []Event) {
+	for _, event := range sub.queue {
+		m, ok := event.(Message)
+		if ok && m.Topic == topic && begin.covers(m.ID) && !sub.positions[topic].covers(m.ID) {
+			messages = append(messages, m)
+		}
+	}
+	return messages
+}
+
 // fetch reads a page of the history of one topic.
-func (sub *Subscription) fetch(ctx context.Context) error {
+func (sub *Subscription) fetch(ctx context.Context, topic string) error {
 	if sub.err != nil {
 		return sub.err
-	}
-	var topic string
-	for topic = range sub.behind {
-		break
 	}
 	query := &pb.HistoryRequest{Topic: topic, Since: sub.behind[topic], Limit: historyPage}
 	page := &pb.HistoryResponse{}
@@ -252,8 +286,19 @@ func (sub *Subscription) fetch(ctx context.Context) error {
 			messages = append(messages, toMessage(topic, raw))
 		}
 	}
-	sub.page = append(append(sub.page, mark{topic, begin.String()}), messages...)
-	sub.page = append(sub.page, mark{topic, page.Position})
+	earlier := sub.queuedBefore(topic, begin)
+	for _, event := range earlier {
+		begin.rewind(event.(Message).ID)
+	}
+	if len(earlier) > 0 && sub.dropped[topic] {
+		earlier = append(earlier, Gap{Topics: []string{topic}, Reason: "slow_subscriber"})
+	}
+	if start := (mark{topic, begin.String()}); len(sub.page) == 0 {
+		sub.pass(start)
+	} else {
+		sub.page = append(sub.page, start)
+	}
+	sub.page = append(append(append(sub.page, earlier...), messages...), mark{topic, page.Position})
 	if page.More {
 		sub.behind[topic] = page.Position
 		return nil

@@ -1,0 +1,68 @@
+package waxwing
+
+import (
+	"context"
+	"syscall"
+	"testing"
+
+	"google.golang.org/grpc"
+)
+
+func TestConnectionEventsArriveInOrder(t *testing.T) {
+	c, events := newCluster(t, 2), make(chan ConnectionEvent)
+	client := c.connectWith(Options{OnConnection: func(event ConnectionEvent) {
+		events <- event
+		panic("the client survives this")
+	}})
+	c.stop(0, syscall.SIGTERM)
+	c.until("the client moves", func() bool { return client.Node() == "1" })
+	c.stop(1, syscall.SIGKILL)
+	c.start(c.nodes...)
+	c.publish(client, "a", "a blocked callback delays no call")
+	for _, wanted := range [][]any{{Moved, 1, false}, {Disconnected, 1, true}, {Reconnected, client.Node(), false}} {
+		event := receive(c, events)
+		c.equal([]any{event.Change, event.Node, event.Err != nil}, wanted)
+	}
+}
+
+// stalledStream sends nothing until its channel closes.
+type stalledStream struct {
+	grpc.ClientStream
+	open chan bool
+}
+
+func (s stalledStream) SendMsg(frame any) error {
+	<-s.open
+	return s.ClientStream.SendMsg(frame)
+}
+
+func TestCancelledUnsentCallsNeverHappen(t *testing.T) {
+	c := newCluster(t, 1)
+	client, open, results := c.connect(0), make(chan bool), make(chan error, 3)
+	room, err := client.Join(c.ctx, "a", JoinOptions{Key: "ann"})
+	c.ok(err)
+	s := client.session.newest
+	c.untilLocked(client, "the writer waits", func() bool { return s.writable.waiters != nil })
+	client.mu.Lock()
+	s.rpc = stalledStream{s.rpc, open}
+	s.fence()
+	client.mu.Unlock()
+	c.untilLocked(client, "the writer stalls", func() bool { return len(s.queue) == 0 })
+	ctx, cancel := context.WithCancel(c.ctx)
+	go func() { _, err := client.Publish(ctx, "a", []byte("late")); results <- err }()
+	go func() { _, err := client.Track(ctx, "a", TrackOptions{Key: "late"}); results <- err }()
+	go func() { results <- room.Update(ctx, []byte("late")) }()
+	c.untilLocked(client, "the calls are queued", func() bool { return len(s.queue) == 3 })
+	cancel()
+	failures := []error{<-results, <-results, <-results}
+	close(open)
+	c.publish(client, "a", "end")
+	c.expect(room, "end")
+	_, err = client.Track(c.ctx, "a", TrackOptions{Key: "bob"})
+	c.ok(err)
+	c.expect(room, "+bob")
+	for _, err := range failures {
+		c.is(err, ErrNoNode)
+		c.is(err, context.Canceled)
+	}
+}
