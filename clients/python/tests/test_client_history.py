@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from unittest.mock import patch
+
 import pytest
 from scenario import new_topic, scenario, take
 
 from waxwing_client import Gap, Message, connect
+from waxwing_client.errors import NoNodeError
 from waxwing_client.session import queue
+from waxwing_client.session.calls import Calls
 from waxwing_client.subscription import EventStream
 from waxwing_client.testing import Cluster
 
@@ -67,6 +71,18 @@ async def test_slow_loop_misses_nothing(cluster: Cluster, monkeypatch: pytest.Mo
         assert await texts(events, 50) == [str(number) for number in range(50)]
         await client.publish(topic, "next")
         assert await texts(events, 1) == ["next"]
+
+
+@scenario
+async def test_late_history_of_a_number_is_a_gap(cluster: Cluster) -> None:
+    topic = new_topic("history")
+    async with connect(*cluster.grpc) as client:
+        with patch.object(Calls, "history", side_effect=NoNodeError("down", code="no_node")):
+            events = await client.subscribe(topic, since=1)
+        for text in "ab":
+            await client.publish(topic, text, confirm="cluster")
+        assert await take(events, 1) == [Gap((topic,), "no_answer")]
+        assert await texts(events, 1) == ["b"]
 
 
 @scenario

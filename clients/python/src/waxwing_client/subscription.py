@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import traceback
 import weakref
 from collections import deque
@@ -15,6 +16,7 @@ from .model import Message
 from .session.positions import Positions, before
 from .session.queue import Event, Overflow, Position, Queue
 from .session.resource import AsyncResource
+from .session.timeout import wait_for
 from .session.topics import to_message
 
 if TYPE_CHECKING:
@@ -24,6 +26,8 @@ if TYPE_CHECKING:
     from .session.session import Session
 
 _PAGE = 1_000
+#: A number or an age. Positions are longer, and times have colons.
+_RELATIVE = re.compile(r"[^:]{1,25}")
 EventT = TypeVar("EventT", bound=Event)
 
 
@@ -74,6 +78,8 @@ class EventStream(AsyncResource, Generic[EventT]):
         self._is_open = self._is_closed = False
         #: Topics whose history comes next, with the position where it begins.
         self._behind: dict[str, str] = {}
+        #: Topics whose first page has not come while the stream opened.
+        self._late: set[str] = set()
         self._page: deque[Event | Position] = deque()
         #: How far the history was read. These messages can also arrive from the session.
         self._history = Positions()
@@ -88,9 +94,25 @@ class EventStream(AsyncResource, Generic[EventT]):
             self._session.close_later(self.close)
 
     async def __aenter__(self) -> Self:
+        was_open = self._is_open
         await self._open()
+        if self._behind and not was_open:
+            try:
+                await wait_for(self._read_first_pages(), self._session.settings.timeout)
+            except (WaxwingError, asyncio.TimeoutError):
+                pass  # The loop tries again, and reports errors.
+            except BaseException:
+                await self.close()
+                raise
         self._inlet.kept = self
         return self
+
+    async def _read_first_pages(self) -> None:
+        """Fix where each topic begins. Later, a number or an age would skip queued messages."""
+        self._late = set(self._behind)
+        for topic in list(self._behind):
+            await self._read_page(topic)
+            self._late.discard(topic)
 
     async def _open(self) -> None:
         if not self._is_open:
@@ -133,7 +155,7 @@ class EventStream(AsyncResource, Generic[EventT]):
             if self._page:
                 event = self._page.popleft()
             elif self._behind:
-                await self._read_page()
+                await self._catch_up()
                 continue
             else:
                 event = await self._queue.get()
@@ -148,20 +170,28 @@ class EventStream(AsyncResource, Generic[EventT]):
                     self._positions.receive(event.topic, event.id)
                 return cast(EventT, event)
 
-    async def _read_page(self) -> None:
-        """Read a page of the history of one topic."""
+    async def _catch_up(self) -> None:
         topic, since = next(iter(self._behind.items()))
-        request = pb.HistoryRequest(topic=topic, since=since, limit=_PAGE)
         try:
-            page = await self._calls.history(request)
+            await self._read_page(topic)
         except NoNodeError:
             return  # The session reports lasting problems.
         except WaxwingError as error:
             del self._behind[topic]
             if error.code == "closed":
                 return
+            raise
+        if topic in self._late and _RELATIVE.fullmatch(since):
+            self._page.appendleft(Gap((topic,), "no_answer"))
+
+    async def _read_page(self, topic: str) -> None:
+        request = pb.HistoryRequest(topic=topic, since=self._behind[topic], limit=_PAGE)
+        try:
+            page = await self._calls.history(request)
+        except WaxwingError as error:
             if error.code != "no_history":
                 raise
+            del self._behind[topic]
             self._page.append(Gap((topic,), "no_history"))
             return
         if not page.recovered:
