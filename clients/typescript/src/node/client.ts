@@ -117,7 +117,7 @@ export class Client {
   private constructor(private readonly settings: Settings) {
     this.session = new Session(settings, this.router);
     this.nodes = new Nodes(settings, this.session);
-    this.subscriber = new Subscriber(this.session, this.router, this.nodes);
+    this.subscriber = new Subscriber(this.session, this.router, this.nodes, settings.timeout);
     this.streams = new Streams(settings, this.session);
     this.requests = new Requests(this.streams);
   }
@@ -281,13 +281,14 @@ export class Client {
     const leave = () => unwatchTopic(session, router, watch, listen);
     let tracked: Tracked | undefined;
     try {
-      await subscription.ready;
+      await subscription.accepted;
       if (key !== undefined) tracked = await this.track(topic, key, meta, { id });
       await within(
         this.settings.timeout,
         watch.shows(tracked),
         () => new WaxwingError('timeout', `${topic}: the list of people has not arrived in time`),
       );
+      await subscription.ready;
     } catch (error) {
       subscription.close();
       leave();

@@ -23,6 +23,7 @@ export class Subscriber implements Source {
     private readonly session: Session,
     private readonly router: Router,
     private readonly nodes: Nodes,
+    readonly timeout: number,
   ) {}
 
   async confirm(subscription: Subscription<unknown>): Promise<void> {
@@ -30,6 +31,8 @@ export class Subscriber implements Source {
     const { topics, patterns } = subscription;
     for (const name of [...topics, ...patterns]) checkNames(name);
     this.router.add(subscription);
+    // The node sends no position for a topic that the session has already.
+    for (const topic of topics) subscription.mark(topic, interest.positions.get(topic));
     const reply = await this.session.ask({ subscribe: { topics: [...topics], patterns: [...patterns] } });
     const refused = reply.topics.find(({ error }) => error);
     topics.forEach((topic) => interest.topics.add(topic));

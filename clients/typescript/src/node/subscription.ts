@@ -4,6 +4,10 @@ import { matches } from '../glob.js';
 import { endable, onAbort } from './ending.js';
 import { positionBefore, Positions } from './positions.js';
 import { EventQueue, type Overflow } from './queue.js';
+import { waitAtMost } from './time.js';
+
+/** A number or an age. Positions are longer, and times have colons. */
+const RELATIVE = /^[^:]{1,25}$/;
 
 /** A part of the messages that the nodes keep of a topic. */
 export interface HistoryPage {
@@ -17,6 +21,8 @@ export interface HistoryPage {
 
 /** What a subscription needs from its client. */
 export interface Source {
+  /** Seconds that a call may take. */
+  readonly timeout: number;
   /** Subscribes. Resolves when the node has answered. */
   confirm(subscription: Subscription<unknown>): Promise<void>;
   release(subscription: Subscription<unknown>): void;
@@ -32,6 +38,9 @@ type Events<Event> = AsyncGenerator<Event | Gap, void, undefined>;
 export class Subscription<Event = Message> implements AsyncIterable<Event | Gap> {
   /** Resolves when the node has accepted the subscription. Later messages arrive. */
   readonly ready: Promise<void>;
+  /** @internal Unlike `ready`, it does not wait for history. */
+  readonly accepted: Promise<void>;
+  private readonly firstPages = new Map<string, HistoryPage>();
   private readonly queue = new EventQueue<Event | Gap>();
   private readonly positions = new Positions();
   private readonly events: Events<Event>;
@@ -50,7 +59,8 @@ export class Subscription<Event = Message> implements AsyncIterable<Event | Gap>
   ) {
     this.forgetSignal = onAbort(signal, () => this.cancel());
     this.isBehind = since !== '';
-    this.ready = source.confirm(this);
+    this.accepted = source.confirm(this);
+    this.ready = this.isBehind ? this.accepted.then(() => this.readFirstPages()) : this.accepted;
     this.ready.catch((error: WaxwingError) => this.close(error));
     this.events = endable(this.read(), () => this.cancel());
   }
@@ -111,11 +121,28 @@ export class Subscription<Event = Message> implements AsyncIterable<Event | Gap>
     });
   }
 
+  /**
+   * Fixes where each topic begins. Later, a number or an age would skip queued messages. After a
+   * failure, the loop tries again and reports errors.
+   */
+  private async readFirstPages(): Promise<void> {
+    const waiting = new AbortController();
+    const read = async () => {
+      for (const topic of this.topics) {
+        const page = await this.source.readHistory(topic, this.since, waiting.signal);
+        if (waiting.signal.aborted) return;
+        this.firstPages.set(topic, page);
+      }
+    };
+    await waitAtMost(this.unlessCancelled(read()), this.source.timeout);
+    waiting.abort();
+  }
+
   private async *read(): Events<Event> {
     try {
       await this.unlessCancelled(this.ready);
       if (this.isBehind) {
-        for (const topic of this.topics) yield* this.readHistory(topic, this.since);
+        for (const topic of new Set(this.topics)) yield* this.readHistory(topic, this.since);
         this.isBehind = false;
       }
       while (!this.cancelling.signal.aborted) {
@@ -133,19 +160,24 @@ export class Subscription<Event = Message> implements AsyncIterable<Event | Gap>
 
   /** Yields lost messages of topics with history, and a gap for the others. */
   private async *recover({ missing }: Overflow): Events<Event> {
+    this.isBehind = true;
     for (const [topic, count] of missing) {
       const position = this.positions.get(topic);
       if (position) yield* this.readHistory(topic, position);
       else yield { type: 'gap', topics: topic ? [topic] : [], reason: 'slow_subscriber', missing: count };
     }
+    this.isBehind = false;
   }
 
   private async *readHistory(topic: string, since: string): Events<Event> {
     const { signal } = this.cancelling;
     for (let from = since; ;) {
-      const page = await this.unlessCancelled(this.source.readHistory(topic, from, signal));
-      if (!page) return;
-      const { messages, position, more, lost } = page;
+      const first = this.firstPages.get(topic);
+      this.firstPages.delete(topic);
+      const page = first ?? (await this.unlessCancelled(this.source.readHistory(topic, from, signal)));
+      if (!page || signal.aborted) return;
+      const { messages, position, more } = page;
+      const lost = page.lost || (!first && RELATIVE.test(from) ? 'no_answer' : '');
       if (lost) yield { type: 'gap', topics: [topic], reason: lost };
       const ids = messages.map(({ id }) => id);
       if (ids.length > 0) this.positions.set(topic, positionBefore(ids, position));

@@ -130,6 +130,7 @@ test('slow reader misses nothing in topics with history', async () => {
     confirm: async () => {},
     release: () => {},
     readHistory: async (_, since) => {
+      subscription.mark('t', sent.at(-1).id); // a node can send it at any time
       const messages = sent.filter((it) => it.id > since).slice(0, 7);
       const position = messages.at(-1)?.id ?? since;
       return { messages, position, more: position < sent.at(-1).id, lost: '' };
@@ -148,6 +149,20 @@ test('slow reader misses nothing in topics with history', async () => {
     received,
     sent.map((it) => it.id),
   );
+});
+
+test('late history causes a gap if since is relative', async () => {
+  const message = (number) => ({ type: 'message', topic: 't', id: id('A', number) });
+  for (const [since, expected] of [['1', 'gap'], ['5m', 'gap'], [id('A', 1), 'message']]) {
+    let answer;
+    const page = new Promise((resolve) => (answer = resolve));
+    const source = { timeout: 0, confirm: async () => {}, release: () => {}, readHistory: () => page };
+    const subscription = new Subscription(['t'], [], since, source);
+    await subscription.ready;
+    [1, 2].forEach((number) => subscription.push(message(number), 't', 1));
+    answer({ messages: [message(2)], position: id('A', 2), more: false, lost: '' });
+    assert.equal((await subscription[Symbol.asyncIterator]().next()).value.type, expected);
+  }
 });
 
 test('roster follows any sequence of lists', () => {
