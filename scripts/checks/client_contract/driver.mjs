@@ -12,9 +12,11 @@ const reports = hasFlush ? { onUnconfirmed: (count) => print('unconfirmed', coun
 const client = await connect(process.argv[2], { linger: 30, timeout: Number(process.argv[3]), onWarning, ...reports });
 const [open, loops] = [{}, {}];
 
-async function report(topic, events, pause = 0) {
+async function report(topic, events, { pause, results } = {}) {
   for await (const { type, text, person } of events) {
-    print(type, topic, text?.split('.', 1)[0] ?? person?.key ?? '');
+    const word = text?.split('.', 1)[0];
+    print(type, topic, word ?? person?.key ?? '');
+    if (results && type === 'message') await client.publish(results, word);
     if (pause > 0) await sleep(pause);
   }
 }
@@ -22,13 +24,23 @@ async function report(topic, events, pause = 0) {
 async function subscribe(topic, options, pause) {
   open[topic] = client.subscribe(topic, options);
   await open[topic].ready;
-  loops[topic] = report(topic, open[topic], pause);
+  loops[topic] = report(topic, open[topic], { pause });
 }
 
 const commands = {
   subscribe: (topic, since) => subscribe(topic, { since }),
+  async open(handle, topic, since) {
+    open[handle] = client.subscribe(topic, { since });
+    await open[handle].ready;
+  },
+  async read(handle, results) {
+    loops[handle] = report(handle, open[handle], { results });
+  },
+  position: async (handle, topic) => open[handle].position(topic),
+  drop: async (handle) => open[handle].close(),
   async publish(topic, text, size, confirm, once) {
-    const { repeated } = await client.publish(topic, text.padEnd(Number(size), '.'), { confirm, once });
+    const options = confirm === 'default' ? { once } : { confirm, once };
+    const { repeated } = await client.publish(topic, text.padEnd(Number(size), '.'), options);
     return repeated ? 'repeated' : '';
   },
   async burst(topic, count, size) {
@@ -57,15 +69,15 @@ const commands = {
   },
   join: (group, topic, pause = 0) => subscribe(topic, { group }, Number(pause)),
   leave: (topic) => open[topic].drain().then(() => loops[topic]),
-  async serve(topic, concurrency = 64) {
+  async serve(topic, concurrency) {
     const echo = async ({ text }) => {
       print('request', topic, text);
       if (text.startsWith('wait:')) await sleep(Number(text.slice(5)));
       return text;
     };
-    await client.serve(topic, echo, { concurrency: Number(concurrency) });
+    await client.serve(topic, echo, concurrency ? { concurrency: Number(concurrency) } : {});
   },
-  request: async (topic, text, timeout = 30) => (await client.request(topic, text, { timeout: Number(timeout) })).text,
+  request: async (topic, text, timeout) => (await client.request(topic, text, { timeout: Number(timeout) })).text,
   async lease(name, ttl, wait) {
     open[name] = await client.lease(name, { ttl: Number(ttl), wait: Number(wait) });
     open[name].signal.addEventListener('abort', () => print('lost', name));
@@ -75,4 +87,4 @@ const commands = {
   close: () => client.close(),
 };
 
-await obey(`+load +tls +files ${hasFlush ? '+flush' : ''}`, commands);
+await obey(`+load +readers +tls +files ${hasFlush ? '+flush' : ''}`, commands);

@@ -8,6 +8,7 @@ features that it has. Scenarios that need a missing feature are skipped.
 
     +flush    the command `flush`, and the event `unconfirmed` from the client's callback
     +load     the commands `stream`, `arrive` and `depart`
+    +readers  the commands `open`, `read`, `position` and `drop`, and the confirmation `default`
     +who      the command `who`
     +tls      it uses the files in the variables WAXWING_CA and WAXWING_KEY_FILE
     +files    the client reads these files itself
@@ -21,6 +22,9 @@ are events, with `*` for all topics:
     failed TOPIC TEXT CODE
 
 A payload is its text, filled with dots up to SIZE bytes. Events have no dots at the end.
+
+A driver only translates: it adds no timeout, retry or count to its client. A call that times out
+before it is sent fails with `no_node` or `timeout`.
 """
 
 from __future__ import annotations
@@ -37,7 +41,7 @@ from waxwing_client import Client, Gap, Joined, Left, Message, WaxwingError, con
 class Driver:
     def __init__(self, client: Client) -> None:
         self.client = client
-        self.open: dict[str, Any] = {}
+        self.handles: dict[str, Any] = {}
         self.tasks: dict[str, asyncio.Task[None]] = {}
 
     def spawn(self, name: str, work: Coroutine[Any, Any, None]) -> None:
@@ -48,13 +52,15 @@ class Driver:
             print(id, "ok", await getattr(self, verb)(*arguments) or "")
         except WaxwingError as error:
             print(id, "error", error.code)
-        except asyncio.TimeoutError:
-            print(id, "error", "timeout")
 
-    async def report(self, topic: str, events: AsyncIterable[object], pause_ms: str = "0") -> None:
+    async def report(
+        self, topic: str, events: AsyncIterable[object], pause_ms: str = "0", results: str = ""
+    ) -> None:
         async for event in events:
             if isinstance(event, Message):
-                print("message", topic, event.text.rstrip("."))
+                print("message", topic, text := event.text.partition(".")[0])
+                if results:
+                    await self.client.publish(results, text)
             elif isinstance(event, Gap):
                 print("gap", topic)
             elif isinstance(event, Joined | Left):
@@ -65,10 +71,25 @@ class Driver:
     async def subscribe(self, topic: str, since: str | None = None) -> None:
         self.spawn(topic, self.report(topic, await self.client.subscribe(topic, since=since)))
 
+    async def open(self, handle: str, topic: str, since: str | None = None) -> None:
+        """Subscribes, and does not read."""
+        self.handles[handle] = await self.client.subscribe(topic, since=since)
+
+    async def read(self, handle: str, results: str = "") -> None:
+        """Starts the loop, whose events name the handle. It publishes each text to `results`."""
+        self.spawn(handle, self.report(handle, self.handles[handle], results=results))
+
+    async def position(self, handle: str, topic: str) -> str:
+        return str(self.handles[handle].position(topic))
+
+    async def drop(self, handle: str) -> None:
+        await self.handles.pop(handle).close()
+
     async def publish(self, topic: str, text: str, size: str, confirm: Any, key: Any = None) -> str:
-        """`confirm` is `none`, `node` or `cluster`. Returns `repeated` if the key was known."""
+        """`confirm` is `none`, `node`, `cluster` or `default`. A known key returns `repeated`."""
         data = text.ljust(int(size), ".")
-        published = await self.client.publish(topic, data, confirm=confirm, once=key)
+        options = {} if confirm == "default" else {"confirm": confirm}
+        published = await self.client.publish(topic, data, once=key, **options)
         return "repeated" * published.repeated
 
     async def burst(self, topic: str, count: str, size: str) -> None:
@@ -90,24 +111,24 @@ class Driver:
 
     async def arrive(self, topic: str) -> None:
         """Subscribes, watches and tracks for a user."""
-        self.open[topic] = await self.client.join(topic, "ann")
+        self.handles[topic] = await self.client.join(topic, "ann")
 
     async def depart(self, topic: str) -> None:
-        await self.open.pop(topic).close()
+        await self.handles.pop(topic).close()
 
-    async def who(self, topic: str, deadline_ms: str) -> None:
-        """A unary call that its caller cancels, in the way of the language."""
-        await asyncio.wait_for(self.client.who(topic), int(deadline_ms) / 1000)  # noqa: TID251
+    async def who(self, topic: str, _deadline_ms: str = "") -> None:
+        """A unary call. The deadline is only for clients whose API takes one for a call."""
+        await self.client.who(topic)
 
     async def track(self, handle: str, topic: str, key: str, id: str) -> None:
-        self.open[handle] = await self.client.track(topic, key, id=id)
+        self.handles[handle] = await self.client.track(topic, key, id=id)
 
     async def update(self, handle: str, meta: str) -> None:
-        await self.open[handle].update(meta)
+        await self.handles[handle].update(meta)
 
     async def end(self, handle: str, linger: str) -> None:
         """Answers within the timeout, also without a connection."""
-        await self.open[handle].end(int(linger))
+        await self.handles[handle].end(int(linger))
 
     async def watch(self, topic: str) -> None:
         room = await self.client.join(topic)
@@ -117,15 +138,15 @@ class Driver:
 
     async def join(self, group: str, topic: str, pause_ms: str = "0") -> None:
         """The member pauses after each event."""
-        self.open[topic] = await self.client.subscribe(topic, group=group)
-        self.spawn(topic, self.report(topic, self.open[topic], pause_ms))
+        self.handles[topic] = await self.client.subscribe(topic, group=group)
+        self.spawn(topic, self.report(topic, self.handles[topic], pause_ms))
 
     async def leave(self, topic: str) -> None:
         """Answers after the member's last message."""
-        await self.open[topic].drain()
+        await self.handles[topic].drain()
         await self.tasks[topic]
 
-    async def serve(self, topic: str, concurrency: str = "64") -> None:
+    async def serve(self, topic: str, concurrency: str = "") -> None:
         """Replies with the request's text. After `wait:MS`, it first waits so long."""
 
         async def echo(request: Message) -> bytes:
@@ -134,9 +155,10 @@ class Driver:
                 await asyncio.sleep(int(request.text[5:]) / 1000)
             return request.data
 
-        await self.client.serve(topic, echo, concurrency=int(concurrency))
+        options: dict[str, Any] = {"concurrency": int(concurrency)} if concurrency else {}
+        await self.client.serve(topic, echo, **options)
 
-    async def request(self, topic: str, text: str, timeout: str = "30") -> str:
+    async def request(self, topic: str, text: str, timeout: str) -> str:
         return (await self.client.request(topic, text, timeout=int(timeout))).text
 
     async def lease(self, name: str, ttl: str, wait: str) -> int:
@@ -174,7 +196,7 @@ async def main() -> None:
     if has_flush := hasattr(Client, "flush"):
         options["on_unconfirmed"] = lambda count: print("unconfirmed", count)
     driver = Driver(await connect(sys.argv[1], **options))
-    print("ready +load +who +tls +files", "+flush" * has_flush)
+    print("ready +load +readers +who +tls +files", "+flush" * has_flush)
     while words := (await asyncio.to_thread(sys.stdin.readline)).split():
         driver.spawn(words[0], driver.run(*words))
 

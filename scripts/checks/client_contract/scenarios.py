@@ -5,11 +5,13 @@ from __future__ import annotations
 import os
 import re
 import signal
+import time
 from collections.abc import Callable
 from functools import partial
 
 from nodes import Failed, Node, wait_until
 from nodes import run as waxwing
+from redis import Redis
 
 from .run import PATIENCE, Answer, Client, Run
 
@@ -55,6 +57,10 @@ def gaps(client: Client, topic: str) -> list[str]:
     return [it for it in client.events("gap") if it in (topic, "*")]
 
 
+def succeeds(client: Client, call: str) -> bool:
+    return client.begin(call)().startswith("ok")
+
+
 def during_drain(node: Node, step: Callable[[], object]) -> None:
     def has_ended() -> bool:
         step()
@@ -89,6 +95,26 @@ def has_returned(client: Client, other: Client) -> None:
     equal(other.events("left"), [])
 
 
+def node_with_key(run: Run, topics: str, namespaces: str = "") -> Node:
+    """A node with an access file. Later clients have a key for these topics."""
+    (node,) = run.start("a")
+    node.kill()
+    access, key = node.folder / "access.toml", node.folder / "app.key"
+    rights = [f"--{it}={topics}" for it in ("publish", "subscribe", "presence")]
+    key.touch(0o600)
+    key.write_text(waxwing(node.program, "key", "create", f"--file={access}", *rights).strip())
+    access.write_text(access.read_text() + namespaces)
+    run.variables = {"WAXWING_KEY_FILE": str(key)}
+    node.start(node.program, *node.flags, f"--access-file={access}")
+    node.wait_ready()
+    return node
+
+
+def publish_all(client: Client, topic: str, texts: list[str], size: int = 0) -> None:
+    for text in texts:
+        client(f"publish {topic} {text} {size} cluster")
+
+
 # Breaks and drains
 
 
@@ -105,7 +131,7 @@ def drains_lose_and_repeat_nothing(run: Run) -> None:
         for topic in ("news", "history:1", "orders"):
             other(f"publish {topic} {sent[-1]} 0 cluster")
         client(f"publish news own{sent[-1]} 0 cluster")
-        equal(client(f"request echo {sent[-1]}"), sent[-1])
+        equal(client(f"request echo {sent[-1]} 30"), sent[-1])
 
     for node in nodes:
         during_drain(node, step)
@@ -205,7 +231,44 @@ def long_outage_causes_a_warning(run: Run) -> None:
     client("publish news back 0 node")
 
 
+@scenario
+def timed_out_calls_never_happen(run: Run) -> None:
+    (a,) = run.start("a")
+    client, other = run.client(a, timeout=3), run.near_client(a)
+    client.needs("+readers")
+    other("subscribe news")
+    other("watch room")
+    run.line.cut()
+    client.expect("warning")
+    started = time.monotonic()
+    commands = "publish news late 0 default", "track one room ann tab", "open reader news"
+    answers = [client.begin(command) for command in commands]
+    wait_until("a call fails", PATIENCE, lambda: any(answer.text for answer in answers))
+    if time.monotonic() - started < 2.9:
+        raise Failed("a call has ended before the client's timeout")
+    equal({answer() for answer in answers} - {"error no_node", "error timeout"}, set())
+    run.line.mend()
+    for call in "track two room bob tab", "publish news back 0 node a-key":
+        wait_until(call, PATIENCE, partial(succeeds, client, call))
+    receives(other, "news", ["back"])
+    other.expect("joined room bob")
+    equal(set(other.events("joined room")), {"bob"})
+
+
 # Messages
+
+
+@scenario
+def default_publish_waits_for_the_node(run: Run) -> None:
+    (a,) = run.start("a")
+    client, other = run.client(a), run.near_client(a)
+    client.needs("+readers")
+    other("subscribe news")
+    run.line.round_trip = 1
+    client("publish news last 0 default")
+    run.line.cut()
+    client.process.kill()
+    receives(other, "news", ["last"])
 
 
 @timed
@@ -360,7 +423,97 @@ def flush_reports_a_refused_publish(run: Run) -> None:
     client("flush")
 
 
+# Handles of subscriptions
+
+
+@scenario
+def handles_have_own_replays_and_positions(run: Run) -> None:
+    (a,) = run.start("a")
+    client, texts = run.client(a), numbers(7)
+    client.needs("+readers")
+    publish_all(client, "history:1", texts[:5])
+    for handle, count in ("one", 2), ("two", 4):
+        client(f"open {handle} history:1 {count}")
+        client(f"read {handle}")
+        receives(client, handle, texts[5 - count : 5])
+    client("open unread history:1")
+    publish_all(client, "history:1", ["5"])
+    receives(client, "one", texts[3:6])
+    for handle in "one", "unread":
+        client(f"open after-{handle} history:1 {client(f'position {handle} history:1')}")
+        client(f"read after-{handle}")
+    client("read unread")
+    publish_all(client, "history:1", ["6"])
+    firsts = {"one": 3, "two": 1, "unread": 5, "after-one": 6, "after-unread": 5}
+    for handle, first in firsts.items():
+        client.expect(f"message {handle} 6")
+        equal((handle, client.events(f"message {handle}")), (handle, texts[first:]))
+    equal(client.events("gap"), [])
+
+
+@scenario
+def only_the_last_handle_unsubscribes(run: Run) -> None:
+    (a,) = run.start("a")
+    client = run.client(a)
+    client.needs("+readers")
+    observer = run.resources.enter_context(Redis.from_url(f"redis://{a.redis}"))
+    for command in "open one news", "open two news", "read one", "read two":
+        client(command)
+    publish_all(client, "news", ["0"])
+    receives(client, "one", ["0"])
+    client("drop one")
+    publish_all(client, "news", ["1", "2"])
+    receives(client, "two", numbers(3))
+    equal((client.events("message one"), observer.pubsub_channels("news")), (["0"], [b"news"]))
+    client("drop two")
+    wait_until("the client unsubscribes", PATIENCE, lambda: not observer.pubsub_channels("news"))
+
+
+@scenario
+def since_counts_from_the_subscribe(run: Run) -> None:
+    """The loops begin when history has lost their first messages."""
+    (a,) = run.start("a")
+    client, texts = run.client(a), numbers(120)
+    client.needs("+readers")
+    publish_all(client, "history:1", texts[:5])
+    handles = ("first", "2", 3), ("second", "3", 2), ("by-age", "4m", 0)
+    for handle, since, _ in handles:
+        client(f"open {handle} history:1 {since}")
+    publish_all(client, "history:1", texts[5:])
+    for handle, _, first in handles:
+        client(f"read {handle}")
+        client.expect(f"message {handle} {texts[-1]}")
+        equal((gaps(client, handle), client.events(f"message {handle}")), ([], texts[first:]))
+
+
+@scenario
+def slow_reader_catches_up_from_history(run: Run) -> None:
+    """A handle holds 64 MiB. Large messages fill it with the least work."""
+    rule = '[[namespace.rule]]\npattern = "orders"\nhistory = "1000 10m 120MB"\n'
+    a = node_with_key(run, "*", f'\n[[namespace]]\nname = "default"\n{rule}')
+    client, texts = run.near_client(a), numbers(83)
+    client.needs("+readers")
+    # The node sends a position only for the first handle of a topic.
+    for command in "subscribe results", "open first orders", "open slow orders", "drop first":
+        client(command)
+    publish_all(client, "orders", texts[:-1], size=900_000)
+    client("read slow results")
+    receives(client, "slow", texts[:-1])
+    publish_all(client, "orders", texts[-1:])
+    receives(client, "slow", texts)
+    receives(client, "results", texts)
+
+
 # TLS and access keys
+
+
+@scenario
+def forbidden_calls_are_errors(run: Run) -> None:
+    client = run.client(node_with_key(run, "news"))
+    client.needs("+readers")
+    for call in "open reader {}", "publish {} text 0 default", "track tab {} ann tab":
+        equal((call, client.begin(call.format("secret"))()), (call, "error forbidden"))
+        client(call.format("news"))
 
 
 @scenario
@@ -391,15 +544,12 @@ def tls_client_follows_its_files(run: Run) -> None:
 
     def works(text: str) -> None:
         """Uses each kind of stream and channel."""
-        calls = [f"publish news {text} 0 node", f"request echo {text}"]
+        calls = [f"publish news {text} 0 node", f"request echo {text} 30"]
         calls += ["who room 30000"] * client.has("+who")
         calls += [f"lease {text} 60 20"] * client.has("leases")
 
-        def succeeds(call: str) -> bool:
-            return client.begin(call)().startswith("ok")
-
         for call in calls:
-            wait_until(call, PATIENCE, partial(succeeds, call))
+            wait_until(call, PATIENCE, partial(succeeds, client, call))
         client.expect(f"message news {text}")
 
     replace_key()
@@ -564,15 +714,15 @@ def killed_member_causes_a_gap(run: Run) -> None:
 def member_and_requests_outlive_their_node(run: Run) -> None:
     a, _, _ = run.start("abc")
     client = run.client(a)
-    equal(client.begin("request orders first")(), "error no_responders")
+    equal(client.begin("request orders first 30")(), "error no_responders")
     client("join billing orders")
-    unanswered = client.begin("request orders second")
+    unanswered = client.begin("request orders second 30")
     client.expect("message orders second")
     a.kill()
     equal(unanswered(), "error outcome_unknown")
     client.expect("gap orders")
     client("serve echo")
-    equal(client("request echo again"), "again")
+    equal(client("request echo again 30"), "again")
 
     def has_joined() -> list[str]:
         client("publish orders third 0 node")
@@ -605,16 +755,16 @@ def service_skips_expired_requests(run: Run) -> None:
     [a] = run.start("a")
     service, caller = run.client(a), run.client(a)
     service("serve echo 1")
-    equal(caller("request echo first"), "first")
+    equal(caller("request echo first 30"), "first")
     caller("publish echo wait:2000 0 node")
     service.expect("request echo wait:2000")
     equal(caller.begin("request echo late 1")().split()[0], "error")
-    equal(caller("request echo next"), "next")
+    equal(caller("request echo next 30"), "next")
     # The last member receives the waiting requests when it leaves, so its client skips this one.
     caller("publish echo wait:2001 0 node")
     service.expect("request echo wait:2001")
     answer = caller.begin("request echo leaving 1")
-    caller.begin("request nothing fence")()
+    caller.begin("request nothing fence 30")()
     service("close")
     equal(answer().split()[0], "error")
     equal(service.events("request echo"), ["first", "wait:2000", "next", "wait:2001"])
@@ -628,9 +778,9 @@ def reply_without_room_becomes_an_error(run: Run) -> None:
     caller, service = run.client(a), run.client(b)
     service("serve echo")
     service("subscribe fence")
-    equal(caller("request echo first"), "first")
+    equal(caller("request echo first 30"), "first")
     service.process.send_signal(signal.SIGSTOP)
-    answers = [caller.begin(f"request echo {'x' * 40_000}") for _ in range(8)]
+    answers = [caller.begin(f"request echo {'x' * 40_000} 30") for _ in range(8)]
     wait_until("a has all requests", PATIENCE, lambda: a.status("pubsub")["published_total"] >= 9)
     caller("publish fence 0 0 cluster")
     os.kill(a.pid, signal.SIGSTOP)
@@ -638,7 +788,7 @@ def reply_without_room_becomes_an_error(run: Run) -> None:
     wait_until(
         "the service has answered", PATIENCE, lambda: len(service.events("request echo")) > 4
     )
-    equal(service.begin("request nothing fence")(), "error no_responders")
+    equal(service.begin("request nothing fence 30")(), "error no_responders")
     os.kill(a.pid, signal.SIGCONT)
     equal({answer().rstrip("x") for answer in answers} - {"ok "}, {"error reply_lost"})
 
