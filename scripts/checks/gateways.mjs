@@ -39,7 +39,7 @@ const [program, gatewayProgram] = positionals.map(path => resolve(path));
 const ports = await freePorts(3 * PORTS_PER_NODE + 1);
 const gatewayPort = ports + 3 * PORTS_PER_NODE;
 
-const counts = { confirmed: 0, unconfirmed: 0, delivered: 0, replaced: 0, resumed: 0, "resumed after the linger": 0, gaps: 0 };
+const counts = { confirmed: 0, unconfirmed: 0, delivered: 0, replaced: 0, resumed: 0, "resumed after the linger": 0, "leaves of those": 0, gaps: 0 };
 const problems = new Map();
 const users = new Map();
 const rooms = Array.from({ length: Math.ceil(sockets / ROOM_SIZE) }, (_, at) => ({ topic: `room:${at}`, present: new Set(), messages: [] }));
@@ -168,7 +168,8 @@ class User {
     const late = this.absences.filter(({ from, to }) => to - from >= LINGER_MS);
     counts["resumed after the linger"] += late.length;
     for (const { time, by, how } of this.seenLeaving) {
-      if (!late.some(({ from }) => time >= from + LINGER_MS)) problem("false leaves", `${this}: ${how} for ${by} at ${seconds(time)}`);
+      if (late.some(({ from }) => time >= from + LINGER_MS)) counts["leaves of those"]++;
+      else problem("false leaves", `${this}: ${how} for ${by} at ${seconds(time)}`);
     }
     if (this.room.present.has(this) && !this.hasRightList()) {
       problem("wrong lists", `${this} lists ${[...this.people ?? []]}, not ${[...this.room.present].map(({ name }) => name)}`);
